@@ -22,6 +22,7 @@ list(APPEND CMAKE_MODULE_PATH ${troupe_SOURCE_DIR}/tools/cmake)
 include(troupe_options)
 include(troupe_dependencies)
 include(troupe_targets)
+include(troupe_batches)
 
 add_subdirectory(core)
 add_subdirectory(gcs)

@@ -10,3 +10,4 @@ target_include_directories(troupe_core SYSTEM PRIVATE ${DLPACK_INCLUDE})
 target_compile_definitions(troupe_core PUBLIC ASIO_STANDALONE ASIO_NO_DEPRECATED
   # Otherwise Asio chooses its allocator by which standard headers came before it, differently in each file.
   ASIO_DISABLE_STD_ALIGNED_ALLOC)
+troupe_batches(troupe_core)

@@ -15,3 +15,4 @@ if(TROUPE_HAS_CUDA)
     device/cuda/cuda_driver.cpp PROPERTIES
     COMPILE_OPTIONS "-isystem;${CUDA_INCLUDE};-isystem;${NCCL_INCLUDE}" SKIP_PRECOMPILE_HEADERS ON)
 endif()
+troupe_batches(troupe_runtime)

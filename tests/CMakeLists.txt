@@ -10,6 +10,11 @@ if(TROUPE_SANITIZE)
   set(chaos_limit 3000)
 endif()
 
+# Tests take longer to compile than to run.
+if(CMAKE_BUILD_TYPE MATCHES "Rel")
+  add_compile_options(-O1)
+endif()
+
 # One program per layer keeps linking light; each test is found by ctest on its own.
 function(troupe_tests name)
   cmake_parse_arguments(ARG "" "TIMEOUT" "DEPENDS" ${ARGN})
@@ -112,6 +117,13 @@ target_link_libraries(chaos_load PRIVATE troupe_actors)
 target_precompile_headers(chaos_load REUSE_FROM probe)
 troupe_tests(chaos/unit TIMEOUT ${short_limit} DEPENDS troupe_actors)
 target_sources(test_chaos_unit PRIVATE chaos/ledger.cpp)
+
+target_compile_options(test_integration_cluster PRIVATE -O0)  # it only starts programs
+foreach(target test_unit_core test_unit_gcs test_unit_runtime test_unit_sweep test_unit_serve test_unit_train test_unit_data
+               test_integration_cluster troupe_sim test_sim)
+  troupe_batches(${target})
+endforeach()
+target_precompile_headers(test_unit_actors PRIVATE <troupe/troupe.h>)
 
 # Fuzz targets: with a small driver of their own, or LLVM's (clang, -DTROUPE_LIBFUZZER=ON).
 option(TROUPE_LIBFUZZER "Build the fuzz targets for libFuzzer; needs clang" OFF)

@@ -16,6 +16,7 @@ target_link_libraries(troupe PRIVATE troupe_jobs troupe_serve troupe_sweep troup
 target_include_directories(troupe SYSTEM PRIVATE ${CLI11_INCLUDE} ${NLOHMANN_INCLUDE})
 target_compile_options(troupe PRIVATE -Wno-array-bounds)  # g++ 12, of KJ's lambdas without members
 troupe_precompile(troupe <CLI/CLI.hpp> <nlohmann/json.hpp> <capnp/rpc-twoparty.h> <kj/async-io.h>)
+troupe_batches(troupe)
 if(TROUPE_EXAMPLES OR TROUPE_TESTS)
   add_subdirectory(bench)
 endif()

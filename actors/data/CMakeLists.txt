@@ -8,3 +8,4 @@ target_link_libraries(troupe_data PUBLIC troupe_actors PRIVATE ${SIMDJSON_LIBRAR
                       ${UTF8PROC_LIBRARY} ZLIB::ZLIB)
 set_target_properties(troupe_data PROPERTIES EXPORT_NAME data)
 add_library(troupe::data ALIAS troupe_data)
+troupe_batches(troupe_data)

@@ -10,3 +10,4 @@ target_include_directories(troupe_serve SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${SIM
 target_link_libraries(troupe_serve PUBLIC troupe_actors troupe_settings PRIVATE ${SIMDJSON_LIBRARY})
 set_target_properties(troupe_serve PROPERTIES EXPORT_NAME serve)
 add_library(troupe::serve ALIAS troupe_serve)
+troupe_batches(troupe_serve)

@@ -13,3 +13,4 @@ target_include_directories(troupe_sweep SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${EIG
 target_link_libraries(troupe_sweep PUBLIC troupe_actors troupe_settings)
 set_target_properties(troupe_sweep PROPERTIES EXPORT_NAME sweep)
 add_library(troupe::sweep ALIAS troupe_sweep)
+troupe_batches(troupe_sweep)

@@ -6,3 +6,4 @@ target_include_directories(troupe_train SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${ZST
 target_link_libraries(troupe_train PUBLIC troupe_actors PRIVATE ${ZSTD_LIBRARY})
 set_target_properties(troupe_train PROPERTIES EXPORT_NAME train)
 add_library(troupe::train ALIAS troupe_train)
+troupe_batches(troupe_train)

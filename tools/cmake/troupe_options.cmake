@@ -34,6 +34,11 @@ elseif(TROUPE_SANITIZE STREQUAL "thread")
 elseif(NOT TROUPE_SANITIZE STREQUAL "")
   message(FATAL_ERROR "TROUPE_SANITIZE is '${TROUPE_SANITIZE}': use address or thread, or leave it empty")
 endif()
+# A change of the library links some sixty programs again.
+find_program(TROUPE_MOLD mold)
+if(TROUPE_MOLD AND PROJECT_IS_TOP_LEVEL AND NOT TROUPE_SANITIZE)
+  add_link_options(-fuse-ld=mold)
+endif()
 find_program(TROUPE_CCACHE ccache)
 if(TROUPE_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   # What ccache needs to work with precompiled headers, and for one clone to use what another has compiled.
