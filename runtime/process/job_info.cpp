@@ -8,6 +8,7 @@
 #include "runtime/process/fingerprint.h"
 
 extern char** environ;
+#include "runtime/process/workers_folder.h"
 
 namespace troupe {
 namespace {
@@ -34,8 +35,7 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   }
   auto environment = to.initEnvironment(static_cast<unsigned>(passed.size()));
   for (unsigned i = 0; i < environment.size(); ++i) environment.set(i, passed[i]);
-  std::error_code ignored;
-  to.setDirectory(std::filesystem::current_path(ignored).c_str());
+  to.setDirectory(workers_folder().c_str());
   to.setHostId(self.host_id.c_str());
   to.setPid(::getpid());
 }

@@ -5,7 +5,9 @@
 #include <optional>
 #include <string_view>
 
+#include <filesystem>
 #include "actors/settings/section.h"
+#include "runtime/process/workers_folder.h"
 #include "runtime/worker/worker_start.h"
 #include "tools/troupe/command.h"
 #include "troupe/runtime.h"
@@ -153,6 +155,16 @@ int run_command(int argc, char** argv) {
   return usage_error(app, "no command was given");
 }
 
+// Nodes need not have the folder in which a command is typed, and gateways outlive it.
+void let_workers_begin_anywhere() {
+  workers_folder() = "/";
+  for (const char* name : {"TROUPE_HOME", "TROUPE_BLOBS", "TMPDIR"}) {
+    std::error_code gone;
+    const char* given = std::getenv(name);
+    if (given != nullptr && *given != 0) ::setenv(name, std::filesystem::absolute(given, gone).c_str(), 1);
+  }
+}
+
 }  // namespace
 
 ProgramArguments& program_arguments() {
@@ -180,5 +192,6 @@ int main(int argc, char** argv) {
     troupe::Runtime(argc, argv);
   // The node agent starts workers of programs that cannot be forked through this executable.
   if (troupe::enter_worker_role()) return troupe::tools::kUsage;
+  troupe::tools::let_workers_begin_anywhere();
   return troupe::tools::run_command(argc, argv);
 }
