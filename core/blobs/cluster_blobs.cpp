@@ -3,6 +3,7 @@
 #include <functional>
 #include <thread>
 
+#include "core/blobs/fetch.h"
 #include "core/config/head_connection.h"
 #include "core/control/kj_error.h"
 #include "core/control/loop.h"
@@ -12,17 +13,17 @@ namespace troupe {
 namespace {
 
 using Store = wire::BlobStore::Client;
-using Work = std::function<Result<void>(Store&, ControlLoop&)>;
+using Work = std::function<Result<void>(wire::Door::Client&, ControlLoop&)>;
 
 // On a thread of its own, since the caller's may have an event loop already.
-Result<void> with_store(const Work& work) {
+Result<void> with_head(const Work& work) {
   Result<void> out;
   std::thread([&] {
     try {
       ControlLoop loop;
       auto head = find_head(loop, {}).wait(loop.scope());
-      Store store = head->bootstrap().castAs<wire::Door>().blobsRequest().send().getStore();
-      out = work(store, loop);
+      auto door = head->bootstrap().castAs<wire::Door>();
+      out = work(door, loop);
     } catch (const kj::Exception& failure) {
       out = error_of(failure);
     }
@@ -49,28 +50,13 @@ Result<void> send(const BlobFolder& from, const std::string& blob, Store& store,
 }  // namespace
 
 Result<void> ClusterBlobs::fetch(const std::string& blob) const {
-  return with_store([&](Store& store, ControlLoop& loop) -> Result<void> {
-    auto writer = here_.write();
-    if (!writer) return writer.error();
-    for (std::uint64_t at = 0;;) {
-      auto request = store.readRequest();
-      request.setBlob(blob.c_str());
-      request.setAt(at);
-      auto answer = request.send().wait(loop.scope());
-      auto bytes = answer.getBytes();
-      if (auto done = writer->add({bytes.asChars().begin(), bytes.size()}); !done) return done.error();
-      at += bytes.size();
-      if (answer.getLast()) break;
-    }
-    auto came = writer->end();
-    if (!came) return came.error();
-    if (*came != blob) return Error(ErrorKind::mismatch, "the blob " + blob + " is damaged at the head");
-    return {};
-  });
+  return with_head(
+      [&](wire::Door::Client& head, ControlLoop& loop) { return fetch_blob(loop, head, blob, here_); });
 }
 
 Result<void> ClusterBlobs::share(const std::string& name, const std::vector<std::string>& blobs) const {
-  return with_store([&](Store& store, ControlLoop& loop) -> Result<void> {
+  return with_head([&](wire::Door::Client& head, ControlLoop& loop) -> Result<void> {
+    Store store = head.blobsRequest().send().getStore();
     auto fill = [&](auto list) {
       for (unsigned i = 0; i < list.size(); ++i) list.set(i, blobs[i].c_str());
     };
@@ -88,7 +74,8 @@ Result<void> ClusterBlobs::share(const std::string& name, const std::vector<std:
 }
 
 Result<void> ClusterBlobs::unshare(const std::string& name) const {
-  return with_store([&](Store& store, ControlLoop& loop) -> Result<void> {
+  return with_head([&](wire::Door::Client& head, ControlLoop& loop) -> Result<void> {
+    Store store = head.blobsRequest().send().getStore();
     auto drop = store.dropRequest();
     drop.setName(name.c_str());
     drop.send().wait(loop.scope());

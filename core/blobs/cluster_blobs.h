@@ -1,5 +1,5 @@
 // The files that the head of the current cluster keeps for all nodes. What a machine lacks it fetches from
-// there, and keeps it in its own folder.
+// there or from other nodes (fetch.h), and keeps it in its own folder.
 //
 // Thread: any that may wait; each call makes a connection of its own. Errors: unavailable, not_found.
 #pragma once

@@ -3,10 +3,16 @@
 
 using Cxx = import "/capnp/c++.capnp";
 using Cluster = import "cluster.capnp";
+using Objects = import "objects.capnp";
 $Cxx.namespace("troupe::wire");
 
 interface Door extends(Cluster.Head) {
   # The bootstrap capability of the head's port.
+  blobs @0 () -> (store :BlobStore);
+}
+
+interface NodeDoor extends(Objects.ObjectPeer) {
+  # The bootstrap capability of a node's port for other nodes.
   blobs @0 () -> (store :BlobStore);
 }
 

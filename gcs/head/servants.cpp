@@ -2,8 +2,8 @@
 
 #include "gcs/head/cancellation.h"
 
+#include "core/blobs/blob_servant.h"
 #include "core/control/kj_error.h"
-#include "gcs/head/blob_servant.h"
 #include "gcs/head/views.h"
 #include "gcs/head/wire.h"
 

@@ -1,5 +1,6 @@
 #include "runtime/objects/process_servant.h"
 
+#include "core/blobs/blob_servant.h"
 #include "core/control/kj_error.h"
 #include "runtime/objects/wire_objects.h"
 
@@ -151,6 +152,11 @@ kj::Promise<void> ProcessServant::cancel(CancelContext context) {
 
 PeerServant::~PeerServant() noexcept(false) {
   if (auto state = state_.lock(); state && from_) state->peers().went(from_);
+}
+
+kj::Promise<void> PeerServant::blobs(BlobsContext context) {
+  context.getResults().setStore(kj::heap<BlobServant>());
+  return kj::READY_NOW;
 }
 
 kj::Promise<void> PeerServant::hello(HelloContext context) {

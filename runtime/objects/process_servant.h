@@ -6,6 +6,7 @@
 
 #include <memory>
 
+#include "core/protocol/blobs.capnp.h"
 #include "core/protocol/objects.capnp.h"
 #include "runtime/objects/object_state.h"
 
@@ -28,10 +29,11 @@ class ProcessServant final : public wire::ObjectStore::Server {
   StoreCore::Process process_ = 0;
 };
 
-class PeerServant final : public wire::ObjectPeer::Server {
+class PeerServant final : public wire::NodeDoor::Server {
  public:
   explicit PeerServant(std::weak_ptr<ObjectState> state) : state_(std::move(state)) {}
   ~PeerServant() noexcept(false);
+  kj::Promise<void> blobs(BlobsContext context) override;
   kj::Promise<void> hello(HelloContext context) override;
   kj::Promise<void> borrow(BorrowContext context) override;
   kj::Promise<void> give(GiveContext context) override;

@@ -1,4 +1,4 @@
-// The files that the head keeps for all nodes: those of its own user's folder of blobs (core/blobs).
+// The files that the head keeps for all nodes, or a node has fetched: its own user's folder of blobs.
 //
 // Owner: the peers that hold the capability. Thread: the control thread; files are read and written on
 // another.
@@ -8,7 +8,7 @@
 
 #include "core/protocol/blobs.capnp.h"
 
-namespace troupe::gcs {
+namespace troupe {
 
 class BlobServant final : public wire::BlobStore::Server {
  public:
@@ -26,4 +26,4 @@ class BlobServant final : public wire::BlobStore::Server {
   std::shared_ptr<Store> store_;
 };
 
-}  // namespace troupe::gcs
+}  // namespace troupe

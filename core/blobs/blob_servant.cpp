@@ -1,5 +1,7 @@
-#include "gcs/head/blob_servant.h"
+#include "core/blobs/blob_servant.h"
 
+#include <atomic>
+#include <ctime>
 #include <optional>
 #include <string>
 #include <vector>
@@ -8,13 +10,21 @@
 #include "core/control/background.h"
 #include "core/control/kj_error.h"
 
-namespace troupe::gcs {
+namespace troupe {
 namespace {
 
 std::vector<std::string> strings(capnp::List<capnp::Text>::Reader from) {
   std::vector<std::string> out;
   for (auto one : from) out.emplace_back(one.begin(), one.size());
   return out;
+}
+
+// It looks at every file, so not after each name.
+void collect_now_and_then(const BlobFolder& folder) {
+  constexpr std::time_t kEvery = 3600;
+  static std::atomic<std::time_t> last{0};
+  if (std::time_t period = std::time(nullptr) / kEvery; last.exchange(period) != period)
+    (void)folder.collect({});
 }
 
 }  // namespace
@@ -133,9 +143,10 @@ kj::Promise<void> BlobServant::drop(DropContext context) {
         if (!all) return all.error();
         for (const auto& [one, blob] : *all) (void)folder.unbind(one);
         (void)folder.unbind("shared/" + name);
+        collect_now_and_then(folder);
         return true;
       })
       .ignoreResult();
 }
 
-}  // namespace troupe::gcs
+}  // namespace troupe
