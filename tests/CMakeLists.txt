@@ -162,7 +162,7 @@ set_tests_properties(Diagnostics.ClassesOfEveryPublicName PROPERTIES TIMEOUT ${s
 add_test(NAME House.Layers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/house/check_layers.py)
 
 # Serving, as its clients see it, and what the guides tell their readers to do.
-foreach(test Clients Doors Everyday Formats Life Machines Replicas)
+foreach(test Clients Doors Everyday Folders Formats Life Machines Plain Replicas)
   string(TOLOWER ${test} file)
   add_test(NAME Serve.${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ${file}_test.py)
   set_tests_properties(Serve.${test} PROPERTIES TIMEOUT ${long_limit} LABELS serve SKIP_RETURN_CODE 77)
@@ -195,6 +195,11 @@ endforeach()
 add_test(NAME Examples.Queue COMMAND ${CMAKE_COMMAND} -E env "PATH=${troupe_BINARY_DIR}/bin:$ENV{PATH}"
                                      troupe run --local --nodes 2 --cpus 4 /usr/bin/python3 ${troupe_SOURCE_DIR}/examples/queue/share.py)
 set_tests_properties(Jobs.jobs Jobs.queues Examples.Queue PROPERTIES TIMEOUT ${long_limit})
+foreach(file python scikit)
+  add_test(NAME Examples.Sweep.${file} COMMAND troupe run --local --cpus 2 $<TARGET_FILE:troupe> sweep run
+           ${troupe_SOURCE_DIR}/examples/sweep_digits/${file}.yaml --trials 2)
+  set_tests_properties(Examples.Sweep.${file} PROPERTIES TIMEOUT ${long_limit} PASS_REGULAR_EXPRESSION "best accuracy: 0.* 0 failed")
+endforeach()
 foreach(guide autoscaling jobs serving slurm sweeps)
   add_test(NAME Guides.${guide} COMMAND ${troupe_SOURCE_DIR}/docs/guides/run ${troupe_SOURCE_DIR}/docs/guides/${guide}.md
            ${troupe_BINARY_DIR}/bin)

@@ -10,8 +10,8 @@
 #include <filesystem>
 #include <optional>
 
+#include "actors/folders/tree.h"
 #include "actors/jobs/job_keeper.h"
-#include "actors/jobs/tree.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
 #include "troupe/gang.h"
@@ -41,7 +41,7 @@ class Copy {
     if (::mkdtemp(path_.data()) == nullptr)
       throw_failure(system_error(errno, "cannot make the folder " + path_));
     Blobs blobs;
-    unpack(blobs, tree, path_);
+    folders::unpack(blobs, tree, path_);
   }
   ~Copy() {
     std::error_code none;

@@ -2,11 +2,13 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cmath>
 #include <filesystem>
 #include <iterator>
 
 #include "actors/sweep/folder.h"
+#include "actors/sweep/parcels.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 
@@ -25,9 +27,9 @@ double now() {
 
 Conductor::Conductor(const std::string& folder, bool goes_on) : folder_(folder) {
   if (::access(journal_of(folder).c_str(), R_OK) != 0)
-    throw_failure(
-        Error(ErrorKind::not_found, "there is no sweep in " + folder +
-                                        ", as seen from here: its folder must lie where all nodes see it"));
+    throw_failure(Error(ErrorKind::not_found, "there is no sweep in " + folder +
+                                                  ", as seen from here: a node must see its folder, such as "
+                                                  "`troupe node --cpus 0` on its machine"));
   journal_ = std::make_unique<RecordFile>(journal_of(folder), kJournalKind, [this](std::string_view text) {
     Record record = decode_record(text);
     if (record.kind == Record::Kind::plan && !plan_) {
@@ -134,9 +136,35 @@ void Conductor::close(const std::string& why) {
   state_->apply(record);
 }
 
+bool Conductor::is_still_run(std::uint32_t trial, std::uint32_t attempt) const {
+  return std::any_of(active_.begin(), active_.end(), [&](const auto& one) {
+    return one.second.trial == trial && one.second.attempt < attempt;
+  });
+}
+
+std::string Conductor::lend_program() {
+  if (program_.empty()) program_ = Parcels(folder_).send_program(plan_->folder);
+  return program_;
+}
+
+std::string Conductor::lend_trial(std::uint32_t worker) {
+  auto active = active_.find(worker);
+  if (active == active_.end()) return {};  // an earlier conductor's: it is stopped with its first report
+  active->second.is_lent = true;
+  return Parcels(folder_).send_trial(active->second.trial, folder_of(folder_, active->second.trial));
+}
+
+void Conductor::take_back(std::uint32_t worker, const std::string& parcel) {
+  auto active = active_.find(worker);
+  if (active == active_.end()) return;
+  Parcels(folder_).receive_trial(active->second.trial, parcel, folder_of(folder_, active->second.trial));
+}
+
 View Conductor::view() {
   if (state_->over() && state_->closed().empty()) close(kDone);
   View out = view_of(*plan_, *state_, curves_);
+  for (const auto& [worker, active] : active_) out.over = out.over && !active.is_lent;
+  if (out.over && !std::exchange(program_, {}).empty()) Parcels(folder_).drop_all();
   out.news = std::exchange(news_, {});
   if (auto time = std::chrono::steady_clock::now(); time - synced_ > std::chrono::seconds(1) || out.over) {
     journal_->sync();

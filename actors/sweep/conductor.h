@@ -35,6 +35,13 @@ class Conductor {
   View view();
   void close(const std::string& why);
 
+  // A trial that was paused may be promoted while its last worker still saves.
+  bool is_still_run(std::uint32_t trial, std::uint32_t attempt) const;  // in an earlier attempt
+  // For nodes that do not see the folders: parcels (parcels.h). The sweep is not over while one is lent.
+  std::string lend_program();
+  std::string lend_trial(std::uint32_t worker);
+  void take_back(std::uint32_t worker, const std::string& parcel);
+
   const Plan& plan() const { return *plan_; }
   const SweepState& state() const { return *state_; }
 
@@ -45,8 +52,10 @@ class Conductor {
 
   struct Active {
     std::uint32_t trial, attempt;
+    bool is_lent = false;
   };
   std::string folder_;
+  std::string program_;  // its parcel, once somebody has needed it
   std::unique_ptr<Plan> plan_;
   std::unique_ptr<SweepState> state_;
   std::unique_ptr<RecordFile> journal_;
@@ -65,4 +74,6 @@ inline constexpr auto troupe::actor<troupe::sweep::Conductor> =
     troupe::describe<troupe::sweep::Conductor>("troupe::sweep::Conductor")
         .constructor<std::string>()
         .methods<&troupe::sweep::Conductor::hear, &troupe::sweep::Conductor::lost,
-                 &troupe::sweep::Conductor::view, &troupe::sweep::Conductor::close>();
+                 &troupe::sweep::Conductor::view, &troupe::sweep::Conductor::close,
+                 &troupe::sweep::Conductor::is_still_run, &troupe::sweep::Conductor::lend_program,
+                 &troupe::sweep::Conductor::lend_trial, &troupe::sweep::Conductor::take_back>();

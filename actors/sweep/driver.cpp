@@ -33,6 +33,27 @@ bool is_at_fault(const Plan& plan, const Error& death) {
   return plan.command.empty() && has_ended && !was_killed;
 }
 
+// One that sees the sweep's folder. Where all do it is bound to none, and outlives each.
+std::string conductors_node(const std::string& folder, const Plan& plan) {
+  std::vector<NodeDescription> all = nodes();
+  std::erase_if(all, [](const NodeDescription& node) { return !node.alive; });
+  if (all.size() < 2) return plan.needs.node;
+  std::vector<Future<bool>> answers;
+  answers.reserve(all.size());
+  for (const NodeDescription& node : all)
+    answers.push_back(submit<&sees>(FunctionOptions().cpus(0).node(node.name).retries(0).deadline(10s),
+                                    journal_of(folder)));
+  std::string seeing, blind;
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    try {
+      (answers[i].get() ? seeing : blind) = all[i].name;
+    } catch (const Failure&) {
+      continue;  // it is drained, or has gone since
+    }
+  }
+  return blind.empty() ? plan.needs.node : seeing;
+}
+
 }  // namespace
 
 detail::Launch launch_programs() {
@@ -50,7 +71,7 @@ Driver::Driver(std::string folder, detail::Launch launch)
       plan_(read_plan(decode_record(source_).source)),
       began_(Clock::now()) {
   ActorOptions options;
-  options.max_restarts(10).within(10min).node(plan_.needs.node);
+  options.max_restarts(10).within(10min).node(conductors_node(folder_, plan_));
   conductor_ = spawn<Conductor>(options, folder_);
 }
 

@@ -34,10 +34,16 @@ std::string usual_folder() {
   return "sweeps/" + fs::read_symlink("/proc/self/exe", none).filename().string();
 }
 
-Outcome drive(const std::string& folder, const detail::Launch& launch) {
+// `is_watched`: by `troupe sweep run`, which ends this program when it is to stop.
+Outcome drive(const std::string& folder, const detail::Launch& launch, bool is_watched) {
   Driver driver(folder, launch);
   auto pause = std::chrono::milliseconds(2);
   while (!driver.turn().over) {
+    if (!is_watched && is_asked_to_stop(folder)) {
+      driver.interrupt();
+      throw_failure(
+          Error(ErrorKind::cancelled, "the sweep in " + folder + " was stopped: run this again to go on"));
+    }
     std::this_thread::sleep_for(pause);
     pause = std::min(pause * 2, std::chrono::milliseconds(200));
   }
@@ -91,8 +97,8 @@ namespace detail {
 void run_functions(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
                    const std::string& folder, void (*function)(Trial&)) {
   run_trials(conductor, worker, source, folder,
-             [&](const Plan& plan, const Assignment& assignment, Link& link) {
-               Trial trial(plan, assignment, folder, link);
+             [&](const Plan& plan, const std::string& here, const Assignment& assignment, Link& link) {
+               Trial trial(plan, assignment, here, link);
                try {
                  function(trial);
                  bool was_cut = context().cancelled();
@@ -115,7 +121,8 @@ Outcome run(const std::string& text, const std::string& folder, const Launch& la
     throw_failure(
         Error(ErrorKind::already_exists,
               path + " has another sweep: name another folder with Sweep::folder(), or remove this one"));
-  return drive(path, launch);
+  (void)is_asked_to_stop(path);  // of an earlier time
+  return drive(path, launch, false);
 }
 
 bool run_asked(const Launch& launch) {
@@ -123,7 +130,7 @@ bool run_asked(const Launch& launch) {
   if (folder == nullptr) return false;
   std::string path = folder;
   ::unsetenv(kAsked);
-  drive(path, launch);
+  drive(path, launch, true);
   return true;
 }
 

@@ -46,6 +46,19 @@ using Values = std::vector<Value>;
 // A piece of text, as JSON: {"text_output": "…"}. False: nobody wants more.
 using OnPiece = std::function<bool(const std::string&)>;
 
+// What a client asks at /NAME or below it, outside of the protocol, and what it gets.
+struct Request {
+  std::string method;
+  std::string path;   // below the deployment's name, decoded: "/" at least
+  std::string query;  // as it was sent
+  std::string type, body;
+};
+struct Response {
+  std::string body;
+  std::string type = "text/plain; charset=utf-8";
+  int status = 200;  // 200 to 599
+};
+
 // A model that is loaded. InvalidArgument and std::invalid_argument are the client's fault, other exceptions
 // its own.
 class Model {
@@ -60,6 +73,8 @@ class Model {
   virtual Values predict(const Values& inputs) = 0;
   // Writes text for a request, {"text_input": "…", "parameters": {…}}, piece by piece.
   virtual void generate(const std::string& request, const OnPiece& on_piece);
+  // Answers at the plain route; without it there is nothing (404).
+  virtual Response handle(const Request& request);
   // Takes microseconds for a row: not worth handing to another thread.
   virtual bool is_quick() const { return false; }
   // False while it cannot answer, and may soon.
@@ -73,6 +88,8 @@ class Model {
 //     return troupe::serve::run_model(model, argc, argv);
 //   }
 int run_model(Model& model, int argc, char** argv);
+// The same for a program that has its plain route alone.
+int run_handler(std::function<Response(const Request&)> handler, int argc, char** argv);
 
 enum class Activation : unsigned char { none, relu, tanh, sigmoid, softmax };
 

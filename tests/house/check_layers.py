@@ -16,7 +16,7 @@ MAY_USE = {
     "examples": {"examples", "actors"},
 }
 # Libraries that users could have written: they see the public headers and themselves.
-ON_PUBLIC_HEADERS = ("actors/data", "actors/settings", "actors/serve", "actors/sweep", "actors/train")
+ON_PUBLIC_HEADERS = ("actors/data", "actors/folders", "actors/settings", "actors/serve", "actors/sweep", "actors/train")
 # They grew together, and nothing may join them.
 KNOWN_CIRCLE = {"runtime/agent", "runtime/call", "runtime/durable", "runtime/lane", "runtime/objects"}
 
@@ -50,8 +50,8 @@ def read_includes(top: pathlib.Path) -> tuple[list[str], Rooms]:
                 if not target:
                     continue
                 own = next((one for one in ON_PUBLIC_HEADERS if name.startswith(one)), None)
-                if own and not used.startswith(("troupe/", "actors/settings/", own)):
-                    wrong.append(f"{name} includes {used}: {own} may use <troupe/…>, actors/settings and itself only")
+                if own and not used.startswith(("troupe/", "actors/folders/", "actors/settings/", own)):
+                    wrong.append(f"{name} includes {used}: {own} may use <troupe/…>, actors/folders, actors/settings and itself only")
                 if target not in allowed:
                     wrong.append(f"{name} includes {used}: {layer} may use {', '.join(sorted(allowed))} only")
                 if room_of(used) != room_of(name):

@@ -4,6 +4,7 @@
 #include <ctime>
 #include <numeric>
 
+#include "actors/serve/model/plain.h"
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/replica/place_replicas.h"
 #include "troupe/errors.h"
@@ -44,7 +45,7 @@ struct Host::Work {
   Clock::time_point came, deadline;
   std::function<bool()> is_unwanted;
   OnOutcome on_outcome;
-  std::function<void()> generate;          // instead of computing the inputs
+  std::function<void()> task;              // instead of computing the inputs
   bool is_late = false, has_left = false;  // under the host's lock
   std::atomic<bool> is_answered{false};    // by its deadline, perhaps, while it is computed
 };
@@ -227,14 +228,30 @@ void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseco
 
 void Host::generate(std::string request, OnPiece on_piece, OnOutcome on_outcome) {
   if (computes_here_) return on_outcome({{}, 400, "this model writes no text"});
+  enqueue_task([this, request = std::move(request),
+                on_piece = std::move(on_piece)] { model_->generate(request, on_piece); },
+               {}, std::move(on_outcome));
+}
+
+void Host::handle(Request request, Response& response, std::function<bool()> is_unwanted,
+                  OnOutcome on_outcome) {
+  if (version_.format == "dense") {
+    response = model_->handle(request);
+    return on_outcome({});
+  }
+  enqueue_task([this, inputs = to_values(std::move(request)),
+                &response] { response = to_response(model_->predict(inputs)); },
+               std::move(is_unwanted), std::move(on_outcome));
+}
+
+void Host::enqueue_task(std::function<void()> task, std::function<bool()> is_unwanted, OnOutcome on_outcome) {
   auto work = std::make_shared<Work>();
   work->came = Clock::now();
   work->deadline = work->came + std::chrono::milliseconds(deployment_.timeout_ms);
   work->priority = UINT64_MAX / 2;
   work->on_outcome = std::move(on_outcome);
-  work->generate = [this, request = std::move(request), on_piece = std::move(on_piece)] {
-    model_->generate(request, on_piece);
-  };
+  work->is_unwanted = std::move(is_unwanted);
+  work->task = std::move(task);
   enqueue(work);
 }
 
@@ -290,7 +307,7 @@ void Host::work(std::uint32_t number) {
       Work& work = *found.mapped();
       // Nobody has answered it yet: those who are late are gone from here.
       work.has_left = work.is_unwanted && work.is_unwanted();
-      if (work.generate) work.deadline = Clock::time_point::max();  // each piece has its own
+      if (work.task) work.deadline = Clock::time_point::max();  // each piece has its own
       batch.push_back(found.mapped());
       running_.insert(std::move(found));
     }
@@ -317,13 +334,13 @@ void Host::compute(const std::vector<std::shared_ptr<Work>>& batch) {
       together.push_back(work.get());
   }
   for (Work* work : std::exchange(together, {})) {
-    if (!work->generate) {
+    if (!work->task) {
       together.push_back(work);
       continue;
     }
     Outcome out;
     try {
-      work->generate();
+      work->task();
     } catch (const std::exception& failure) {
       out = describe(failure);
     }

@@ -63,6 +63,9 @@ class Host {
   // Writes text on one of the model's threads; told when it ends, with an empty `why`, or why it did not.
   void generate(std::string request, OnPiece on_piece, OnOutcome on_outcome);
 
+  // The plain route: `response` is filled in before a good outcome is told.
+  void handle(Request request, Response& response, std::function<bool()> is_unwanted, OnOutcome on_outcome);
+
   // One more request would be refused: it need not even be read.
   bool is_full() const { return is_full_.load(std::memory_order_relaxed); }
 
@@ -87,6 +90,7 @@ class Host {
   std::string check(const Values& outputs) const;
   Outcome run(const Values& inputs);
   void finish(Work& work, Outcome outcome);
+  void enqueue_task(std::function<void()> task, std::function<bool()> is_unwanted, OnOutcome on_outcome);
   void enqueue(const std::shared_ptr<Work>& work);
 
   ModelVersion version_;

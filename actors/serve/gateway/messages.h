@@ -34,7 +34,7 @@ struct Deployment {
   std::int64_t batch_rows = 0, batch_delay_us = 0;
   std::uint32_t queue = 1000;
   std::int64_t timeout_ms = 30'000;
-  std::string python = "python3";  // the interpreter of Python models
+  std::string python;  // the interpreter; empty: python3, and that only where the build has no backend
   // What the cluster reserves for each replica; nothing: they run beside the gateway.
   double cpus = 0, gpus = 0, memory = 0;
   std::string node;  // the only one that may have them

@@ -13,7 +13,7 @@
 namespace troupe::serve {
 
 struct ModelOptions {
-  std::string python = "python3";              // the interpreter of Python models
+  std::string python;                          // as in Deployment
   std::chrono::milliseconds patience{30'000};  // with an answer of a model in another process
 };
 // InvalidArgument: this build cannot serve such a model; the message says what is missing.

@@ -63,7 +63,7 @@ ServePlan read_plan(const std::string& text, const std::string& file) {
   YamlNode tree = settings::parse_yaml(settings::to_utf8(text), file);
   Section all(tree, file, "a deployment");
   all.expect({"name", "model", "traffic", "shadow", "replicas", "autoscaling", "batching", "queue", "timeout",
-              "python", "cpus", "gpus", "memory", "node"});
+              "backend", "python", "cpus", "gpus", "memory", "node"});
   ServePlan out;
   out.model = all.text("model");
   if (out.model.empty()) all.fail("model is missing: which one is to be served?");
@@ -82,7 +82,9 @@ ServePlan read_plan(const std::string& text, const std::string& file) {
   check_name(to.name, "what clients call a model");
   to.replicas = static_cast<std::uint32_t>(all.integer("replicas", 1, 1, 1000));
   if (all.has("autoscaling")) to.scaling = read_scaling(all.section("autoscaling", "autoscaling"));
-  to.python = interpreter(all.text("python", "python3"), file);
+  if (all.has("backend"))
+    out.backend = all.choice("backend", {"dense", "program", "python", "torchscript", "onnx"});
+  to.python = interpreter(all.text("python", out.backend == "python" ? "python3" : ""), file);
   to.cpus = all.number("cpus", 0);
   to.gpus = all.number("gpus", 0);
   if (to.cpus < 0 || to.gpus < 0) all.fail("what a replica needs cannot be below 0");
@@ -104,6 +106,12 @@ Deployment resolve(const ServePlan& plan, const Registry& registry) {
   Deployment out = plan.deployment;
   auto share = [&](const std::string& which, std::uint32_t percent) -> VersionShare {
     ModelVersion version = registry.find(which);
+    bool python_reads_it = version.format == "onnx" || version.format == "torchscript";
+    if (!plan.backend.empty() && plan.backend != version.format &&
+        !(plan.backend == "python" && python_reads_it))
+      throw_failure(Error(ErrorKind::invalid_argument, version.name() + " has the format " + version.format +
+                                                           ", which the backend " + plan.backend +
+                                                           " does not serve: leave out `backend`"));
     return {version.record, version.number, percent};
   };
   if (plan.traffic.empty()) out.versions.push_back(share(plan.model, 100));

@@ -16,6 +16,7 @@ namespace troupe::serve {
 struct ServePlan {
   Deployment deployment;  // without its versions
   std::string model;      // as Registry::find() takes it
+  std::string backend;    // empty: as its files say
   using Shares = std::vector<std::pair<std::string, std::uint32_t>>;
   Shares traffic, shadow;  // labels or numbers of versions, and percents
 };

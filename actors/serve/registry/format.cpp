@@ -22,23 +22,23 @@ const ModelFile& program_of(const std::vector<ModelFile>& files) {
 }
 
 std::string format_of(const std::vector<ModelFile>& files, Blobs& blobs) {
-  for (const ModelFile& file : files) {
+  // Code goes before the weights that lie beside it.
+  constexpr std::string_view kElf = "\177ELF";
+  const ModelFile& program = program_of(files);
+  std::string begin(kDenseMark.size(), 0);
+  std::ifstream(blobs.path(program.blob), std::ios::binary)
+      .read(begin.data(), static_cast<std::streamsize>(begin.size()));
+  for (const ModelFile& file : files)
     if (file.path == "model.py" || (files.size() == 1 && ends_with(file.path, ".py"))) return "python";
+  if (begin.starts_with(kElf) && (files.size() == 1 || program.path == kProgram)) return "program";
+  for (const ModelFile& file : files) {
     if (files.size() == 1 && (ends_with(file.path, ".joblib") || ends_with(file.path, ".pkl")))
       return "python";
     if (ends_with(file.path, ".onnx")) return "onnx";
     if (ends_with(file.path, ".pt") || ends_with(file.path, ".ts")) return "torchscript";
+    if (files.size() == 1 && ends_with(file.path, ".pth")) return "torchscript";
   }
-  constexpr std::string_view kElf =
-      "\x7f"
-      "ELF";
-  const ModelFile& program = program_of(files);
-  std::ifstream in(blobs.path(program.blob), std::ios::binary);
-  std::string begin(kDenseMark.size(), 0);
-  in.read(begin.data(), static_cast<std::streamsize>(begin.size()));
-  if (begin.compare(0, kElf.size(), kElf) == 0 && (files.size() == 1 || program.path == kProgram))
-    return "program";
-  return in && begin == kDenseMark ? "dense" : "files";
+  return begin == kDenseMark ? "dense" : "files";
 }
 
 }  // namespace troupe::serve

@@ -1,8 +1,15 @@
 #include "actors/sweep/trial/worker.h"
 
-#include <filesystem>
+#include <unistd.h>
 
+#include <filesystem>
+#include <optional>
+#include <thread>
+
+#include "actors/folders/temporary.h"
+#include "actors/folders/tree.h"
 #include "actors/sweep/folder.h"
+#include "actors/sweep/parcels.h"
 #include "actors/sweep/trial/program_trial.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
@@ -10,36 +17,82 @@
 namespace troupe::sweep {
 namespace {
 
-constexpr std::chrono::seconds kTurn{10};
+constexpr std::chrono::seconds kTurn{10}, kLongestSave{600};
+constexpr int kTurnsForACopy = 20;  // so that copying takes a twentieth at most
 
-void expect_visible(const std::string& path, const char* what) {
-  if (std::filesystem::exists(path)) return;
-  throw_failure(Error(ErrorKind::invalid_argument,
-                      "the node " + context().node_name() + " does not see " + what + ", " + path +
-                          ": put it where all nodes see it, or name a node that does with troupe.node"));
+// The sweep's folder and the program's, on a node that does not see them.
+class Copies {
+ public:
+  Copies(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& folder, Plan& plan)
+      : conductor_(conductor), worker_(worker), parcels_(folder) {
+    if (plan.command.empty()) return;  // trials are functions of this program
+    std::string copy = place_.path() + "/program";
+    std::filesystem::create_directory(copy);
+    Blobs blobs;
+    blobs.collect();
+    try {
+      folders::unpack(blobs, conductor_.call<&Conductor::lend_program>().get(), copy);
+    } catch (const ActorError& refusal) {
+      throw_failure(
+          Error(ErrorKind::invalid_argument,
+                "the node " + context().node_name() +
+                    " does not see the sweep's folders, and cannot get a copy: " + refusal.error().message));
+    }
+    if (plan.program.starts_with(plan.folder + "/")) plan.program.replace(0, plan.folder.size(), copy);
+    plan.folder = copy;
+  }
+
+  void run(const Plan& plan, const Assignment& trial, Link& link, const RunTrial& run) {
+    std::string own = folder_of(place_.path(), trial.trial);
+    parcels_.receive_trial(trial.trial, conductor_.call<&Conductor::lend_trial>(worker_).get(), own);
+    run(plan, place_.path(), trial, link);
+    try {
+      conductor_.call<&Conductor::take_back>(worker_, parcels_.send_trial(trial.trial, own)).get();
+    } catch (const Cancelled&) {  // that cuts off one wait; what the trial has saved is still wanted
+      conductor_.call<&Conductor::take_back>(worker_, parcels_.send_trial(trial.trial, own)).get();
+    }
+    std::filesystem::remove_all(own);
+  }
+
+ private:
+  const Handle<Conductor>& conductor_;
+  std::uint32_t worker_;
+  Parcels parcels_;
+  folders::TemporaryFolder place_;
+};
+
+void wait_for_earlier_attempts(const Handle<Conductor>& conductor, const Assignment& trial) {
+  auto end = std::chrono::steady_clock::now() + kLongestSave;
+  while (trial.attempt > 1 && std::chrono::steady_clock::now() < end &&
+         conductor.call<&Conductor::is_still_run>(trial.trial, trial.attempt).get())
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
 }
 
 }  // namespace
 
+bool sees(const std::string& path) { return ::access(path.c_str(), R_OK) == 0; }
+
 void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
                 const std::string& folder, const RunTrial& run) {
-  PlanSource read = decode_record(source).source;
-  expect_visible(journal_of(folder), "the sweep's folder");
-  expect_visible(read.folder, "the program's folder");
-  Plan plan = read_plan(read);
+  auto began = std::chrono::steady_clock::now();
+  Plan plan = read_plan(decode_record(source).source);
+  std::optional<Copies> copies;
+  if (!sees(journal_of(folder)) || !sees(plan.folder)) copies.emplace(conductor, worker, folder, plan);
+  auto end = began + kTurn + kTurnsForACopy * (std::chrono::steady_clock::now() - began);
   Link link(conductor, worker, plan.stopping.kind != Stopping::Kind::none);
-  auto end = std::chrono::steady_clock::now() + kTurn;
   for (Assignment trial = link.next(); trial.trial != 0; trial = link.next()) {
-    run(plan, trial, link);
+    wait_for_earlier_attempts(conductor, trial);
+    if (copies)
+      copies->run(plan, trial, link, run);
+    else
+      run(plan, folder, trial, link);
     if (context().cancelled() || std::chrono::steady_clock::now() > end) return link.close();
   }
 }
 
 void run_programs(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
                   const std::string& folder) {
-  run_trials(conductor, worker, source, folder, [&](const Plan& plan, const Assignment& trial, Link& link) {
-    run_program(plan, folder, trial, link);
-  });
+  run_trials(conductor, worker, source, folder, run_program);
 }
 
 }  // namespace troupe::sweep

@@ -1,7 +1,7 @@
 // The functions that run a sweep's trials on whatever node has room, one after the other.
 //
 // Each comes back after a while, so that other programs get their turn, or when there is nothing to do.
-// Throws InvalidArgument when the node does not see the sweep's folders.
+// Where the node does not see the sweep's folders they work in copies; InvalidArgument: these are too large.
 #pragma once
 
 #include <cstdint>
@@ -14,8 +14,10 @@
 
 namespace troupe::sweep {
 
-// `source`: the journal's first record, which has the plan.
-using RunTrial = std::function<void(const Plan&, const Assignment&, Link&)>;
+bool sees(const std::string& path);  // this node does
+
+// `source`: the journal's first record, which has the plan. `run` gets the sweep's folder on this node.
+using RunTrial = std::function<void(const Plan&, const std::string&, const Assignment&, Link&)>;
 void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
                 const std::string& folder, const RunTrial& run);
 // Those that are commands.

@@ -6,8 +6,8 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "actors/folders/tree.h"
 #include "actors/jobs/job_keeper.h"
-#include "actors/jobs/tree.h"
 #include "tools/troupe/duration_option.h"
 #include "tools/troupe/job/plan_file.h"
 #include "tools/troupe/job/visit.h"
@@ -99,7 +99,7 @@ int submit(Options options) {
                                      .durable(Durable().journal(JournalPlace::store())));
   if (options.ships) {
     Blobs blobs;
-    jobs::Tree tree = jobs::pack(blobs, plan.folder);
+    folders::Tree tree = folders::pack(blobs, plan.folder);
     blobs.share("jobs/" + std::to_string(number), tree.blobs);
     plan.tree = tree.blob;
   }

@@ -60,7 +60,6 @@ void print_end(const sweep::View& view, const sweep::Plan& plan, const std::stri
 }
 
 int conduct_programs(const std::string& folder) {
-  (void)sweep::is_asked_to_stop(folder);  // of an earlier time
   Runtime runtime(program_arguments().count, program_arguments().values);
   for (int number : {SIGINT, SIGTERM}) ::signal(number, [](int which) { interruption = which; });
   sweep::Driver driver(fs::absolute(folder).string(), sweep::launch_programs());
@@ -108,6 +107,7 @@ int watch_program(const std::string& folder, const sweep::Plan& plan) {
     });
     all.look();
     display.show(all.view());
+    if (sweep::is_asked_to_stop(folder)) interruption = SIGTERM;
     if (interruption != 0 && !std::exchange(is_ending, true)) program.end();
   }
   display.end();
@@ -125,6 +125,7 @@ int watch_program(const std::string& folder, const sweep::Plan& plan) {
 
 int conduct(const std::string& folder) {
   sweep::Plan plan = sweep::read_plan(sweep::decode_record(sweep::plan_record(folder)).source);
+  (void)sweep::is_asked_to_stop(folder);  // of an earlier time
   return plan.command.empty() ? watch_program(folder, plan) : conduct_programs(folder);
 }
 

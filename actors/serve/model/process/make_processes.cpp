@@ -3,9 +3,9 @@
 #include <filesystem>
 #include <fstream>
 
+#include "actors/folders/temporary.h"
 #include "actors/serve/model/process/model_process.h"
 #include "actors/serve/model/process/runner.h"
-#include "actors/serve/model/process/temporary.h"
 #include "actors/serve/registry/format.h"
 
 namespace troupe::serve {
@@ -14,7 +14,7 @@ namespace fs = std::filesystem;
 
 WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const ModelOptions& options) {
   // The files stay where they are; the folder names them.
-  auto place = std::make_shared<TemporaryFolder>();
+  auto place = std::make_shared<folders::TemporaryFolder>();
   const std::string& folder = place->path();
   ProcessOptions how{{}, folder, version.model, options.patience};
   for (const ModelFile& file : version.files) {
@@ -22,15 +22,19 @@ WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const
     fs::create_directories(at.parent_path());
     fs::create_symlink(blobs.path(file.blob), at);
   }
+  std::error_code none;
+  fs::path backend = fs::read_symlink("/proc/self/exe", none).parent_path() / ("troupe-" + version.format);
   if (version.format == "program") {
     // A copy, since blobs are no programs.
     std::string program = folder + "/.program";
     fs::copy_file(blobs.path(program_of(version.files).blob), program);
     fs::permissions(program, fs::perms::owner_all);
     how.command = {program};
+  } else if (options.python.empty() && fs::exists(backend, none)) {
+    how.command = {backend};
   } else {
     std::ofstream(folder + "/.runner.py") << kPythonRunner;
-    how.command = {options.python, "-u", folder + "/.runner.py"};
+    how.command = {options.python.empty() ? "python3" : options.python, "-u", folder + "/.runner.py"};
   }
   return
       [place, how](const std::stop_token& unwanted) { return std::make_unique<ModelProcess>(how, unwanted); };

@@ -10,8 +10,9 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
+#include "actors/folders/temporary.h"
+#include "actors/serve/model/plain.h"
 #include "actors/serve/model/process/shared_memory.h"
-#include "actors/serve/model/process/temporary.h"
 #include "actors/serve/protocol/bad_request.h"
 #include "troupe/errors.h"
 #include "troupe/program.h"
@@ -38,7 +39,7 @@ std::vector<Port> read_ports(const ordered_json& from) {
 }  // namespace
 
 struct ModelProcess::State {
-  TemporaryFolder folder;  // with the socket and the memory
+  folders::TemporaryFolder folder;  // with the socket and the memory
   const std::string& place = folder.path();
   std::string title, line;  // what its output is called, and the last line so far
   bool has_begun = false;
@@ -181,7 +182,7 @@ bool ModelProcess::has_ended() {
 
 Values ModelProcess::predict(const Values& inputs) {
   State& now = *state_;
-  ordered_json question = {{"inputs", now.memory->write(inputs, 0)}};
+  ordered_json question = {{is_plain(inputs) ? "plain" : "inputs", now.memory->write(inputs, 0)}};
   question["end"] = now.memory->end();
   return now.memory->read(now.ask(question).at("outputs"));
 }

@@ -3,6 +3,7 @@
 //
 //   → {"inputs":[{"name","datatype","shape","at"}],"end":N}   at: in the memory; N: where outputs may begin
 //   ← {"outputs":[{"name","datatype","shape","at","size"}]} or {"error":"…","is_input":bool}
+//   → {"plain":[…],"end":N}, answered likewise (model/plain.h)
 //   → {"generate":{…}}, ← {"piece":{…}}, → more or stop, …, ← {"end":true}
 //
 // Owner: a WorkerPool. Thread: one at a time.

@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 #include <stdexcept>
 
+#include "actors/serve/model/plain.h"
 #include "actors/serve/model/process/shared_memory.h"
 #include "actors/serve/protocol/bad_request.h"
 #include "troupe/errors.h"
@@ -76,6 +77,10 @@ void answer(Model& model, const ordered_json& question, SharedMemory& memory, Wo
     return words.say({{"end", true}});
   }
   std::size_t end = question.at("end");
+  if (question.contains("plain")) {
+    Response response = model.handle(to_request(memory.read(question["plain"])));
+    return words.say({{"outputs", memory.write(to_values(std::move(response)), end)}});
+  }
   Values inputs = memory.read(question.at("inputs"));
   words.say({{"outputs", memory.write(model.predict(inputs), end)}});
 }

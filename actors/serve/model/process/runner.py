@@ -8,6 +8,7 @@ What model.py may have:
     def load(folder): ...                     # called once; what it returns is given to predict
     def predict(model, inputs): ...           # {name: array} -> {name: array}, or one array
     def generate(model, request): ...         # {"text_input": …, "parameters": …} -> pieces of text, by yield
+    def handle(model, request): ...           # .method, .path, .query, .type, .body -> text, bytes or JSON[, status]
 """
 
 import importlib.util
@@ -176,8 +177,23 @@ def as_array(value: Any, datatype: str) -> NDArray[Any]:
     return array
 
 
+def handle(code: Any, model: Any, texts: NDArray[Any]) -> list[Any]:
+    """The plain route: body, type and status."""
+    found, status = {"error": "this model has no plain route: ask it under /v2/models"}, 404
+    if hasattr(code, "handle"):
+        method, path, query, kind = (text.decode(errors="replace") for text in texts[:4])
+        said = code.handle(model, SimpleNamespace(method=method, path=path, query=query, type=kind, body=texts[4]))
+        found, status = said if isinstance(said, tuple) else (said, 200)
+    if isinstance(found, (str, bytes)):
+        return [found, "text/plain; charset=utf-8" if isinstance(found, str) else "application/octet-stream", int(status)]
+    return [json.dumps(found, default=lambda array: array.tolist()), "application/json", int(status)]
+
+
 def answer(code: Any, model: Any, memory: Memory, question: dict[str, Any]) -> dict[str, Any]:
     memory.hold(question["end"])
+    if "plain" in question:
+        texts = np.asarray(handle(code, model, memory.array(question["plain"][0])), object)
+        return {"outputs": [memory.put(".plain", texts, question["end"])[0]]}
     found = code.predict(model, {value["name"]: memory.array(value) for value in question["inputs"]})
     if not isinstance(found, dict):
         names = list(getattr(code, "OUTPUTS", {"output": None}))
@@ -201,8 +217,8 @@ def main() -> None:
         words.flush()
 
     code = load_code(folder)
-    if not hasattr(code, "predict") and not hasattr(code, "generate"):
-        sys.exit("model.py has neither predict(model, inputs) nor generate(model, request)")
+    if not any(hasattr(code, name) for name in ("predict", "generate", "handle")):
+        sys.exit("model.py has neither predict(model, inputs) nor generate(model, request) nor handle(model, request)")
     model = code.load(folder) if hasattr(code, "load") else None
     memory = Memory(place + "/memory")
     say({"inputs": getattr(code, "INPUTS", {}), "outputs": getattr(code, "OUTPUTS", {})})

@@ -14,7 +14,7 @@
 
 #include "troupe/blob.h"
 
-namespace troupe::jobs {
+namespace troupe::folders {
 
 struct Tree {
   std::string blob;                // the list
@@ -25,8 +25,12 @@ struct Tree {
 inline constexpr std::uint64_t kMostBytes = std::uint64_t{2} << 30;
 inline constexpr std::size_t kMostFiles = 20'000;
 
-// Leaves out what Git ignores there, and Git's own files. InvalidArgument: it is larger than the limits.
-Tree pack(Blobs& blobs, const std::string& folder);
+// A program's folder: without what Git ignores there, Git's own files, and `left_out`, a path inside of it.
+// InvalidArgument: it is larger than the limits.
+Tree pack(Blobs& blobs, const std::string& folder, const std::string& left_out = "");
+// What a program has made: all of it, of any size. InvalidArgument: it has too many files.
+Tree pack_whole(Blobs& blobs, const std::string& folder);
+// Files of the same name are replaced, others stay.
 void unpack(Blobs& blobs, const std::string& tree, const std::string& folder);
 
-}  // namespace troupe::jobs
+}  // namespace troupe::folders

@@ -1,4 +1,4 @@
-#include "actors/serve/model/process/temporary.h"
+#include "actors/folders/temporary.h"
 
 #include <signal.h>
 #include <unistd.h>
@@ -9,12 +9,12 @@
 
 #include "troupe/errors.h"
 
-namespace troupe::serve {
+namespace troupe::folders {
 namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::string_view kPrefix = "troupe-model-";  // then the process's number
+constexpr std::string_view kPrefix = "troupe-files-";  // then the process's number
 
 void remove_abandoned(const fs::path& in) {
   std::error_code none;
@@ -42,4 +42,4 @@ TemporaryFolder::~TemporaryFolder() {
   fs::remove_all(path_, none);
 }
 
-}  // namespace troupe::serve
+}  // namespace troupe::folders

@@ -1,4 +1,4 @@
-#include "actors/jobs/tree.h"
+#include "actors/folders/tree.h"
 
 #include <stdlib.h>
 
@@ -13,7 +13,7 @@
 #include "troupe/http.h"
 #include "troupe/program.h"
 
-namespace troupe::jobs {
+namespace troupe::folders {
 namespace {
 
 namespace fs = std::filesystem;
@@ -75,9 +75,8 @@ std::set<std::string> ignored_in(const std::string& folder) {
   return out;
 }
 
-std::vector<std::string> files_of(const std::string& folder) {
+std::vector<std::string> files_of(const std::string& folder, const std::set<std::string>& left_out) {
   std::vector<std::string> out;
-  std::set<std::string> left_out = ignored_in(folder);
   for (fs::recursive_directory_iterator at(folder), end; at != end; ++at) {
     std::string path = at->path().lexically_relative(folder).generic_string();
     if (at->path().filename() == ".git" || left_out.count(path) > 0) {
@@ -92,12 +91,10 @@ std::vector<std::string> files_of(const std::string& folder) {
   return out;
 }
 
-}  // namespace
-
-Tree pack(Blobs& blobs, const std::string& folder) {
+Tree pack_files(Blobs& blobs, const std::string& folder, const std::vector<std::string>& files,
+                std::uint64_t most_bytes) {
   Tree out;
   std::string list = std::string(kFormat) + "\n";
-  std::vector<std::string> files = files_of(folder);
   for (const std::string& path : files) {
     fs::path file = fs::path(folder) / path;
     if (fs::is_symlink(file)) {
@@ -105,7 +102,7 @@ Tree pack(Blobs& blobs, const std::string& folder) {
       continue;
     }
     out.bytes += fs::file_size(file);
-    if (out.bytes > kMostBytes)
+    if (out.bytes > most_bytes)
       refuse(folder + " has more than 2 GiB: name a smaller one, or ignore some files in .gitignore");
     bool runs = (fs::status(file).permissions() & fs::perms::owner_exec) != fs::perms::none;
     out.blobs.push_back(blobs.add_file(file.string()));
@@ -114,6 +111,18 @@ Tree pack(Blobs& blobs, const std::string& folder) {
   out.blob = blobs.add(list);
   out.blobs.insert(out.blobs.begin(), out.blob);
   return out;
+}
+
+}  // namespace
+
+Tree pack(Blobs& blobs, const std::string& folder, const std::string& left_out) {
+  std::set<std::string> ignored = ignored_in(folder);
+  ignored.insert(left_out);
+  return pack_files(blobs, folder, files_of(folder, ignored), kMostBytes);
+}
+
+Tree pack_whole(Blobs& blobs, const std::string& folder) {
+  return pack_files(blobs, folder, files_of(folder, {}), UINT64_MAX);
 }
 
 void unpack(Blobs& blobs, const std::string& tree, const std::string& folder) {
@@ -126,6 +135,7 @@ void unpack(Blobs& blobs, const std::string& tree, const std::string& folder) {
     if (place.lexically_relative(folder).begin()->string() == "..")
       refuse("a path leaves the folder: " + path);
     fs::create_directories(place.parent_path());
+    fs::remove_all(place);
     if (kind == "l") {
       fs::create_symlink(decode_url(what), place);
       continue;
@@ -136,4 +146,4 @@ void unpack(Blobs& blobs, const std::string& tree, const std::string& folder) {
   }
 }
 
-}  // namespace troupe::jobs
+}  // namespace troupe::folders

@@ -1,10 +1,10 @@
-// A folder for the files of one model's processes, which goes with this object. Those that a killed process
+// A folder that goes with this object. Those that a killed process
 // has left behind go when the next one is made. Thread: any.
 #pragma once
 
 #include <string>
 
-namespace troupe::serve {
+namespace troupe::folders {
 
 class TemporaryFolder {
  public:
@@ -18,4 +18,4 @@ class TemporaryFolder {
   std::string path_;
 };
 
-}  // namespace troupe::serve
+}  // namespace troupe::folders

@@ -1,0 +1,47 @@
+#include "actors/sweep/parcels.h"
+
+#include <filesystem>
+
+#include "actors/folders/tree.h"
+
+namespace troupe::sweep {
+
+std::string Parcels::name() const { return "sweeps/" + std::to_string(std::hash<std::string>()(sweep_)); }
+
+std::string Parcels::send_program(const std::string& folder) const {
+  auto results = std::filesystem::relative(sweep_, folder);
+  if (results.parent_path().filename() == "sweeps") results = results.parent_path();
+  Blobs blobs;
+  folders::Tree tree = folders::pack(blobs, folder, results.string());
+  blobs.share(name() + "/program", tree.blobs);
+  return tree.blob;
+}
+
+std::string Parcels::send_trial(std::uint32_t trial, const std::string& folder) const {
+  if (!std::filesystem::exists(folder)) return {};
+  Blobs blobs;
+  folders::Tree tree = folders::pack_whole(blobs, folder);
+  blobs.share(name() + "/" + std::to_string(trial), tree.blobs);
+  return tree.blob;
+}
+
+void Parcels::receive_trial(std::uint32_t trial, const std::string& parcel, const std::string& folder) const {
+  if (parcel.empty()) return;
+  Blobs blobs;
+  // What the trial has removed does not come back, and what it had stays until all is here.
+  std::string aside = folder + ".new";
+  std::filesystem::remove_all(aside);
+  std::filesystem::create_directories(aside + "/files");
+  folders::unpack(blobs, parcel, aside);
+  std::filesystem::remove_all(folder);
+  std::filesystem::rename(aside, folder);
+  blobs.unshare(name() + "/" + std::to_string(trial));
+}
+
+void Parcels::drop_all() const {
+  Blobs blobs;
+  blobs.unshare(name());
+  blobs.collect();
+}
+
+}  // namespace troupe::sweep

@@ -1,0 +1,9 @@
+// docs/guides/serving.md: a program that answers at a plain route.
+#include <troupe/serve.h>
+
+troupe::serve::Response greet(const troupe::serve::Request& request) {
+  if (request.body.empty()) return {.body = "who are you?\n", .status = 400};
+  return {"hello, " + request.body + "\n"};
+}
+
+int main(int argc, char** argv) { return troupe::serve::run_handler(greet, argc, argv); }

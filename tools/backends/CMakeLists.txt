@@ -1,0 +1,18 @@
+# Programs that serve a library's own files, where that library is. Without them Python does it.
+function(troupe_backend format)
+  add_executable(troupe-${format} ${format}.cpp)
+  target_link_libraries(troupe-${format} PRIVATE troupe_serve ${ARGN})
+  if(TROUPE_INSTALL)
+    install(TARGETS troupe-${format} RUNTIME OPTIONAL)
+  endif()
+endfunction()
+
+if(TROUPE_HAS_TORCH)
+  troupe_backend(torchscript troupe_torch)
+endif()
+find_path(ONNX_INCLUDE onnxruntime_cxx_api.h PATH_SUFFIXES onnxruntime)
+find_library(ONNX_LIBRARY onnxruntime)
+if(ONNX_INCLUDE AND ONNX_LIBRARY)
+  troupe_backend(onnx ${ONNX_LIBRARY})
+  target_include_directories(troupe-onnx SYSTEM PRIVATE ${ONNX_INCLUDE})
+endif()

@@ -1,0 +1,96 @@
+// troupe-onnx: serves a file of ONNX, by onnxruntime.
+#include <onnxruntime_cxx_api.h>
+
+#include <algorithm>
+#include <cstring>
+
+#include "actors/serve/model/values.h"
+#include "tools/backends/backend.h"
+
+namespace {
+
+using troupe::serve::Port;
+using troupe::serve::Value;
+using troupe::serve::Values;
+
+// By ONNX's numbers of types.
+constexpr std::string_view kDatatypes[] = {"",       "FP32",   "UINT8", "INT8", "UINT16", "INT16",
+                                           "INT32",  "INT64",  "BYTES", "BOOL", "FP16",   "FP64",
+                                           "UINT32", "UINT64", "",      "",     "BF16"};
+
+Port port_of(const std::string& name, const Ort::TypeInfo& type) {
+  std::size_t kind =
+      type.GetONNXType() == ONNX_TYPE_TENSOR ? type.GetTensorTypeAndShapeInfo().GetElementType() : 0;
+  if (kind >= std::size(kDatatypes) || kDatatypes[kind].empty())
+    throw std::runtime_error(
+        name + " is of a type that no client knows: only tensors of numbers and texts can be served");
+  return {name, std::string(kDatatypes[kind]), type.GetTensorTypeAndShapeInfo().GetShape()};
+}
+
+std::vector<const char*> names_of(const std::vector<Port>& ports) {
+  std::vector<const char*> out;
+  out.reserve(ports.size());
+  for (const Port& port : ports) out.push_back(port.name.c_str());
+  return out;
+}
+
+Value from_onnx(const Port& port, const Ort::Value& found) {
+  auto shape = found.GetTensorTypeAndShapeInfo();
+  Value out{port.name, shape.GetShape(), {}, {}};
+  if (auto dtype = troupe::serve::to_dtype(port.datatype)) {
+    out.numbers = troupe::Tensor::zeros(*dtype, troupe::Dims(out.shape));
+    if (shape.GetElementCount() > 0)
+      std::memcpy(out.numbers.data(), found.GetTensorRawData(), out.numbers.nbytes());
+  } else {
+    for (std::size_t i = 0; i < shape.GetElementCount(); ++i)
+      out.texts.push_back(found.GetStringTensorElement(i));
+  }
+  return out;
+}
+
+class Onnx final : public troupe::serve::Model {
+ public:
+  explicit Onnx(const std::string& file) : session_(environment_, file.c_str(), Ort::SessionOptions()) {
+    for (std::size_t i = 0; i < session_.GetInputCount(); ++i)
+      signature_.inputs.push_back(
+          port_of(session_.GetInputNameAllocated(i, memory_).get(), session_.GetInputTypeInfo(i)));
+    for (std::size_t i = 0; i < session_.GetOutputCount(); ++i)
+      signature_.outputs.push_back(
+          port_of(session_.GetOutputNameAllocated(i, memory_).get(), session_.GetOutputTypeInfo(i)));
+  }
+
+  const troupe::serve::Signature& signature() const override { return signature_; }
+
+  Values predict(const Values& inputs) override {
+    auto takes = names_of(signature_.inputs), gives = names_of(signature_.outputs);
+    std::vector<Ort::Value> given;
+    for (std::size_t i = 0; i < takes.size(); ++i) given.push_back(to_onnx(inputs.at(i)));
+    auto found =
+        session_.Run(Ort::RunOptions(), takes.data(), given.data(), given.size(), gives.data(), gives.size());
+    Values out;
+    for (std::size_t i = 0; i < found.size(); ++i) out.push_back(from_onnx(signature_.outputs[i], found[i]));
+    return out;
+  }
+
+ private:
+  Ort::Value to_onnx(const Value& value) {
+    auto type = static_cast<ONNXTensorElementDataType>(std::ranges::find(kDatatypes, datatype_of(value)) -
+                                                       kDatatypes);
+    if (troupe::Tensor numbers = value.numbers; numbers.defined())
+      return Ort::Value::CreateTensor(memory_.GetInfo(), numbers.data(), numbers.nbytes(), value.shape.data(),
+                                      value.shape.size(), type);
+    auto out = Ort::Value::CreateTensor(memory_, value.shape.data(), value.shape.size(), type);
+    for (std::size_t i = 0; i < value.texts.size(); ++i)
+      out.FillStringTensorElement(value.texts[i].c_str(), i);
+    return out;
+  }
+
+  Ort::Env environment_;
+  Ort::AllocatorWithDefaultOptions memory_;
+  Ort::Session session_;
+  troupe::serve::Signature signature_;
+};
+
+}  // namespace
+
+int main(int argc, char** argv) { return troupe::tools::run_backend<Onnx>({".onnx"}, argc, argv); }

@@ -1,0 +1,66 @@
+// troupe-torchscript: serves what torch.jit.save has written, by libtorch.
+#include <ATen/Context.h>
+#include <c10/core/InferenceMode.h>
+#include <torch/csrc/jit/serialization/import.h>
+#include <troupe/torch.h>
+
+#include "tools/backends/backend.h"
+
+namespace {
+
+using troupe::serve::Values;
+
+class TorchScript final : public troupe::serve::Model {
+ public:
+  explicit TorchScript(const std::string& file) : module_(torch::jit::load(file, device_)) { module_.eval(); }
+
+  const troupe::serve::Signature& signature() const override { return none_; }  // the file has no shapes
+
+  Values predict(const Values& inputs) override {
+    c10::InferenceMode only_forward;
+    torch::jit::Kwargs given;
+    for (const auto& input : inputs) {
+      if (!input.numbers.defined())
+        throw std::invalid_argument(input.name + " has texts: this model takes numbers");
+      given[input.name] = troupe::to_torch(input.numbers).to(device_);
+    }
+    auto forward = module_.get_method("forward");
+    try {
+      std::vector<c10::IValue> self = {module_._ivalue()};
+      forward.function().getSchema().checkAndNormalizeInputs(self, given);
+    } catch (const std::exception&) {
+      throw std::invalid_argument("the inputs are not called as in " +
+                                  c10::toString(forward.function().getSchema()));
+    }
+    Values out;
+    add(out, forward({}, given));
+    return out;
+  }
+
+ private:
+  static void add(Values& to, const c10::IValue& found, std::string name = "") {
+    if (found.isGenericDict()) {
+      for (const auto& one : found.toGenericDict()) add(to, one.value(), one.key().toStringRef());
+    } else if (found.isTuple()) {
+      for (const auto& one : found.toTupleRef().elements()) add(to, one);
+    } else if (found.isList()) {
+      for (const auto& one : found.toListRef()) add(to, one);
+    } else if (found.isTensor()) {
+      if (name.empty()) name = to.empty() ? "output" : "output_" + std::to_string(to.size());
+      at::Tensor numbers = found.toTensor().cpu().contiguous();
+      to.push_back({name, numbers.sizes().vec(), troupe::from_torch(numbers), {}});
+    } else {
+      throw std::runtime_error("forward gave a " + found.tagKind() + ": only tensors can be served");
+    }
+  }
+
+  at::Device device_ = at::hasCUDA() ? at::kCUDA : at::kCPU;
+  torch::jit::Module module_;
+  troupe::serve::Signature none_;
+};
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  return troupe::tools::run_backend<TorchScript>({".pt", ".pth", ".ts"}, argc, argv);
+}
