@@ -119,7 +119,7 @@ Answer Conductor::hear(const Message& message) {
 void Conductor::lost(std::uint32_t worker, const std::string& why, bool at_fault) {
   auto active = active_.find(worker);
   if (active == active_.end()) return;
-  auto [trial, attempt] = active->second;
+  auto [trial, attempt, is_lent] = active->second;
   active_.erase(active);
   curves_.end(trial);
   end(trial, attempt, at_fault ? Ending::failed : Ending::lost, why);

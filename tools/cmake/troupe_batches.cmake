@@ -30,12 +30,13 @@ function(troupe_private_names source result)
   set(${result} ${names} PARENT_SCOPE)
 endfunction()
 
-# The types and constants that a file names: a private one of an earlier file would hide them.
+# The types, constants and functions that a file names: a private one of an earlier file would hide them.
 function(troupe_used_names source result)
   file(READ ${source} text)
-  string(REGEX REPLACE "//[^\n]*|\"[^\"\n]*\"|::[A-Za-z_0-9]+" "" text "${text}")
-  string(REGEX MATCHALL "[A-Za-z_0-9]+" words "${text}")
-  list(FILTER words INCLUDE REGEX "^k?[A-Z]")
+  string(REGEX REPLACE "//[^\n]*|\"[^\"\n]*\"|(::|\\.|->)[A-Za-z_0-9]+" " " text "${text}")
+  string(REGEX MATCHALL "[A-Za-z_0-9]+[(<]?" words "${text}")
+  list(FILTER words INCLUDE REGEX "^k?[A-Z]|[(<]")
+  list(TRANSFORM words REPLACE "[(<]" "")
   set(${result} ${words} PARENT_SCOPE)
 endfunction()
 
