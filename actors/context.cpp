@@ -60,6 +60,6 @@ void Context::snapshot() const {
   cell().durable()->request_snapshot();
 }
 
-std::uint64_t Context::trace() const { return current().call != nullptr ? current().call->trace : 0; }
+std::uint64_t Context::trace() const { return current().call != nullptr ? current().call->trace >> 32 : 0; }
 
 }  // namespace troupe

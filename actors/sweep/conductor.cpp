@@ -35,8 +35,11 @@ Conductor::Conductor(const std::string& folder, bool goes_on) : folder_(folder) 
     if (record.kind == Record::Kind::plan && !plan_) {
       plan_ = std::make_unique<Plan>(read_plan(record.source));
       state_ = std::make_unique<SweepState>(*plan_);
+      board_ = std::make_unique<Board>(folder_, *plan_, *state_);
     }
-    if (state_) state_->apply(record);
+    if (!state_) return;
+    state_->apply(record);
+    board_->take(record);
   });
   if (!state_)
     throw_failure(Error(ErrorKind::invalid_argument, folder + " has no plan: its sweep never began"));
@@ -51,7 +54,10 @@ Conductor::Conductor(const std::string& folder, bool goes_on) : folder_(folder) 
   journal_->write();
 }
 
-void Conductor::write(const Record& record) { journal_->add(encode_record(record)); }
+void Conductor::write(const Record& record) {
+  journal_->add(encode_record(record));
+  board_->take(record);
+}
 
 void Conductor::end(std::uint32_t trial, std::uint32_t attempt, Ending ending, const std::string& note) {
   Record record;
@@ -170,6 +176,7 @@ View Conductor::view() {
     journal_->sync();
     synced_ = time;
   }
+  board_->show(out);
   results_->write(*state_, out.over);
   return out;
 }

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/sweep/board.h"
 #include "actors/sweep/results.h"
 #include "actors/sweep/state/sweep_state.h"
 #include "actors/sweep/trial/messages.h"
@@ -62,6 +63,7 @@ class Conductor {
   std::unique_ptr<Results> results_;
   std::map<std::uint32_t, Active> active_;  // by worker
   Curves curves_;
+  std::unique_ptr<Board> board_;
   std::set<std::pair<double, std::uint32_t>> kept_;  // trials whose files stay, by their loss
   std::vector<std::string> news_;
   std::chrono::steady_clock::time_point synced_{};

@@ -37,7 +37,6 @@ bool is_at_fault(const Plan& plan, const Error& death) {
 std::string conductors_node(const std::string& folder, const Plan& plan) {
   std::vector<NodeDescription> all = nodes();
   std::erase_if(all, [](const NodeDescription& node) { return !node.alive; });
-  if (all.size() < 2) return plan.needs.node;
   std::vector<Future<bool>> answers;
   answers.reserve(all.size());
   for (const NodeDescription& node : all)
@@ -51,6 +50,11 @@ std::string conductors_node(const std::string& folder, const Plan& plan) {
       continue;  // it is drained, or has gone since
     }
   }
+  if (seeing.empty() && !blind.empty())
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              "neither " + blind + " nor another node sees " + folder +
+                  ": start one on this machine (`troupe node --cpus 0`), then `troupe sweep resume`"));
   return blind.empty() ? plan.needs.node : seeing;
 }
 

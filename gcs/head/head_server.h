@@ -43,6 +43,7 @@ class HeadServer {
     std::function<Time()> now;    // Unix milliseconds; none: the system clock
     std::uint64_t number = 0;     // another for each start of a head; 0: chosen at random
     std::shared_ptr<const FleetOptions> fleet = {};  // nodes that come and go by themselves (fleet.h)
+    std::string events = {};  // the file of its observer (gcs/observer); empty: it has none
   };
 
   HeadServer(kj::Timer& timer, Store& store, Options options);

@@ -6,6 +6,7 @@
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "gcs/head/record_codec.h"
+#include "gcs/observer/observer.h"
 
 namespace troupe::gcs {
 
@@ -48,6 +49,10 @@ void HeadState::restore(Result<Tables> loaded, kj::PromiseFulfiller<void>& done)
   damage_.write_to_log();
   // If this fails, the next head finds the same.
   if (!repairs.empty()) store_.write(std::move(repairs), [](Result<void>) {});
+  if (!options_.events.empty()) {
+    observer_ = std::make_shared<Observer>(core_, options_.events, now());
+    tasks_.add(tick_observer());
+  }
   take(out);
   store_.on_older([this, alive = weak_from_this()]() -> std::optional<Batch> {
     if (alive.expired() || closed_) return std::nullopt;
@@ -72,10 +77,14 @@ void HeadState::taskFailed(kj::Exception&& failure) {
 void HeadState::apply(Event event) {
   if (closed_) return;
   Actions out;
+  if (const auto* alive = std::get_if<ActorAlive>(&event); alive != nullptr && observer_)
+    observer_->alive(alive->actor, now());
   core_.apply(std::move(event), now(), out);
+  std::vector<IncarnationOver> ended = core_.take_over();
+  if (observer_) observer_->applied(out, ended, now());
   take(out);
   // Where another head may have taken over, a node that leaves this one may live on with that.
-  for (IncarnationOver& over : core_.take_over()) unsure_.push_back(std::move(over));
+  for (IncarnationOver& over : ended) unsure_.push_back(std::move(over));
   if (sure()) tell_groups();
 }
 
@@ -147,6 +156,13 @@ void HeadState::end_turn() {
   for (Event& event : std::exchange(later_, {})) apply(std::move(event));
   peers_.flush();
   turns_.write_batch();
+}
+
+kj::Promise<void> HeadState::tick_observer() {
+  return timer_.afterDelay(1 * kj::SECONDS).then([this] {
+    observer_->tick(now());
+    return tick_observer();
+  });
 }
 
 void HeadState::arm_tick() {

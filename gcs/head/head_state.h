@@ -30,6 +30,8 @@
 
 namespace troupe::gcs {
 
+class Observer;
+
 class HeadState : public std::enable_shared_from_this<HeadState>, public kj::TaskSet::ErrorHandler {
  public:
   HeadState(kj::Timer& timer, Store& store, HeadServer::Options options);
@@ -77,7 +79,8 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   kj::Timer& timer() { return timer_; }
   Groups& groups() { return groups_; }
   HeadEnd& end() { return end_; }
-  Fleet* fleet() { return fleet_.get(); }  // null: nodes come and go by hand
+  Fleet* fleet() { return fleet_.get(); }           // null: nodes come and go by hand
+  Observer* observer() { return observer_.get(); }  // null: none was asked for
   Time now() const { return options_.now(); }
   bool sure() const { return turns_.sure(); }
   Time started() const { return started_; }
@@ -100,6 +103,7 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   void take(Actions& actions);
   void end_turn();
   void arm_tick();
+  kj::Promise<void> tick_observer();
 
   kj::Timer& timer_;
   Store& store_;
@@ -119,6 +123,7 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   Groups groups_;
   HeadEnd end_;
   std::unique_ptr<Fleet> fleet_;
+  std::shared_ptr<Observer> observer_;
   kj::TaskSet tasks_;  // uses all of the above
 };
 

@@ -5,6 +5,7 @@
 
 #include "core/control/kj_error.h"
 #include "gcs/head/head_state.h"
+#include "gcs/observer/observer.h"
 
 namespace troupe::gcs {
 
@@ -112,8 +113,10 @@ void PeerTable::client_gone(ProcessId process, std::uint64_t generation) {
   ClientPeer* peer = client(process);
   if (peer == nullptr || peer->generation() != generation) return;
   head_.apply_later(SessionClosed{process});
+  bool is_in_order = head_.observer() == nullptr || head_.observer()->session_gone(process);
   for (const auto& [id, job] : head_.core().jobs()) {
-    if (job.driver == process && !job.ended) head_.apply_later(JobEnd{0, id, "its driver ended"});
+    if (job.driver == process && !job.ended)
+      head_.apply_later(JobEnd{0, id, is_in_order ? kDriverEnded : kDriverCrashed});
   }
   head_.background(kj::evalLater([this, process, generation] {
     ClientPeer* still = client(process);

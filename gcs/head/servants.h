@@ -10,7 +10,7 @@
 #include <memory>
 
 #include "core/protocol/blobs.capnp.h"
-#include "core/protocol/fleet.capnp.h"
+#include "core/protocol/telemetry.capnp.h"
 #include "gcs/head/head_state.h"
 
 namespace troupe::gcs {
@@ -34,7 +34,7 @@ class HeadServant final : public wire::Door::Server, private Servant {
   kj::Promise<void> blobs(BlobsContext context) override;
 };
 
-class MembershipServant final : public wire::Membership::Server, private Servant {
+class MembershipServant final : public wire::ObservedMembership::Server, private Servant {
  public:
   MembershipServant(std::weak_ptr<HeadState> head, NodeId node, const NodePeer* peer)
       : Servant(std::move(head)), node_(node), peer_(peer) {}
@@ -45,6 +45,8 @@ class MembershipServant final : public wire::Membership::Server, private Servant
   kj::Promise<void> deadActors(DeadActorsContext context) override;
   kj::Promise<void> nodes(NodesContext context) override;
   kj::Promise<void> leave(LeaveContext context) override;
+  // observer_servant.cpp
+  kj::Promise<void> observe(ObserveContext context) override;
 
  private:
   void report_one(wire::NodeEvent::Reader event);
@@ -53,7 +55,7 @@ class MembershipServant final : public wire::Membership::Server, private Servant
   const NodePeer* peer_;  // compared only
 };
 
-class SessionServant final : public wire::Session::Server, private Servant {
+class SessionServant final : public wire::ObservedSession::Server, private Servant {
  public:
   SessionServant(std::weak_ptr<HeadState> head, ProcessId process, std::uint64_t generation)
       : Servant(std::move(head)), process_(process), generation_(generation) {}
@@ -70,6 +72,8 @@ class SessionServant final : public wire::Session::Server, private Servant {
   kj::Promise<void> flushOutput(FlushOutputContext context) override;
   kj::Promise<void> leave(LeaveContext context) override;
   kj::Promise<void> why(WhyContext context) override;
+  // observer_servant.cpp
+  kj::Promise<void> observe(ObserveContext context) override;
   // gang_servant.cpp
   kj::Promise<void> gangCreate(GangCreateContext context) override;
   kj::Promise<void> gangAwait(GangAwaitContext context) override;
@@ -97,7 +101,7 @@ class SessionServant final : public wire::Session::Server, private Servant {
   std::uint64_t generation_;
 };
 
-class AdminServant final : public wire::FleetAdmin::Server, private Servant {
+class AdminServant final : public wire::ObserverAdmin::Server, private Servant {
  public:
   explicit AdminServant(std::weak_ptr<HeadState> head) : Servant(std::move(head)) {}
   kj::Promise<void> status(StatusContext context) override;
@@ -110,6 +114,16 @@ class AdminServant final : public wire::FleetAdmin::Server, private Servant {
   kj::Promise<void> leave(LeaveContext context) override;
   kj::Promise<void> fleet(FleetContext context) override;
   kj::Promise<void> dashboard(DashboardContext context) override;
+  // observer_servant.cpp
+  kj::Promise<void> changes(ChangesContext context) override;
+  kj::Promise<void> findActors(FindActorsContext context) override;
+  kj::Promise<void> findJobs(FindJobsContext context) override;
+  kj::Promise<void> events(EventsContext context) override;
+  kj::Promise<void> notes(NotesContext context) override;
+  kj::Promise<void> alarms(AlarmsContext context) override;
+  kj::Promise<void> metrics(MetricsContext context) override;
+  kj::Promise<void> record(RecordContext context) override;
+  kj::Promise<void> timeline(TimelineContext context) override;
   // queue_servant.cpp
   kj::Promise<void> drain(DrainContext context) override;
   kj::Promise<void> queues(QueuesContext context) override;

@@ -8,6 +8,7 @@
 #include "core/base/log.h"
 #include "gcs/head/head_state.h"
 #include "gcs/head/record_codec.h"
+#include "gcs/observer/observer.h"
 
 namespace troupe::gcs {
 namespace {
@@ -67,6 +68,8 @@ void Turns::write_batch() {
                                   sent = head_.timer().now()](Result<void> result) {
     if (alive.expired() || head_.closed()) return;
     if (result) confirmed_ = std::max(confirmed_, sent);
+    if (Observer* observer = head_.observer())
+      observer->store_took((head_.timer().now() - sent) / kj::MILLISECONDS, head_.now());
     crash_after_write.crash(&head_.timer());
     if (result && write_answer_lost.fires()) result = fault("lost the store's answer");
     written(turn, keys, result);

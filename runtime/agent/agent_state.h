@@ -71,6 +71,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   const std::string& sockets() const { return sockets_; }  // a folder; once prepared
   std::uint64_t node() const { return node_; }
   const std::string& name() const { return name_; }
+  const auto& workers() const { return workers_; }  // by process
   bool drop_chosen_name();
 
  private:

@@ -43,15 +43,16 @@ std::uint64_t number_after(const char* path, const std::string& key) {
 
 }  // namespace
 
+std::vector<pid_t> process_tree(pid_t process) {
+  std::vector<pid_t> tree{process};
+  for (std::size_t i = 0; i < tree.size(); ++i) add_children("/proc/" + std::to_string(tree[i]), tree);
+  return tree;
+}
+
 std::uint64_t private_memory(pid_t process) {
   static const auto page = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
   std::uint64_t pages = 0;
-  std::vector<pid_t> tree{process};
-  for (std::size_t i = 0; i < tree.size(); ++i) {
-    std::string folder = "/proc/" + std::to_string(tree[i]);
-    pages += pages_of(folder);
-    add_children(folder, tree);
-  }
+  for (pid_t one : process_tree(process)) pages += pages_of("/proc/" + std::to_string(one));
   return pages * page;
 }
 

@@ -4,10 +4,14 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <vector>
 
 #include "runtime/agent/memory_policy.h"
 
 namespace troupe {
+
+// A process and its children, down to a bounded number of them.
+std::vector<pid_t> process_tree(pid_t process);
 
 // Bytes that are the process's own, and its children's, down to a bounded number of them: neither files nor
 // shared memory. 0 when it has ended.

@@ -11,6 +11,7 @@
 #include "core/os/process.h"
 #include "runtime/agent/agent_state.h"
 #include "runtime/agent/memory_use.h"
+#include "runtime/agent/node_reports.h"
 #include "runtime/agent/servants.h"
 #include "runtime/agent/zygote_starter.h"
 #include "runtime/objects/object_service.h"
@@ -71,6 +72,7 @@ NodeAgent::NodeAgent(Executor& loop, Options options)
 
 NodeAgent::~NodeAgent() noexcept(false) {
   alive_ = nullptr;
+  reports_ = nullptr;
   objects_ = nullptr;
   membership_ = nullptr;
   joining_ = nullptr;
@@ -102,7 +104,18 @@ kj::Promise<void> NodeAgent::join(kj::Own<RpcConnection> connection) {
   if (auto ready = state_->prepare(); !ready) return kj_exception(ready.error());
   if (auto ready = start_objects(); !ready) return kj_exception(ready.error());
   if (state_->options().reaps_orphans) ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-  return enter(kj::mv(connection)).then([this] { loop_.spawn("heartbeat", beat()); });
+  return enter(kj::mv(connection)).then([this] {
+    loop_.spawn("heartbeat", beat());
+    start_reports();
+  });
+}
+
+void NodeAgent::start_reports() {
+  if (!state_->options().reports || finishing_) return;
+  reports_ = std::make_unique<NodeReports>(loop_, *state_, objects_.get(), [this] {
+    return telemetry::Reporter::Head{
+        membership_.map([](auto& one) -> capnp::Capability::Client { return one; }), connection_};
+  });
 }
 
 bool NodeAgent::drop_chosen_name() { return state_->drop_chosen_name(); }
@@ -327,6 +340,7 @@ void NodeAgent::finish(kj::Maybe<kj::Exception> failure, const std::string& reas
     // A turn later: this may run on behalf of the connection that is dropped here.
     loop_.post([this, alive] {
       if (alive.expired()) return;
+      reports_ = nullptr;
       objects_ = nullptr;
       membership_ = nullptr;
       joining_ = nullptr;

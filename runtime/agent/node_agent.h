@@ -26,6 +26,7 @@
 namespace troupe {
 
 class AgentState;
+class NodeReports;
 class ObjectService;
 
 class NodeAgent {
@@ -55,6 +56,9 @@ class NodeAgent {
     kj::Duration head_patience = 10 * kj::MINUTES;
     // Of the node's object store (runtime/objects), in bytes; no memory: it has none.
     std::uint64_t object_memory = 0, object_disk = 0;
+    bool reports = false;  // what its machine uses (node_reports.h); one agent of a process at most
+    double price = 0;      // for an hour
+    std::chrono::milliseconds gpu_idle = std::chrono::minutes(5);  // until a reserved one raises an alarm
   };
   static constexpr auto kHeartbeat = 150 * kj::MILLISECONDS;
   static constexpr auto kRetry = 100 * kj::MILLISECONDS;
@@ -95,11 +99,13 @@ class NodeAgent {
   void finish(kj::Maybe<kj::Exception> failure, const std::string& reason);
   kj::Promise<void> beat();
   Result<void> start_objects();
+  void start_reports();
 
   Executor& loop_;
   ControlLoop* control_ = nullptr;  // the same, where there are sockets
   std::shared_ptr<AgentState> state_;
   std::unique_ptr<ObjectService> objects_;
+  std::unique_ptr<NodeReports> reports_;
   HeadWatch watch_;
   kj::Own<kj::PromiseFulfiller<void>> tell_ended_;
   kj::Promise<void> ended_;

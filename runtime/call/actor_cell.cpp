@@ -5,6 +5,7 @@
 #include "core/base/clock.h"
 #include "runtime/call/call_state.h"
 #include "runtime/call/invocation.h"
+#include "runtime/call/meter.h"
 #include "runtime/call/route.h"
 #include "runtime/durable/durable_actor.h"
 #include "runtime/lane/lane.h"
@@ -128,6 +129,7 @@ void ActorCell::start(Invocation* call) {
     return;
   }
   if (durable_ != nullptr && !durable_->begin(call)) return;
+  if (CallMeter* meter = CallMeter::of(lane_.index())) meter->begin(table_, *call);
   Current before = std::exchange(current(), Current{this, call});
   ++inside_;
   call->start(object_);
@@ -157,6 +159,7 @@ void ActorCell::leave() {
 }
 
 void ActorCell::done(Invocation* call) {
+  if (CallMeter* meter = CallMeter::of(lane_.index())) meter->end(table_, *call, call->error_.get());
   std::erase(started_, call);
   if (!call->pausable() || call->running) --active_;
   call->running = false;

@@ -8,6 +8,7 @@
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/class_table.h"
 #include "runtime/call/invocation.h"
+#include "runtime/call/meter.h"
 #include "runtime/call/peer.h"
 #include "runtime/call/route_views.h"
 #include "runtime/lane/lane.h"
@@ -124,6 +125,11 @@ void RouteTable::submit(Route& route, CallSource& source, const CallRequest& req
     if (request.deadline != 0) lane_.set_deadline(*state, request.deadline);
   }
   try {
+    if (std::uint64_t arrow = arrow_to(route.actor)) [[unlikely]] {
+      CallRequest traced = request;
+      traced.trace = arrow;
+      return dispatch(route, source, traced, number, state);
+    }
     dispatch(route, source, request, number, state);
   } catch (...) {  // from the encoding of an argument
     if (state != nullptr) lane_.forget_deadline(*state);
@@ -218,6 +224,7 @@ void RouteTable::submit_encoded(Route& route, std::unique_ptr<QueuedCall> call) 
   if (route.state == Route::open && (lane_.behind() || route.peer->is_unread()))
     read(*route.peer, lane_.behind());
   call->number = lane_.next_call_number();
+  call->request.trace = arrow_to(route.actor);
   if (state != nullptr) {
     state->in_flight.call = call->number;
     state->in_flight.target = route.actor;

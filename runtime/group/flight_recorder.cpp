@@ -5,6 +5,7 @@
 
 #include "core/base/clock.h"
 #include "core/codec/archive.h"
+#include "core/telemetry/spans.h"
 
 namespace troupe {
 
@@ -36,6 +37,12 @@ void FlightRecorder::finish(std::uint64_t id, bool ok, int waiting_for) {
     record->state = ok ? OpState::done : OpState::failed;
     record->done_ns = now;
     record->waiting_for = waiting_for;
+    thread_local telemetry::Sampler sampler;
+    if (std::int64_t length = now - record->enqueued_ns;
+        telemetry::is_recording() && (sampler.next() > 0 || !ok))
+      telemetry::record({to_string(record->kind), "collective",
+                         "rank " + std::to_string(rank_) + (ok ? "" : ", failed"),
+                         telemetry::unix_ns() - length, length});
   }
 }
 

@@ -14,6 +14,7 @@ std::uint16_t ObjectService::port() const { return state_->port(); }
 void ObjectService::named(NodeId node, const std::string& name) { state_->named(node, name); }
 void ObjectService::joined(wire::Membership::Client membership) { state_->joined(kj::mv(membership)); }
 void ObjectService::head_lost() { state_->head_lost(); }
+void ObjectService::fill(wire::ObjectMemory::Builder to) const { state_->fill(to); }
 ObjectHost& ObjectService::host() { return *state_; }
 
 }  // namespace troupe

@@ -17,6 +17,7 @@
 #include "core/auth/token.h"
 #include "core/control/loop.h"
 #include "core/protocol/cluster.capnp.h"
+#include "core/protocol/objects.capnp.h"
 #include "runtime/objects/object_puller.h"
 
 namespace troupe {
@@ -53,6 +54,7 @@ class ObjectService {
   void joined(wire::Membership::Client membership);
   void head_lost();
 
+  void fill(wire::ObjectMemory::Builder to) const;
   ObjectHost& host();  // for the puller, and for tests
 
  private:

@@ -48,6 +48,7 @@ class ControlPlane {
   void identify(const LinkIdentity& self) { self_ = self; }
   void use_session(wire::Session::Client session);
   kj::Maybe<wire::Session::Client>& session() { return session_.current(); }  // none while the head is away
+  std::uint64_t sessions() const { return session_.number(); }                // so far
   // What the head is given to tell news through.
   wire::JobClient::Client client();
   // The head cannot be reached: requests wait, with a bound, for the next session.

@@ -1,14 +1,15 @@
 #include "runtime/process/job_info.h"
 
+#include <pwd.h>
 #include <unistd.h>
 
 #include <filesystem>
 #include <string_view>
 
 #include "runtime/process/fingerprint.h"
+#include "runtime/process/workers_folder.h"
 
 extern char** environ;
-#include "runtime/process/workers_folder.h"
 
 namespace troupe {
 namespace {
@@ -17,6 +18,14 @@ namespace {
 bool is_passed_on(std::string_view entry) {
   return entry.rfind("TROUPE_HEAD=", 0) != 0 && entry.rfind("TROUPE_TOKEN=", 0) != 0 &&
          entry.rfind("TROUPE_ROLE=", 0) != 0 && entry.rfind("TROUPE_WORKER=", 0) != 0;
+}
+
+std::string user_at_host() {
+  char host[256] = "", texts[4096];
+  ::gethostname(host, sizeof host - 1);
+  passwd entry{}, *found = nullptr;
+  ::getpwuid_r(::getuid(), &entry, texts, sizeof texts, &found);
+  return (found != nullptr ? found->pw_name : std::to_string(::getuid())) + "@" + host;
 }
 
 }  // namespace
@@ -33,6 +42,9 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   for (char** entry = environ; *entry != nullptr; ++entry) {
     if (is_passed_on(*entry)) passed.push_back(*entry);
   }
+  // What a job starts is its submitter's, whoever runs the node.
+  static const std::string user = "TROUPE_USER=" + user_at_host();
+  if (std::getenv("TROUPE_USER") == nullptr) passed.push_back(user.c_str());
   auto environment = to.initEnvironment(static_cast<unsigned>(passed.size()));
   for (unsigned i = 0; i < environment.size(); ++i) environment.set(i, passed[i]);
   to.setDirectory(workers_folder().c_str());

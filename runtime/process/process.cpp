@@ -34,6 +34,7 @@
 #include "runtime/process/object_store.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/process/participant.h"
+#include "runtime/process/reports.h"
 #include "runtime/process/worker_host.h"
 
 namespace troupe {
@@ -89,6 +90,7 @@ class Process::Impl {
   // Lives on the control thread.
   std::unique_ptr<ControlLoop> loop;
   Participant participant;
+  std::unique_ptr<telemetry::Reporter> reporter;
   std::unique_ptr<DriverSession> session;
   std::unique_ptr<InnerCluster> inner;  // in its place, for a program that is all of its cluster
   // A worker's:
@@ -110,7 +112,8 @@ class Process::Impl {
   Participant::Outside outside(const Token& token);
   // The driver's control thread.
   void run_driver(const Token& token, bool in_process, std::promise<Result<void>>& ready);
-  void end_inner_actors();  // in order, while their lanes run
+  void end_inner_actors();
+  void leave();  // in order, while their lanes run
   DriverSession::Hooks way_to_head();
 };
 
@@ -176,6 +179,7 @@ void Process::Impl::run_driver(const Token& token, bool in_process, std::promise
   loop = std::make_unique<ControlLoop>();
   auto end = [this] {
     leave_store();
+    reporter = nullptr;
     session = nullptr;
     inner = nullptr;
     participant.stop();
@@ -193,6 +197,7 @@ void Process::Impl::run_driver(const Token& token, bool in_process, std::promise
     } else {
       session = std::make_unique<DriverSession>(*loop, participant.plane(), way_to_head());
       session->enter().wait(loop->scope());
+      reporter = report_through(*loop, participant.plane());
     }
   } catch (const kj::Exception& e) {
     end();
@@ -211,6 +216,19 @@ void Process::Impl::end_inner_actors() {
     loop->spawn("ending the actors", inner->end().then([ended] { ended->set_value(); }));
   });
   waiting.wait_for(kLeave);
+}
+
+// The last report tells the head that this is no crash.
+void Process::Impl::leave() {
+  if (reporter) {
+    auto told = std::make_shared<std::promise<void>>();
+    auto waiting = told->get_future();
+    loop->post([this, told] {
+      loop->spawn("the last report", reporter->flush(true).then([told] { told->set_value(); }));
+    });
+    waiting.wait_for(kLeave);
+  }
+  participant.leave(kLeave);
 }
 
 DriverSession::Hooks Process::Impl::way_to_head() {
@@ -314,7 +332,7 @@ void Process::leave_at_exit() {
   Impl& impl = *process->impl_;
   if (impl.host || impl.control.get_id() == std::this_thread::get_id()) return;
   impl.leaving = true;
-  impl.participant.leave(kLeave);
+  impl.leave();
 }
 
 Process::~Process() {
@@ -326,7 +344,7 @@ Process::~Process() {
   impl_->leaving = true;
   if (impl_->inner) impl_->end_inner_actors();
   for (auto& lane : lanes) lane->stop("the program leaves the cluster");
-  impl_->participant.leave(kLeave);
+  impl_->leave();
   if (impl_->control.joinable()) {
     impl_->loop->stop();
     impl_->control.join();
@@ -370,6 +388,7 @@ void Process::start_worker(const WorkerStart& start, const ProcessOptions& optio
   auto& lanes = i.participant.lanes();
   // One more than there are for actors is for other threads, and has none before one of them comes.
   int count = std::max(1, std::min(start.lanes, kMostLanes - 1));
+  meter_calls(count);
   for (int n = 0; n <= count; ++n) {
     LaneOptions lane;
     lane.index = n;
@@ -387,6 +406,8 @@ void Process::start_worker(const WorkerStart& start, const ProcessOptions& optio
   i.participant.start(*i.loop, self, i.outside(*token));
   use_worker_store(*i.loop, *token, start.socket_dir);
   i.host = std::make_unique<WorkerHost>(*i.loop, i.participant, start);
+  i.reporter = report_through(*i.loop, i.participant.plane());
+  i.host->last_words = [&i] { return i.reporter->flush(false); };
   i.links = std::make_unique<LinkListener>(*i.loop, self, *token, lanes,
                                            [&host = *i.host](std::uint16_t lane, std::unique_ptr<Link> link) {
                                              host.take_link(lane, std::move(link));

@@ -250,9 +250,11 @@ kj::Promise<void> WorkerHost::end_all() {
   std::vector<std::pair<ActorId, std::uint32_t>> all;
   for (auto& [actor, hosted] : hosted_) all.emplace_back(actor, hosted.incarnation);
   for (auto [actor, incarnation] : all) destroy(actor, incarnation, farewell->add());
-  return farewell->done().then([] {
+  return farewell->done().then([this]() -> kj::Promise<void> {
     std::cout.flush();
     std::fflush(nullptr);
+    if (last_words) return last_words();
+    return kj::READY_NOW;
   });
 }
 

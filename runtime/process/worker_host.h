@@ -35,6 +35,7 @@ class WorkerHost {
   void node_lost(NodeId lost);
   // Ends the actor, as after a failure of its own.
   void fail(ActorId actor, const Error& why);
+  std::function<kj::Promise<void>()> last_words;  // said when all actors have ended, if there are any
 
  private:
   class Server;

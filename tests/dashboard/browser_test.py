@@ -1,68 +1,98 @@
-"""The dashboard in Chromium. With a folder as its argument it leaves pictures of the views there."""
+"""The dashboard in Chromium. It leaves pictures of the views in $TROUPE_PICTURES, if that names a folder."""
 
 import os
-import sys
-import tempfile
+import time
 import unittest
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "jobs"))
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "serve"))
-from support import need
-from troupe_jobs import eventually, job, submit, troupe
+from browser import InBrowser
+from watching import PICTURE, WITH_GPUS, listed, support, troupe
 
-need("selenium")
-from selenium import webdriver  # noqa: E402
-from selenium.webdriver.common.by import By  # noqa: E402
-
-PICTURES = os.environ.get("TROUPE_PICTURES", "")
+PICTURES = os.environ.get("TROUPE_PICTURES", "") and Path(os.environ["TROUPE_PICTURES"]).resolve()
+# For each chart, whether the line of the best trial is there: the only green.
+HAVE_THE_BEST = """return [...document.querySelectorAll("canvas")].map((one) => one.getContext("2d").getImageData(0, 0, one.width, one.height)
+  .data.some((green, i, all) => i % 4 == 1 && green > all[i - 1] + 40 && green > all[i + 1] + 40 && all[i + 2] == 255))"""
+os.environ["TROUPE_USER"] = "user@login"
 
 
-class Browser(unittest.TestCase):
-    def setUp(self) -> None:
-        own = tempfile.TemporaryDirectory()
-        self.addCleanup(own.cleanup)
-        options = webdriver.ChromeOptions()
-        options.binary_location = "/usr/bin/chromium"
-        for word in ("headless", "no-sandbox", "disable-gpu", "disable-dev-shm-usage", "window-size=1200,700", f"user-data-dir={own.name}"):
-            options.add_argument("--" + word)
-        options.add_argument("--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1")
-        self.browser = webdriver.Chrome(options=options, service=webdriver.ChromeService("/usr/bin/chromedriver"))
-        self.addCleanup(self.browser.quit)
-        self.browser.get(troupe("dashboard").strip())
-
-    def text(self) -> str:
-        return self.browser.find_element(By.TAG_NAME, "body").text
-
-    def go(self, view: str) -> None:
-        self.browser.execute_script("location.hash = arguments[0]", view)
-
-    def shows(self, words: str) -> None:
-        self.assertTrue(eventually(lambda: words in self.text()), self.text())
-
-    def keep_picture(self, name: str) -> None:
+class Browser(InBrowser):
+    def view(self, name: str, words: str) -> None:
+        self.shows(words)
         if PICTURES:
-            self.browser.save_screenshot(f"{PICTURES}/{name}.png")
+            self.browser.find_element("tag name", "body").screenshot(f"{PICTURES}/{name}.png")
 
-    def test_a_job_is_seen_followed_and_ended(self) -> None:
-        self.shows("1 nodes")
-        self.keep_picture("nodes")
-        self.go("actors")
-        number = submit("--name", "<i>odd</i>", "--cpus", "0.1", "--", "sh", "-c", "echo '<b>first</b>'; sleep 1000")
-        self.shows(f"troupe.job/{number}")  # nobody has loaded the page again
-        self.browser.find_element(By.ID, "search").send_keys(f"job/{number}")
-        self.shows("1 of them")
-        self.browser.find_element(By.LINK_TEXT, "Log").click()
-        self.shows("<b>first</b>")
-        self.keep_picture("actors")
-        self.browser.find_element(By.CSS_SELECTOR, "td .end, td button").click()
+    def confirm(self, button: str) -> None:
+        self.click(f'button[aria-label^="{button}"]')
         self.shows("Leave it")
-        self.browser.find_element(By.CSS_SELECTOR, "dialog .danger").click()
-        self.assertTrue(eventually(lambda: job(number)["state"] == "failed"))
-        for view in ("jobs", "queues", "gangs"):
-            self.go(view)
-            self.shows("Troupe")
-            self.keep_picture(view)
+        self.browser.find_element("css selector", "dialog .danger").click()
+        self.shows(": done")
+
+    def jobs_are_followed_and_stopped(self) -> None:
+        self.go("actors")
+        Path("train").write_text("echo '<b>first</b>'; until [ -e on ]; do sleep 0.1; done; echo second; sleep 1000")
+        troupe("job", "submit", "--gpus", "2", "--", "sh", "train")
+        number = listed("list", "jobs")[-1]["job"]
+        self.shows(f"troupe.job/{number}")  # nobody has loaded the page again
+        self.browser.find_element("id", "search").send_keys(f"job/{number}")
+        self.shows("1 of them")
+        self.click('td a[href*="log="]')
+        self.shows("<b>first</b>")
+        Path("on").touch()
+        self.shows("second")
+        troupe("job", "submit", "--gpus", "1", "--", "true")
+        for name, words in (("nodes", "85 %"), ("queues", "default"), ("gangs", "2 of them"), ("jobs", "sh train")):
+            self.go(name)
+            self.view(name, words)
+        self.confirm(f"Stop {number}")
+        self.soon(lambda: "stopped" in troupe("job", "list"))
+
+    def failures_are_explained(self) -> None:
+        self.start("watched", "loop", "3")
+        self.go("actors")
+        self.shows("Reserved\tNote")
+        self.view("actors", "restarts in a loop")
+        self.go("actors?q=loop")
+        self.shows("1 of them")
+        self.go("actors?q=loop&sort=actor")
+        self.soon(lambda: self.browser.execute_script("return document.querySelector('td a').href.includes('sort')"))
+        self.browser.execute_script("document.querySelector('td button').focus()")
+        self.start("watched", "loop <i>too</i>")
+        self.shows("<i>too</i>")
+        self.assertEqual(self.browser.switch_to.active_element.text, "End")
+        self.confirm("End")
+        self.go("ends?q=Model+loop")
+        self.shows("it was killed")
+        self.view("events", "exited with status 7")
+
+    def sweeps_have_their_curves(self) -> None:
+        sweep = self.sweep(100_000)
+        self.go("sweeps")
+        self.view("sweeps", "accuracy 0.")
+        self.click("td a")
+        self.soon(lambda: self.browser.execute_script(HAVE_THE_BEST) == [True, True])
+        self.view("trials", "Page 1 of" if PICTURES else "Learning curves: accuracy")
+        self.go("sweeps")
+        self.confirm("Stop")
+        self.assertEqual(sweep.wait(60), 143)
+        self.shows("interrupted")
+
+    def deployments_have_their_requests(self) -> None:
+        troupe("sweep", "best", "sweep", "--push", "digits")
+        address = support.deploy("digits", "--port", "0") + "/infer"
+        self.go("deployments")
+        requests = 1500 if PICTURES else 17
+        for done in range(requests):
+            self.assertEqual(support.ask(address, PICTURE)[0], 200)
+            time.sleep(0.01 * (1 - done / requests))
+        self.view("deployments", f"\t{requests}\t0\thttp")
+
+    def test_a_cluster_at_work(self) -> None:
+        self.shows("1 nodes")
+        self.node("gpus", "--cpus", "4", "--gpus", "2", **WITH_GPUS)
+        self.jobs_are_followed_and_stopped()
+        self.sweeps_have_their_curves()
+        self.deployments_have_their_requests()
+        self.failures_are_explained()
         self.assertEqual([entry for entry in self.browser.get_log("browser") if entry["level"] == "SEVERE"], [])
 
 

@@ -162,6 +162,7 @@ int head(const Options& options) {
   gcs::HeadServer::Options server_options;
   server_options.address = bound.text();
   server_options.version = kVersion;
+  server_options.events = state + "/events.jsonl";
   // It outlives the listener: its thread may wait for an answer.
   auto dashboard = show_dashboard(options.dashboard_port, token, bound.text());
   if (dashboard) server_options.dashboard = dashboard->port();

@@ -10,6 +10,7 @@
 #include "runtime/process/workers_folder.h"
 #include "runtime/worker/worker_start.h"
 #include "tools/troupe/command.h"
+#include "tools/troupe/observe/commands.h"
 #include "troupe/runtime.h"
 
 namespace troupe::tools {
@@ -27,6 +28,9 @@ const Command kCommands[] = {
     {"serve", "answer HTTP requests with trained models", add_serve},
     {"status", "show the state of the cluster", add_status},
     {"dashboard", "print a link to the page that shows the cluster", add_dashboard},
+    {"top", "show what nodes and actors use, live", add_top},
+    {"events", "show what has ended, failed and restarted, and why", add_events},
+    {"timeline", "write where the time went, for Perfetto", add_timeline},
     {"list", "list nodes, actors, jobs or objects", add_list},
     {"memory", "show what the nodes' object stores use", add_memory},
     {"logs", "show what an actor or a job has written", add_logs},

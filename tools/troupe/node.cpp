@@ -17,6 +17,8 @@
 #include "core/config/home.h"
 #include "core/control/kj_error.h"
 #include "core/control/rpc.h"
+#include "core/telemetry/metric_table.h"
+#include "core/telemetry/scrape.h"
 #include "runtime/agent/memory_use.h"
 #include "runtime/agent/node_agent.h"
 #include "tools/troupe/duration_option.h"
@@ -37,6 +39,9 @@ constexpr std::uint64_t kDefaultObjectDisk = std::uint64_t{64} << 30;
 std::uint64_t default_object_memory() { return machine_memory().total / 10 * 3; }
 
 struct Options {
+  std::optional<std::uint16_t> metrics_port;
+  double price = 0;
+  std::string gpu_idle = "5m";
   std::optional<std::string> head;
   std::string name, host = "127.0.0.1", state, notice;
   ResourceOptions resources;
@@ -115,6 +120,19 @@ std::uint64_t bytes_of(const char* option, const std::optional<std::string>& tex
   return static_cast<std::uint64_t>(*bytes);
 }
 
+std::unique_ptr<HttpServer> serve_metrics(const std::string& host, std::uint16_t port, const Token& token) {
+  HttpOptions http{.host = host, .port = port};
+  http.limits.body = 1024;
+  http.connections = 100;
+  auto server = HttpServer::start(http, [token](const HttpRequest& request, HttpReply reply) {
+    if (telemetry::admit_scraper(request, reply, token))
+      reply.send(200, telemetry::own_metrics(), telemetry::kMetricsType);
+  });
+  if (!server) throw Failed(server.error());
+  std::printf("node: metrics at http://%s:%d/metrics\n", host.c_str(), (*server)->port());
+  return std::move(*server);
+}
+
 int node(const Options& options) {
   if (options.name.find_first_of("/: \n") != std::string::npos) {
     throw UsageError("--name: a node's name has no blanks, '/' or ':'");
@@ -132,6 +150,9 @@ int node(const Options& options) {
     auto now = find_cluster(head);
     return now ? now->text() : "";
   };
+  agent_options.reports = true;
+  agent_options.price = options.price;
+  agent_options.gpu_idle = duration_of("--gpu-idle", options.gpu_idle);
   agent_options.reaps_orphans = true;
   agent_options.lines_per_second = options.lines_per_second;
   agent_options.object_memory =
@@ -149,6 +170,9 @@ int node(const Options& options) {
   if (options.head_patience > 0) {
     agent_options.reconnect = [&loop, head = options.head] { return find_head(loop, head); };
   }
+  auto metrics = options.metrics_port
+                     ? serve_metrics(agent_options.tcp_host, *options.metrics_port, cluster->token)
+                     : nullptr;
   NodeAgent agent(loop, std::move(agent_options));
   auto stopped = kj::newPromiseAndFulfiller<bool>();
   bool joined = false;
@@ -187,6 +211,12 @@ Run add_node(CLI::App& app) {
   app.add_option(
       "--host", options->host,
       "address at which its workers take calls from other machines; auto: where its way to the head begins");
+  app.add_option("--metrics-port", options->metrics_port,
+                 "answer Prometheus here too; the head has all of it");
+  app.add_option("--price", options->price, "what an hour of it costs; jobs bear their part")
+      ->check(CLI::Range(0.0, 1e9));
+  app.add_option("--gpu-idle", options->gpu_idle,
+                 "a reserved GPU that does nothing for so long raises an alarm; 5m");
   app.add_option("--state", options->state, "folder for logs and sockets; else one below $TROUPE_HOME/nodes");
   app.add_option("--head-patience", options->head_patience,
                  "seconds without a head after which the node ends; 0: it ends with its head")

@@ -19,6 +19,7 @@
 #include "core/os/process.h"
 #include "tools/troupe/head_client.h"
 #include "tools/troupe/local_cluster.h"
+#include "tools/troupe/observe/commands.h"
 #include "tools/troupe/resource_options.h"
 
 namespace troupe::tools {
@@ -31,6 +32,7 @@ struct Options {
   int nodes = 1;
   bool nodes_given = false;
   bool local = false;
+  std::string timeline;
   ResourceOptions resources;
   std::vector<std::string> program;
 };
@@ -151,11 +153,22 @@ int work(const Options& options, const std::string& path, std::optional<Cluster>
     cluster = Cluster{local->address(), local->token().hex()};
   }
   if (int number = interrupted(set); number != 0) return 128 + number;
+  std::uint64_t recorded = 0;  // before
+  if (!options.timeline.empty()) {
+    ::setenv("TROUPE_TIMELINE", "1", 1);
+    ::setenv("TROUPE_TOKEN", cluster->token_hex.c_str(), 1);
+    HeadClient client(cluster->address);
+    recorded = end_of_timeline(client);
+  }
   pid_t program = start_program(options, path, *cluster);
   int status = attend(signals.get(), lifeline.get(), program, [&](pid_t pid, int how) {
     return !local || !local->ended(pid, how) || local->can_go_on();
   });
   kill_children_except(local ? local->pids() : std::vector<pid_t>());
+  if (!options.timeline.empty()) {
+    HeadClient client(cluster->address);
+    write_timeline(client, options.timeline, 0, recorded);
+  }
   return exit_status(status);
 }
 
@@ -197,6 +210,7 @@ Run add_run(CLI::App& app) {
   auto* nodes = app.add_option("--nodes", options->nodes, "nodes of the cluster started for the program")
                     ->check(CLI::Range(1, 1000));
   app.add_flag("--local", options->local, "start a cluster even where there is one");
+  app.add_option("--timeline", options->timeline, "record where its time goes, and write that to this file");
   options->resources.add_to(app);
   return [options, nodes, &app] {
     options->nodes_given = nodes->count() > 0;

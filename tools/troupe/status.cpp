@@ -3,6 +3,7 @@
 
 #include "tools/troupe/fleet/view.h"
 #include "tools/troupe/head_client.h"
+#include "tools/troupe/observe/questions.h"
 #include "tools/troupe/queue_table.h"
 #include "tools/troupe/table.h"
 #include "tools/troupe/views.h"
@@ -23,14 +24,17 @@ int status(const Options& options) {
   if (options.json) {
     nlohmann::json all = to_json(cluster);
     if (fleet.getTypes().size() > 0) all["autoscaler"] = to_json(fleet);
+    all["alarms"] = ask_alarms(client);
     print_json(all);
     return kOk;
   }
-  unsigned alive = 0;
+  constexpr unsigned kMostGone = 3;  // `troupe list nodes` has the earlier ones
+  unsigned alive = 0, gone = 0;
+  for (auto node : cluster.getNodes()) gone += !node.getAlive();
   Table nodes({"NODE", "STATE", "ACTORS", "FREE/TOTAL", "UP", "NOTE"});
   for (auto node : cluster.getNodes()) {
     alive += node.getAlive();
-    if (!node.getAlive() && cluster.getNodes().size() > 50) continue;
+    if (!node.getAlive() && gone-- > kMostGone) continue;
     nodes.add({node.getName().cStr(), node.getAlive() ? "alive" : "gone", std::to_string(node.getActors()),
                show_free(node.getFree(), node.getTotal()),
                node.getAlive() ? show_age(node.getJoinedUnix()) : "-", node.getReason().cStr()});
@@ -50,6 +54,7 @@ int status(const Options& options) {
   if (queues.getGangs().size() > 0) std::printf("\n%s", show_queues(queues).c_str());
   if (cluster.getWarnings().size() > 0) std::printf("\n");
   for (auto warning : cluster.getWarnings()) std::printf("warning: %s\n", warning.cStr());
+  for (const auto& alarm : ask_alarms(client)) std::printf("alarm: %s\n", one_line(alarm, 1000).c_str());
   return kOk;
 }
 

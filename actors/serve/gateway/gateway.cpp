@@ -42,6 +42,9 @@ void Gateway::listen() {
   while (!ends_) {
     lock.unlock();
     auto server = HttpServer::start(http, [this](const HttpRequest& request, HttpReply reply) {
+      // Where there is a key, it has been shown in the token's place.
+      if (request.path() == "/metrics")
+        return telemetry::answer_scrape(request, reply, !options_.key.empty());
       answer(table(), request, std::move(reply));
     });
     lock.lock();
@@ -101,7 +104,9 @@ GatewayView Gateway::apply(const Wanted& wanted) {
       has_news_.notify_all();
     }
   }
-  return view();
+  GatewayView out = view();
+  if (!out.address.empty()) board_.show(*table(), out.address);
+  return out;
 }
 
 // Under the lock. Whoever loads something else for this name may stop.

@@ -16,6 +16,7 @@
 #include <thread>
 #include <vector>
 
+#include "actors/serve/gateway/board.h"
 #include "actors/serve/gateway/messages.h"
 #include "actors/serve/gateway/table.h"
 #include "troupe/actor.h"
@@ -52,6 +53,7 @@ class Gateway {
   std::shared_ptr<const Table> table() const;
   void bury();  // models that nobody uses any more: their end may take a while
 
+  Board board_;
   GatewayOptions options_;
   mutable std::mutex mutex_;
   std::condition_variable has_news_;

@@ -197,19 +197,24 @@ Outcome Host::run(const Values& inputs) {
   return out;
 }
 
+void Host::count(int status, Clock::duration time) {
+  ++(status == 200 ? counts_.answered : counts_.failed);
+  counts_.last_unix_ms = static_cast<std::uint64_t>(std::time(nullptr)) * 1000;
+  traffic_.count(status, time);
+}
+
 void Host::finish(Work& work, Outcome outcome) {
   if (work.is_answered.exchange(true)) return;
-  ++(outcome.status == 200 ? counts_.answered : counts_.failed);
-  counts_.last_unix_ms = static_cast<std::uint64_t>(std::time(nullptr)) * 1000;
+  count(outcome.status, Clock::now() - work.came);
   work.on_outcome(std::move(outcome));
 }
 
 void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseconds timeout,
                    std::function<bool()> is_unwanted, OnOutcome on_outcome) {
   if (computes_here_) {
+    auto came = Clock::now();
     Outcome out = run(inputs);
-    ++(out.status == 200 ? counts_.answered : counts_.failed);
-    counts_.last_unix_ms = static_cast<std::uint64_t>(std::time(nullptr)) * 1000;
+    count(out.status, Clock::now() - came);
     return on_outcome(std::move(out));
   }
   auto work = std::make_shared<Work>();
@@ -324,6 +329,8 @@ void Host::work(std::uint32_t number) {
 
 // Those that are of one kind are computed together; the others one after the other.
 void Host::compute(const std::vector<std::shared_ptr<Work>>& batch) {
+  telemetry::Span computing("batch", "serve");
+  if (computing) computing.describe(std::to_string(batch.size()) + " requests to " + version_.name());
   std::vector<Work*> together;
   auto now = Clock::now();
   for (const auto& work : batch) {

@@ -20,6 +20,7 @@
 #include "actors/serve/gateway/batch_queue.h"
 #include "actors/serve/gateway/messages.h"
 #include "actors/serve/gateway/samples.h"
+#include "actors/serve/gateway/traffic.h"
 #include "actors/serve/model/worker_pool.h"
 
 namespace troupe::serve {
@@ -75,10 +76,12 @@ class Host {
         last_unix_ms{0};
   };
   const Counts& counts() const { return counts_; }
-  void count_failure() { ++counts_.failed; }  // of a request that was not let in
+  void count_failure() { count(429, {}); }  // of a request that was not let in
+  Traffic& traffic() { return traffic_; }
 
  private:
   struct Work;
+  void count(int status, Clock::duration time);
   void warm_up();
   void wait_for_replicas(const std::stop_token& unwanted);
   void work(std::uint32_t number);
@@ -99,6 +102,7 @@ class Host {
   WorkerPool* pool_;          // the same, if workers compute
   const bool computes_here_;  // on the thread that asks: there are no replicas
   Counts counts_;
+  Traffic traffic_{deployment_.name, version_.number};
   Samples samples_;
   std::mutex mutex_;
   std::condition_variable has_work_, has_deadline_, has_replicas_;

@@ -93,6 +93,20 @@ void ask_shadows(const Served& served, const InferRequest& asked, const std::str
   }
 }
 
+// A client's W3C traceparent is taken over: the span bears it, and its flag "sampled" decides.
+telemetry::Span span_of(const HttpRequest& request) {
+  if (!telemetry::is_recording()) return {};
+  std::string parent(request.header("traceparent"));
+  char trace[33], from[17];
+  unsigned flags = 0;
+  bool has_parent = parent.size() == 55 &&
+                    std::sscanf(parent.c_str(), "00-%32[0-9a-f]-%16[0-9a-f]-%2x", trace, from, &flags) == 3;
+  if (has_parent && (flags & 1) == 0) return {};
+  telemetry::Span out(request.path(), "request", has_parent);
+  if (out) out.describe("request " + request.id() + (has_parent ? ", traceparent " + parent : ""));
+  return out;
+}
+
 void infer(const Target& target, const HttpRequest& request, HttpReply& reply) {
   expect_method(request, "POST");
   Host* host = target.chosen->host.get();
@@ -100,22 +114,29 @@ void infer(const Target& target, const HttpRequest& request, HttpReply& reply) {
     host->count_failure();
     return send_refusal(reply, {{}, 429, "too many requests wait for " + target.model});
   }
-  InferRequest asked =
-      read_infer(request.body(), request.header("inference-header-content-length"), host->signature());
-  match(asked, host->signature(), target.model);
+  InferRequest asked;
+  try {
+    asked = read_infer(request.body(), request.header("inference-header-content-length"), host->signature());
+    match(asked, host->signature(), target.model);
+  } catch (const BadRequest& wrong) {
+    host->traffic().count(wrong.status);
+    throw;
+  }
   // Kept by whoever answers: the request is gone by then.
   struct Call {
     InferRequest asked;
     HttpReply reply;
     std::string model;
     HeldTable table;
+    telemetry::Span span;
   };
   std::optional<InferRequest> copy;
   if (!target.served->shadows.empty()) copy = asked;
   Values inputs = std::move(asked.inputs);
   std::uint64_t priority = asked.priority;
   std::chrono::microseconds timeout(std::min<std::uint64_t>(asked.timeout, INT32_MAX));
-  auto call = std::make_shared<Call>(Call{std::move(asked), std::move(reply), target.model, target.table});
+  auto call = std::make_shared<Call>(
+      Call{std::move(asked), std::move(reply), target.model, target.table, span_of(request)});
   host->predict(
       std::move(inputs), priority, timeout, [call] { return call->reply.is_unwanted(); },
       [call, number = target.chosen->number](const Outcome& outcome) {
@@ -133,8 +154,9 @@ void generate(const Target& target, const HttpRequest& request, HttpReply& reply
     std::optional<HttpStream> stream;
     std::string model, version, text;
     HeldTable table;
+    telemetry::Span span;
   };
-  auto call = std::make_shared<Call>();
+  auto call = std::make_shared<Call>(Call{.span = span_of(request)});
   call->reply = std::move(reply);
   call->table = target.table;
   call->model = target.model;
@@ -175,8 +197,9 @@ void answer_plainly(const HeldTable& table, const HttpRequest& request, HttpRepl
     HttpReply reply;
     Response response;
     HeldTable table;
+    telemetry::Span span;
   };
-  auto call = std::make_shared<Call>(Call{std::move(reply), {}, table});
+  auto call = std::make_shared<Call>(Call{std::move(reply), {}, table, span_of(request)});
   host.handle(
       std::move(asked), call->response, [call] { return call->reply.is_unwanted(); },
       [call](const Outcome& outcome) {

@@ -13,6 +13,7 @@
 #include "actors/sweep/trial/program_trial.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
+#include "troupe/metrics.h"
 
 namespace troupe::sweep {
 namespace {
@@ -82,6 +83,8 @@ void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const 
   Link link(conductor, worker, plan.stopping.kind != Stopping::Kind::none);
   for (Assignment trial = link.next(); trial.trial != 0; trial = link.next()) {
     wait_for_earlier_attempts(conductor, trial);
+    telemetry::Span running("trial", "sweep");
+    if (running) running.describe(std::to_string(trial.trial) + ": " + brief(plan.space.values(trial.at)));
     if (copies)
       copies->run(plan, trial, link, run);
     else

@@ -3,6 +3,7 @@
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "core/control/rpc.h"
+#include "core/telemetry/spans.h"
 
 namespace troupe {
 
@@ -107,7 +108,14 @@ void Transfer::receive(const ObjectId& id, std::uint64_t number, kj::Own<SocketS
   pull->job = threads_.start(
       std::move(socket),
       [id, target, filling = pull->filling](int fd) { return receive_object(fd, id, target, *filling); },
-      [this, id, number](Result<void> result) { received(id, number, std::move(result)); });
+      [this, id, number, size = pull->place->size, began = telemetry::unix_ns()](Result<void> result) {
+        // A node does not know whose object it is, nor who records: the head drops what nobody wants.
+        thread_local telemetry::Sampler sampler;
+        if (sampler.next() > 0)
+          telemetry::record(
+              {"fetch", "transfer", std::to_string(size) + " bytes", began, telemetry::unix_ns() - began});
+        received(id, number, std::move(result));
+      });
   if (pull->job == 0) failed(id, number, Error(ErrorKind::unavailable, "too many objects are under way"));
 }
 

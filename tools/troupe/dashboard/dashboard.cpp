@@ -2,6 +2,11 @@
 
 #include <ctime>
 
+#include "core/telemetry/scrape.h"
+#include "tools/troupe/dashboard/answers.h"
+#include "tools/troupe/dashboard/rows.h"
+#include "tools/troupe/observe/questions.h"
+
 namespace troupe::tools {
 namespace {
 
@@ -32,18 +37,10 @@ std::function<void(const std::string&)> refusal(const Later& reply) {
   return [reply](const std::string& why) { reply->send(503, to_text({{"error", why}})); };
 }
 
-// In constant time.
-bool shows(std::string_view authorization, const Token& token) {
-  constexpr std::string_view kBearer = "Bearer ";
-  if (authorization.substr(0, kBearer.size()) != kBearer) return false;
-  auto given = Token::parse(authorization.substr(kBearer.size()));
-  return given && *given == token;
-}
-
 }  // namespace
 
 Dashboard::Dashboard(const Token& token, const std::string& head)
-    : token_(token), visitors_(token), watcher_(head) {}
+    : token_(token), visitors_(token), watcher_(head), errand_(head, token) {}
 
 Result<std::unique_ptr<Dashboard>> Dashboard::start(std::uint16_t port, const Token& token,
                                                     const std::string& head) {
@@ -64,13 +61,14 @@ Result<std::unique_ptr<Dashboard>> Dashboard::start(std::uint16_t port, const To
 void Dashboard::answer(const HttpRequest& request, HttpReply reply) {
   std::string_view path = request.path();
   if (path == "/metrics") {
-    if (!shows(request.header("Authorization"), token_))
-      return reply.send(401, "the cluster's token is asked for: \"Authorization: Bearer TOKEN\"\n", kText,
-                        {{"WWW-Authenticate", "Bearer"}});
-    return watcher_.read([reply = later(std::move(reply))](const Snapshot* seen, const std::string& why) {
-      if (seen == nullptr) return reply->send(503, why + "\n", kText);
-      reply->send(200, metrics_of(*seen), "text/plain; version=0.0.4; charset=utf-8");
-    });
+    if (!telemetry::admit_scraper(request, reply, token_)) return;
+    auto out = later(std::move(reply));
+    return watcher_.act(
+        [out](HeadClient& client) {
+          out->send(200, client.wait(observer(client).metricsRequest().send()).getText().cStr(),
+                    telemetry::kMetricsType);
+        },
+        refusal(out));
   }
   if (path == "/open") return admit(request, std::move(reply));
   if (!visitors_.knows(request.header("Cookie"), cookie_, now()))
@@ -105,8 +103,8 @@ void Dashboard::answer_known(const HttpRequest& request, HttpReply reply) {
                       {kOwnOnly, kNoStore, kNoReferrer, {"X-Content-Type-Options", "nosniff"}});
   }
   auto query = parse_query(request.query());
+  auto out = later(std::move(reply));
   if (path == "/api/logs") {
-    auto out = later(std::move(reply));
     return watcher_.act(
         [out, target = query["target"]](HeadClient& client) {
           auto asked = client.admin().logsRequest();
@@ -117,14 +115,13 @@ void Dashboard::answer_known(const HttpRequest& request, HttpReply reply) {
         // Of an actor that has gone, say: whoever looks reads why there is nothing.
         [out](const std::string& why) { out->send(200, why + "\n", kText, {kNoStore}); });
   }
-  watcher_.read([out = later(std::move(reply)), name = path.substr(5), query](const Snapshot* seen,
-                                                                              const std::string& why) {
-    if (seen == nullptr) return refusal(out)(why);
-    if (name == "cluster") return out->send(200, to_text(seen->cluster), "application/json", {kNoStore});
-    const Rows* list = seen->list(name);
-    if (list == nullptr) return out->send(404, R"({"error": "there is no such list"})");
-    out->send(200, to_text(list->select(query)), "application/json", {kNoStore});
-  });
+  watcher_.act(
+      [out, name = path.substr(5), query](HeadClient& client) {
+        auto found = answer_page(client, name, query);
+        out->send(found ? 200 : 404, found.value_or(R"({"error": "there is no such list"})"),
+                  "application/json", {kNoStore});
+      },
+      refusal(out));
 }
 
 // Other sites cannot send JSON here, nor the cookie.
@@ -137,6 +134,10 @@ void Dashboard::act(const HttpRequest& request, HttpReply reply) {
   auto out = later(std::move(reply));
   auto done = [out](const std::string& what) { out->send(200, to_text({{"done", what}})); };
   auto target = asked["target"].get<std::string>();
+  if ((path == "/api/stop/job" || path == "/api/stop/sweep") && !target.empty() && target[0] != '-')
+    return errand_.start(
+        {"troupe", path.substr(path.rfind('/') + 1), "stop", target},
+        [=](bool is_good, const std::string& said) { is_good ? done(said) : refusal(out)(said); });
   if (path == "/api/kill")
     return watcher_.act(
         [=](HeadClient& client) {

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "core/http/server.h"
+#include "tools/troupe/dashboard/errand.h"
 #include "tools/troupe/dashboard/visitors.h"
 #include "tools/troupe/dashboard/watcher.h"
 
@@ -32,6 +33,7 @@ class Dashboard {
   std::string cookie_;
   Visitors visitors_;
   Watcher watcher_;
+  Errand errand_;
   std::unique_ptr<HttpServer> server_;
 };
 

@@ -12,7 +12,6 @@ namespace troupe::tools {
 
 class Rows {
  public:
-  Rows() = default;
   explicit Rows(const nlohmann::json& list);  // of objects
 
   // By fields of the address: "q" occurs in one of a row's values, in small or capital letters; "sort" names
@@ -20,8 +19,6 @@ class Rows {
   // {"total": 1234, "pages": 13, "page": 1, "rows": […]}
   nlohmann::json select(const std::map<std::string, std::string>& query) const;
 
-  std::size_t size() const { return rows_.size(); }
-  const std::vector<nlohmann::json>& all() const { return rows_; }
   static constexpr std::size_t kOnAPage = 100;
 
  private:

@@ -3,14 +3,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "tools/troupe/observe/questions.h"
+
 namespace troupe::tools {
 namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kFresh = 1000ms, kPause = 500ms;
-constexpr auto kSign = 10s;  // of life, for streams: so those that are gone are noticed
-constexpr int kShare = 20;   // pauses are so many times as long as looks
+constexpr auto kGlance = 50ms, kBetweenChanges = 500ms, kBetweenReports = 1000ms;
+constexpr auto kSign = 10s;  // at the latest: ages go on, and streams that are gone are noticed
+constexpr int kShare = 40;
 constexpr std::size_t kMostStreams = 200;
 
 }  // namespace
@@ -24,18 +26,6 @@ Watcher::~Watcher() {
   thread_.join();
 }
 
-void Watcher::read(const Reader& reader) {
-  std::shared_ptr<const Snapshot> now;
-  {
-    std::lock_guard hold(mutex_);
-    // In a large cluster the last one does until the next is due.
-    if (now_->number > 0 && Clock::now() < std::max(looked_at_ + kFresh, look_again_)) now = now_;
-    if (!now) readers_.push_back(reader);
-  }
-  if (now) return reader(now.get(), {});
-  changed_.notify_all();
-}
-
 void Watcher::act(Task task, std::function<void(const std::string&)> failed) {
   {
     std::lock_guard hold(mutex_);
@@ -47,7 +37,7 @@ void Watcher::act(Task task, std::function<void(const std::string&)> failed) {
 bool Watcher::follow(HttpStream stream) {
   std::lock_guard hold(mutex_);
   if (streams_.size() >= kMostStreams) return false;
-  if (!stream.write("data: " + std::to_string(now_->number) + "\n\n")) return true;
+  if (!stream.write("data: " + std::to_string(number_) + "\n\n")) return true;
   streams_.push_back(std::move(stream));
   changed_.notify_all();
   return true;
@@ -55,63 +45,52 @@ bool Watcher::follow(HttpStream stream) {
 
 void Watcher::run() {
   std::unique_lock hold(mutex_);
-  while (!ends_) {
-    bool is_due = Clock::now() >= look_again_;
-    if (acts_.empty() && !(is_due && (!readers_.empty() || !streams_.empty()))) {
-      if (readers_.empty() && streams_.empty())
-        changed_.wait(hold);
-      else
-        changed_.wait_until(hold, look_again_);
+  for (Clock::time_point due{}; !ends_;) {
+    bool is_due = !streams_.empty() && Clock::now() >= due;
+    if (acts_.empty() && !is_due) {
+      changed_.wait_until(hold, streams_.empty() ? Clock::now() + 1h : due);
       continue;
     }
     auto acts = std::exchange(acts_, {});
-    auto readers = is_due ? std::exchange(readers_, {}) : std::vector<Reader>();
     hold.unlock();
-    act_now(acts);
-    if (is_due) look(readers);
+    auto began = Clock::now();
+    for (const Act& one : acts) act_now(one);
+    spent_ += Clock::now() - began;
+    if (is_due) {
+      act_now({[this](HeadClient& client) { look(client); }, [](const std::string&) {}});
+      due = Clock::now() + kGlance;
+    }
     hold.lock();
   }
+  client_.reset();  // on the thread of its loop
 }
 
-void Watcher::act_now(const std::vector<Act>& acts) {
-  for (const Act& one : acts) {
-    try {
-      if (!client_) client_ = std::make_unique<HeadClient>(head_);
-      one.task(*client_);
-    } catch (const std::exception& failure) {
-      one.failed(failure.what());
-    }
-  }
-}
-
-void Watcher::look(const std::vector<Reader>& readers) {
-  auto began = Clock::now();
-  std::shared_ptr<const Snapshot> last = now_, now;  // written by this thread alone
-  std::string why;
+void Watcher::act_now(const Act& act) {
   try {
     if (!client_) client_ = std::make_unique<HeadClient>(head_);
-    now = std::make_shared<Snapshot>(take_snapshot(*client_, *last));
+    act.task(*client_);
   } catch (const std::exception& failure) {
-    why = failure.what();
+    act.failed(failure.what());
     client_.reset();
   }
-  auto ended = Clock::now();
-  {
-    std::lock_guard hold(mutex_);
-    if (now) now_ = now;
-    looked_at_ = ended;
-    look_again_ = ended + std::max<Clock::duration>(kPause, kShare * (ended - began));
-  }
-  for (const Reader& reader : readers) reader(now.get(), why);
-  if (now && now->number != last->number)
-    tell("data: " + std::to_string(now->number) + "\n\n");
-  else if (ended - told_at_ > kSign)
-    tell(": still there\n\n");
 }
 
-void Watcher::tell(const std::string& text) {
-  told_at_ = Clock::now();
+void Watcher::look(HeadClient& client) {
+  auto seen = client.wait(observer(client).changesRequest().send());
+  auto now = Clock::now();
+  auto after = [&](Clock::time_point last, Clock::duration least) {
+    return now - last >= std::max(least, kShare * spent_);
+  };
+  if (seen.getTables() != tables_ && after(tables_told_at_, kBetweenChanges))
+    tables_told_at_ = now;
+  else if (!(seen.getReports() != reports_ && after(told_at_, kBetweenReports)) && now - told_at_ < kSign)
+    return;
+  tables_ = seen.getTables();
+  reports_ = seen.getReports();
+  told_at_ = now;
+  spent_ = {};
   std::lock_guard hold(mutex_);
+  std::string text = "data: " + std::to_string(++number_) + "\n\n";
   std::erase_if(streams_, [&](HttpStream& stream) { return !stream.write(text); });
 }
 

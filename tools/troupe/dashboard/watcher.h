@@ -1,7 +1,8 @@
-// Asks the head how it goes while somebody looks, and does what they want done.
+// The dashboard's connection to the head: does what visitors ask for, and tells those who follow when
+// something has changed: at once, and in a busy cluster so seldom that their questions take a fortieth of its
+// time.
 //
-// Owner: the dashboard. Thread: one of its own talks to the head; calls may come from any. It spends a
-// twentieth of its time at most.
+// Owner: the dashboard. Thread: one of its own talks to the head; calls may come from any.
 #pragma once
 
 #include <chrono>
@@ -14,7 +15,7 @@
 #include <vector>
 
 #include "core/http/server.h"
-#include "tools/troupe/dashboard/snapshot.h"
+#include "tools/troupe/head_client.h"
 
 namespace troupe::tools {
 
@@ -25,13 +26,10 @@ class Watcher {
   Watcher(const Watcher&) = delete;
   Watcher& operator=(const Watcher&) = delete;
 
-  // Gets the snapshot of now, or of a moment ago; or, if the head does not answer, why.
-  using Reader = std::function<void(const Snapshot* now, const std::string& why)>;
-  void read(const Reader& reader);
-  // The same with the connection to the head; what it throws is the reason.
+  // What the task throws is the reason.
   using Task = std::function<void(HeadClient& client)>;
   void act(Task task, std::function<void(const std::string& why)> failed);
-  // Told the number of each new snapshot. False: there are enough of them.
+  // Told a higher number after each change. False: there are enough of them.
   bool follow(HttpStream stream);
 
  private:
@@ -41,23 +39,22 @@ class Watcher {
     std::function<void(const std::string&)> failed;
   };
   void run();
-  void look(const std::vector<Reader>& readers);
-  void act_now(const std::vector<Act>& acts);
-  void tell(const std::string& text);
+  void act_now(const Act& act);
+  void look(HeadClient& client);
 
   std::string head_;
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::shared_ptr<const Snapshot> now_ = std::make_shared<Snapshot>();
-  std::vector<Reader> readers_;
   std::vector<Act> acts_;
   std::vector<HttpStream> streams_;
+  std::uint64_t number_ = 0;
   bool ends_ = false;
-  Clock::time_point looked_at_{}, look_again_{};
   // Of the thread alone.
   std::unique_ptr<HeadClient> client_;
-  Clock::time_point told_at_{};
-  std::thread thread_;  // last: it uses all else
+  std::uint64_t tables_ = 0, reports_ = 0;  // as they were last told
+  Clock::time_point told_at_{}, tables_told_at_{};
+  Clock::duration spent_{};  // since it last told
+  std::thread thread_;       // last: it uses all else
 };
 
 }  // namespace troupe::tools

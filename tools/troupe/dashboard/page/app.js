@@ -1,4 +1,5 @@
 // The address says what is shown, so that a view can be sent to a colleague: #actors?phase=dead&q=train&page=2
+import { ask, select } from "/head.js";
 import { lists } from "/lists.js";
 
 const find = (selector) => document.querySelector(selector);
@@ -12,7 +13,7 @@ const make = (tag, text, ...more) => {
 
 const view = () => {
   const [name, query] = location.hash.slice(1).split("?");
-  return { name: name in lists ? name : "nodes", query: new URLSearchParams(query) };
+  return { name: Object.hasOwn(lists, name) ? name : "nodes", query: new URLSearchParams(query) };
 };
 
 const address = (name, query) => `#${name}${query.size ? `?${query}` : ""}`;
@@ -24,13 +25,6 @@ const changed = (name, value) => {
   return address(list, query);
 };
 
-const ask = async (path, options) => {
-  const answer = await fetch(path, options);
-  const text = await answer.text();
-  if (answer.ok) return answer.headers.get("Content-Type").startsWith("application/json") ? JSON.parse(text) : text;
-  throw new Error(text.startsWith("{") ? JSON.parse(text).error : text);
-};
-
 const act = async (what, words, target) => {
   const dialog = find("#ask");
   dialog.querySelector("p").textContent = `${words} ${target}?`;
@@ -40,7 +34,9 @@ const act = async (what, words, target) => {
   await new Promise((resolve) => dialog.addEventListener("close", resolve, { once: true }));
   if (dialog.returnValue !== "yes") return;
   const body = JSON.stringify({ target });
-  await ask(`/api/${what}`, { method: "POST", headers: { "Content-Type": "application/json" }, body }).catch((error) => complain(error));
+  const done = ask(`/api/${what}`, { method: "POST", headers: { "Content-Type": "application/json" }, body });
+  find("#outcome").textContent = `${words} ${target}: …`;
+  find("#outcome").textContent = `${words} ${target}: ${await done.then(() => "done", (error) => error.message)}`;
   show();
 };
 
@@ -49,63 +45,59 @@ const complain = (error) => {
   find("#summary").classList.add("bad");
 };
 
+// Cells that are as they were stay: so do the focus, a selection, and the place of a screen reader.
+const update = (old, fresh) => {
+  fresh.forEach((one, i) => {
+    const there = old.children[i];
+    if (!there) old.append(one);
+    else if (one.tagName === "TR") update(there, [...one.children]);
+    else if (!there.isEqualNode(one)) {
+      const hadFocus = there.contains(document.activeElement);
+      there.replaceWith(one);
+      if (hadFocus) (one.querySelector("a, select") ?? one).focus();
+    }
+  });
+  while (old.children.length > fresh.length) old.lastChild.remove();
+};
+
 const drawFrame = ({ name, query }) => {
   const list = lists[name];
-  find("#views").replaceChildren(
-    ...Object.entries(lists).map(([key, { title }]) => {
-      const link = make("a", title, { href: `#${key}` });
-      if (key === name) link.setAttribute("aria-current", "page");
-      return link;
-    }),
-  );
+  const views = Object.entries(lists).filter(([, { title }]) => title);
+  update(find("#views"), views.map(([key, { title }]) => make("a", title, { href: `#${key}`, ariaCurrent: key === (list.below ?? name) ? "page" : null })));
   if (document.activeElement !== find("#search")) find("#search").value = query.get("q") ?? "";
-  find("#choices").replaceChildren(
-    ...Object.entries(list.choices ?? {}).map(([key, values]) => {
-      const title = list.columns.find(([value]) => value === key);
-      const label = make("label", `${title[1]} `);
-      const select = make("select", "", { onchange: (event) => (location.hash = changed(key, event.target.value)) });
-      select.append(make("option", "all", { value: "" }), ...values.map((value) => make("option", title[2]?.(value === "true") ?? value, { value })));
-      select.value = query.get(key) ?? "";
-      label.append(select);
-      return label;
-    }),
-  );
+  const choices = Object.entries(list.choices ?? {}).map(([key, values]) => {
+    const label = make("label", "State ");
+    const options = [["", "all"], ...values.map((one) => [one, one].flat())].map(([value, words]) => make("option", words, { value, defaultSelected: value === query.get(key) }));
+    label.appendChild(make("select", "", { onchange: (event) => (location.hash = changed(key, event.target.value)) })).append(...options);
+    return label;
+  });
+  const only = ["node", "job"].filter((key) => query.has(key)).map((key) => make("a", `${key} ${query.get(key)} ×`, { href: changed(key, ""), title: "show all" }));
+  update(find("#choices"), [...choices, ...only, make("strong", query.get("sweep"))]);
   const sort = query.get("sort");
-  find("thead").replaceChildren(make("tr"));
-  find("thead tr").append(
-    ...list.columns.map(([key, title]) => {
-      const cell = make("th", "", { scope: "col" });
-      cell.append(make("a", title, { href: changed("sort", sort === key ? `-${key}` : key) }));
-      if (sort === key || sort === `-${key}`) cell.setAttribute("aria-sort", sort === key ? "ascending" : "descending");
-      return cell;
-    }),
-    ...(list.actions ? [make("th", "")] : []),
-  );
+  const titles = list.columns.map(([key, title]) => {
+    const cell = make("th", "", { scope: "col", ariaSort: sort === key ? "ascending" : sort === `-${key}` ? "descending" : null });
+    cell.append(list.unsorted?.includes(key) ? title : make("a", title, { href: changed("sort", sort === key ? `-${key}` : key) }));
+    return cell;
+  });
+  update(find("thead tr"), [...titles, make("th", "", { ariaLabel: "Actions" })]);
 };
 
 const drawRow = (list, row) => {
   const line = make("tr");
   for (const [key, , write] of list.columns) {
     const text = write ? write(row[key], row) : row[key];
-    line.append(make("td", text, { className: `${key} ${key === "phase" || key === "alive" ? `state ${text}` : ""}` }));
+    line.append(make("td", text, { className: key === "phase" || key === "alive" ? `state ${row.failed === true ? "failed" : text}` : key }));
   }
-  if (list.actions || list.log) {
-    const cell = make("td", "", { className: "actions" });
-    if (list.log) cell.append(make("a", "Log", { href: changed("log", list.log(row)) }), " ");
-    for (const [what, words, target] of list.actions ?? [])
-      cell.append(make("button", words, { type: "button", onclick: () => act(what, words, target(row)) }), " ");
-    line.append(cell);
-  }
+  const cell = line.appendChild(make("td", "", { className: "actions" }));
+  if (list.log) cell.append(make("a", "Log", { href: changed("log", list.log(row)) }));
+  for (const [words, to, filters] of list.links?.(row) ?? []) cell.append(make("a", words, { href: address(to, new URLSearchParams(filters)) }));
+  for (const [what, words, target] of list.actions?.(row) ?? []) cell.append(make("button", words, { type: "button", ariaLabel: `${words} ${target}`, onclick: () => act(what, words, target) }));
   return line;
 };
 
 const drawPages = ({ page, pages }) => {
-  const link = (to, text) => make("a", text, { href: changed("page", to) });
-  find("#pages").replaceChildren(
-    ...(page > 1 ? [link(page - 1, "Previous")] : []),
-    ...(pages > 1 ? [make("span", ` Page ${page} of ${pages} `)] : []),
-    ...(page < pages ? [link(page + 1, "Next")] : []),
-  );
+  const link = (to, text) => make("a", text, { href: changed("page", to), hidden: to < 1 || to > pages });
+  update(find("#pages"), pages > 1 ? [link(page - 1, "Previous"), make("span", ` Page ${page} of ${pages} `), link(page + 1, "Next")] : []);
 };
 
 const drawLog = async (target) => {
@@ -121,12 +113,12 @@ const drawLog = async (target) => {
 };
 
 const drawSummary = (cluster) => {
-  const alive = cluster.nodes.filter((node) => node.alive).length;
   const { alive: actors, pending, restarting } = cluster.actors;
   const waiting = [pending && `${pending} waiting`, restarting && `${restarting} restarting`].filter(Boolean).join(", ");
-  find("#summary").textContent = `${alive} nodes, ${cluster.jobs_running} jobs, ${actors} actors${waiting ? ` (${waiting})` : ""}`;
+  const text = `${cluster.nodes} nodes, ${cluster.jobs_running} jobs, ${actors} actors${waiting ? ` (${waiting})` : ""}`;
+  if (find("#summary").textContent !== text) find("#summary").textContent = text;
   find("#summary").classList.remove("bad");
-  find("#warnings").replaceChildren(...cluster.warnings.map((warning) => make("li", warning)));
+  update(find("#warnings"), [...cluster.alarms, ...cluster.warnings].slice(0, 30).map((warning) => make("li", warning)));
 };
 
 let asked = 0;
@@ -134,14 +126,18 @@ const show = async () => {
   const mine = ++asked;
   const { name, query } = view();
   const wanted = new URLSearchParams(query);
+  const [list, start] = [lists[name], performance.now()];
   wanted.delete("log");
+  if (list.sort && !wanted.has("sort")) wanted.set("sort", list.sort);
   try {
-    const [cluster, found] = await Promise.all([ask("/api/cluster"), ask(`/api/${name}?${wanted}`)]);
+    const [cluster, found] = await Promise.all([ask("/api/cluster"), list.rows?.(wanted).then((rows) => select(rows, wanted)) ?? ask(`/api/${name}?${wanted}`)]);
     if (mine !== asked) return; // something else is wanted by now
     drawSummary(cluster);
-    find("tbody").replaceChildren(...found.rows.map((row) => drawRow(lists[name], row)));
+    update(find("tbody"), found.rows.map((row) => drawRow(list, row)));
+    find("#charts").replaceChildren(...(list.charts?.(found.all) ?? []));
     find("#count").textContent = `${found.total} of them`;
     drawPages(found);
+    requestAnimationFrame(() => setTimeout(() => performance.clearMeasures(performance.measure("shown", { start }).name))); // for whoever observes
   } catch (error) {
     complain(error);
   }

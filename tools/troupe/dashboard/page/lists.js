@@ -1,5 +1,7 @@
 // What each list shows: [value, title, how it is written]. Values come from the head as they are; they are text, never
 // markup.
+import { work } from "/work.js";
+
 const age = (seconds) => {
   if (!seconds) return "";
   const passed = Math.max(0, Date.now() / 1000 - seconds);
@@ -14,30 +16,46 @@ const resources = (all) => Object.entries(all ?? {}).map(([name, amount]) => `${
 const inUse = (total, row) =>
   Object.entries(total ?? {}).map(([name, amount]) => `${name} ${size(name, amount - (row.free?.[name] ?? 0))} of ${size(name, amount)}`).join(", ");
 
+const percent = (part) => (part === undefined ? "" : `${Math.round(100 * part)} %`);
+
+const bytes = (amount) => (!amount ? "" : amount < 2 ** 30 ? `${Math.ceil(amount / 2 ** 20)} MiB` : size("memory", amount));
+
+const ends = [["time", "When", (time) => new Date(time).toLocaleString("sv")], ["who", "Who", (who, row) => (row.others ? `${who} and ${row.others} more` : who)],
+  ["phase", "What", (_, row) => row.what], ["node", "Node"], ["causes", "Why", (causes) => causes.join("\n↳ because ")], ["user", "User"], ["command", "Command"]];
+
+// links: [words, list, its filters]; actions: [route, words, target]. A choice is a value, or [value, words].
 export const lists = {
   nodes: {
     title: "Nodes",
-    columns: [["name", "Name"], ["alive", "State", (alive) => (alive ? "alive" : "gone")], ["actors", "Actors"], ["total", "In use", inUse],
-      ["joined", "Up", age], ["address", "Address"], ["reason", "Note"]],
-    choices: { alive: ["true", "false"] },
-    target: (row) => `node:${row.name}`,
-    actions: [["drain", "Drain", (row) => row.name], ["kill", "End", (row) => `node:${row.name}`]],
+    columns: [["name", "Name"], ["alive", "State", (alive) => (alive ? "alive" : "gone")], ["actors", "Actors"], ["cpu", "CPU", percent], ["memory", "Memory", bytes],
+      ["gpus", "GPUs", (gpus) => gpus?.map((gpu) => `${percent(gpu.busy)}, ${size("memory", gpu.used)} of ${bytes(gpu.total)}`).join("\n")],
+      ["total", "Reserved", (total, row) => (row.alive ? inUse(total, row) : "")], ["joined", "Up", (joined, row) => age(row.alive && joined)], ["address", "Address"], ["reason", "Note"]],
+    choices: { alive: [["true", "alive"], ["false", "gone"]] },
+    links: (row) => [["Actors", "actors", { node: row.name }], ["Events", "ends", { node: row.name }]],
+    actions: (row) => (row.alive ? [["drain", "Drain", row.name], ["kill", "End", `node:${row.name}`]] : []),
   },
   actors: {
     title: "Actors",
-    columns: [["actor", "Actor"], ["name", "Name"], ["class", "Class"], ["phase", "State"], ["job", "Job"], ["node", "Node"], ["pid", "Process"],
-      ["restarts", "Restarts"], ["resources", "Resources", resources], ["waiting", "Note", (waiting, row) => waiting || row.failure || ""]],
+    columns: [["actor", "Actor"], ["name", "Name"], ["class", "Class"], ["phase", "State"], ["job", "Job"], ["node", "Node"], ["pid", "Process", (pid) => pid || ""], ["restarts", "Restarts"],
+      ["cpu", "CPU", (cpu, row) => (row.memory ? percent(cpu) : "")], ["memory", "Memory", (memory, row) => bytes(memory) + (memory && row.isolation === "light" ? ", shared" : "")],
+      ["resources", "Reserved", resources], ["waiting", "Note", (waiting, row) => waiting || row.failure || ""]],
+    unsorted: ["resources", "waiting"],
     choices: { phase: ["alive", "pending", "starting", "restarting", "dead"] },
-    log: (row) => row.actor,
-    actions: [["kill", "End", (row) => row.actor]],
+    log: (row) => (row.node ? row.actor : `job:${row.job}`),
+    links: (row) => (row.restarts || row.failure ? [["Why", "ends", { q: `actor ${row.actor} ` }]] : []),
+    actions: (row) => (row.phase === "dead" ? [] : [["kill", "End", row.actor]]),
   },
   jobs: {
     title: "Jobs",
-    columns: [["job", "Job"], ["name", "Name"], ["phase", "State"], ["actors", "Actors"], ["pid", "Process"], ["started", "Age", age], ["reason", "Note"]],
-    choices: { phase: ["running", "ended"] },
+    sort: "-job",
+    columns: [["job", "Job"], ["phase", "State"], ["user", "User"], ["command", "Command"], ["actors", "Actors"], ["started", "Age", age], ["cost", "Cost", (cost) => (cost ? cost.toFixed(2) : "")], ["reason", "Note"]],
+    choices: { phase: ["running", "detached", "ended"] },
     log: (row) => `job:${row.job}`,
-    actions: [["kill", "End", (row) => `job:${row.job}`]],
+    links: (row) => [["Actors", "actors", { job: row.job }], ["Events", "ends", { job: row.job }]],
+    actions: (row) => (row.phase === "ended" ? [] : [row.command.startsWith("troupe job submit") ? ["stop/job", "Stop", `${row.job}`] : ["kill", "End", `job:${row.job}`]]),
   },
+  ...work,
+  ends: { title: "Events", columns: ends, unsorted: ends.map(([key]) => key), choices: { phase: ["failed"] } },
   queues: {
     title: "Queues",
     columns: [["queue", "Queue"], ["parent", "Below"], ["weight", "Weight"], ["share", "Share", (share) => `${Math.round(share * 100)} %`],

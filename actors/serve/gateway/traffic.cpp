@@ -1,0 +1,53 @@
+#include "actors/serve/gateway/traffic.h"
+
+namespace troupe::serve {
+namespace {
+
+constexpr std::size_t kLooks = 120;
+
+// Inside of its bucket as if that were filled evenly, as Prometheus does it.
+std::string value_at(double rank, const telemetry::Sample& of) {
+  for (std::size_t i = 0; rank > 0 && i < of.bounds.size(); rank -= static_cast<double>(of.counts[i++])) {
+    double below = i > 0 ? of.bounds[i - 1] : 0, count = static_cast<double>(of.counts[i]);
+    if (rank <= count) return std::to_string(below + (of.bounds[i] - below) * rank / count);
+  }
+  return "null";
+}
+
+}  // namespace
+
+Traffic::Traffic(const std::string& name, std::uint32_t version)
+    : Traffic(telemetry::Labels{{"model", name}, {"version", std::to_string(version)}}) {}
+
+Traffic::Traffic(const telemetry::Labels& labels)
+    : answered_(histogram("troupe_request_seconds",
+                          "Requests that were answered: in the queue and in the model.", labels)),
+      refused_(
+          counter("troupe_requests_refused_total", "Requests that were wrong, or found no room.", labels)),
+      failed_(counter("troupe_requests_failed_total", "Requests on which the model failed, or was late.",
+                      labels)),
+      seen_(answered_.read().counts) {}
+
+void Traffic::count(int status, std::chrono::nanoseconds time) const {
+  if (status == 200) return answered_.observe(std::chrono::duration<double>(time).count());
+  (status < 500 ? refused_ : failed_).add();
+}
+
+std::string Traffic::look() {
+  auto now = std::chrono::steady_clock::now();
+  std::chrono::duration<double> passed = now - std::exchange(looked_, now);
+  telemetry::Sample news = answered_.read();
+  double count = 0;
+  for (std::size_t i = 0; i < seen_.size(); ++i) {
+    news.counts[i] -= std::exchange(seen_[i], news.counts[i]);
+    count += static_cast<double>(news.counts[i]);
+  }
+  history_.push_back("[" + std::to_string(std::llround(count / passed.count())) + "," +
+                     value_at(0.5 * count, news) + "," + value_at(0.99 * count, news) + "]");
+  if (history_.size() > kLooks) history_.pop_front();
+  std::string out;
+  for (const std::string& one : history_) out.append(out.empty() ? "[" : ",").append(one);
+  return out + "]";
+}
+
+}  // namespace troupe::serve

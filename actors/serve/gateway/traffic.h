@@ -1,0 +1,32 @@
+// The requests of one version under one name, for Prometheus and the dashboard.
+//
+// Owner: its Host. Thread: any counts; the gateway's actor looks.
+#pragma once
+
+#include <chrono>
+#include <deque>
+#include <string>
+
+#include "troupe/metrics.h"
+
+namespace troupe::serve {
+
+class Traffic {
+ public:
+  Traffic(const std::string& name, std::uint32_t version);
+
+  void count(int status, std::chrono::nanoseconds time = {}) const;
+  // Each second. [[answers a second, median, 99th percentile in seconds], …] of the last two minutes.
+  std::string look();
+
+ private:
+  explicit Traffic(const telemetry::Labels& labels);
+
+  telemetry::Histogram answered_;
+  telemetry::Counter refused_, failed_;
+  std::vector<std::uint64_t> seen_;
+  std::chrono::steady_clock::time_point looked_ = std::chrono::steady_clock::now();
+  std::deque<std::string> history_;
+};
+
+}  // namespace troupe::serve

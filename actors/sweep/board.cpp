@@ -1,0 +1,79 @@
+#include "actors/sweep/board.h"
+
+#include <charconv>
+#include <cmath>
+
+#include "troupe/metrics.h"
+
+namespace troupe::sweep {
+namespace {
+
+std::string few_digits(double number) {
+  char digits[32];
+  return std::isfinite(number)
+             ? std::string(
+                   digits,
+                   std::to_chars(digits, digits + sizeof digits, number, std::chars_format::general, 6).ptr)
+             : "null";
+}
+
+}  // namespace
+
+Board::Board(const std::string& folder, const Plan& plan, const SweepState& state)
+    : folder_(folder), plan_(plan), state_(state) {}
+
+void Board::take(const Record& record) {
+  if (record.trial < first_ || record.trial > state_.trials().size() + 1) return;
+  changed_.insert(record.trial);
+  for (const auto& [name, value] : record.metrics) {
+    if (name != plan_.metric.name) continue;
+    auto& [points, seen, nth] = curves_[record.trial];
+    if (seen > 0 && (seen - 1) % nth != 0) points.pop_back();  // it was there as the last
+    if (points.size() == kPoints) {
+      for (std::size_t i = 0; i < kPoints / 2; ++i) points[i] = points[2 * i];
+      points.resize(kPoints / 2);
+      nth *= 2;
+    }
+    points.emplace_back(record.step, value);
+    ++seen;
+  }
+  // Many go at once: after each removal the page fetches all.
+  if (record.trial < first_ + kShown + kShown / 5) return;
+  for (; first_ + kShown <= record.trial; ++first_) {
+    curves_.erase(first_);
+    changed_.erase(first_);
+    telemetry::show("trials " + folder_, std::to_string(first_), "");
+  }
+}
+
+std::string Board::json_of(const TrialState& trial) {
+  std::string curve;
+  for (const auto& [step, value] : curves_[trial.number].points)
+    curve += (curve.empty() ? "[" : ",[") + few_digits(step) + "," + few_digits(value) + "]";
+  return "{\"state\":" + quote_json(to_string(trial.standing)) + ",\"best\":" + few_digits(trial.best) +
+         ",\"step\":" + std::to_string(trial.step) +
+         ",\"parameters\":" + to_json(plan_.space.values(trial.at)) +
+         ",\"note\":" + telemetry::quote(trial.note, 300) + ",\"curve\":[" + curve + "]}";
+}
+
+void Board::show(const View& view) {
+  for (std::uint32_t number : std::exchange(changed_, {}))
+    if (number <= state_.trials().size())
+      telemetry::show("trials " + folder_, std::to_string(number), json_of(state_.trials()[number - 1]),
+                      true);
+  double best = view.best.trial != 0 ? view.best.best : NAN;
+  gauge("troupe_sweep_best", "The best value of a sweep's metric.", {{"sweep", folder_}}).set(best);
+  std::string json = "{\"metric\":" + quote_json(plan_.metric.name) +
+                     ",\"sign\":" + few_digits(plan_.metric.loss(1)) + ",\"best\":" + few_digits(best) +
+                     ",\"parameters\":" + telemetry::quote(view.best.parameters) +
+                     ",\"closed\":" + quote_json(view.closed) + ",\"trials\":" + std::to_string(view.begun);
+  for (Standing standing : {Standing::running, Standing::waiting, Standing::paused, Standing::complete,
+                            Standing::stopped, Standing::failed}) {
+    json += "," + quote_json(to_string(standing)) + ":" + std::to_string(state_.count(standing));
+    gauge("troupe_sweep_trials", "Trials by state.", {{"sweep", folder_}, {"state", to_string(standing)}})
+        .set(state_.count(standing));
+  }
+  telemetry::show("sweeps", folder_, json + "}", true);
+}
+
+}  // namespace troupe::sweep

@@ -1,0 +1,38 @@
+// What the dashboard and Prometheus see of a sweep: how it stands, and its last trials with their curves.
+//
+// Owner: the conductor, whose plan and state outlive it. Thread: its actor's.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "actors/sweep/view.h"
+
+namespace troupe::sweep {
+
+class Board {
+ public:
+  static constexpr std::uint32_t kShown = 5000, kPoints = 32;  // trials at least; of a curve at most
+
+  Board(const std::string& folder, const Plan& plan, const SweepState& state);
+  void take(const Record& record);
+  void show(const View& view);  // what has changed
+
+ private:
+  struct Curve {
+    std::vector<std::pair<float, float>> points;  // step, value: every nth, and the last
+    std::uint32_t seen = 0, nth = 1;
+  };
+  std::string json_of(const TrialState& trial);
+
+  std::string folder_;
+  const Plan& plan_;
+  const SweepState& state_;
+  std::map<std::uint32_t, Curve> curves_;
+  std::set<std::uint32_t> changed_;
+  std::uint32_t first_ = 1;  // that is shown
+};
+
+}  // namespace troupe::sweep

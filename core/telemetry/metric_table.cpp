@@ -1,0 +1,100 @@
+#include "core/telemetry/metric_table.h"
+
+#include <cmath>
+
+#include "core/telemetry/series.h"
+#include "core/telemetry/text.h"
+
+namespace troupe::telemetry {
+namespace {
+
+void add_line(std::string& out, const std::string& name, const std::string& labels, double value) {
+  out += name;
+  if (!labels.empty()) out.append("{").append(labels).append("}");
+  out.append(" ").append(number(value)).append("\n");
+}
+
+void add_title(std::string& out, const Sample& of) {
+  constexpr const char* kKinds[] = {" counter\n", " gauge\n", " histogram\n"};
+  std::string help = of.help.empty() ? of.name : of.help;
+  std::erase(help, '"');  // it is not escaped here
+  help = quote(help);
+  out += "# HELP " + of.name + " " + help.substr(1, help.size() - 2) + "\n# TYPE " + of.name +
+         kKinds[static_cast<int>(of.kind)];
+}
+
+void add_histogram(std::string& out, const Sample& of) {
+  double count = 0;
+  for (std::size_t i = 0; i < of.counts.size(); ++i) {
+    std::string labels = of.labels + (of.labels.empty() ? "le=" : ",le=");
+    labels += quote(i < of.bounds.size() ? number(of.bounds[i]) : "+Inf");
+    add_line(out, of.name + "_bucket", labels, count += static_cast<double>(of.counts[i]));
+  }
+  add_line(out, of.name + "_sum", of.labels, of.value);
+  add_line(out, of.name + "_count", of.labels, count);
+}
+
+}  // namespace
+
+bool MetricTable::add(const Sample& news, std::uint64_t source) {
+  if (news.kind > Kind::histogram ||
+      news.counts.size() != (news.kind == Kind::histogram ? news.bounds.size() + 1 : 0))
+    return false;
+  if (auto kin = entries_.lower_bound({news.name, ""});
+      kin != entries_.end() && kin->first.first == news.name)
+    if (kin->second.sum.kind != news.kind || kin->second.sum.bounds != news.bounds) return false;
+  Key key(news.name, news.labels);
+  if (std::isnan(news.value)) {
+    if (auto own = gauges_.find(source); own != gauges_.end() && own->second.erase(key) > 0)
+      forget(key, source);
+    return true;
+  }
+  auto at = entries_.find(key);
+  if (at == entries_.end()) {
+    if (lines_ >= kMostLines) return false;
+    lines_ += 1 + news.counts.size();
+    at = entries_.emplace(key, Entry{news, {}}).first;
+  } else {
+    at->second.sum.value += news.value;
+    for (std::size_t i = 0; i < news.counts.size(); ++i) at->second.sum.counts[i] += news.counts[i];
+  }
+  if (news.kind == Kind::gauge) {
+    at->second.sum.value = 0;
+    at->second.parts[source] = news.value;
+    gauges_[source].insert(std::move(key));
+  }
+  return true;
+}
+
+void MetricTable::forget(const Key& key, std::uint64_t source) {
+  auto& parts = entries_.at(key).parts;
+  parts.erase(source);
+  if (parts.empty()) lines_ -= entries_.erase(key);
+}
+
+void MetricTable::forget(std::uint64_t source) {
+  if (auto own = gauges_.extract(source))
+    for (const Key& key : own.mapped()) forget(key, source);
+}
+
+std::string MetricTable::text() const {
+  std::string out, name;
+  for (const auto& [key, entry] : entries_) {
+    if (std::exchange(name, key.first) != key.first) add_title(out, entry.sum);
+    double value = entry.sum.value;
+    for (const auto& [source, part] : entry.parts) value += part;
+    if (entry.sum.kind == Kind::histogram)
+      add_histogram(out, entry.sum);
+    else
+      add_line(out, name, key.second, value);
+  }
+  return out;
+}
+
+std::string own_metrics() {
+  MetricTable table;
+  for (const Sample& sample : read_series()) table.add(sample);
+  return table.text();
+}
+
+}  // namespace troupe::telemetry

@@ -1,0 +1,93 @@
+#include "core/telemetry/reporter.h"
+
+#include <bit>
+
+#include "core/telemetry/notes.h"
+#include "core/telemetry/series.h"
+#include "core/telemetry/spans.h"
+#include "core/telemetry/wire.h"
+
+namespace troupe::telemetry {
+namespace {
+
+// A process that is killed takes along what it has not told.
+constexpr auto kRound = 1 * kj::SECONDS, kWhileRecording = 100 * kj::MILLISECONDS;
+
+}  // namespace
+
+Reporter::Reporter(Executor& loop, std::function<Head()> head, std::function<void(Report&)> prepare,
+                   bool records)
+    : loop_(loop),
+      head_(std::move(head)),
+      prepare_(std::move(prepare)),
+      records_(records),
+      round_(loop.timer().now()),
+      record_until_(round_),
+      running_(nullptr) {
+  recording = records;
+  running_ = run().eagerlyEvaluate(nullptr);
+}
+
+// One report at a time: a head that hangs gets no more.
+kj::Promise<void> Reporter::run() {
+  return loop_.timer()
+      .afterDelay(is_recording() ? kWhileRecording : kRound)
+      .then([this] {
+        kj::TimePoint now = loop_.timer().now();
+        if (now - round_ >= kRound) {
+          round_ = now;
+          Sampler::next_round();
+        }
+        recording = records_ || now < record_until_;
+        return send(false);
+      })
+      .then([this] { return run(); });
+}
+
+kj::Promise<void> Reporter::flush(bool last) {
+  return send(last).exclusiveJoin(loop_.timer().afterDelay(kRound));
+}
+
+void Reporter::add_samples(Report& to, bool is_new_head) {
+  static auto& told = *new std::vector<Sample>;  // as the series, it outlives a Runtime
+  std::vector<Sample> all = read_series();
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    Sample news = all[i];
+    if (i < told.size()) {
+      bool is_same =
+          std::bit_cast<std::uint64_t>(news.value) == std::bit_cast<std::uint64_t>(told[i].value) &&
+          news.counts == told[i].counts;
+      if (is_same && !is_new_head) continue;
+      if (news.kind != Kind::gauge) news.value -= told[i].value;
+      for (std::size_t n = 0; n < news.counts.size(); ++n) news.counts[n] -= told[i].counts[n];
+    }
+    to.samples.push_back(std::move(news));
+  }
+  told = std::move(all);
+}
+
+kj::Promise<void> Reporter::send(bool last) {
+  Head head = head_();
+  KJ_IF_MAYBE (observed, head.observed) {
+    bool is_new_head = std::exchange(told_head_, head.number) != head.number;
+    if (is_new_head) repeat_notes();
+    Report report;
+    report.last = last;
+    prepare_(report);
+    add_samples(report, is_new_head);
+    report.slices = take_slices();
+    take_notes(report);
+    if (report.empty()) return kj::READY_NOW;
+    auto request = observed->castAs<wire::Observed>().observeRequest();
+    write_report(request.initReport(), report);
+    return request.send().then(
+        [this](auto&& answer) {
+          record_until_ = loop_.timer().now() + answer.getRecordMs() * kj::MILLISECONDS;
+          recording = records_ || answer.getRecordMs() > 0;
+        },
+        [](kj::Exception&&) {});
+  }
+  return kj::READY_NOW;
+}
+
+}  // namespace troupe::telemetry

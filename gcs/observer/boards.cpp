@@ -1,0 +1,86 @@
+#include "gcs/observer/boards.h"
+
+#include <nlohmann/json.hpp>
+
+#include "core/telemetry/text.h"
+
+namespace troupe::gcs {
+namespace {
+
+std::size_t room_for(const std::pair<std::string, std::string>& key, const std::string& text) {
+  constexpr std::size_t kInMaps = 200;
+  return kInMaps + key.first.size() + key.second.size() + text.size();
+}
+
+}  // namespace
+
+bool Boards::unlink(const Key& key) {
+  auto board = boards_.find(key.first);
+  if (board == boards_.end() || !board->second.notes.contains(key.second)) return false;
+  const Entry& entry = board->second.notes.at(key.second);
+  bytes_ -= room_for(key, entry.text);
+  if (auto own = by_source_.find(entry.source); own != by_source_.end()) own->second.erase(key);
+  orphans_.erase(entry.version);
+  return true;
+}
+
+void Boards::remove(const Key& key) {
+  if (!unlink(key)) return;
+  Board& board = boards_.at(key.first);
+  board.notes.erase(key.second);
+  board.shrunk = ++version_;
+  if (board.notes.empty()) boards_.erase(key.first);
+}
+
+void Boards::put(const telemetry::Note& note, std::uint64_t source) {
+  Key key(note.board, note.key);
+  std::size_t room = room_for(key, note.text);
+  while (bytes_ + room > most_bytes_ && !orphans_.empty()) remove(Key(orphans_.begin()->second));
+  if (bytes_ + room > most_bytes_ || !nlohmann::json::accept(note.text)) return remove(key);
+  unlink(key);
+  bytes_ += room;
+  ++version_;
+  boards_.try_emplace(note.board, Board{version_, {}}).first->second.notes[note.key] = {note.text, source,
+                                                                                        version_, note.lasts};
+  by_source_[source].insert(std::move(key));
+}
+
+void Boards::forget(std::uint64_t source) {
+  auto own = by_source_.extract(source);
+  if (!own) return;
+  for (const Key& key : own.mapped()) {
+    if (Entry& entry = boards_.at(key.first).notes.at(key.second); entry.lasts) {
+      entry.source = 0;
+      orphans_[entry.version = ++version_] = key;
+    } else {
+      remove(key);
+    }
+  }
+}
+
+std::string Boards::read(const std::string& board, std::uint64_t since) const {
+  auto found = boards_.find(board);
+  bool is_whole = found == boards_.end() || since < found->second.shrunk || since > version_;
+  std::string out = "{\"version\":" + std::to_string(version_) +
+                    ",\"whole\":" + (is_whole ? "true" : "false") + ",\"notes\":[";
+  if (found == boards_.end()) return out + "]}";
+  for (const auto& [key, entry] : found->second.notes) {
+    if (!is_whole && entry.version <= since) continue;
+    out.append(out.back() == '[' ? "[" : ",[")
+        .append(telemetry::quote(key))
+        .append(entry.source != 0 ? ",true," : ",false,")
+        .append(entry.text)
+        .append("]");
+  }
+  return out + "]}";
+}
+
+std::map<std::string, std::string> Boards::texts(const std::string& board) const {
+  std::map<std::string, std::string> out;
+  if (auto found = boards_.find(board); found != boards_.end())
+    for (const auto& [key, entry] : found->second.notes)
+      if (auto note = nlohmann::json::parse(entry.text); note.is_string()) out[key] = note.get<std::string>();
+  return out;
+}
+
+}  // namespace troupe::gcs

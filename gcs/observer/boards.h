@@ -1,0 +1,49 @@
+// The notes of all processes (core/telemetry/report.h). When there is no more room, those go that were
+// changed longest ago and whose process has ended. Pure.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "core/telemetry/report.h"
+
+namespace troupe::gcs {
+
+class Boards {
+ public:
+  // Versions count on from `first`: those of an earlier head are below it.
+  explicit Boards(std::uint64_t first, std::size_t most_bytes = std::size_t{64} << 20)
+      : version_(first), most_bytes_(most_bytes) {}
+
+  void put(const telemetry::Note& note, std::uint64_t source);  // source > 0; what is no JSON is dropped
+  void forget(std::uint64_t source);
+
+  // {"version": 7, "whole": false, "notes": [[key, whether its process lives, note], …]}: what has changed
+  // since a version, or all.
+  std::string read(const std::string& board, std::uint64_t since) const;
+  std::map<std::string, std::string> texts(const std::string& board) const;  // the notes that are strings
+  std::uint64_t version() const { return version_; }
+
+ private:
+  using Key = std::pair<std::string, std::string>;
+  struct Entry {
+    std::string text;
+    std::uint64_t source, version;  // source 0: it has ended
+    bool lasts;
+  };
+  struct Board {
+    std::uint64_t shrunk;  // the version in which it began, or lost a note
+    std::map<std::string, Entry> notes;
+  };
+  bool unlink(const Key& key);  // from all but its board; false: there is none
+  void remove(const Key& key);
+
+  std::map<std::string, Board> boards_;
+  std::map<std::uint64_t, std::set<Key>> by_source_;
+  std::map<std::uint64_t, Key> orphans_;  // by version
+  std::uint64_t version_;
+  std::size_t bytes_ = 0, most_bytes_;
+};
+
+}  // namespace troupe::gcs

@@ -1,0 +1,91 @@
+// What the observer reads off the head's tables. Names and units are promises: users' dashboards stand on
+// them.
+#include <algorithm>
+
+#include "core/telemetry/series.h"
+#include "gcs/observer/observer.h"
+
+namespace troupe::gcs {
+namespace {
+
+// Of the resource of which it takes most.
+double part_of(const Resources& wanted, const Resources& total) {
+  double out = 0;
+  for (const auto& [name, units] : wanted.all())
+    if (total.units(name) > 0) out = std::max(out, wanted.amount(name) / total.amount(name));
+  return out;
+}
+
+}  // namespace
+
+void Observer::add_costs(Time passed) {
+  std::erase_if(costs_, [&](const auto& one) { return core_.job(one.first) == nullptr; });
+  std::map<std::string, std::pair<const Resources*, double>> priced;  // by name; what all of it has cost
+  for (const auto& [id, seen] : nodes_) {
+    const NodeRecord* node = core_.node(id);
+    if (seen.price <= 0 || node == nullptr) continue;
+    double whole = seen.price * static_cast<double>(passed) / 3'600'000;
+    priced[node->info.name] = {&node->info.resources, whole};
+    for (ProcessId one : node->processes) {
+      const ProcessRecord* process = core_.process(one);
+      const ActorRecord* actor = process != nullptr && !process->light ? process->hosted.first() : nullptr;
+      if (actor != nullptr && actor->bundle == kAnyBundle)
+        costs_[actor->job] += whole * part_of(actor->spec->resources, node->info.resources);
+    }
+  }
+  if (priced.empty()) return;
+  for (const auto& [id, gang] : core_.gangs()) {
+    if (gang.phase == GangPhase::waiting) continue;
+    std::vector<std::string> places = core_.state_of(gang).nodes;
+    for (std::size_t i = 0; i < places.size(); ++i)
+      if (auto node = priced.find(places[i]); node != priced.end())
+        costs_[gang.job] +=
+            node->second.second * part_of(gang.spec->demand.bundles.at(i), *node->second.first);
+  }
+}
+
+std::string Observer::metrics(Time now, bool is_store_ready) const {
+  telemetry::MetricTable table;
+  auto add = [&](std::string_view name, const char* help, double value,
+                 const telemetry::Labels& labels = {}) {
+    table.add({name.ends_with("_total") ? telemetry::Kind::counter : telemetry::Kind::gauge,
+               std::string(name), telemetry::write_labels(labels), help, value});
+  };
+  std::size_t alive = 0;
+  for (const auto& [id, node] : core_.nodes()) {
+    const NodeSlots* slots = core_.placement().node(id);
+    if (node.phase != NodePhase::alive || slots == nullptr) continue;
+    ++alive;
+    for (const auto& [name, units] : node.info.resources.all()) {
+      telemetry::Labels labels = {{"node", node.info.name}, {"resource", name}};
+      add("troupe_node_resources", "What a node has.", slots->total().amount(name), labels);
+      add("troupe_node_resources_free", "What nobody has reserved of it.", slots->free().amount(name),
+          labels);
+    }
+  }
+  add("troupe_nodes", "Nodes by state.", alive, {{"state", "alive"}});
+  add("troupe_nodes", "Nodes by state.", core_.nodes().size() - alive, {{"state", "gone"}});
+  for (Phase phase : {Phase::pending, Phase::starting, Phase::alive, Phase::restarting, Phase::dead})
+    add("troupe_actors", "Actors by state.", core_.count(phase), {{"state", to_string(phase)}});
+  add("troupe_jobs_running", "Programs that are connected.", running_.size());
+  add("troupe_store_ready", "Whether the head's store answers.", is_store_ready ? 1 : 0);
+  add("troupe_store_writes_total", "Batches written to the store.", writes_);
+  add("troupe_store_write_seconds_total", "What they took.", static_cast<double>(writing_) / 1000);
+  for (const auto& queue : core_.scheduler().queues()) {
+    add("troupe_queue_gangs", "Gangs by queue and state.", queue.running,
+        {{"queue", queue.name}, {"state", "running"}});
+    add("troupe_queue_gangs", "Gangs by queue and state.", queue.waiting,
+        {{"queue", queue.name}, {"state", "waiting"}});
+  }
+  for (const auto& [job, cost] : costs_)
+    add("troupe_job_cost_total", "What a job's reservations have cost, by the prices of nodes.", cost,
+        {{"job_id", to_string(job)}});
+  std::map<std::string, int> causes = {
+      {"restart_loop", 0}, {"slow_rank", 0}, {"idle_gpu", 0}, {"disk", 0}, {"slow_store", 0}};
+  for (const auto& [cause, words] : alarms(now)) ++causes[cause];
+  for (const auto& [cause, number] : causes)
+    add("troupe_alarms", "Alarms by cause; `troupe status` has their words.", number, {{"cause", cause}});
+  return table.text() + metrics_.text();
+}
+
+}  // namespace troupe::gcs

@@ -1,0 +1,167 @@
+// The observer's events: read off what the control store writes and ends.
+#include <algorithm>
+
+#include "core/base/log.h"
+#include "gcs/observer/observer.h"
+
+namespace troupe::gcs {
+namespace {
+
+constexpr std::size_t kLongestWords = 1000, kMostCauses = 8, kMostWatched = 10'000, kMostLoops = 20;
+constexpr std::uint32_t kLoop = 3;  // failures in a row
+constexpr Time kLoopIsTold = 60'000;
+constexpr std::int64_t kNsOfMs = 1'000'000;
+
+std::string variable_of(const JobInfo& job, const std::string& name) {
+  for (const std::string& entry : job.environment)
+    if (entry.starts_with(name + "=")) return entry.substr(name.size() + 1, kLongestWords);
+  return {};
+}
+
+std::string title_of(const ActorRecord& actor) {
+  return "actor " + to_string(actor.spec->actor) + " (" + actor.spec->class_name +
+         (actor.spec->name.empty() ? "" : " " + actor.spec->name.substr(0, kLongestWords)) + ")";
+}
+
+bool is_on_purpose(const std::string& reason) {
+  return reason == kDriverEnded || reason == "it was killed" || reason == "it was removed" ||
+         reason == "the cluster was shut down";
+}
+
+}  // namespace
+
+std::string user_of(const JobInfo& job) {
+  std::string user = variable_of(job, "TROUPE_USER");
+  return user.empty() ? variable_of(job, "USER") : user;
+}
+
+std::string command_of(const JobInfo& job) {
+  std::string out = job.name;
+  for (const std::string& word : job.arguments) out.append(" ").append(word);
+  return out.substr(0, kLongestWords);
+}
+
+void Observer::tell(Happening event) {
+  if (const JobRecord* job = core_.job({event.job})) {
+    event.user = user_of(job->info);
+    event.command = command_of(job->info);
+  }
+  for (std::string& cause : event.causes) cause.resize(std::min(cause.size(), kLongestWords));
+  std::string line = events_.add(event),
+              why = event.causes.empty() ? "" : ": " + event.causes[0].substr(0, event.causes[0].find('\n'));
+  file_.add(line);
+  if (!line.empty() && (event.failed || event.kind != "actor" || event.what == "restarts"))
+    log(Level::info, event.who + " " + event.what + why +
+                         (event.command.empty() ? "" : " [" + event.user + ": " + event.command + "]"));
+  if (is_recorded({event.job}, event.time) || (event.job == 0 && !recorded_.empty()))
+    timeline_.add(event.job, "head",
+                  {{event.who + " " + event.what, event.failed ? "failure" : "event",
+                    event.causes.empty() ? "" : event.causes[0], event.time * kNsOfMs}});
+}
+
+void Observer::look_at(NodeId id, Time now) {
+  const NodeRecord* node = core_.node(id);
+  if (node != nullptr && node->phase != NodePhase::dead) {
+    if (nodes_.try_emplace(id).second)
+      tell({now, "node", "node " + node->info.name, "has joined", false, {}, node->info.name});
+    return;
+  }
+  if (nodes_.erase(id) == 0) return;
+  metrics_.forget(source_of(id));
+  boards_.forget(source_of(id));
+  if (node == nullptr) return;
+  bool failed = !is_on_purpose(node->reason) && !node->draining;
+  if (failed) count("troupe_nodes_lost_total", "Nodes that went unasked.");
+  tell({now,
+        "node",
+        "node " + node->info.name,
+        failed ? "is lost" : "has left",
+        failed,
+        {node->reason},
+        node->info.name});
+}
+
+void Observer::look_at(JobId id, Time now) {
+  const JobRecord* job = core_.job(id);
+  if (job != nullptr && !job->ended) {
+    if (running_.insert(id).second && variable_of(job->info, "TROUPE_TIMELINE") == "1") recorded_.insert(id);
+  } else if (running_.erase(id) > 0 && job != nullptr) {
+    bool failed = !is_on_purpose(job->reason);
+    tell({now,
+          "job",
+          "job " + to_string(id),
+          failed          ? "has failed"
+          : job->live > 0 ? "goes on detached"
+                          : "has ended",
+          failed,
+          {job->reason},
+          "",
+          id.value});
+  }
+}
+
+void Observer::ended(const IncarnationOver& over, Time now) {
+  unplaced_.erase(over.actor);
+  if (over.final) looping_.erase(over.actor);
+  const ActorRecord* actor = core_.actor(over.actor);
+  if (actor == nullptr || !over.why) return;  // a program; or one of so many that it is forgotten already
+  bool failed = over.why->kind != ErrorKind::cancelled && !core_.ending();
+  if (!over.final)
+    count("troupe_actor_restarts_total", "Incarnations that others follow.",
+          {{"class", actor->spec->class_name}});
+  if (failed)
+    count("troupe_actor_failures_total", "Incarnations that ended unasked.",
+          {{"class", actor->spec->class_name}});
+  if (failed && !over.final && actor->history.strikes >= kLoop &&
+      (looping_.size() < kMostLoops || looping_.contains(over.actor)))
+    looping_[over.actor] = {
+        now + kLoopIsTold,
+        title_of(*actor) + " restarts in a loop, " + std::to_string(actor->history.strikes) +
+            " times in a row: " +
+            over.why->message.substr(0, std::min(kLongestWords, over.why->message.find('\n')))};
+  if (!events_.has_room(actor->job.value, failed)) return;
+  Happening event{now, "actor", title_of(*actor),
+                  !over.final ? "restarts"
+                  : failed    ? "has failed"
+                              : "has ended",
+                  failed};
+  event.job = actor->job.value;
+  for (const Error* why = over.why.get(); why != nullptr && event.causes.size() < kMostCauses;
+       why = why->cause.get())
+    event.causes.push_back(why->message.substr(0, kLongestWords));
+  if (const NodeRecord* node = core_.node(over.why->node ? over.why->node : actor->history.suspect))
+    event.node = node->info.name;
+  tell(std::move(event));
+}
+
+void Observer::applied(const Actions& actions, const std::vector<IncarnationOver>& over, Time now) {
+  auto each = [&](Table table, auto look) {
+    for (const Action& action : actions)
+      if (const auto* change = std::get_if<Persist>(&action.what);
+          change != nullptr && change->table == table)
+        look(change->id);
+  };
+  each(Table::nodes, [&](std::uint64_t id) { look_at(NodeId{*due_[0].insert(id).first}, now); });
+  each(Table::jobs, [&](std::uint64_t id) { look_at(JobId{*due_[1].insert(id).first}, now); });
+  for (const IncarnationOver& one : over) ended(one, now);
+  if (recorded_.empty() && now >= record_until_) return;
+  each(Table::actors, [&](std::uint64_t id) {
+    const ActorRecord* actor = core_.actor({id});
+    bool waits = actor != nullptr && actor->phase != Phase::alive && actor->phase != Phase::dead;
+    if (waits && is_recorded(actor->job, now) && unplaced_.size() < kMostWatched)
+      unplaced_.try_emplace({id}, now);
+  });
+}
+
+void Observer::alive(ActorId id, Time now) {
+  auto since = unplaced_.extract(id);
+  const ActorRecord* actor = since ? core_.actor(id) : nullptr;
+  const NodeRecord* node = actor != nullptr ? core_.node(actor->node) : nullptr;
+  if (node == nullptr) return;
+  timeline_.add(
+      actor->job.value, "head",
+      {{"place " + actor->spec->class_name, "placement", title_of(*actor) + " on " + node->info.name,
+        since.mapped() * kNsOfMs, (now - since.mapped()) * kNsOfMs + 1}});
+}
+
+}  // namespace troupe::gcs

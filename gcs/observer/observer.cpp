@@ -1,0 +1,123 @@
+#include "gcs/observer/observer.h"
+
+#include "core/telemetry/notes.h"
+#include "core/telemetry/series.h"
+
+namespace troupe::gcs {
+namespace {
+
+constexpr Time kSlowWrite = 500, kWritesCount = 60'000;
+constexpr std::size_t kSlowWrites = 3;
+constexpr Time kLastSlices = 5'000;  // may come after a job's end
+
+}  // namespace
+
+Observer::Observer(const ControlStore& core, const std::string& events_file, Time now)
+    : core_(core),
+      file_(events_file, events_),
+      boards_(static_cast<std::uint64_t>(now) * 1000),
+      ticked_(now) {
+  for (const auto& [id, node] : core.nodes())
+    if (node.phase != NodePhase::dead) nodes_.try_emplace(id);
+  for (const auto& [id, job] : core.jobs()) look_at(id, now);
+}
+
+void Observer::count(const char* name, const char* help, const telemetry::Labels& labels) {
+  metrics_.add({telemetry::Kind::counter, name, telemetry::write_labels(labels), help, 1});
+}
+
+Time Observer::take(std::uint64_t source, const telemetry::Report& news, Time now) {
+  for (const auto& sample : news.samples)
+    if (!metrics_.add(sample, source))
+      count("troupe_series_refused_total", "Uses of series beyond the limits.");
+  for (const auto& note : news.notes) boards_.put(note, source);
+  return std::max<Time>(record_until_ - now, 0);
+}
+
+Time Observer::report(ProcessId from, telemetry::Report news, Time now) {
+  if (news.last) leaving_.insert(from);
+  const ProcessRecord* process = core_.process(from);
+  const JobRecord* job = process != nullptr ? core_.job(process->job) : nullptr;
+  if (job == nullptr) return take(from.value, news, now);
+  const NodeRecord* node = core_.node(process->node);
+  std::string where = node != nullptr ? node->info.name : "";
+  for (const auto& ending : news.endings)
+    tell({now,
+          "job",
+          ending.what,
+          ending.failed ? "has failed" : "has ended",
+          ending.failed,
+          {ending.why},
+          where,
+          process->job.value});
+  if (!news.slices.empty()) {
+    const ActorRecord* actor = process->light ? nullptr : process->hosted.first();
+    std::string what =
+        actor != nullptr ? actor->spec->class_name + " " + to_string(actor->spec->actor) : "light actors";
+    timeline_.add(process->job.value,
+                  (node != nullptr ? what + " on " + where : job->info.name) + ", process " + to_string(from),
+                  std::move(news.slices));
+  }
+  return take(from.value, news, now);
+}
+
+Time Observer::report(NodeId from, telemetry::Report news, Time now) {
+  auto seen = nodes_.find(from);
+  const NodeRecord* node = core_.node(from);
+  if (seen == nodes_.end() || node == nullptr) return 0;
+  seen->second.price = news.price;
+  if (!news.uses.empty()) seen->second.uses.clear();
+  for (const auto& use : news.uses) seen->second.uses[use.process] = use;
+  if (!news.slices.empty() && (!recorded_.empty() || now < record_until_ + kLastSlices))
+    timeline_.add(0, "node " + node->info.name, std::move(news.slices));
+  return take(source_of(from), news, now);
+}
+
+bool Observer::session_gone(ProcessId process) {
+  metrics_.forget(process.value);
+  boards_.forget(process.value);
+  return leaving_.erase(process) > 0;
+}
+
+void Observer::store_took(Time time, Time now) {
+  ++writes_;
+  writing_ += time;
+  if (time >= kSlowWrite) slow_writes_.push_back(now);
+  if (slow_writes_.size() > kSlowWrites) slow_writes_.pop_front();
+}
+
+void Observer::tick(Time now) {
+  // A record is written once in a turn, also when it begins and ends in that.
+  for (std::uint64_t id : std::exchange(due_[0], {})) look_at(NodeId{id}, now);
+  for (std::uint64_t id : std::exchange(due_[1], {})) look_at(JobId{id}, now);
+  for (const std::string& line : events_.end_second()) file_.add(line);
+  std::erase_if(looping_, [&](const auto& one) { return one.second.first <= now; });
+  std::erase_if(recorded_, [&](JobId id) {
+    const JobRecord* job = core_.job(id);
+    return job == nullptr || (job->ended && job->live == 0 && now > job->ended_at + kLastSlices);
+  });
+  add_costs(std::max<Time>(now - std::exchange(ticked_, now), 0));
+}
+
+std::multimap<std::string, std::string> Observer::alarms(Time now) const {
+  std::multimap<std::string, std::string> out;
+  for (const auto& [key, words] : boards_.texts(telemetry::kAlarmBoard))
+    out.emplace(key.substr(0, key.find(':')), words);
+  for (const auto& [actor, loop] : looping_) out.emplace("restart_loop", loop.second);
+  if (slow_writes_.size() == kSlowWrites && now - slow_writes_.front() < kWritesCount)
+    out.emplace("slow_store",
+                "the head's store is slow: writes take half a second and more, and spawns and kills wait for "
+                "them; look at Redis's disk, and the way there");
+  return out;
+}
+
+telemetry::Use Observer::use_of(const ActorRecord& actor) const {
+  auto node = nodes_.find(actor.node);
+  if (node == nodes_.end()) return {};
+  auto use = node->second.uses.find(actor.process.value);
+  return use != node->second.uses.end() ? use->second : telemetry::Use();
+}
+
+double Observer::cost_of(JobId job) const { return costs_.contains(job) ? costs_.at(job) : 0; }
+
+}  // namespace troupe::gcs

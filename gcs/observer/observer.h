@@ -1,0 +1,85 @@
+// What the head knows for people rather than for its decisions: metrics, events, notes, alarms, the timeline,
+// costs. It reads the control store and never changes it; nothing of it is in the store, and nothing waits
+// for it.
+//
+// Owner: HeadState. Thread: the control thread. Pure but for the head's log and the file of events.
+#pragma once
+
+#include <map>
+#include <set>
+#include <unordered_map>
+
+#include "core/telemetry/metric_table.h"
+#include "gcs/control_store/control_store.h"
+#include "gcs/observer/boards.h"
+#include "gcs/observer/event_file.h"
+#include "gcs/observer/timeline.h"
+
+namespace troupe::gcs {
+
+inline constexpr const char* kDriverEnded = "its driver ended";
+inline constexpr const char* kDriverCrashed =
+    "its driver ended without a word: it crashed, was killed or cut off";
+
+std::string user_of(const JobInfo& job);  // "ada@login1"
+std::string command_of(const JobInfo& job);
+
+class Observer {
+ public:
+  // `core` has been restored, and outlives it.
+  Observer(const ControlStore& core, const std::string& events_file, Time now);
+
+  // happenings.cpp. After each event: what it has brought.
+  void applied(const Actions& actions, const std::vector<IncarnationOver>& over, Time now);
+  void alive(ActorId actor, Time now);
+
+  // observer.cpp. Both say for how long a timeline is wanted.
+  Time report(ProcessId from, telemetry::Report news, Time now);
+  Time report(NodeId from, telemetry::Report news, Time now);
+  bool session_gone(ProcessId process);  // true: it had said that it ends
+  void store_took(Time time, Time now);
+  void tick(Time now);  // each second
+  void record_until(Time end) { record_until_ = end; }
+
+  std::multimap<std::string, std::string> alarms(Time now) const;  // words by cause
+  telemetry::Use use_of(const ActorRecord& actor) const;           // its process's
+  double cost_of(JobId job) const;
+  std::string metrics(Time now, bool is_store_ready) const;  // cluster_metrics.cpp
+  const EventLog& events() const { return events_; }
+  const Boards& boards() const { return boards_; }
+  const Timeline& timeline() const { return timeline_; }
+
+ private:
+  struct SeenNode {
+    double price = 0;
+    std::unordered_map<std::uint64_t, telemetry::Use> uses;
+  };
+  static std::uint64_t source_of(NodeId node) { return ~node.value; }  // no process has that number
+  Time take(std::uint64_t source, const telemetry::Report& news, Time now);
+  void count(const char* name, const char* help, const telemetry::Labels& labels = {});
+  void look_at(NodeId id, Time now);
+  void look_at(JobId id, Time now);
+  void ended(const IncarnationOver& over, Time now);
+  void tell(Happening event);
+  bool is_recorded(JobId job, Time now) const { return now < record_until_ || recorded_.contains(job); }
+  void add_costs(Time passed);  // cluster_metrics.cpp
+
+  const ControlStore& core_;
+  telemetry::MetricTable metrics_;
+  EventLog events_;
+  EventFile file_;
+  Boards boards_;
+  Timeline timeline_;
+  std::map<NodeId, SeenNode> nodes_;  // that live
+  std::set<JobId> running_, recorded_;
+  std::set<std::uint64_t> due_[2];  // nodes and jobs that were changed in this second
+  std::set<ProcessId> leaving_;
+  std::map<ActorId, Time> unplaced_;                         // of jobs that are recorded: since when
+  std::map<ActorId, std::pair<Time, std::string>> looping_;  // until when that is told, and the words
+  std::map<JobId, double> costs_;
+  std::deque<Time> slow_writes_;  // when they ended
+  std::uint64_t writes_ = 0;
+  Time writing_ = 0, record_until_ = 0, ticked_;
+};
+
+}  // namespace troupe::gcs

@@ -1,0 +1,75 @@
+#include "runtime/agent/node_reports.h"
+
+#include <capnp/message.h>
+
+#include <ctime>
+
+#include "runtime/agent/agent_state.h"
+#include "runtime/objects/object_service.h"
+
+namespace troupe {
+namespace {
+
+constexpr auto kBetweenLooks = 2 * kj::SECONDS, kLongestBetweenLooks = 60 * kj::SECONDS;
+constexpr int kPauseForWork = 500;
+
+kj::Duration thread_time() {
+  timespec used{};
+  ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+  return used.tv_sec * kj::SECONDS + used.tv_nsec * kj::NANOSECONDS;
+}
+
+}  // namespace
+
+NodeReports::NodeReports(Executor& loop, const AgentState& state, ObjectService* objects,
+                         std::function<telemetry::Reporter::Head()> head)
+    : loop_(loop),
+      state_(state),
+      objects_(objects),
+      reporter_(
+          loop, std::move(head),
+          [this](telemetry::Report& report) {
+            report.uses = std::exchange(uses_, {});
+            report.price = state_.options().price;
+          },
+          false) {
+  running_ = run().eagerlyEvaluate(nullptr);
+}
+
+NodeUse::Facts NodeReports::facts() const {
+  NodeUse::Facts out{state_.name(), state_.options().state};
+  out.gpu_idle = state_.options().gpu_idle;
+  out.holders.resize(static_cast<std::size_t>(state_.options().resources.amount("gpu")));
+  for (const auto& [process, worker] : state_.workers()) {
+    if (worker->pid() > 0) out.workers[process] = worker->pid();
+    for (unsigned slot : worker->gpus)
+      if (slot < out.holders.size())
+        out.holders[slot] =
+            "job " + std::to_string(worker->job) + " (process " + std::to_string(worker->pid()) + ")";
+  }
+  if (objects_ != nullptr) {
+    capnp::MallocMessageBuilder message;
+    auto memory = message.initRoot<wire::ObjectMemory>();
+    objects_->fill(memory);
+    out.objects = memory.getObjects();
+    out.object_bytes = memory.getUsed();
+    out.spilled_bytes = memory.getSpilled();
+  }
+  return out;
+}
+
+kj::Promise<void> NodeReports::run() {
+  using Seen = std::pair<std::vector<telemetry::Use>, kj::Duration>;
+  auto seen = background_.run<Seen>([this, known = facts()] {
+    kj::Duration began = thread_time();
+    auto uses = use_.look(known);
+    return Seen(std::move(uses), thread_time() - began);
+  });
+  return seen.then([this](Seen found) {
+    uses_ = std::move(found.first);
+    auto pause = std::clamp<kj::Duration>(kPauseForWork * found.second, kBetweenLooks, kLongestBetweenLooks);
+    return loop_.timer().afterDelay(pause).then([this] { return run(); });
+  });
+}
+
+}  // namespace troupe

@@ -1,0 +1,124 @@
+#include "runtime/agent/node_use.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cmath>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+#include "core/telemetry/notes.h"
+#include "core/telemetry/text.h"
+#include "runtime/agent/gpu_use.h"
+#include "runtime/agent/memory_use.h"
+
+namespace troupe {
+namespace {
+
+// With those of its children, also of those that have ended: fields 14 to 17 of proc_pid_stat(5).
+double processor_seconds(pid_t process) {
+  double ticks = 0;
+  for (pid_t one : process_tree(process)) {
+    std::string line, word;
+    std::getline(std::ifstream("/proc/" + std::to_string(one) + "/stat"), line);
+    std::istringstream in(line.substr(line.rfind(')') + 1));
+    for (int field = 3; field <= 17 && in >> word; ++field)
+      ticks += field >= 14 ? std::atof(word.c_str()) : 0;
+  }
+  return ticks / static_cast<double>(::sysconf(_SC_CLK_TCK));
+}
+
+// Busy ones, and all.
+std::pair<double, double> machine_ticks() {
+  std::ifstream in("/proc/stat");
+  in.ignore(3);
+  double busy = 0, all = 0, ticks = 0;
+  for (int field = 0; field < 8 && in >> ticks; ++field) {
+    all += ticks;
+    busy += field == 3 || field == 4 ? 0 : ticks;  // idle, waiting for disks
+  }
+  return {busy, all};
+}
+
+}  // namespace
+
+void NodeUse::set(const char* name, const char* help, double value, telemetry::Labels labels) {
+  labels.emplace_back("node", name_);
+  (*gauges_.insert(*find_series(telemetry::Kind::gauge, name, help, labels)).first)->set(value);
+}
+
+// A node that was declared lost may come back under another name.
+void NodeUse::rename(const Facts& facts) {
+  for (telemetry::Series* gauge : std::exchange(gauges_, {})) gauge->set(NAN);
+  telemetry::post(telemetry::Note{"nodes", name_});
+  telemetry::post_alarm("disk", name_, "");
+  for (std::size_t slot = 0; slot < facts.holders.size(); ++slot)
+    telemetry::post_alarm("idle_gpu", name_ + "/" + std::to_string(slot), "");
+  name_ = facts.name;
+}
+
+std::string NodeUse::look_at_gpus(const Facts& facts) {
+  std::string out;
+  for (unsigned slot = 0; slot < facts.holders.size(); ++slot) {
+    auto use = gpu_use(slot);
+    if (!use) continue;
+    if (use->busy > 0 || facts.holders[slot].empty()) idle_.erase(slot);
+    auto idle = looked_ - idle_.try_emplace(slot, looked_).first->second;
+    std::string gpu = std::to_string(slot);
+    set("troupe_gpu_busy_ratio", "How much of the time a GPU computes.", use->busy, {{"gpu", gpu}});
+    set("troupe_gpu_memory_used_bytes", "A GPU's memory in use.", use->used, {{"gpu", gpu}});
+    set("troupe_gpu_idle_seconds", "For how long a GPU is reserved and does nothing.",
+        std::chrono::duration<double>(idle).count(), {{"gpu", gpu}});
+    std::string words = "GPU " + gpu + " of node " + name_ + " is reserved by " + facts.holders[slot] +
+                        " and does nothing: does it compute on the CPU, or wait for data?";
+    telemetry::post_alarm("idle_gpu", name_ + "/" + gpu, idle > facts.gpu_idle ? words : "");
+    out += (out.empty() ? "{\"busy\":" : ",{\"busy\":") + telemetry::number(use->busy) +
+           ",\"used\":" + std::to_string(use->used) + ",\"total\":" + std::to_string(use->total) + "}";
+  }
+  return out;
+}
+
+void NodeUse::look_at_disk(const std::string& folder) {
+  std::error_code gone;
+  auto disk = std::filesystem::space(folder, gone);
+  if (gone) return;
+  set("troupe_node_disk_free_bytes", "Room where a node keeps logs and spilled objects.", disk.available);
+  bool fills = disk.available < std::min(disk.capacity / 10, std::uintmax_t{20} << 30);
+  telemetry::post_alarm("disk", name_,
+                        !fills ? ""
+                               : "the disk of node " + name_ +
+                                     " fills: " + std::to_string(disk.available >> 20) +
+                                     " MiB are free for logs and spilled objects in " + folder);
+}
+
+std::vector<telemetry::Use> NodeUse::look(const Facts& facts) {
+  if (facts.name != name_) rename(facts);
+  std::chrono::duration<double> passed = Clock::now() - looked_;
+  looked_ = Clock::now();
+  std::vector<telemetry::Use> out;
+  auto before = std::exchange(seconds_, {});
+  for (const auto& [process, pid] : facts.workers) {
+    double seconds = seconds_[process] = processor_seconds(pid);
+    out.push_back({process, std::max(seconds - before[process], 0.0) / passed.count(), private_memory(pid)});
+  }
+  auto [busy, ticks] = machine_ticks();
+  double cpu = (busy - std::exchange(busy_, busy)) / std::max(ticks - std::exchange(ticks_, ticks), 1.0);
+  auto memory = machine_memory();
+  set("troupe_node_cpu_ratio", "How busy the processors of a node's machine are.", cpu);
+  set("troupe_node_memory_used_bytes", "Memory in use on a node's machine, or in its control group.",
+      memory.total - memory.available);
+  set("troupe_node_workers", "Worker processes.", facts.workers.size());
+  set("troupe_objects", "Objects in a node's store.", facts.objects);
+  set("troupe_object_bytes", "What objects take up.", facts.object_bytes, {{"in", "memory"}});
+  set("troupe_object_bytes", "What objects take up.", facts.spilled_bytes, {{"in", "disk"}});
+  look_at_disk(facts.folder);
+  telemetry::post(telemetry::Note{"nodes", name_,
+                                  "{\"cpu\":" + telemetry::number(cpu) +
+                                      ",\"memory\":" + std::to_string(memory.total - memory.available) +
+                                      ",\"memory_total\":" + std::to_string(memory.total) + ",\"gpus\":[" +
+                                      look_at_gpus(facts) + "]}"});
+  return out;
+}
+
+}  // namespace troupe

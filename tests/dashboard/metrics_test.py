@@ -1,0 +1,67 @@
+"""A real Prometheus with the manual's configuration, and the manual's Grafana dashboard, on a cluster at work."""
+
+import json
+import os
+import re
+import socket
+import subprocess
+import unittest
+import urllib.parse
+from pathlib import Path
+from typing import Any
+
+from watching import PICTURE, WITH_GPUS, Watching, metric, scrape, support, troupe
+
+MANUAL = support.TOP / "docs" / "operations"
+
+
+class Metrics(Watching):
+    def start_prometheus(self) -> None:
+        Path("token").write_text(os.environ["TROUPE_TOKEN"])
+        settings = (MANUAL / "prometheus.yml").read_text().replace("127.0.0.1:9300", troupe("dashboard").split("/")[2])
+        Path("prometheus.yml").write_text(settings.replace("15s", "1s").replace("/etc/prometheus/troupe.token", "token"))
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.prometheus = f"127.0.0.1:{free.getsockname()[1]}"
+        words = ["--config.file=prometheus.yml", "--storage.tsdb.path=data", "--log.level=error", "--web.listen-address=" + self.prometheus]
+        self.start("prometheus", *words, until="")
+
+    def query(self, text: str) -> list[Any]:
+        status, answer = support.ask(f"http://{self.prometheus}/api/v1/query?query={urllib.parse.quote(text)}")
+        self.assertNotEqual(status, 400, answer)
+        return json.loads(answer)["data"]["result"] if status == 200 else []
+
+    def test_all_of_it(self) -> None:
+        self.start_prometheus()
+        node = self.node("own", "--cpus", "8", "--gpus", "2", "--price", "1", "--metrics-port", "0", **WITH_GPUS)
+        for _ in range(2):
+            subprocess.run(["snippet_metrics"], check=True)
+        self.start("watched", "refuse", "2000")
+        self.soon(lambda: metric("batch_images_count") == 6 and metric('troupe_calls_total{class="Model"}') == 2001)
+        self.assertEqual([metric(one) for one in ('images_total{format="png"}', 'batch_images_bucket{le="10"}')], [84, 2])
+        self.assertEqual(metric('troupe_call_failures_total{class="Model"}'), 2000)
+
+        support.push_digits(5)
+        address = support.deploy("digits", "--port", "0")
+        self.assertEqual([support.ask(address + "/infer", one)[0] for one in (PICTURE, PICTURE, {})], [200, 200, 400])
+        gateway, agent = address.split("/v2")[0] + "/metrics", re.search("http.*", node.said)[0]
+        self.assertEqual(metric('troupe_request_seconds_count{model="digits",version="1"}', gateway), 2)
+        self.assertEqual(metric('troupe_requests_refused_total{model="digits",version="1"}', gateway), 1)
+        self.soon(lambda: metric('troupe_node_memory_used_bytes{node="own"}', agent) > 0)
+        self.assertEqual([support.ask(one)[0] for one in (gateway, agent)], [401, 401])
+
+        self.start("watched", "loop", "1")
+        self.start("watched", "gpu")
+        self.start("troupe", "sweep", "run", "sh", "x=1", "--set", "command=[sh, -c, 'echo loss=1; sleep 1000']", "--metric", "loss", until="")
+        for panel in json.loads((MANUAL / "grafana.json").read_text())["panels"]:
+            for target in panel["targets"]:
+                text = target["expr"].replace("$__rate_interval", "1m")
+                self.assertTrue(support.eventually(lambda text=text: self.query(text) or "epochs" in text), text)
+        self.assertEqual(self.query("images_total")[0]["value"][1], "84")
+        self.assertTrue(self.query("troupe_train_epochs_total > 0"))
+        for one in ("", gateway, agent):
+            checked = subprocess.run(["promtool", "check", "metrics"], input=scrape(one), capture_output=True, text=True, check=False)
+            self.assertEqual((checked.returncode, checked.stdout + checked.stderr), (0, ""))
+
+
+if __name__ == "__main__":
+    unittest.main()

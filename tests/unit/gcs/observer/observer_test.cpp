@@ -1,0 +1,68 @@
+#include "gcs/observer/observer.h"
+
+#include <gmock/gmock.h>
+#include <unistd.h>
+
+namespace troupe::gcs {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+TEST(Observer, NeitherAFloodNorABusyNightHidesAFailure) {
+  EventLog log;
+  log.add({1000, "actor", "the first", "has failed", true});
+  for (int second = 0; second < 60; ++second, log.end_second())
+    for (int i = 0; i < 1000; ++i)
+      if (log.has_room(0, false)) log.add({2000, "actor", "another", "has ended"});
+  EXPECT_THAT(log.find({.limit = 1}), HasSubstr("\"others\":899"));
+  EXPECT_EQ(log.lines().size(), EventLog::kKept + 1);
+  EXPECT_THAT(log.find({.words = "FIRST", .state = "failed"}), HasSubstr("\"total\":1,"));
+  EXPECT_THAT(log.find({.state = "failed", .since = 2}), HasSubstr("\"total\":0,"));
+}
+
+TEST(Observer, EventsOfFormatOneAreReadAndTornOnesPassedOver) {
+  std::string line =
+      R"({"causes":["why"],"command":"c","failed":true,"format":1,"job":3,"kind":"job","node":"","others":0,"time":5,"user":"u","what":"has failed","who":"job 3"})";
+  EventLog log;
+  log.restore(line);
+  log.restore(line.substr(0, 40));
+  EXPECT_THAT(log.lines(), testing::ElementsAre(line));
+}
+
+TEST(Observer, BoardsTellChangesAndMakeRoomFromWhatHasEnded) {
+  Boards boards(10, 700);
+  boards.put({"b", "lasts", "1", true}, 1);
+  boards.put({"b", "goes", "2"}, 1);
+  boards.put({"b", "broken", "{"}, 1);
+  EXPECT_EQ(boards.read("b", 11), R"({"version":12,"whole":false,"notes":[["goes",true,2]]})");
+  boards.forget(1);
+  EXPECT_EQ(boards.read("b", 12), R"({"version":14,"whole":true,"notes":[["lasts",false,1]]})");
+  for (const char* key : {"w", "x", "y", "z"}) boards.put({"b", key, "0"}, 2);
+  EXPECT_THAT(boards.read("b", 0), HasSubstr(R"([["w",true,0],["x",true,0],["y",true,0]])"));
+}
+
+TEST(Observer, TheTimelineKeepsTheNewest) {
+  Timeline timeline;
+  timeline.add(1, "old", std::vector<telemetry::Slice>(Timeline::kKept));
+  timeline.add(2, "new", {{"one"}});
+  EXPECT_THAT(timeline.read(1, 0), HasSubstr(R"("parts":[],"next":2,"end":2,"dropped":true)"));
+  EXPECT_THAT(timeline.read(2, 0), HasSubstr("\"one\""));
+}
+
+TEST(Observer, ASlowStoreIsAnAlarmWhileItIsSlow) {
+  ControlStore core;
+  std::string file = testing::TempDir() + "events" + std::to_string(::getpid());
+  Observer observer(core, file, 0);
+  std::remove(file.c_str());
+  auto raised = HasSubstr("troupe_alarms{cause=\"slow_store\"} 1");
+  for (Time now : {1000, 2000, 3000}) {
+    EXPECT_THAT(observer.metrics(now, true), Not(raised));
+    observer.store_took(700, now);
+  }
+  EXPECT_THAT(observer.metrics(3000, true), raised);
+  EXPECT_THAT(observer.metrics(70'000, true), Not(raised));
+}
+
+}  // namespace
+}  // namespace troupe::gcs

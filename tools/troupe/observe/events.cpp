@@ -1,0 +1,64 @@
+// troupe events
+#include <ctime>
+
+#include "tools/troupe/duration_option.h"
+#include "tools/troupe/observe/commands.h"
+#include "tools/troupe/observe/questions.h"
+#include "tools/troupe/views.h"
+
+namespace troupe::tools {
+namespace {
+
+struct EventOptions {
+  std::optional<std::string> head;
+  gcs::Query wanted{.limit = 50};
+  std::string since;
+  bool failed = false, json = false;
+};
+
+void print_event(const nlohmann::json& event) {
+  auto at = [&](const char* key) { return one_line(event.value(key, "")); };
+  std::time_t time = event.value("time", std::time_t{0}) / 1000;
+  std::tm parts{};
+  char clock[32];
+  std::strftime(clock, sizeof clock, "%F %T", ::localtime_r(&time, &parts));
+  std::string line =
+      at("who") + (at("node").empty() || at("kind") == "node" ? "" : " on " + at("node")) + " " + at("what");
+  if (event["others"] != 0) line += ", and " + event["others"].dump() + " more";
+  if (event["job"] != 0)
+    line += "  [job " + event["job"].dump() + ", " + at("user") + ": " + at("command") + "]";
+  std::printf("%s %c %s\n", clock, event["failed"] ? '!' : ' ', line.c_str());
+  for (const auto& cause : event["causes"]) std::printf("%24s%s\n", "", one_line(cause, 1000).c_str());
+}
+
+int show_events(EventOptions options) {
+  if (options.failed) options.wanted.state = "failed";
+  if (!options.since.empty())
+    options.wanted.since = std::time(nullptr) - duration_of("--since", options.since).count() / 1000;
+  HeadClient client(options.head);
+  nlohmann::json found = ask_events(client, options.wanted), &rows = found["rows"];
+  std::reverse(rows.begin(), rows.end());
+  if (options.json) return print_json(rows), kOk;
+  if (std::size_t earlier = found["total"].get<std::size_t>() - rows.size(); earlier > 0)
+    std::printf("… %zu earlier ones; see --limit\n", earlier);
+  if (rows.empty()) std::printf("there are no such events\n");
+  for (const auto& event : rows) print_event(event);
+  return kOk;
+}
+
+}  // namespace
+
+Run add_events(CLI::App& app) {
+  auto options = std::make_shared<EventOptions>();
+  add_head_option(app, options->head);
+  app.add_option("WORDS", options->wanted.words, "only those in which they occur: a user, a class, a cause");
+  app.add_flag("--failed", options->failed, "only what nobody asked for");
+  app.add_option("--since", options->since, "only those of the last 30m, 12h, 2d");
+  app.add_option("--job", options->wanted.job, "only those of this job");
+  app.add_option("--node", options->wanted.node, "only those on this node");
+  app.add_option("--limit", options->wanted.limit, "the last so many; 0: all");
+  app.add_flag("--json", options->json, "print JSON");
+  return [options] { return show_events(*options); };
+}
+
+}  // namespace troupe::tools

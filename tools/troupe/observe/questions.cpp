@@ -1,0 +1,99 @@
+#include "tools/troupe/observe/questions.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include "tools/troupe/views.h"
+
+namespace troupe::tools {
+namespace {
+
+void write_search(wire::Search::Builder to, const gcs::Query& wanted) {
+  to.setWords(wanted.words);
+  to.setState(wanted.state);
+  to.setNode(wanted.node);
+  to.setSort(wanted.sort);
+  to.setJob(wanted.job);
+  to.setSinceUnix(wanted.since);
+  to.setSkip(wanted.skip);
+  to.setLimit(wanted.limit);
+}
+
+}  // namespace
+
+capnp::Response<wire::ObserverAdmin::FindActorsResults> find_actors(HeadClient& client,
+                                                                    const gcs::Query& wanted) {
+  auto request = observer(client).findActorsRequest();
+  write_search(request.initSearch(), wanted);
+  return client.wait(request.send());
+}
+
+nlohmann::json actor_rows(capnp::List<wire::FoundActor>::Reader actors) {
+  auto out = nlohmann::json::array();
+  for (auto one : actors) {
+    nlohmann::json& row = out.emplace_back(to_json(one.getView()));
+    row["cpu"] = one.getCpu();
+    row["memory"] = one.getMemory();
+    row["since"] = one.getSinceUnix();
+  }
+  return out;
+}
+
+nlohmann::json ask_jobs(HeadClient& client) {
+  auto out = nlohmann::json::array();
+  auto answer = client.wait(observer(client).findJobsRequest().send());
+  for (auto one : answer.getJobs())
+    out.emplace_back(to_json(one.getView()))
+        .update(
+            {{"user", one.getUser().cStr()}, {"command", one.getCommand().cStr()}, {"cost", one.getCost()}});
+  return out;
+}
+
+nlohmann::json ask_nodes(HeadClient& client) {
+  auto out = list_to_json(client.wait(client.admin().nodesRequest().send()).getNodes());
+  auto board = nlohmann::json::parse(ask_notes(client, "nodes", 0));
+  std::map<std::string, nlohmann::json> uses;
+  for (auto& note : board["notes"]) uses[note[0]] = std::move(note[2]);
+  for (auto& node : out)
+    if (const auto& use = uses[node["name"]]; use.is_object() && node["alive"]) node.update(use);
+  return out;
+}
+
+nlohmann::json ask_alarms(HeadClient& client) {
+  auto out = nlohmann::json::array();
+  auto answer = client.wait(observer(client).alarmsRequest().send());
+  for (auto words : answer.getAlarms()) out.push_back(words.cStr());
+  return out;
+}
+
+nlohmann::json ask_events(HeadClient& client, const gcs::Query& wanted) {
+  auto request = observer(client).eventsRequest();
+  write_search(request.initSearch(), wanted);
+  return nlohmann::json::parse(std::string(client.wait(request.send()).getJson()));
+}
+
+std::string ask_notes(HeadClient& client, const std::string& board, std::uint64_t since) {
+  auto request = observer(client).notesRequest();
+  request.setBoard(board);
+  request.setSince(since);
+  return client.wait(request.send()).getJson();
+}
+
+std::string show_size(double bytes) {
+  char text[32];
+  bool is_large = bytes >= 0x1p30;
+  std::snprintf(text, sizeof text, "%.1f%s", bytes / (is_large ? 0x1p30 : 0x1p20), is_large ? "GiB" : "MiB");
+  return bytes > 0 ? text : "-";
+}
+
+std::string show_percent(double part) { return std::to_string(std::lround(100 * part)) + "%"; }
+
+std::string one_line(std::string text, std::size_t most) {
+  std::replace_if(
+      text.begin(), text.end(), [](unsigned char c) { return c < 0x20 || c == 0x7f; }, ' ');
+  if (text.size() <= most) return text;
+  while (most > 0 && (text[most] & 0xc0) == 0x80) --most;
+  return text.substr(0, most) + "…";
+}
+
+}  // namespace troupe::tools

@@ -1,0 +1,30 @@
+// What commands and the dashboard ask the head's observer, as JSON. Thread: the client's. They throw Failed.
+#pragma once
+
+#include <nlohmann/json.hpp>
+
+#include "core/protocol/telemetry.capnp.h"
+#include "gcs/observer/event_log.h"
+#include "tools/troupe/head_client.h"
+
+namespace troupe::tools {
+
+inline wire::ObserverAdmin::Client observer(HeadClient& client) {
+  return client.admin().castAs<wire::ObserverAdmin>();
+}
+
+capnp::Response<wire::ObserverAdmin::FindActorsResults> find_actors(HeadClient& client,
+                                                                    const gcs::Query& wanted);
+nlohmann::json actor_rows(capnp::List<wire::FoundActor>::Reader actors);
+nlohmann::json ask_jobs(HeadClient& client);
+nlohmann::json ask_nodes(HeadClient& client);  // with what they use, once they have told
+nlohmann::json ask_alarms(HeadClient& client);
+nlohmann::json ask_events(HeadClient& client, const gcs::Query& wanted);  // as EventLog::find
+std::string ask_notes(HeadClient& client, const std::string& board, std::uint64_t since);  // as Boards::read
+
+// For tables.
+std::string show_size(double bytes);  // "1.5GiB"; "-" for none
+std::string show_percent(double part);
+std::string one_line(std::string text, std::size_t most = 200);  // nothing that a terminal would obey
+
+}  // namespace troupe::tools

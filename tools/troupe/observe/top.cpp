@@ -1,0 +1,87 @@
+// troupe top
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include <sstream>
+
+#include "tools/troupe/observe/commands.h"
+#include "tools/troupe/observe/questions.h"
+#include "tools/troupe/table.h"
+#include "tools/troupe/views.h"
+
+namespace troupe::tools {
+namespace {
+
+struct TopOptions {
+  std::optional<std::string> head;
+  gcs::Query wanted{.state = "alive", .sort = "cpu", .limit = 100};
+  bool once = false, json = false;
+};
+
+nlohmann::json look_once(HeadClient& client, const gcs::Query& wanted) {
+  auto nodes = nlohmann::json::array();
+  for (const auto& node : ask_nodes(client))
+    if (node["alive"] && (wanted.node.empty() || node["name"] == wanted.node)) nodes.push_back(node);
+  std::stable_sort(nodes.begin(), nodes.end(),
+                   [](const auto& a, const auto& b) { return a.value("cpu", 0.0) > b.value("cpu", 0.0); });
+  auto found = find_actors(client, wanted);
+  return {{"nodes", nodes},
+          {"alive", found.getTotal()},
+          {"actors", actor_rows(found.getActors())},
+          {"alarms", ask_alarms(client)}};
+}
+
+std::string draw_top(const nlohmann::json& seen, std::size_t most_nodes) {
+  std::string out = std::to_string(seen["nodes"].size()) + " nodes, " + seen["alive"].dump() + " actors\n";
+  for (const auto& alarm : seen["alarms"]) out += "alarm: " + one_line(alarm) + "\n";
+  Table nodes({"NODE", "CPU", "MEMORY", "OF", "ACTORS", "GPUS"}),
+      actors({"ACTOR", "CPU", "MEMORY", "JOB", "NODE", "RESTARTS", "CLASS", "NAME"});
+  for (const auto& node : seen["nodes"]) {
+    if (most_nodes-- == 0) break;
+    std::string gpus;
+    for (const auto& gpu : node.value("gpus", nlohmann::json::array()))
+      gpus += show_percent(gpu["busy"]) + " ";
+    nodes.add({one_line(node["name"]), show_percent(node.value("cpu", 0.0)),
+               show_size(node.value("memory", 0.0)), show_size(node.value("memory_total", 0.0)),
+               node["actors"].dump(), gpus});
+  }
+  for (const auto& one : seen["actors"])
+    actors.add({one["actor"], show_percent(one["cpu"]),
+                show_size(one["memory"]) + (one["isolation"] == "light" ? " shared" : ""), one["job"].dump(),
+                one_line(one["node"]), one["restarts"].dump(), one_line(one["class"]),
+                one_line(one["name"])});
+  return out + "\n" + nodes.text() + "\n" + actors.text();
+}
+
+int show_top(TopOptions options) {
+  options.wanted.sort.insert(0, 1, '-');
+  HeadClient client(options.head);
+  if (options.json) return print_json(look_once(client, options.wanted)), kOk;
+  for (winsize size{}; !options.once && ::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0;
+       ::sleep(1)) {
+    std::istringstream lines(draw_top(look_once(client, options.wanted), size.ws_row / 3));
+    std::string screen = "\033[H", line;
+    for (int row = 1; row < size.ws_row && std::getline(lines, line); ++row)
+      screen += one_line(line, size.ws_col - 2U) + "\033[K\n";
+    std::printf("%s\033[J", screen.c_str());
+    std::fflush(stdout);
+  }
+  std::fputs(draw_top(look_once(client, options.wanted), SIZE_MAX).c_str(), stdout);
+  return kOk;
+}
+
+}  // namespace
+
+Run add_top(CLI::App& app) {
+  auto options = std::make_shared<TopOptions>();
+  add_head_option(app, options->head);
+  app.add_option("--sort", options->wanted.sort, "the actors with most of it first")
+      ->check(CLI::IsMember({"cpu", "memory", "restarts"}));
+  app.add_option("--job", options->wanted.job, "only the actors of this job");
+  app.add_option("--node", options->wanted.node, "only this node");
+  app.add_flag("--once", options->once, "as without a terminal; else until Ctrl-C");
+  app.add_flag("--json", options->json, "print JSON, once");
+  return [options] { return show_top(*options); };
+}
+
+}  // namespace troupe::tools
