@@ -1,51 +1,20 @@
 #include "gcs/queue/trace.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <functional>
 #include <map>
+
+#include "gcs/queue/cells.h"
 
 namespace troupe::gcs {
 namespace {
 
 constexpr double kMostSeconds = 1e12;
 
-std::string trim(std::string cell) {
-  auto is_space = [](char c) { return c == ' ' || c == '\r' || c == '\t'; };
-  while (!cell.empty() && is_space(cell.back())) cell.pop_back();
-  std::size_t begin = 0;
-  while (begin < cell.size() && is_space(cell[begin])) ++begin;
-  return cell.substr(begin);
-}
+constexpr const char* kNeeded[] = {"job_id", "num_gpu", "submit_time", "duration"};
 
-// Cells may be quoted, and a quote in one is written twice.
-std::vector<std::string> split(const std::string& line, char separator) {
-  std::vector<std::string> cells(1);
-  bool quoted = false;
-  for (std::size_t i = 0; i < line.size(); ++i) {
-    if (line[i] == '"' && quoted && i + 1 < line.size() && line[i + 1] == '"') {
-      cells.back() += '"';
-      ++i;
-    } else if (line[i] == '"') {
-      quoted = !quoted;
-    } else if (line[i] == separator && !quoted) {
-      cells.emplace_back();
-    } else {
-      cells.back() += line[i];
-    }
-  }
-  for (std::string& cell : cells) cell = trim(std::move(cell));
-  return cells;
-}
-
-char separator_of(const std::string& line) {
-  char best = ',';
-  for (char each : {';', '\t'}) {
-    if (std::count(line.begin(), line.end(), each) > std::count(line.begin(), line.end(), best)) best = each;
-  }
-  return best;
-}
+using cells::trim;
 
 class Reader {
  public:
@@ -54,12 +23,13 @@ class Reader {
   Result<std::vector<TraceJob>> read(const std::string& text) {
     std::size_t begin = text.rfind("\xEF\xBB\xBF", 0) == 0 ? 3 : 0;
     while (begin < text.size() && !error_) {
-      std::size_t end = std::min(text.find('\n', begin), text.size());
+      std::size_t end = std::min(text.find_first_of("\r\n", begin), text.size());
       ++line_;
       take(text.substr(begin, end - begin));
-      begin = end + 1;
+      begin = end + (text.compare(end, 2, "\r\n") == 0 ? 2 : 1);
     }
-    if (!error_ && columns_.empty()) fail("the file is empty: its first line names the columns");
+    if (names_.empty()) fail("the file is empty: its first line names the columns");
+    if (columns_.empty()) fail("no line names the columns job_id, num_gpu, submit_time and duration");
     if (!error_ && jobs_.empty()) fail("there is no job below the names of the columns");
     if (error_) return *error_;
     std::stable_sort(jobs_.begin(), jobs_.end(), [](const TraceJob& a, const TraceJob& b) {
@@ -82,7 +52,11 @@ class Reader {
   void take(const std::string& line) {
     if (trim(line).find_first_not_of(",;\t") == std::string::npos) return;
     if (columns_.empty()) return take_names(line);
-    cells_ = split(line, separator_);
+    cells_ = cells::split(line, separator_);
+    if (cells_ == names_) return;  // of files that were joined
+    while (!cells_.empty() && cells_.back().empty()) cells_.pop_back();
+    if (cells_.size() > names_.size())
+      fail("there are more cells than columns: put what has a comma in quotes");
     TraceJob job;
     job.name = cell("job_id");
     if (job.name.empty()) fail("column job_id is empty");
@@ -102,13 +76,15 @@ class Reader {
     jobs_.push_back(std::move(job));
   }
 
+  // A line that names none of the columns is a title.
   void take_names(const std::string& line) {
-    separator_ = separator_of(line);
-    auto names = split(line, separator_);
-    for (std::size_t i = 0; i < names.size(); ++i) columns_.emplace(names[i], i);
-    for (const char* needed : {"job_id", "num_gpu", "submit_time", "duration"}) {
-      if (columns_.count(needed) == 0)
-        fail("there is no column " + std::string(needed) + " in \"" + trim(line) + "\"");
+    separator_ = cells::separator_of(line);
+    names_ = cells::split(line, separator_);
+    for (std::size_t i = 0; i < names_.size(); ++i) columns_.emplace(cells::plain_name(names_[i]), i);
+    auto is_there = [&](const char* name) { return columns_.count(name) != 0; };
+    if (std::none_of(std::begin(kNeeded), std::end(kNeeded), is_there)) return columns_.clear();
+    for (const char* needed : kNeeded) {
+      if (!is_there(needed)) fail("there is no column " + std::string(needed) + " in \"" + trim(line) + "\"");
     }
   }
 
@@ -122,14 +98,13 @@ class Reader {
     std::string text = cell(column);
     bool needed = column == "num_gpu" || column == "submit_time" || column == "duration";
     if (text.empty() && !needed) return 0;
-    double value = 0;
-    auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-    if (text.empty() || error != std::errc() || end != text.data() + text.size() || !std::isfinite(value)) {
-      fail("column " + column + ": a number is needed, not \"" + text + "\"");
-    } else if (value < least || value > most) {
+    Result<double> value = cells::read_number(text, separator_);
+    if (!value) {
+      fail("column " + column + ": " + value.error().message);
+    } else if (*value < least || *value > most) {
       fail("column " + column + ": " + text + " is out of range");
     } else {
-      return value;
+      return *value;
     }
     return 0;
   }
@@ -142,7 +117,7 @@ class Reader {
   int line_ = 0;
   char separator_ = ',';
   std::map<std::string, std::size_t> columns_;
-  std::vector<std::string> cells_;
+  std::vector<std::string> names_, cells_;
   std::vector<TraceJob> jobs_;
   std::optional<Error> error_;
 };

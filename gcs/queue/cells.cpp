@@ -1,0 +1,68 @@
+#include "gcs/queue/cells.h"
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <cmath>
+
+namespace troupe::gcs::cells {
+
+std::string trim(std::string cell) {
+  auto is_space = [](char c) { return c == ' ' || c == '\r' || c == '\t'; };
+  while (!cell.empty() && is_space(cell.back())) cell.pop_back();
+  std::size_t begin = 0;
+  while (begin < cell.size() && is_space(cell[begin])) ++begin;
+  return cell.substr(begin);
+}
+
+// Cells may be quoted, and a quote in one is written twice.
+std::vector<std::string> split(const std::string& line, char separator) {
+  std::vector<std::string> cells(1);
+  bool quoted = false;
+  for (std::size_t i = 0; i < line.size(); ++i) {
+    if (line[i] == '"' && quoted && i + 1 < line.size() && line[i + 1] == '"') {
+      cells.back() += '"';
+      ++i;
+    } else if (line[i] == '"') {
+      quoted = !quoted;
+    } else if (line[i] == separator && !quoted) {
+      cells.emplace_back();
+    } else {
+      cells.back() += line[i];
+    }
+  }
+  for (std::string& cell : cells) cell = trim(std::move(cell));
+  return cells;
+}
+
+char separator_of(const std::string& line) {
+  char best = ',';
+  for (char each : {';', '\t', '|'}) {
+    if (std::count(line.begin(), line.end(), each) > std::count(line.begin(), line.end(), best)) best = each;
+  }
+  return best;
+}
+
+std::string plain_name(std::string name) {
+  for (char& c : name)
+    c = c == ' ' || c == '-' ? '_' : static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return name;
+}
+
+Result<double> read_number(const std::string& text, char separator) {
+  std::string plain = text.substr(text.starts_with('+') ? 1 : 0);
+  // Where semicolons part the cells, points may part thousands.
+  std::size_t mark = plain.find_first_of(separator == ';' ? ",." : ",");
+  bool may_be_thousands = mark >= 1 && mark <= 3 && plain.size() == mark + 4 && plain[0] != '0';
+  if (may_be_thousands && !(separator == ';' && plain[mark] == ','))
+    return Error(ErrorKind::invalid_argument, "\"" + text + "\" may have thousands or a fraction: write " +
+                                                  std::string(plain).erase(mark, 1) + " or " + plain + "0");
+  std::replace(plain.begin(), plain.end(), ',', '.');
+  double value = 0;
+  auto [end, error] = std::from_chars(plain.data(), plain.data() + plain.size(), value);
+  if (error != std::errc() || end != plain.data() + plain.size() || !std::isfinite(value))
+    return Error(ErrorKind::invalid_argument, "a number is needed, not \"" + text + "\"");
+  return value;
+}
+
+}  // namespace troupe::gcs::cells
