@@ -19,7 +19,7 @@ const LibraryClasses<JobKeeper> known;
 
 constexpr auto kLook = 100ms;
 constexpr int kLooksForNodes = 10;
-constexpr std::uint32_t kFormat = 1;
+constexpr std::uint32_t kFormat = 2;  // 1: without outputs
 
 void forget_folder(std::uint64_t number) {
   try {
@@ -36,6 +36,7 @@ JobKeeper::JobKeeper() : self_(context().self<JobKeeper>()), timer_(every(kLook,
 
 void JobKeeper::submit(std::uint64_t number, const JobPlan& plan, std::int64_t now) {
   table_.add(number, plan, now);
+  outputs_.forget_if([this](std::uint64_t job) { return table_.find(job) == nullptr; });
 }
 
 void JobKeeper::stop(std::uint64_t number) {
@@ -58,6 +59,11 @@ void JobKeeper::yield(std::uint64_t number, std::int64_t now) { table_.yield(num
 
 void JobKeeper::lose_node(std::uint64_t number, std::int64_t now) { table_.lose_node(number, now); }
 void JobKeeper::forget(std::uint64_t number) { table_.forget(number); }
+
+void JobKeeper::wrote(std::uint64_t number, std::uint64_t process, std::uint64_t end,
+                      const std::string& text) {
+  if (table_.find(number) != nullptr) outputs_.add(number, process, end, text);
+}
 
 void JobKeeper::look_after() {
   std::erase_if(known_, [this](auto& one) {
@@ -130,14 +136,16 @@ void JobKeeper::look_for_nodes() {
 void JobKeeper::save(Writer& to) const {
   encode(to, kFormat);
   encode(to, table_);
+  encode(to, outputs_);
 }
 
 void JobKeeper::load(Reader& from) {
   std::uint32_t format = 0;
   decode(from, format);
-  if (format != kFormat)
+  if (format > kFormat)
     throw_failure(Error(ErrorKind::mismatch, "a newer version of Troupe has written the jobs"));
   decode(from, table_);
+  if (format >= 2) decode(from, outputs_);
 }
 
 }  // namespace troupe::jobs

@@ -7,6 +7,7 @@
 #include <map>
 #include <string>
 
+#include "actors/jobs/job_outputs.h"
 #include "actors/jobs/job_runner.h"
 #include "actors/jobs/job_table.h"
 #include "troupe/durable.h"
@@ -25,6 +26,7 @@ class JobKeeper {
   void submit(std::uint64_t number, const JobPlan& plan, std::int64_t now);
   void stop(std::uint64_t number);  // NotFound; one that has ended stays as it is
   std::map<std::uint64_t, JobState> jobs() const { return table_.all(); }
+  JobOutput output(std::uint64_t number) const { return outputs_.of(number); }
 
   // For runners.
   bool begin(std::uint64_t number, const std::string& node, std::uint64_t log, std::int64_t now);
@@ -32,6 +34,7 @@ class JobKeeper {
   void lose(std::uint64_t number, const std::string& why, std::int64_t now);
   void yield(std::uint64_t number, std::int64_t now);
   void lose_node(std::uint64_t number, std::int64_t now);
+  void wrote(std::uint64_t number, std::uint64_t process, std::uint64_t end, const std::string& text);
 
   void forget(std::uint64_t number);  // one that was refused
 
@@ -49,6 +52,7 @@ class JobKeeper {
   void look_for_nodes();
 
   JobTable table_;
+  JobOutputs outputs_;
   // Not kept: found out again.
   std::map<std::uint64_t, Known> known_;
   std::map<std::string, std::int64_t> gone_;  // nodes with jobs, and since when
@@ -66,4 +70,5 @@ inline constexpr auto troupe::actor<troupe::jobs::JobKeeper> =
                  &troupe::jobs::JobKeeper::jobs, &troupe::jobs::JobKeeper::begin,
                  &troupe::jobs::JobKeeper::end, &troupe::jobs::JobKeeper::lose,
                  &troupe::jobs::JobKeeper::yield, &troupe::jobs::JobKeeper::lose_node,
-                 &troupe::jobs::JobKeeper::forget>();
+                 &troupe::jobs::JobKeeper::forget, &troupe::jobs::JobKeeper::wrote,
+                 &troupe::jobs::JobKeeper::output>();

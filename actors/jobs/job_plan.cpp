@@ -23,7 +23,7 @@ std::string JobPlan::to_text() const {
               {"gpus", gpus},       {"memory", memory},           {"node", node},
               {"retries", retries}, {"notice_ms", notice_ms},     {"nodes", nodes},
               {"queue", queue},     {"priority", priority},       {"estimate_ms", estimate_ms},
-              {"gang", gang},       {"preemptible", preemptible}};
+              {"gang", gang},       {"preemptible", preemptible}, {"labels", labels}};
   return all.dump(-1, ' ', false, json::error_handler_t::replace);
 }
 
@@ -39,6 +39,7 @@ void JobPlan::from_text(const std::string& text) {
   read(all, "gpus", gpus);
   read(all, "memory", memory);
   read(all, "node", node);
+  read(all, "labels", labels);
   read(all, "retries", retries);
   read(all, "notice_ms", notice_ms);
   read(all, "nodes", nodes);

@@ -16,6 +16,7 @@ struct JobPlan {
   std::vector<std::string> environment;  // NAME=value
   double cpus = 1, gpus = 0, memory = 0;
   std::string node;                 // the only one that may run it; empty: any
+  std::vector<std::string> labels;  // KEY=VALUE, which its nodes must have
   std::uint32_t retries = 0;        // after a failure of the command, or of its node
   std::int64_t notice_ms = 10'000;  // between being asked to end and being killed
   std::uint32_t nodes = 1;          // as many places like this one; the command runs in the first
@@ -23,7 +24,7 @@ struct JobPlan {
   std::int32_t priority = 0;        // in there; higher ones come first
   std::int64_t estimate_ms = 0;     // how long it runs; 0: nobody knows
   bool preemptible = false;         // makes room for others, and runs again later
-  std::string gang;                 // the places that were asked for; empty: it waits in no queue
+  std::string gang;                 // the places that were asked for
 
   bool operator==(const JobPlan&) const = default;
   template <class Archive>

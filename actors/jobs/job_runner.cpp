@@ -12,6 +12,7 @@
 
 #include "actors/folders/tree.h"
 #include "actors/jobs/job_keeper.h"
+#include "actors/jobs/output_relay.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
 #include "troupe/gang.h"
@@ -71,6 +72,9 @@ Bundle place_of(const JobPlan& plan) {
   Bundle bundle;
   bundle.cpus(plan.cpus).gpus(plan.gpus);
   if (plan.memory > 0) bundle.memory(plan.memory);
+  constexpr double kPlenty = 10'000;  // the actors in this place may ask for its labels too
+  for (const std::string& label : plan.labels) bundle.resource(label, kPlenty);
+  if (!plan.node.empty()) bundle.resource("node=" + plan.node, kPlenty);
   return bundle;
 }
 
@@ -87,19 +91,13 @@ Gang places_of(std::uint64_t number, const JobPlan& plan) {
 // What the command has reserved is for the actors of the programs that it starts. Of that the runner takes
 // the memory alone, which is a limit of the command's.
 Handle<JobRunner> spawn_runner(std::uint64_t number, JobPlan plan, std::string* waiting) {
-  ActorOptions where;
-  Gang gang;
-  if (plan.node.empty()) {
-    gang = places_of(number, plan);
-    plan.gang = to_string(ActorId{gang.id().value});
-    where = gang.seat(0);
-  } else {
-    where.cpus(plan.cpus).gpus(plan.gpus).node(plan.node);
-  }
+  Gang gang = places_of(number, plan);
+  plan.gang = to_string(ActorId{gang.id().value});
+  ActorOptions where = gang.seat(0);
   where.name(runner_name(number)).get_or_create().detached().max_restarts(-1);
   if (plan.memory > 0) where.memory(plan.memory);
   auto runner = spawn<JobRunner>(where, number, plan);
-  if (waiting != nullptr && gang.size() > 0) try {
+  if (waiting != nullptr) try {
       *waiting = gang.waiting().get();
     } catch (const NotFound&) {
       // It has ended already.
@@ -139,12 +137,14 @@ void JobRunner::attend() {
   });
   try {
     auto keeper = find<JobKeeper>(kKeeperName);
+    OutputRelay relay(keeper, number_);
     for (bool goes_on = true; goes_on;) {
       if (!insist([&] { return keeper.call<&JobKeeper::begin>(number_, node_, log_, unix_now()).get(); }))
         break;
       std::string how;
-      std::int32_t status = run(how);
+      std::int32_t status = run(how, relay);
       if (ends_) return;  // with its node, perhaps: the next one decides
+      relay.flush();
       if (leaving_->is_asked && !is_unwanted_) {
         insist([&] { return keeper.call<&JobKeeper::yield>(number_, unix_now()).get(), true; });
         leaving_->has_left = true;
@@ -184,7 +184,7 @@ std::chrono::milliseconds JobRunner::grace() const {
              : notice;
 }
 
-std::int32_t JobRunner::run(std::string& how) {
+std::int32_t JobRunner::run(std::string& how, OutputRelay& relay) {
   try {
     std::optional<Copy> copy;
     if (!plan_.tree.empty()) copy.emplace(plan_.tree);
@@ -199,10 +199,12 @@ std::int32_t JobRunner::run(std::string& how) {
                           .grace = std::chrono::milliseconds(plan_.notice_ms)});
     bool is_told = false;
     std::string too_much;
-    while (program.runs(kLook, [](std::string_view text) {
+    while (program.runs(kLook, [&](std::string_view text) {
+      relay.add(text);
       std::fwrite(text.data(), 1, text.size(), stdout);
       std::fflush(stdout);
     })) {
+      relay.look();
       if ((is_unwanted_ || leaving_->is_asked) && !std::exchange(is_told, true)) program.end(grace());
       if (plan_.memory <= 0 || !too_much.empty()) continue;
       // Before the node ends this actor with it, and nobody could say why.

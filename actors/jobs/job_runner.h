@@ -20,6 +20,8 @@
 
 namespace troupe::jobs {
 
+class OutputRelay;
+
 class JobRunner {
  public:
   JobRunner(std::uint64_t number, const JobPlan& plan);
@@ -33,7 +35,7 @@ class JobRunner {
  private:
   void attend();
   bool insist(const std::function<bool()>& tell) const;
-  std::int32_t run(std::string& how);
+  std::int32_t run(std::string& how, OutputRelay& relay);
   std::chrono::milliseconds grace() const;
   std::vector<std::string> environment() const;
 

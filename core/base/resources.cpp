@@ -4,6 +4,8 @@
 #include <cmath>
 #include <cstdio>
 
+#include "core/base/labels.h"
+
 namespace troupe {
 namespace {
 
@@ -67,7 +69,7 @@ std::string Resources::describe() const {
     char number[32];
     std::snprintf(number, sizeof number, "%.10g", static_cast<double>(units) / kOne);
     if (!text.empty()) text += ", ";
-    text += name + " " + number;
+    text += is_label(name) ? name : name + " " + number;
   }
   return text.empty() ? "nothing" : text;
 }

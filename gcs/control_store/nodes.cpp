@@ -1,6 +1,7 @@
 // Membership of nodes.
 #include <algorithm>
 
+#include "core/base/labels.h"
 #include "gcs/control_store/control_store.h"
 
 namespace troupe::gcs {
@@ -48,7 +49,7 @@ void ControlStore::on(NodeJoin& e, Actions& out) {
   NodeRecord node;
   node.info = std::move(info);
   node.joined = now_;
-  placement_.add_node(id, node.info.name, node.info.resources, true);
+  placement_.add_node(id, node.info.name, with_label(node.info.resources, name_label(node.info.name)), true);
   nodes_changed_ = true;
   persist(Table::nodes, id.value, out);
   reply(e.request, NodeJoined{id, node.info.name}, turn_, out);

@@ -1,6 +1,7 @@
 // The tables as the store gave them back, after a restart of the head.
 #include <algorithm>
 
+#include "core/base/labels.h"
 #include "gcs/control_store/control_store.h"
 
 namespace troupe::gcs {
@@ -29,7 +30,8 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
     if (stored.alive) {
       node.deadline = now + options_.grace;
       deadlines_.insert(node.deadline);
-      placement_.add_node(stored.id, node.info.name, node.info.resources, false);
+      placement_.add_node(stored.id, node.info.name,
+                          with_label(node.info.resources, name_label(node.info.name)), false);
     } else {
       dead_nodes_.push_back(stored.id);
     }

@@ -4,6 +4,7 @@
 
 #include <ctime>
 
+#include "core/base/labels.h"
 #include "core/control/kj_error.h"
 #include "gcs/head/wire.h"
 
@@ -68,10 +69,15 @@ void view_node(const ControlStore& core, NodeId id, wire::NodeView::Builder to) 
   if (node.phase == NodePhase::alive && node.draining) reason = "draining";
   to.setReason(text(reason));
   const NodeSlots* slots = core.placement().node(id);
-  write_amounts([&](unsigned n) { return to.initTotal(n); }, slots ? slots->total() : node.info.resources);
+  auto shown = [&](Resources all) {
+    all.set_units(name_label(node.info.name), 0);
+    return all;
+  };
+  write_amounts([&](unsigned n) { return to.initTotal(n); },
+                slots ? shown(slots->total()) : node.info.resources);
   // Of a node that is gone nothing is free, whatever is still to be given back there.
   if (slots != nullptr && node.phase == NodePhase::alive) {
-    write_amounts([&](unsigned n) { return to.initFree(n); }, slots->free());
+    write_amounts([&](unsigned n) { return to.initFree(n); }, shown(slots->free()));
   }
 }
 
@@ -114,7 +120,7 @@ std::string describe_wait(const ControlStore& core, const ActorRecord& record) {
     if (slots == nullptr || node.phase != NodePhase::alive) continue;
     for (const auto& [name, units] : record.spec->resources.all()) {
       std::int64_t free = slots->free().units(name);
-      if (free >= units || shown == kMostNodes) continue;
+      if (free >= units || is_label(name) || shown == kMostNodes) continue;
       ++shown;
       Resources left, all;
       left.set_units(name, free);

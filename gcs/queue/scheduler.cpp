@@ -172,8 +172,9 @@ void Scheduler::decide(const std::vector<Host>& hosts, Time now, Decisions& out)
   state.first = {};
   queue::Amounts before = state.shares.cluster();
   state.shares.begin(hosts, now);
-  if (std::exchange(state.hosts, hosts.size()) != hosts.size() || before != state.shares.cluster())
-    ++state.cluster;
+  std::size_t which = 0;  // nodes of the same size differ in their labels
+  for (const Host& host : hosts) which = which * 0x9E3779B97F4A7C15u + host.id.value;
+  if (std::exchange(state.hosts, which) != which || before != state.shares.cluster()) ++state.cluster;
   if (state.by_work())
     state.decide_by_work(hosts, now, out);
   else

@@ -46,7 +46,7 @@ struct Scheduler::State {
   std::uint64_t round = 0;
   Time now = 0;               // of the last round
   std::uint64_t cluster = 1;  // changes with the nodes
-  std::size_t hosts = 0;
+  std::size_t hosts = 0;      // a hash of their ids
 };
 
 }  // namespace troupe::gcs

@@ -4,6 +4,8 @@
 #include <cmath>
 #include <tuple>
 
+#include "core/base/labels.h"
+
 namespace troupe::gcs::queue {
 namespace {
 
@@ -42,6 +44,7 @@ void Shares::add_to(Amounts& sum, const Resources& more) {
   std::size_t guess = 0;  // most nodes and gangs have the same resources
   for (const auto& [name, units] : more.all()) {
     if (guess >= resources_.size() || resources_[guess] != name) {
+      if (is_label(name)) continue;  // nobody has a share of those
       auto known = std::find(resources_.begin(), resources_.end(), name);
       guess = static_cast<std::size_t>(known - resources_.begin());
       if (known == resources_.end()) resources_.push_back(name);

@@ -141,6 +141,7 @@ class Zygote {
     auto start = WorkerStart::decode(text);
     if (!start) ::_exit(2);
     start->channel_fd = fds[0];
+    ::setenv("TROUPE_PROCESS", std::to_string(start->process).c_str(), 1);
     if (start->set_devices) ::setenv("CUDA_VISIBLE_DEVICES", start->devices.c_str(), 1);
     if (start->threads > 0) ::setenv(kThreads, std::to_string(start->threads).c_str(), 0);
     start_ = std::move(*start);
@@ -155,6 +156,7 @@ class Zygote {
     options.arguments = arguments_;
     std::vector<std::string> more = {std::string(kRoleVariable) + "=worker",
                                      std::string(kWorkerVariable) + "=" + start->encode()};
+    more.push_back("TROUPE_PROCESS=" + std::to_string(start->process));
     if (start->set_devices) more.push_back("CUDA_VISIBLE_DEVICES=" + start->devices);
     if (start->threads > 0 && std::getenv(kThreads) == nullptr)
       more.push_back(std::string(kThreads) + "=" + std::to_string(start->threads));

@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <optional>
 
+#include "core/base/labels.h"
 #include "core/base/log.h"
 #include "core/config/amounts.h"
 #include "core/config/head_connection.h"
@@ -40,6 +41,7 @@ struct Options {
   std::optional<std::string> head;
   std::string name, host = "127.0.0.1", state, notice;
   ResourceOptions resources;
+  std::vector<std::string> labels;
   int head_patience = 600;  // seconds
   int lines_per_second = 200;
   int lifeline = -1;
@@ -120,6 +122,10 @@ int node(const Options& options) {
     throw UsageError("--name: a node's name has no blanks, '/' or ':'");
   }
   Resources resources = options.resources.resources();
+  for (const std::string& label : options.labels) {
+    if (std::string fault = fault_of_label(label); !fault.empty()) throw UsageError("--label: " + fault);
+    resources = with_label(std::move(resources), label);
+  }
   auto cluster = find_cluster(options.head);
   if (!cluster) throw Failed(cluster.error());
   NodeAgent::Options agent_options(cluster->token);
@@ -184,6 +190,8 @@ Run add_node(CLI::App& app) {
   add_head_option(app, options->head);
   app.add_option("--name", options->name, "the node's name in the cluster; else the head chooses one");
   options->resources.add_to(app);
+  app.add_option("--label", options->labels, "KEY=VALUE, which jobs and actors may ask for; may be repeated")
+      ->allow_extra_args(false);
   app.add_option(
       "--host", options->host,
       "address at which its workers take calls from other machines; auto: where its way to the head begins");

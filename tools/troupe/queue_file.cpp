@@ -5,6 +5,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "core/base/labels.h"
 #include "tools/troupe/command.h"
 #include "troupe/errors.h"
 
@@ -31,6 +32,17 @@ Resources read_amounts(const Section& section) {
     Section others = section.section("resources", "resources");
     for (const auto& [name, value] : others.all().pairs)
       set(all, others, name.text.c_str(), name.text, others.number(name.text.c_str(), 0));
+  }
+  return all;
+}
+
+std::vector<std::string> read_labels(const Section& section) {
+  std::vector<std::string> all;
+  if (!section.has("labels")) return all;
+  Section labels = section.section("labels", "labels");
+  for (const auto& [key, value] : labels.all().pairs) {
+    all.push_back(key.text + "=" + value.text);
+    if (std::string fault = fault_of_label(all.back()); !fault.empty()) labels.fail(fault, key);
   }
   return all;
 }

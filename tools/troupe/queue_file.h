@@ -31,5 +31,6 @@ ClusterPlan read_cluster(const std::string& path);
 
 std::string read_text(const std::string& path);            // UTF-8, whatever it was saved in
 Resources read_amounts(const settings::Section& section);  // its cpus, gpus, memory and resources
+std::vector<std::string> read_labels(const settings::Section& section);  // as KEY=VALUE
 
 }  // namespace troupe::tools

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <ctime>
 
+#include "core/base/labels.h"
 #include "core/base/resources.h"
 #include "core/config/amounts.h"
 
@@ -50,7 +51,7 @@ std::string show_amounts(capnp::List<wire::Amount>::Reader amounts) {
   for (auto one : amounts) {
     if (!out.empty()) out += ", ";
     std::string name = one.getName().cStr();
-    out += name + " " + show(name, one.getUnits());
+    out += is_label(name) ? name : name + " " + show(name, one.getUnits());
   }
   return out;
 }
@@ -64,7 +65,7 @@ std::string show_free(capnp::List<wire::Amount>::Reader free, capnp::List<wire::
     }
     if (!out.empty()) out += ", ";
     std::string name = one.getName().cStr();
-    out += name + " " + show(name, left) + "/" + show(name, one.getUnits());
+    out += is_label(name) ? name : name + " " + show(name, left) + "/" + show(name, one.getUnits());
   }
   return out;
 }

@@ -1,6 +1,7 @@
 // troupe job logs
 #include <chrono>
 #include <cstdio>
+#include <cstdlib>
 #include <memory>
 #include <sstream>
 #include <thread>
@@ -13,6 +14,7 @@
 namespace troupe::tools {
 namespace {
 
+using jobs::JobOutput;
 using jobs::JobPhase;
 using jobs::JobState;
 
@@ -22,29 +24,47 @@ struct Options {
   bool follows = false;
 };
 
-// The log has what other actors of its job have written too, each line behind its process and actor.
-std::string read_log(HeadClient& client, std::uint64_t number, const JobState& job) {
+// A node's log has what other actors of the job have written too, each line behind its process and actor.
+void read_from_nodes(std::uint64_t number, std::uint64_t log, JobOutput& to) {
+  HeadClient client({});
   auto request = client.admin().logsRequest();
-  request.setTarget("job:" + std::to_string(job.log));
+  request.setTarget("job:" + std::to_string(log));
   request.setLines(kAllLines);
   std::istringstream all(client.wait(request.send()).getText().cStr());
   const std::string mark = " " + jobs::runner_name(number) + ": ";
-  std::string found;
+  JobOutput found;
   for (std::string line; std::getline(all, line);) {
     auto at = line.find(mark);
-    if (at == line.find(' ')) found.append(line, at + mark.size()).push_back('\n');
+    if (at == line.npos || at != line.find(' ')) continue;
+    found[std::strtoull(line.c_str(), nullptr, 10)].append(line, at + mark.size()).push_back('\n');
   }
-  return found;
+  for (auto& [process, text] : found) to[process] = std::move(text);
 }
 
-// The state that the log was read in.
-JobState print_news(const JobVisit& visit, std::uint64_t number, LogNews& news, bool& has_words) {
+// As a node's log has it: of a progress bar its last state, and a line when it is whole.
+std::string as_logged(const std::string& written, bool goes_on) {
+  std::string text;
+  std::istringstream all(written);
+  for (std::string line; std::getline(all, line) && !(goes_on && all.eof());) {
+    line.erase(line.find_last_not_of('\r') + 1);
+    text.append(line, line.rfind('\r') + 1).push_back('\n');
+  }
+  return text;
+}
+
+// `seen` keeps what earlier looks have found, whose nodes may be gone. The state that the log was read in.
+JobState print_news(const JobVisit& visit, std::uint64_t number, LogNews& news, JobOutput& seen) {
   JobState job = visit.job(number);
   if (job.log == 0) return job;
-  HeadClient client({});
-  std::string text = read_log(client, number, job);
-  has_words |= !text.empty();
-  std::fputs(news.of(text).c_str(), stdout);
+  JobOutput kept = visit.output(number);
+  read_from_nodes(number, job.log, seen);
+  for (const auto& [process, written] : kept) {
+    bool goes_on = job.phase == JobPhase::running && process == kept.rbegin()->first;
+    if (seen[process].empty()) seen[process] = as_logged(written, goes_on);
+  }
+  std::string text;
+  for (const auto& [process, lines] : seen) text += lines;
+  std::fputs(news.of(std::move(text)).c_str(), stdout);
   std::fflush(stdout);
   return job;
 }
@@ -54,11 +74,12 @@ int logs(const Options& options) {
   JobVisit visit;
   LogNews news(options.lines);
   JobState job;
-  bool has_words = false, is_known = false;
+  JobOutput seen;
+  bool is_known = false;
   for (;;) {
     Pause pause;
     try {
-      job = print_news(visit, number, news, has_words);
+      job = print_news(visit, number, news, seen);
       is_known = true;
     } catch (const std::exception&) {
       if (!options.follows || !is_known) throw;
@@ -72,7 +93,7 @@ int logs(const Options& options) {
     std::fprintf(stderr, "job %llu %s: %s\n", n, to_string(job.phase), job.note.c_str());
   else if (job.phase == JobPhase::waiting)
     std::fprintf(stderr, "job %llu has not begun: `troupe job list` says why\n", n);
-  if (job.has_ended() && job.log != 0 && !has_words)
+  if (job.has_ended() && job.log != 0 && seen.empty())
     std::fprintf(stderr, "job %llu has written nothing, or its node %s does not have it any more\n", n,
                  job.node.c_str());
   return kOk;

@@ -50,7 +50,7 @@ double read_amount(const Section& all, const char* key, double otherwise) {
 }
 
 JobFile read(const Section& all, const fs::path& path) {
-  all.expect({"command", "folder", "ship", "env", "name", "cpus", "gpus", "memory", "nodes", "node",
+  all.expect({"command", "folder", "ship", "env", "name", "cpus", "gpus", "memory", "nodes", "node", "labels",
               "retries", "queue", "priority", "time", "preemptible", "notice"});
   JobFile out;
   jobs::JobPlan& plan = out.plan;
@@ -64,6 +64,7 @@ JobFile read(const Section& all, const fs::path& path) {
   plan.memory = all.bytes("memory");
   plan.nodes = static_cast<std::uint32_t>(all.integer("nodes", plan.nodes, 1, kMost));
   plan.node = all.text("node");
+  plan.labels = read_labels(all);
   plan.retries = static_cast<std::uint32_t>(all.integer("retries", plan.retries, 0, kMost));
   plan.queue = all.text("queue");
   plan.priority = static_cast<std::int32_t>(all.integer("priority", 0, -kMost, kMost));

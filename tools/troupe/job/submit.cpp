@@ -8,6 +8,7 @@
 
 #include "actors/folders/tree.h"
 #include "actors/jobs/job_keeper.h"
+#include "core/base/labels.h"
 #include "tools/troupe/duration_option.h"
 #include "tools/troupe/job/plan_file.h"
 #include "tools/troupe/job/visit.h"
@@ -42,6 +43,7 @@ void take_from_file(Options& options) {
   take("--gpus", &JobPlan::gpus);
   take("--memory", &JobPlan::memory);
   take("--node", &JobPlan::node);
+  take("--label", &JobPlan::labels);
   take("--nodes", &JobPlan::nodes);
   take("--retries", &JobPlan::retries);
   take("--queue", &JobPlan::queue);
@@ -64,6 +66,8 @@ void complete(Options& options) {
   for (const std::string& one : plan.environment)
     if (one.find('=') == one.npos || one[0] == '=')
       throw UsageError("--env reads NAME=value, not \"" + one + "\"");
+  for (const std::string& label : plan.labels)
+    if (std::string fault = fault_of_label(label); !fault.empty()) throw UsageError("--label: " + fault);
   for (double amount : {plan.cpus, plan.gpus})
     if (!std::isfinite(amount) || amount < 0) throw UsageError("--cpus and --gpus are numbers from 0 on");
   if (!options.memory.empty()) {
@@ -142,6 +146,8 @@ Run add_job_submit(CLI::App& app) {
   app.add_option("--gpus", plan.gpus, "that it reserves; 0.5: half of one");
   app.add_option("--memory", options->memory, "that it reserves: 2GiB");
   app.add_option("--node", plan.node, "the node that runs it; else any with room");
+  app.add_option("--label", plan.labels, "KEY=VALUE, which its nodes must have; may be repeated")
+      ->allow_extra_args(false);
   app.add_option("--retries", plan.retries,
                  "how often it runs again after a failure, of its own or of its node");
   app.add_option("--nodes", plan.nodes, "as many places like this, for the actors of what it starts");

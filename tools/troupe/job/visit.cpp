@@ -50,6 +50,10 @@ JobState JobVisit::job(std::uint64_t number) const {
   return found->second;
 }
 
+jobs::JobOutput JobVisit::output(std::uint64_t number) const {
+  return find<jobs::JobKeeper>(jobs::kKeeperName).call<&jobs::JobKeeper::output>(number).get(kPatience);
+}
+
 int JobVisit::wait_for(std::uint64_t number) const {
   for (;; std::this_thread::sleep_for(kLook)) {
     JobState job;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 
+#include "actors/jobs/job_outputs.h"
 #include "actors/jobs/job_table.h"
 #include "tools/troupe/command.h"
 #include "troupe/runtime.h"
@@ -24,6 +25,7 @@ class JobVisit {
   std::uint64_t number() const { return runtime_.job().value; }  // of this command's own job
   std::map<std::uint64_t, jobs::JobState> jobs() const;
   jobs::JobState job(std::uint64_t number) const;
+  jobs::JobOutput output(std::uint64_t number) const;  // its end, as the cluster keeps it
   // Until it has ended; also while the head begins anew. What a shell would call its exit status.
   int wait_for(std::uint64_t number) const;
 

@@ -1,0 +1,41 @@
+// Labels of nodes, such as "zone=a". A label is a resource of that name which never runs out, so that all who
+// decide about places heed it without knowing of it. Each node has "node=NAME".
+//
+// Pure; any thread.
+#pragma once
+
+#include <algorithm>
+#include <cctype>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "core/base/resources.h"
+
+namespace troupe {
+
+inline constexpr std::int64_t kLabelOfNode = 1'000'000'000;  // how much of it a node has
+
+inline bool is_label(std::string_view resource) { return resource.find('=') != resource.npos; }
+inline std::string name_label(const std::string& node) { return "node=" + node; }
+inline bool is_name_label(std::string_view resource) { return resource.starts_with("node="); }
+
+inline Resources with_label(Resources of_node, const std::string& label) {
+  of_node.set_units(label, kLabelOfNode * Resources::kOne);
+  return of_node;
+}
+
+// What is wrong with one that somebody has written; empty: nothing.
+inline std::string fault_of_label(const std::string& label) {
+  auto fits = [](unsigned char c) {
+    return std::isalnum(c) != 0 ||
+           std::string_view("=_-./").find(static_cast<char>(c)) != std::string_view::npos;
+  };
+  if (is_name_label(label)) return "\"node\" stands for a node's name: choose another key";
+  if (std::count(label.begin(), label.end(), '=') == 1 && label.front() != '=' && label.back() != '=' &&
+      std::all_of(label.begin(), label.end(), fits))
+    return {};
+  return "\"" + label + "\" is no label: write KEY=VALUE of letters, digits and _-./, like zone=a";
+}
+
+}  // namespace troupe

@@ -1,0 +1,64 @@
+"""Jobs that ask for certain nodes, and whose nodes come and go."""
+
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from troupe_jobs import eventually, job, submit, troupe
+
+
+class Nodes(unittest.TestCase):
+    def start(self, name: str, *words: str) -> subprocess.Popen[str]:
+        node = subprocess.Popen(["troupe", "node", "--name", name, "--cpus", "1", "--object-memory", "0", *words], stdout=subprocess.PIPE, text=True)
+        self.addCleanup(node.communicate)
+        self.addCleanup(node.terminate)
+        assert node.stdout is not None
+        self.assertIn("joined", node.stdout.readline())
+        return node
+
+    def test_who_names_a_node_waits_in_its_queue(self) -> None:
+        self.start("mine")
+        with tempfile.TemporaryDirectory() as folder:
+            file = Path(folder, "queues.yaml")
+            file.write_text("queues: {little: {limit: {cpus: 0.5}}}\n")
+            troupe("queue", "set", str(file))
+            self.assertIn("may never have that much", troupe("job", "submit", "--node", "mine", "--queue", "little", "--", "true", status=1))
+        low = submit("--node", "mine", "--preemptible", "--", "sleep", "1000")
+        self.assertTrue(eventually(lambda: job(low)["state"] == "running"))
+        behind = submit("--node", "mine", "--", "true")
+        troupe("job", "wait", submit("--", "true"))  # other nodes are not held up
+        urgent = submit("--node", "mine", "--priority", "1", "--", "true")
+        troupe("job", "wait", urgent)
+        self.assertEqual((job(urgent)["node"], job(behind)["state"]), ("mine", "waiting"))
+        troupe("job", "stop", low)
+        troupe("job", "wait", behind)
+
+    def test_a_node_that_is_not_there_is_named_and_awaited(self) -> None:
+        number = submit("--node", "late", "--", "true")
+        self.assertIn("node=late", troupe("job", "list"))
+        self.start("late")
+        troupe("job", "wait", number)
+        self.assertIn("KEY=VALUE", troupe("job", "submit", "--label", "fast", "--", "true", status=2))
+
+    def test_a_log_keeps_its_order_and_outlives_its_nodes(self) -> None:
+        nodes = [self.start(name, "--label", "zone=a") for name in ("first", "second")]
+        troupe("drain", "first")
+        with tempfile.TemporaryDirectory() as folder:
+            script = "if [ -e began ]; then printf '1%%\\rtwo\\n'; else touch began; echo one; exec sleep 1000; fi"
+            number = submit("--label", "zone=a", "--folder", folder, "--", "sh", "-c", script)
+            self.assertTrue(eventually(lambda: "one" in troupe("job", "logs", number)))
+            troupe("drain", "first", "--undo")
+            troupe("drain", "second", "--in", "60s")
+            troupe("job", "wait", number)
+        self.assertEqual(job(number)["node"], "first")
+        self.assertEqual(troupe("job", "logs", number), "one\ntwo\n")
+        for node in nodes:
+            node.terminate()
+            node.wait()
+        self.start("first")
+        self.assertEqual(troupe("job", "logs", number), "one\ntwo\n")
+
+
+if __name__ == "__main__":
+    unittest.main()
