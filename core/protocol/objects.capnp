@@ -88,4 +88,10 @@ interface ObjectPeer {
   # Of the object's home: from where the caller may fetch it. It passes it on at that address; `failed` is the node
   # that was no use before, or 0.
   fetched @7 (id :ObjectId, whole :Bool) -> ();  # the caller has all of it, or has given up
+  vacate @8 () -> (left :UInt64);
+  # The node is about to go: those who borrow its objects are to keep them. `left`: how many would be lost now. Repeated
+  # until that is 0, which then holds for 15 s from the call.
+  keep @9 (objects :List(ObjectView)) -> (left :UInt64);
+  # From their home, with id and size: fetch them, and be their home when it is gone. `left`: not kept yet.
+  home @10 (id :ObjectId) -> (node :UInt64);  # of the sender of a reference: where to borrow it; 0: ask again
 }

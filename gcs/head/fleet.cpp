@@ -80,21 +80,23 @@ void Fleet::ask(const std::string& name, Provider& provider) {
       }));
 }
 
-// Of nodes that are about to go: what is only there and held by somebody keeps them.
+// Of nodes that are about to go: what is only there and held by somebody keeps them until it has moved.
 void Fleet::ask_for_objects() {
   if (head_.timer().now() < next_count_) return;
   next_count_ = head_.timer().now() + kCountObjects;
   std::set<std::string> leaving;
   for (const Instance* instance : scaler_.instances()) {
     if (instance->phase != InstancePhase::leaving) continue;
+    NodeId id = head_.core().node_named(instance->name);
+    const NodeRecord* node = head_.core().node(id);
+    // Who is still there may put more.
+    if (node == nullptr || !node->draining || head_.core().placement().live(id) != 0) continue;
     leaving.insert(instance->name);
-    const NodeRecord* node = head_.core().node(head_.core().node_named(instance->name));
-    if (node == nullptr || !node->draining) continue;
-    if (!options_.count_held || node->info.objects_port == 0) {
+    if (!options_.vacate || node->info.objects_port == 0) {
       held_[instance->name] = 0;
       continue;
     }
-    head_.background(options_.count_held(node->info)
+    head_.background(options_.vacate(node->info)
                          .then([this, name = instance->name](std::uint64_t count) { held_[name] = count; },
                                [](kj::Exception&&) {}));  // it is asked again, or lost
   }

@@ -26,8 +26,8 @@ struct FleetOptions {
   std::vector<NodeType> types;
   FleetRules rules;
   std::map<std::string, std::shared_ptr<Provider>> engines;  // by name; all that a type may ever have named
-  // How many objects of the node somebody holds; none: nodes keep no objects.
-  std::function<kj::Promise<std::uint64_t>(const NodeInfo& node)> count_held = {};
+  // Has the node move its objects to those who hold them: how many are left. None: nodes keep no objects.
+  std::function<kj::Promise<std::uint64_t>(const NodeInfo& node)> vacate = {};
   kj::Duration look = 500 * kj::MILLISECONDS;
 };
 

@@ -28,10 +28,10 @@ void ObjectPeers::forget() {
   ways_.clear();
 }
 
-void ObjectPeers::borrow(const ObjectId& id, const Transit& transit) {
-  say(id.node, {Word::borrow, id, transit});
+void ObjectPeers::borrow(NodeId home, const ObjectId& id, const Transit& transit) {
+  say(home, {Word::borrow, id, transit});
 }
-void ObjectPeers::give_back(const ObjectId& id) { say(id.node, {Word::give, id, {}}); }
+void ObjectPeers::give_back(NodeId home, const ObjectId& id) { say(home, {Word::give, id, {}}); }
 void ObjectPeers::claimed(const Transit& transit) { say(transit.node, {Word::claimed, {}, transit}); }
 
 void ObjectPeers::say(NodeId to, const Word& word) {
@@ -131,7 +131,7 @@ void ObjectPeers::broke(NodeId to) {
   ++way.number;
   loop_.spawn("leaving a node", kj::evalLast([old = kj::mv(way.connection)]() mutable { old = nullptr; }));
   way.connection = nullptr;
-  way.words.say_again(state_.core().borrowed_from(to));
+  way.words.say_again(state_.succession().borrowed_from(to));
   if (way.words.empty()) {
     ways_.erase(to);
     return;
@@ -203,10 +203,8 @@ void ObjectPeers::send(NodeId to, wire::ObjectPeer::Client& peer, PeerWords::Bat
       if (alive.expired()) return;
       std::set<std::size_t> unknown;
       for (auto index : answer.getUnknown()) unknown.insert(index);
-      state_.decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
-        for (std::size_t i = 0; i < words.size(); ++i)
-          core.borrowed(words[i].id, unknown.count(i) == 0, now, out);
-      });
+      for (std::size_t i = 0; i < words.size(); ++i)
+        state_.succession().borrowed(words[i].id, unknown.count(i) == 0);
     };
     loop_.spawn("borrowing objects", call.send().then(kj::mv(answered), kj::cp(refused)));
   }

@@ -29,8 +29,8 @@ class ObjectPeers {
   ObjectPeers(ControlLoop& loop, ObjectState& state) : loop_(loop), state_(state) {}
   ~ObjectPeers() noexcept(false);
 
-  void borrow(const ObjectId& id, const Transit& transit);
-  void give_back(const ObjectId& id);
+  void borrow(NodeId home, const ObjectId& id, const Transit& transit);
+  void give_back(NodeId home, const ObjectId& id);
   void claimed(const Transit& transit);
 
   // The home over the connection there is; without one it is made, for the next time.
@@ -41,6 +41,7 @@ class ObjectPeers {
   // Of nodes that call us.
   void came(NodeId node);
   void went(NodeId node);  // its connection ended
+  void gone(NodeId node);  // for good
   void forget();           // this node is another one now
 
  private:
@@ -59,7 +60,6 @@ class ObjectPeers {
   void connected(NodeId to, kj::Own<RpcConnection> connection);
   void broke(NodeId to);
   void again(NodeId to);
-  void gone(NodeId node);
   void send(NodeId to, wire::ObjectPeer::Client& peer, PeerWords::Batch batch);
   void ask_about(NodeId node);
 

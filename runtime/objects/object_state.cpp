@@ -92,6 +92,7 @@ Result<void> ObjectState::start() {
 
 // Another node, or the first: nothing of before is left.
 void ObjectState::reset() {
+  succession_ = kj::heap<Succession>(loop_.timer(), *this, disk_);
   NodeId node = core_ ? core_->node() : NodeId();
   StoreCore::Limits limits;
   limits.capacity = table_->capacity();
@@ -159,8 +160,7 @@ void ObjectState::joined(wire::Membership::Client membership) { membership_ = kj
 
 void ObjectState::lost_node(NodeId node) {
   if (puller_) puller_->node_lost(node);
-  decide(
-      [&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) { core.node_gone(node, now, out); });
+  succession_->node_gone(node);
 }
 
 StoreCore::Now ObjectState::now() const {
@@ -380,12 +380,13 @@ void ObjectState::perform_one(StoreCore::Action& action) {
   } else if (auto* file = std::get_if<StoreCore::RemoveFile>(&action)) {
     disk_.remove(file->id);
   } else if (auto* borrow = std::get_if<StoreCore::Borrow>(&action)) {
-    peers_.borrow(borrow->id, borrow->transit);
+    succession_->borrow(borrow->id, borrow->transit);
   } else if (auto* returned = std::get_if<StoreCore::Return>(&action)) {
-    peers_.give_back(returned->id);
+    succession_->give_back(returned->id);
   } else if (auto* claimed = std::get_if<StoreCore::Claimed>(&action)) {
     peers_.claimed(claimed->transit);
   } else if (auto* pull = std::get_if<StoreCore::Pull>(&action)) {
+    if (succession_->restore(pull->id)) return;
     if (puller_) return puller_->pull(pull->id);
     loop_.post([this, alive = std::weak_ptr<int>(alive_), id = pull->id] {
       if (!alive.expired())
@@ -444,10 +445,15 @@ void ObjectState::aborted(const ObjectId& id, const Error& why) {
 }
 
 kj::Promise<std::optional<ObjectHost::Place>> ObjectState::pin_copy(const ObjectId& id) {
+  if (succession_->homes().kept(id)) return read(id);
   if (auto at = coming_.find(id); at != coming_.end())
     return kj::Promise<std::optional<Place>>(at->second.place);
   if (!core_->has(id)) return kj::Promise<std::optional<Place>>(std::optional<Place>());
   if (id.node != node() && !core_->copy(id)) return kj::Promise<std::optional<Place>>(std::optional<Place>());
+  return read(id);
+}
+
+kj::Promise<std::optional<ObjectHost::Place>> ObjectState::read(const ObjectId& id) {
   auto paf = kj::newPromiseAndFulfiller<StoreCore::Found>();
   auto ticket = ++ticket_;
   own_gets_[ticket] = kj::mv(paf.fulfiller);
@@ -468,16 +474,18 @@ kj::Promise<std::optional<ObjectHost::Place>> ObjectState::pin_copy(const Object
 }
 
 kj::Promise<ObjectSource> ObjectState::ask_source(const ObjectId& id, const ObjectAsker& self) {
-  return peers_.when_reached(id.node).then([id, self](wire::ObjectPeer::Client home) {
-    auto call = home.sourceRequest();
-    write_id(call.initId(), id);
-    call.setHost(self.host.c_str());
-    call.setPort(self.port);
-    call.setFailed(self.failed.value);
-    return call.send().then([](capnp::Response<wire::ObjectPeer::SourceResults> answer) {
-      return ObjectSource{{answer.getNode()}, answer.getHost().cStr(), answer.getPort(), answer.getSize()};
-    });
-  });
+  return peers_.when_reached(succession_->homes().home_of(id))
+      .then([id, self](wire::ObjectPeer::Client home) {
+        auto call = home.sourceRequest();
+        write_id(call.initId(), id);
+        call.setHost(self.host.c_str());
+        call.setPort(self.port);
+        call.setFailed(self.failed.value);
+        return call.send().then([](capnp::Response<wire::ObjectPeer::SourceResults> answer) {
+          return ObjectSource{
+              {answer.getNode()}, answer.getHost().cStr(), answer.getPort(), answer.getSize()};
+        });
+      });
 }
 
 kj::Promise<void> ObjectState::until_told_of(const ObjectId& id, kj::Duration limit) {
@@ -495,7 +503,7 @@ void ObjectState::told_of(const ObjectId& id) {
 }
 
 void ObjectState::tell_fetched(const ObjectId& id, bool whole) {
-  KJ_IF_MAYBE (home, peers_.reach(id.node)) {
+  KJ_IF_MAYBE (home, peers_.reach(succession_->homes().home_of(id))) {
     auto call = home->fetchedRequest();
     write_id(call.initId(), id);
     call.setWhole(whole);
@@ -503,7 +511,10 @@ void ObjectState::tell_fetched(const ObjectId& id, bool whole) {
   }
 }
 
-std::optional<std::uint64_t> ObjectState::size_of(const ObjectId& id) const { return core_->size_of(id); }
+std::optional<std::uint64_t> ObjectState::size_of(const ObjectId& id) const {
+  auto kept = succession_->homes().kept(id);
+  return kept ? kept : core_->size_of(id);
+}
 
 kj::Promise<std::optional<StoreNode>> ObjectState::find_node(NodeId node) {
   KJ_IF_MAYBE (membership, membership_) {
@@ -532,7 +543,7 @@ void ObjectState::fill(wire::ObjectMemory::Builder to) const {
   to.setObjects(usage.objects);
   to.setProcesses(static_cast<std::uint32_t>(clients_.size()));
   to.setWaiting(static_cast<std::uint32_t>(usage.waiting));
-  to.setSpilled(usage.spilled);
+  to.setSpilled(usage.spilled + succession_->homes().kept_bytes());
   to.setSpilledObjects(usage.spilled_objects);
   to.setDiskLimit(usage.disk);
   to.setSpills(usage.spills);

@@ -21,6 +21,7 @@
 #include "runtime/objects/populate.h"
 #include "runtime/objects/spill_disk.h"
 #include "runtime/objects/store_core.h"
+#include "runtime/objects/succession.h"
 
 namespace troupe {
 
@@ -71,6 +72,10 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   const std::string& name() const { return name_; }
   const ObjectServiceOptions& options() const { return options_; }
   ObjectPeers& peers() { return peers_; }
+  Succession& succession() { return *succession_; }
+  std::shared_ptr<const void> memory() const { return table_; }  // keeps it mapped
+  // Pinned, from wherever it is; nothing: the store ends.
+  kj::Promise<std::optional<Place>> read(const ObjectId& id);
   ObjectPuller* puller() { return puller_.get(); }
   const std::string& path() const { return options_.socket; }
   std::uint16_t port() const { return port_; }
@@ -119,6 +124,7 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   SpillDisk disk_;
   ObjectPeers peers_;
   std::unique_ptr<ObjectPuller> puller_;
+  kj::Own<Succession> succession_;
   std::unique_ptr<Populate> populate_;
   std::unique_ptr<Acceptor> processes_, others_;
   std::map<std::uint64_t, Waiting> connections_;

@@ -68,6 +68,7 @@ kj::Promise<void> ProcessServant::update(UpdateContext context) {
           break;
         case wire::ObjectOp::CLAIM:
           core.claim(process_, id, read_transit(op.getClaim()), now, out);
+          state->succession().claimed(id, read_transit(op.getClaim()));
           break;
         case wire::ObjectOp::EXPIRE:
           core.expire(process_, op.getExpire(), now);
@@ -192,7 +193,7 @@ kj::Promise<void> PeerServant::lend(BorrowContext context, int tries) {
   });
   auto list = context.getResults().initUnknown(static_cast<unsigned>(unknown.size()));
   for (unsigned i = 0; i < unknown.size(); ++i) list.set(i, unknown[i]);
-  return kj::READY_NOW;
+  return state->succession().until_it_stays();
 }
 
 kj::Promise<void> PeerServant::give(GiveContext context) {
@@ -239,6 +240,23 @@ kj::Promise<void> PeerServant::fetched(FetchedContext context) {
   auto params = context.getParams();
   if (from_ && state->puller() != nullptr)
     state->puller()->fetched(read_id(params.getId()), from_, params.getWhole());
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> PeerServant::vacate(VacateContext context) {
+  return locked(state_)->succession().vacate().then(
+      [context](std::uint64_t left) mutable { context.getResults().setLeft(left); });
+}
+
+kj::Promise<void> PeerServant::keep(KeepContext context) {
+  context.getResults().setLeft(locked(state_)->succession().keep(context.getParams().getObjects()));
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> PeerServant::home(HomeContext context) {
+  auto state = locked(state_);
+  ObjectId id = read_id(context.getParams().getId());
+  context.getResults().setNode(state->succession().homes().told_to_others(id, state->node()).value);
   return kj::READY_NOW;
 }
 

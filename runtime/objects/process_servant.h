@@ -42,6 +42,9 @@ class PeerServant final : public wire::NodeDoor::Server {
   kj::Promise<void> list(ListContext context) override;
   kj::Promise<void> source(SourceContext context) override;
   kj::Promise<void> fetched(FetchedContext context) override;
+  kj::Promise<void> vacate(VacateContext context) override;
+  kj::Promise<void> keep(KeepContext context) override;
+  kj::Promise<void> home(HomeContext context) override;
 
  private:
   kj::Promise<void> lend(BorrowContext context, int tries);

@@ -223,7 +223,7 @@ void StoreCore::node_gone(NodeId node, Now now, Actions& out) {
 
 void StoreCore::borrowed(const ObjectId& id, bool known, Now now, Actions& out) {
   Object* object = find(id);
-  if (object == nullptr || !object->borrowing) return;
+  if (object == nullptr || (known && !object->borrowing)) return;
   object->borrowing = false;
   for (const Transit& transit : std::exchange(object->to_tell, {})) out.push_back(Claimed{transit});
   if (!known) {

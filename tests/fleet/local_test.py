@@ -58,6 +58,13 @@ class Local(unittest.TestCase):
             self.assertEqual(holder.wait(60), 0)
             self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
 
+    def test_objects_move_before_their_node_goes_and_labels_choose_types(self) -> None:
+        types = "".join(f"  {zone}: {{cpus: 1, most: 1, labels: {{zone: {zone}}}, options: [--object-memory, 64MiB]}}\n" for zone in "ab")
+        with Cluster("idle: 1s\ntypes:\n" + types) as cluster:
+            done = subprocess.run(["probe", "objects_move"], env=cluster.environment, check=False, timeout=200)
+            self.assertEqual(done.returncode, 0, cluster.words())
+            self.assertIn("cpu 1, zone=b", cluster.troupe("status"))
+
     def test_nothing_is_left_when_the_cluster_ends(self) -> None:
         with Cluster(FLEET) as cluster:
             cluster.submit("--nodes", "3", "--cpus", "2", "--", "sleep", "1000")

@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <filesystem>
 #include <fstream>
@@ -470,6 +471,23 @@ void objects_wait() {
   check(add(*kept.get()) == 3000, "its node has waited for it");
 }
 
+// The node that it was put on goes; then one that has never heard of that node reads it.
+void objects_move() {
+  auto in = [](const char* label) { return troupe::spawn<Keeper>(ActorOptions().resource(label, 1)); };
+  auto holder = in("zone=a");
+  holder.call<&Keeper::pid>().get();
+  (void)troupe::put(ones(1));  // this program uses the first node's store
+  auto maker = in("zone=b");
+  Bytes kept = maker.call<&Keeper::make>(3, 1'000'000).get();
+  maker.kill().get();
+  auto alive = [] {
+    return std::ranges::count_if(troupe::nodes(), [](const auto& node) { return node.alive; });
+  };
+  while (alive() > 1) std::this_thread::sleep_for(50ms);
+  check(in("zone=b").call<&Keeper::sum>(kept).get() == 3'000'000, "a new node reads it");
+  check(add(*kept.get()) == 3'000'000, "it has moved here");
+}
+
 }  // namespace
 
 const std::map<std::string, std::function<void()>>& object_cases() {
@@ -484,6 +502,7 @@ const std::map<std::string, std::function<void()>>& object_cases() {
       {"objects_far", objects_far},
       {"objects_again", objects_again},
       {"objects_wait", objects_wait},
+      {"objects_move", objects_move},
       {"tensors_kept", tensors_kept},
   };
   return cases;

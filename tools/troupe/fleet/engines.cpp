@@ -20,27 +20,14 @@ namespace troupe::tools {
 namespace {
 
 constexpr auto kPatience = 5 * kj::SECONDS;
-constexpr std::uint32_t kMostObjects = 10'000;  // that are looked at one by one
 
-std::uint64_t count_held(wire::ObjectPeer::ListResults::Reader answer) {
-  std::uint64_t held = answer.getTotal() - answer.getObjects().size();
-  for (auto object : answer.getObjects()) {
-    held += object.getHolders() != 0 || object.getTransits() != 0 || object.getBorrowers().size() != 0 ||
-            object.getPinned();
-  }
-  return held;
-}
-
-kj::Promise<std::uint64_t> ask_for_held(ControlLoop& loop, const Token& token, const gcs::NodeInfo& node) {
+kj::Promise<std::uint64_t> vacate(ControlLoop& loop, const Token& token, const gcs::NodeInfo& node) {
   Address address;
   address.host = node.address;
   address.port = node.objects_port;
   auto count = rpc_connect(loop, address, token).then([](kj::Own<RpcConnection> connection) {
-    auto request = connection->bootstrap().castAs<wire::ObjectPeer>().listRequest();
-    request.setLimit(kMostObjects);
-    return request.send()
-        .then([](capnp::Response<wire::ObjectPeer::ListResults> answer) { return count_held(answer); })
-        .attach(kj::mv(connection));
+    auto request = connection->bootstrap().castAs<wire::ObjectPeer>().vacateRequest();
+    return request.send().then([](auto&& answer) { return answer.getLeft(); }).attach(kj::mv(connection));
   });
   auto late = loop.timer().afterDelay(kPatience).then([]() -> std::uint64_t {
     kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the node's object store does not answer"));
@@ -84,8 +71,8 @@ std::shared_ptr<const gcs::FleetOptions> make_fleet(const FleetFile& file, const
   // Or a head before this one may have left nodes there.
   if (has_slurm || std::filesystem::exists(place.state + "/slurm", none))
     fleet->engines["slurm"] = make_slurm(place);
-  fleet->count_held = [&loop = place.loop, token = place.token](const gcs::NodeInfo& node) {
-    return ask_for_held(loop, token, node);
+  fleet->vacate = [&loop = place.loop, token = place.token](const gcs::NodeInfo& node) {
+    return vacate(loop, token, node);
   };
   return fleet;
 }
