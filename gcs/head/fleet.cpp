@@ -8,12 +8,10 @@
 #include "core/control/kj_error.h"
 #include "gcs/head/fleet_sight.h"
 #include "gcs/head/head_state.h"
-#include "gcs/head/wire.h"
 
 namespace troupe::gcs {
 namespace {
 
-constexpr Time kNotice = 10'000;  // for who is woken elsewhere
 constexpr auto kCountObjects = 1 * kj::SECONDS;
 constexpr auto kLastPatience = 12 * kj::SECONDS;  // less than `troupe down` has
 
@@ -103,62 +101,6 @@ void Fleet::ask_for_objects() {
   std::erase_if(held_, [&](const auto& one) { return leaving.count(one.first) == 0; });
 }
 
-void Fleet::carry_out(const Orders& orders) {
-  std::map<std::uint64_t, kj::Promise<void>> written;
-  for (std::uint64_t number : orders.write) {
-    const Instance* instance = scaler_.instance(number);
-    if (instance != nullptr) {
-      log(Level::info, "node " + instance->name + " is " + to_string(instance->phase) + ": " + instance->why);
-    }
-    auto record = instance == nullptr ? std::nullopt : std::optional(*instance);
-    auto make = [&](RequestId request) { return SetInstance{request, number, record}; };
-    written.emplace(number, head_.ask(make).ignoreResult());
-  }
-  for (std::uint64_t number : orders.launch) {
-    auto launched = kj::mv(written.at(number)).then([this, number] { return launch(number); });
-    written.erase(number);
-    head_.background(launched.catch_([this, number](kj::Exception&&) { scaler_.unsure(number); }));
-  }
-  // A record that was not written is written with the next batch (Turns).
-  for (auto& [number, done] : written) head_.background(done.catch_([](kj::Exception&&) {}));
-  for (const Orders::Close& close : orders.close) {
-    held_.erase(close.node);
-    head_.apply(NodeDrain{0, close.node, true, close.moves ? kNotice : -1});
-  }
-  for (const std::string& node : orders.reopen) head_.apply(NodeDrain{0, node, false});
-  for (const std::string& node : orders.remove) head_.apply(NodeRemove{0, node});
-  for (const Orders::End& end : orders.end) end_machine(end);
-}
-
-kj::Promise<void> Fleet::launch(std::uint64_t number) {
-  const Instance* instance = scaler_.instance(number);
-  const NodeType* type = instance == nullptr ? nullptr : scaler_.type(instance->type);
-  if (type == nullptr) return kj::READY_NOW;
-  auto taken = [this, number] {
-    Orders out;
-    scaler_.launched(number, head_.now(), out);
-    carry_out(out);
-  };
-  auto refused = [this, number](kj::Exception&& failure) {
-    Error why = error_of(failure);
-    if (why.kind == ErrorKind::unavailable) return scaler_.unsure(number);
-    Orders out;
-    scaler_.refused(number, why.message, head_.now(), out);
-    carry_out(out);
-  };
-  return options_.engines.at(type->engine)
-      ->launch(instance->name, *type)
-      .then(kj::mv(taken), kj::mv(refused));
-}
-
-void Fleet::end_machine(const Orders::End& end) {
-  auto engine = options_.engines.find(end.engine);
-  if (engine == options_.engines.end()) return;
-  head_.background(engine->second->end(end.name).catch_([name = end.name](kj::Exception&& failure) {
-    log(Level::warning, "cannot end " + name + ": " + error_of(failure).message);  // it is told again
-  }));
-}
-
 kj::Promise<void> Fleet::end() {
   scaler_.end();
   return when_gone(head_.timer().now() + kLastPatience);
@@ -171,46 +113,6 @@ kj::Promise<void> Fleet::when_gone(kj::TimePoint limit) {
     return kj::READY_NOW;
   }
   return head_.timer().afterDelay(50 * kj::MILLISECONDS).then([this, limit] { return when_gone(limit); });
-}
-
-void Fleet::view(wire::FleetView::Builder to) const {
-  std::map<std::string, std::uint32_t> there;
-  auto known = scaler_.instances();
-  auto instances = to.initInstances(static_cast<unsigned>(known.size()));
-  for (unsigned i = 0; i < instances.size(); ++i) {
-    const Instance& from = *known[i];
-    instances[i].setName(text(from.name));
-    instances[i].setType(text(from.type));
-    instances[i].setEngine(text(from.engine));
-    bool comes = from.phase < InstancePhase::joined;
-    bool is_there = comes && head_.core().node_named(from.name);  // since the last look
-    instances[i].setPhase(to_string(is_there ? InstancePhase::joined : from.phase));
-    instances[i].setSinceUnix(from.since / 1000);
-    std::string note = scaler_.describe(from);
-    if (auto at = held_.find(from.name);
-        at != held_.end() && at->second != 0 && from.phase == InstancePhase::leaving)
-      note += "; keeps " + std::to_string(at->second) + " objects that somebody holds";
-    instances[i].setNote(text(note));
-    if (const NodeType* type = scaler_.type(from.type))
-      write_amounts([&](unsigned n) { return instances[i].initTotal(n); }, type->resources);
-    there[from.type] += from.phase != InstancePhase::gone;
-  }
-  auto types = to.initTypes(static_cast<unsigned>(scaler_.types().size()));
-  for (unsigned i = 0; i < types.size(); ++i) {
-    const NodeType& from = scaler_.types()[i];
-    types[i].setName(text(from.name));
-    types[i].setEngine(text(from.engine));
-    write_amounts([&](unsigned n) { return types[i].initResources(n); }, from.resources);
-    types[i].setLeast(from.least);
-    types[i].setMost(from.most);
-    types[i].setNodes(there[from.name]);
-  }
-  std::vector<std::string> notes = scaler_.notes(head_.now());
-  for (const auto& [name, engine] : engines_) {
-    if (!engine.trouble.empty()) notes.push_back("engine " + name + " does not answer: " + engine.trouble);
-  }
-  auto list = to.initNotes(static_cast<unsigned>(notes.size()));
-  for (unsigned i = 0; i < list.size(); ++i) list.set(i, text(notes[i]));
 }
 
 }  // namespace troupe::gcs

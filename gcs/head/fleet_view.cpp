@@ -1,0 +1,48 @@
+// What `troupe status` is told of the nodes that come and go.
+#include "gcs/head/fleet.h"
+#include "gcs/head/head_state.h"
+#include "gcs/head/wire.h"
+
+namespace troupe::gcs {
+
+void Fleet::view(wire::FleetView::Builder to) const {
+  std::map<std::string, std::uint32_t> there;
+  auto known = scaler_.instances();
+  auto instances = to.initInstances(static_cast<unsigned>(known.size()));
+  for (unsigned i = 0; i < instances.size(); ++i) {
+    const Instance& from = *known[i];
+    instances[i].setName(text(from.name));
+    instances[i].setType(text(from.type));
+    instances[i].setEngine(text(from.engine));
+    bool comes = from.phase < InstancePhase::joined;
+    bool is_there = comes && head_.core().node_named(from.name);  // since the last look
+    instances[i].setPhase(to_string(is_there ? InstancePhase::joined : from.phase));
+    instances[i].setSinceUnix(from.since / 1000);
+    std::string note = scaler_.describe(from);
+    if (auto at = held_.find(from.name);
+        at != held_.end() && at->second != 0 && from.phase == InstancePhase::leaving)
+      note += "; keeps " + std::to_string(at->second) + " objects that somebody holds";
+    instances[i].setNote(text(note));
+    if (const NodeType* type = scaler_.type(from.type))
+      write_amounts([&](unsigned n) { return instances[i].initTotal(n); }, type->resources);
+    there[from.type] += from.phase != InstancePhase::gone;
+  }
+  auto types = to.initTypes(static_cast<unsigned>(scaler_.types().size()));
+  for (unsigned i = 0; i < types.size(); ++i) {
+    const NodeType& from = scaler_.types()[i];
+    types[i].setName(text(from.name));
+    types[i].setEngine(text(from.engine));
+    write_amounts([&](unsigned n) { return types[i].initResources(n); }, from.resources);
+    types[i].setLeast(from.least);
+    types[i].setMost(from.most);
+    types[i].setNodes(there[from.name]);
+  }
+  std::vector<std::string> notes = scaler_.notes(head_.now());
+  for (const auto& [name, engine] : engines_) {
+    if (!engine.trouble.empty()) notes.push_back("engine " + name + " does not answer: " + engine.trouble);
+  }
+  auto list = to.initNotes(static_cast<unsigned>(notes.size()));
+  for (unsigned i = 0; i < list.size(); ++i) list.set(i, text(notes[i]));
+}
+
+}  // namespace troupe::gcs
