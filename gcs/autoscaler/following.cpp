@@ -37,7 +37,9 @@ void Autoscaler::follow_one_that_comes(Known& one, Time now, Orders& out) {
     why = one.machine->note;
   } else if (one.machine->state == Machine::State::running) {
     if (one.started == 0) one.started = now;
-    if (now - one.started > patience) why = "it has not joined within " + seconds(patience);
+    if (now - one.started > patience)
+      why = "it has not joined within " + seconds(patience) +
+            (one.machine->note.empty() ? "" : ": " + one.machine->note);
   }
   if (why.empty()) return;
   blame(one, why, now);

@@ -1,5 +1,9 @@
 #include "gcs/providers/node_command.h"
 
+#include <algorithm>
+
+#include "core/base/labels.h"
+
 namespace troupe::gcs {
 namespace {
 
@@ -25,12 +29,24 @@ std::vector<std::string> node_arguments(const std::string& name, const Resources
       all.insert(all.end(), {"--gpus", amount(units)});
     } else if (resource == "memory") {
       all.insert(all.end(), {"--memory", std::to_string(units / Resources::kOne)});
+    } else if (is_label(resource)) {
+      all.insert(all.end(), {"--label", resource});
     } else {
       all.insert(all.end(), {"--resource", resource + "=" + amount(units)});
     }
   }
   if (!has_gpus) all.insert(all.end(), {"--gpus", "0"});  // not what is found there
   return all;
+}
+
+int notice_of(const NodeType& type) {
+  auto given = type.settings.find("notice");
+  return given == type.settings.end() ? 60 : std::stoi(given->second);
+}
+
+std::string agents_notice(const NodeType& type) {
+  int all = notice_of(type);
+  return std::to_string(all - std::min(10, all / 3)) + "s";
 }
 
 }  // namespace troupe::gcs

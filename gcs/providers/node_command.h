@@ -12,4 +12,8 @@ namespace troupe::gcs {
 // "node --name NAME --cpus 4 …"
 std::vector<std::string> node_arguments(const std::string& name, const Resources& resources);
 
+// Seconds between the engine's word that a node must end, and its end.
+int notice_of(const NodeType& type);
+std::string agents_notice(const NodeType& type);  // for --notice: less, since the agent must end too
+
 }  // namespace troupe::gcs

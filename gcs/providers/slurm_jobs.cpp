@@ -11,8 +11,6 @@ namespace {
 
 using nlohmann::json;
 
-constexpr int kNotice = 60;  // seconds before the time limit, at least; Slurm may be a minute early
-
 // The first state is the one that counts; others are flags such as COMPLETING.
 std::string state_of(const json& job) {
   const json& state = job.at("job_state");
@@ -78,12 +76,12 @@ std::vector<std::string> sbatch_command(const SlurmNode& node, const NodeType& t
                                       "--job-name=" + node.prefix + node.name,
                                       "--cpus-per-task=" + whole("cpu"),
                                       "--output=" + node.home + "/" + node.name + ".log",
-                                      "--signal=B:TERM@" + std::to_string(kNotice)};
+                                      "--signal=B:TERM@" + std::to_string(notice_of(type))};
   if (std::int64_t memory = type.resources.units("memory"); memory > 0)
     command.push_back("--mem=" + std::to_string((memory + kMebi - 1) / kMebi) + "M");
   if (type.resources.units("gpu") > 0) command.push_back("--gres=gpu:" + whole("gpu"));
   for (const auto& [setting, value] : type.settings)
-    command.push_back(std::string("--").append(setting).append("=").append(value));
+    if (setting != "notice") command.push_back(std::string("--").append(setting).append("=").append(value));
   command.insert(command.end(), type.options.begin(), type.options.end());
   return command;
 }
@@ -93,7 +91,7 @@ std::string batch_script(const SlurmNode& node, const NodeType& type) {
   std::string script =
       "#!/bin/sh\nexport TROUPE_HOME=" + quoted(node.home) + "\nexec " + quoted(node.executable);
   for (const std::string& word : node_arguments(node.name, type.resources)) script += " " + quoted(word);
-  return script + " --host " + quoted(node.host) + " --notice " + std::to_string(kNotice - 10) + "s\n";
+  return script + " --host " + quoted(node.host) + " --notice " + agents_notice(type) + "\n";
 }
 
 }  // namespace troupe::gcs

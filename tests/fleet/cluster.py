@@ -24,7 +24,8 @@ def eventually(condition: Callable[[], bool], limit: float = LIMIT) -> bool:
 
 
 class Cluster:
-    def __init__(self, fleet: str, environment: dict[str, str] | None = None) -> None:
+    def __init__(self, fleet: str, environment: dict[str, str] | None = None, head: tuple[str, ...] = ("troupe", "head")) -> None:
+        self.command = head
         self.folder = Path(tempfile.mkdtemp(prefix="troupe-fleet-"))
         self.file = self.folder / "fleet.yaml"
         self.file.write_text(fleet)
@@ -36,7 +37,7 @@ class Cluster:
 
     def start_head(self) -> subprocess.Popen[str]:
         with (self.folder / "head.log").open("a") as log:
-            head = subprocess.Popen(["troupe", "head", "--autoscale", str(self.file)], env=self.environment, stdout=subprocess.PIPE, stderr=log, text=True)
+            head = subprocess.Popen([*self.command, "--autoscale", str(self.file)], env=self.environment, stdout=subprocess.PIPE, stderr=log, text=True)
         assert head.stdout is not None
         if "listening" not in head.stdout.readline():
             raise AssertionError((self.folder / "head.log").read_text())

@@ -102,6 +102,18 @@ class Slurm(unittest.TestCase):
             cluster.troupe("down")
         self.assertTrue(eventually(lambda: not self.queue()))
 
+    def proof_of_the_notice(self) -> None:
+        """It waits for a time limit: `tools/test --slurm-notice`."""
+        with Cluster(FLEET.replace("time: 30m", "time: 1m, notice: 20s"), self.environment) as cluster:
+            script = "trap 'sleep 2; echo saved | tee state; exit 1' TERM; if [ -e state ]; then echo goes on; else sleep 1000 & wait; fi"
+            job = cluster.submit("--folder", str(cluster.folder), "--cpus", "2", "--", "sh", "-c", script)
+            cluster.troupe("job", "wait", job)
+            self.assertEqual(cluster.troupe("job", "logs", job), "saved\ngoes on\n")
+            state = json.loads(cluster.troupe("job", "list", "--json"))
+            self.assertEqual((state["node"], state["attempts"]), ("batch-2", 1))
+            self.assertTrue(eventually(lambda: not self.queue()))
+            self.assertNotIn("Time limit exhausted", (self.folder / "log" / "slurmctld.log").read_text())
+
 
 if __name__ == "__main__":
     if shutil.which("slurmctld") is None or os.geteuid() != 0:

@@ -3,7 +3,7 @@
 include(CMakePackageConfigHelpers)
 
 set(folder ${CMAKE_INSTALL_LIBDIR}/cmake/Troupe)
-install(TARGETS troupe RUNTIME)
+install(TARGETS troupe RUNTIME COMPONENT command)
 install(TARGETS troupe_protocol troupe_core troupe_runtime troupe_actors troupe_settings troupe_sweep troupe_serve troupe_train troupe_data EXPORT TroupeTargets ARCHIVE)
 install(EXPORT TroupeTargets NAMESPACE troupe:: DESTINATION ${folder})
 foreach(layer core runtime)

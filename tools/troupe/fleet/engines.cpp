@@ -6,12 +6,14 @@
 #include <filesystem>
 #include <functional>
 
+#include "core/blobs/hash.h"
 #include "core/config/cluster_file.h"
 #include "core/config/home.h"
 #include "core/config/host_id.h"
 #include "core/control/rpc.h"
 #include "core/os/process.h"
 #include "core/protocol/objects.capnp.h"
+#include "gcs/providers/kubernetes/provider.h"
 #include "gcs/providers/local.h"
 #include "gcs/providers/slurm.h"
 #include "tools/troupe/command.h"
@@ -51,6 +53,14 @@ std::shared_ptr<gcs::Provider> make_slurm(const HeadPlace& place) {
       gcs::SlurmNode{"", "troupe-" + mark + "-", own_executable(), home, is_here ? "127.0.0.1" : "auto"});
 }
 
+gcs::kubernetes::Cluster cluster_of_pods(const FleetFile& file, const HeadPlace& place) {
+  std::string head = file.head_for_pods.empty() ? place.address : file.head_for_pods;
+  if (head.starts_with("0.0.0.0:") || head.starts_with("[::]:"))
+    throw Failed("pods cannot reach the head at " + head +
+                 ": say where they do, \"kubernetes: {head: 'HOST:PORT'}\" in the file of --autoscale");
+  return {hash_of(place.token.hex() + place.state).substr(0, 8), head, place.token.hex()};
+}
+
 }  // namespace
 
 std::shared_ptr<const gcs::FleetOptions> make_fleet(const FleetFile& file, const HeadPlace& place) {
@@ -71,6 +81,9 @@ std::shared_ptr<const gcs::FleetOptions> make_fleet(const FleetFile& file, const
   // Or a head before this one may have left nodes there.
   if (has_slurm || std::filesystem::exists(place.state + "/slurm", none))
     fleet->engines["slurm"] = make_slurm(place);
+  if (file.kubernetes)
+    fleet->engines["kubernetes"] =
+        std::make_shared<gcs::kubernetes::KubernetesProvider>(*file.kubernetes, cluster_of_pods(file, place));
   fleet->vacate = [&loop = place.loop, token = place.token](const gcs::NodeInfo& node) {
     return vacate(loop, token, node);
   };

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <cmath>
 
+#include "core/base/labels.h"
+#include "gcs/providers/node_command.h"
 #include "tools/troupe/command.h"
+#include "tools/troupe/fleet/kubernetes.h"
 #include "tools/troupe/queue_file.h"
 #include "troupe/errors.h"
 
@@ -25,22 +28,72 @@ gcs::Time milliseconds(const Section& section, const char* key, gcs::Time otherw
   return section.has(key) ? static_cast<gcs::Time>(section.seconds(key) * 1000) : otherwise;
 }
 
+template <class... Keys>
+void expect_type(const Section& section, Keys... of_engine) {
+  section.expect({"engine", "cpus", "gpus", "memory", "resources", "labels", "cost", "least", "most", "join",
+                  "options", of_engine...});
+}
+
+void read_notice(const Section& section, gcs::NodeType& type) {
+  constexpr double kLongest = 65'535;  // seconds, of sbatch
+  if (!section.has("notice")) return;
+  double seconds = section.seconds("notice");
+  if (seconds < 1 || seconds > kLongest)
+    section.fail("notice is a time from 1s to 18h", section.node("notice"));
+  type.settings["notice"] = std::to_string(std::lround(seconds));
+}
+
+void read_slurm(const Section& section, gcs::NodeType& type) {
+  constexpr int kEarly = 30;  // seconds between two looks of Slurm at time limits
+  expect_type(section, "notice", "partition", "time");
+  read_notice(section, type);
+  if (section.has("partition")) type.settings["partition"] = section.text("partition");
+  if (!section.has("time")) return;
+  long minutes = std::lround(std::ceil(section.seconds("time") / 60));  // as sbatch has it
+  if (minutes * 60 <= gcs::notice_of(type) + kEarly)
+    section.fail("nodes would be told to leave as soon as they come, " +
+                     std::to_string(gcs::notice_of(type)) +
+                     " s before their time is over: give more time, with its unit (30m), or a shorter notice",
+                 section.node("time"));
+  type.settings["time"] = std::to_string(minutes);
+}
+
+void read_pod(const Section& section, gcs::NodeType& type) {
+  expect_type(section, "notice", "image", "metadata", "pod", "container");
+  read_notice(section, type);
+  if (!section.has("image")) section.fail("which image has the troupe command? Write \"image: troupe:1\"");
+  type.settings["image"] = section.text("image");
+  for (const char* part : {"metadata", "pod", "container"}) {
+    if (section.has(part))
+      type.settings[part] = settings::to_json(settings::to_value(section.section(part, part).all()));
+  }
+  type.join = 600'000;  // a machine may have to come first, and then the image
+}
+
+std::vector<std::string> read_options(const Section& section) {
+  using Kind = settings::YamlNode::Kind;
+  const settings::YamlNode& list = section.node("options");
+  std::vector<std::string> words;
+  for (const auto& word : list.items) {
+    if (word.kind == Kind::scalar) words.push_back(word.text);
+  }
+  if (words.size() != list.items.size() || (list.kind != Kind::list && list.kind != Kind::null))
+    section.fail("options is a list of words: \"options: [--object-memory, 2GiB]\"", list);
+  return words;
+}
+
 gcs::NodeType read_type(const std::string& name, const Section& section) {
   gcs::NodeType type;
   type.name = name;
-  type.engine = section.choice("engine", {"local", "slurm"});
-  if (type.engine == "slurm") {
-    section.expect({"engine", "cpus", "gpus", "memory", "resources", "cost", "least", "most", "join",
-                    "options", "partition", "time"});
-    if (section.has("partition")) type.settings["partition"] = section.text("partition");
-    // In minutes, as sbatch has it.
-    if (section.has("time"))
-      type.settings["time"] = std::to_string(static_cast<int>(std::ceil(section.seconds("time") / 60)));
-  } else {
-    section.expect(
-        {"engine", "cpus", "gpus", "memory", "resources", "cost", "least", "most", "join", "options"});
-  }
+  type.engine = section.choice("engine", {"local", "slurm", "kubernetes"});
+  if (type.engine == "slurm")
+    read_slurm(section, type);
+  else if (type.engine == "kubernetes")
+    read_pod(section, type);
+  else
+    expect_type(section);
   type.resources = read_amounts(section);
+  for (const std::string& label : read_labels(section)) type.resources = with_label(type.resources, label);
   if (type.resources.units("cpu") == 0) section.fail("how many CPUs has each node? Write \"cpus: 4\"");
   if (!section.has("most")) section.fail("how many nodes may there be at once? Write \"most: 10\"");
   type.most = static_cast<std::uint32_t>(section.integer("most", 0, 0, kMostNodes));
@@ -49,7 +102,7 @@ gcs::NodeType read_type(const std::string& name, const Section& section) {
   constexpr double kGpu = 20;  // CPUs that cost as much
   type.cost = section.number("cost", type.resources.amount("cpu") + kGpu * type.resources.amount("gpu"));
   if (!(type.cost > 0)) section.fail("cost is a number above 0", section.node("cost"));
-  for (const auto& option : section.node("options").items) type.options.push_back(option.text);
+  type.options = read_options(section);
   return type;
 }
 
@@ -59,7 +112,7 @@ FleetFile read_fleet(const std::string& path) {
   try {
     settings::YamlNode tree = settings::parse_yaml(read_text(path), path);
     Section all(tree, path, "the file");
-    all.expect({"idle", "types"});
+    all.expect({"idle", "types", "kubernetes"});
     FleetFile file;
     file.rules.idle = milliseconds(all, "idle", file.rules.idle);
     file.rules.young = std::min(file.rules.young, file.rules.idle);
@@ -72,6 +125,9 @@ FleetFile read_fleet(const std::string& path) {
     }
     if (file.types.empty())
       all.fail("there are no types: name some, \"types: {small: {cpus: 4, most: 10}}\"");
+    auto is_pod = [](const gcs::NodeType& type) { return type.engine == "kubernetes"; };
+    if (all.has("kubernetes") || std::any_of(file.types.begin(), file.types.end(), is_pod))
+      read_kubernetes(all, file);
     return file;
   } catch (const Failure& failure) {
     throw Failed(failure.error());

@@ -7,6 +7,7 @@
 //       engine: local            # where they come from
 //       cpus: 32                 # of each; gpus, memory and resources too
 //       gpus: 8
+//       labels: {zone: a}
 //       cost: 24                 # against that of others; else by what it has
 //       least: 0                 # that are there in any case
 //       most: 4
@@ -16,16 +17,20 @@
 // Thread: one at a time. Errors: Failed, with file and line.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "gcs/autoscaler/autoscaler.h"
+#include "gcs/providers/kubernetes/api.h"
 
 namespace troupe::tools {
 
 struct FleetFile {
   std::vector<gcs::NodeType> types;
   gcs::FleetRules rules;
+  std::optional<gcs::kubernetes::Access> kubernetes;
+  std::string head_for_pods;  // empty: where it listens
 };
 
 FleetFile read_fleet(const std::string& path);

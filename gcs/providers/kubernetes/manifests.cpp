@@ -1,0 +1,109 @@
+#include "gcs/providers/kubernetes/manifests.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "gcs/providers/node_command.h"
+
+namespace troupe::gcs::kubernetes {
+namespace {
+
+using nlohmann::json;
+
+constexpr std::size_t kLastWords = 300;
+
+// Lists grow, so that a variable of the user's does not take the token's place; the rest is as in RFC 7386.
+void merge(json& to, const NodeType& type, const char* setting) {
+  auto text = type.settings.find(setting);
+  if (text == type.settings.end()) return;
+  json more = json::parse(text->second);
+  for (const char* list : {"env", "containers"}) {
+    if (to.contains(list) && more.contains(list) && more[list].is_array())
+      more[list].insert(more[list].begin(), to[list].begin(), to[list].end());
+  }
+  to.merge_patch(more);
+}
+
+// CPUs are no limit: a throttled agent would miss its heartbeats.
+json resources_of(const Resources& has) {
+  json all;
+  all["requests"]["cpu"] =
+      std::to_string((has.units("cpu") * 1000 + Resources::kOne - 1) / Resources::kOne) + "m";
+  for (auto [ours, theirs] : {std::pair("memory", "memory"), std::pair("gpu", "nvidia.com/gpu")}) {
+    if (has.units(ours) > 0) all["limits"][theirs] = std::to_string(has.units(ours) / Resources::kOne);
+  }
+  return all;
+}
+
+std::string reason_in(const json& part) {
+  std::string reason = part.value("reason", ""), message = part.value("message", "");
+  message.erase(message.find_last_not_of(" \n") + 1);
+  if (message.size() > kLastWords) message.erase(0, message.find(' ', message.size() - kLastWords));
+  std::replace(message.begin(), message.end(), '\n', ' ');
+  return message.empty() ? reason : reason + ": " + message;
+}
+
+std::string trouble_of(const json& status) {
+  if (status.contains("reason")) return reason_in(status);
+  for (const json& container : status.value("containerStatuses", json::array())) {
+    for (const json& state : container.value("state", json::object())) {
+      if (state.contains("reason")) return reason_in(state);
+    }
+  }
+  for (const json& condition : status.value("conditions", json::array())) {
+    if (condition.value("status", "") == "False" && condition.contains("reason")) return reason_in(condition);
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string secret_manifest(const Cluster& cluster) {
+  json secret = {{"apiVersion", "v1"}, {"kind", "Secret"}};
+  secret["metadata"]["name"] = cluster.secret();
+  secret["metadata"]["labels"][kClusterLabel] = cluster.mark;
+  secret["stringData"]["token"] = cluster.token;
+  return secret.dump();
+}
+
+std::string pod_manifest(const Cluster& cluster, const std::string& node, const NodeType& type) {
+  std::vector<std::string> words = node_arguments(node, type.resources);
+  words.insert(words.end(), {"--head", cluster.head, "--host", "auto", "--notice", agents_notice(type)});
+  words.insert(words.end(), type.options.begin(), type.options.end());
+  json token = {{"name", "TROUPE_TOKEN"}};
+  token["valueFrom"]["secretKeyRef"] = {{"name", cluster.secret()}, {"key", "token"}};
+  json container = {{"name", "node"},
+                    {"image", type.settings.at("image")},
+                    {"command", json::array({"troupe"})},
+                    {"args", words},
+                    {"env", json::array({token})},
+                    {"resources", resources_of(type.resources)},
+                    {"terminationMessagePolicy", "FallbackToLogsOnError"}};
+  merge(container, type, "container");
+  json pod = {{"apiVersion", "v1"}, {"kind", "Pod"}};
+  // A service named troupe-head would set variables TROUPE_HEAD_… otherwise.
+  pod["spec"] = {{"containers", json::array({container})},
+                 {"restartPolicy", "Never"},
+                 {"enableServiceLinks", false},
+                 {"automountServiceAccountToken", false},
+                 {"terminationGracePeriodSeconds", notice_of(type)}};
+  merge(pod["spec"], type, "pod");
+  merge(pod["metadata"], type, "metadata");
+  pod["metadata"]["name"] = cluster.pod(node);
+  pod["metadata"]["labels"][kClusterLabel] = cluster.mark;
+  return pod.dump();
+}
+
+// One that is pending runs, as far as its time to join goes: nothing promises that it will ever have a
+// machine.
+Machine machine_of(const Cluster& cluster, const json& pod) {
+  std::string name = pod.at("metadata").at("name"), prefix = cluster.pod("");
+  if (!name.starts_with(prefix)) return {};
+  json status = pod.value("status", json::object());
+  std::string phase = status.value("phase", "Pending"), trouble = trouble_of(status);
+  bool has_ended = phase == "Succeeded" || phase == "Failed";
+  return {name.substr(prefix.size()), has_ended ? Machine::State::ended : Machine::State::running,
+          "pod " + name + " is " + phase + (trouble.empty() ? "" : " (" + trouble + ")")};
+}
+
+}  // namespace troupe::gcs::kubernetes

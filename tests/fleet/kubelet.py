@@ -1,0 +1,71 @@
+"""Plays scheduler and kubelet: binds pods, runs their commands on this machine, and reports their state."""
+
+import base64
+import contextlib
+import os
+import subprocess
+import threading
+import urllib.error
+from typing import Any
+
+from api_server import ApiServer
+
+
+class Kubelet(threading.Thread):
+    """It has the image troupe:1 alone, and no machine for pods with a nodeSelector."""
+
+    def __init__(self, api: ApiServer) -> None:
+        super().__init__()
+        self.api, self.ends = api, threading.Event()
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.told: set[str] = set()
+
+    def run(self) -> None:
+        while not self.ends.wait(0.3):
+            for pod in self.api.pods():
+                with contextlib.suppress(urllib.error.HTTPError):  # it has changed or gone meanwhile
+                    self.attend(pod)
+
+    def stop(self) -> None:
+        self.ends.set()
+        self.join()
+        for process in self.processes.values():
+            process.kill()
+            process.wait()
+
+    def attend(self, pod: dict[str, Any]) -> None:
+        name, container = pod["metadata"]["name"], pod["spec"]["containers"][0]
+        process = self.processes.get(name)
+        if "nodeSelector" in pod["spec"]:
+            return
+        if "deletionTimestamp" in pod["metadata"]:
+            if process is None or process.poll() is not None:
+                self.api.ask("DELETE", f"pods/{name}?gracePeriodSeconds=0")
+            elif name not in self.told:
+                self.told.add(name)
+                process.terminate()
+        elif "nodeName" not in pod["spec"]:
+            self.api.ask("POST", f"pods/{name}/binding", {"metadata": {"name": name}, "target": {"name": "here"}})
+        elif container["image"] != "troupe:1":
+            self.report(name, "Pending", {"waiting": {"reason": "ErrImagePull", "message": f"no image {container['image']}"}})
+        elif process is None:
+            self.begin(name, container)
+            self.report(name, "Running", {"running": {}})
+        elif process.poll() is not None:
+            end = {"exitCode": process.returncode, "reason": "Error", "message": (self.api.folder / name / "log").read_text()[-2048:]}
+            self.report(name, "Failed" if process.returncode else "Succeeded", {"terminated": end})
+
+    def begin(self, name: str, container: dict[str, Any]) -> None:
+        """With nothing of the head's but what the pod says."""
+        home = self.api.folder / name
+        home.mkdir(exist_ok=True)
+        environment = {"PATH": os.environ["PATH"], "HOME": str(home)}
+        for one in container["env"]:
+            if secret := one.get("valueFrom", {}).get("secretKeyRef"):
+                one["value"] = base64.b64decode(self.api.ask("GET", f"secrets/{secret['name']}")["data"][secret["key"]]).decode()
+            environment[one["name"]] = one["value"]
+        with (home / "log").open("w") as log:
+            self.processes[name] = subprocess.Popen(container["command"] + container["args"], env=environment, cwd=home, stdout=log, stderr=log)
+
+    def report(self, name: str, phase: str, state: dict[str, Any]) -> None:
+        self.api.ask("PATCH", f"pods/{name}/status", {"status": {"phase": phase, "containerStatuses": [{"name": "node", "state": state}]}})

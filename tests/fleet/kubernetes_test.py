@@ -1,0 +1,121 @@
+"""Nodes that come and go as pods of a real API server, with the rights of tools/kubernetes: `tools/test --kubernetes`."""
+
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from api_server import ApiServer, free_ports
+from cluster import Cluster, eventually
+from kubelet import Kubelet
+
+TOP = Path(__file__).resolve().parents[2]
+POD = 'engine: kubernetes, cpus: 2, memory: 1GB, most: 3, image: "troupe:1", options: [--object-memory, 64MiB]'
+WAIT = ("sh", "-c", "until [ -e go ]; do sleep 0.1; done")
+
+
+class Kubernetes(unittest.TestCase):
+    api: ApiServer
+    kubelet: Kubelet
+    account: Path  # as a pod has it
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.api = ApiServer(Path(cls.enterClassContext(tempfile.TemporaryDirectory())))
+        cls.addClassCleanup(cls.api.stop)
+        cls.api.start()
+        subprocess.run(["kubectl", "apply", "-f", TOP / "tools/kubernetes"], check=True)
+        cls.account = cls.api.folder / "account"
+        cls.account.mkdir()
+        (cls.account / "token").write_text(cls.api.ask("POST", "serviceaccounts/troupe-head/token", {"spec": {}})["status"]["token"])
+        (cls.account / "namespace").write_text("troupe")
+        shutil.copy(cls.api.ca, cls.account / "ca.crt")
+        cls.kubelet = Kubelet(cls.api)
+        cls.kubelet.start()
+        cls.addClassCleanup(cls.kubelet.stop)
+
+    def tearDown(self) -> None:
+        self.assertTrue(eventually(lambda: not self.api.pods() and all(one.poll() is not None for one in self.kubelet.processes.values())))
+
+    def cluster(self, types: str = "", **other: str) -> Cluster:
+        access = {"server": self.api.url, "token_file": f"{self.account}/token", "ca_file": str(self.api.ca), "namespace": "troupe"} | other
+        fleet = f"idle: 2s\nkubernetes: {json.dumps(access)}\ntypes:\n{types}  pod: {{{POD}}}\n"
+        return Cluster(fleet, head=("troupe", "head", "--port", str(free_ports(1)[0])))
+
+    def test_grows_and_shrinks_to_nothing_also_with_the_head_killed(self) -> None:
+        for kills in (False, True):
+            with self.subTest(kills=kills), self.cluster() as cluster:
+                self.assertFalse(self.api.pods())
+                job = cluster.submit("--folder", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+                self.assertTrue(eventually(lambda: len(cluster.instances()) == 3), cluster.words())
+                if kills:
+                    cluster.kill_head()
+                    cluster.head = cluster.start_head()
+                self.assertTrue(eventually(lambda: cluster.nodes() == 3), cluster.words())
+                self.assertEqual([one["metadata"]["name"][-5:] for one in self.api.pods()], ["pod-1", "pod-2", "pod-3"])
+                self.assertNotIn((cluster.folder / "home/token").read_text().strip(), json.dumps(self.api.pods()))
+                (cluster.folder / "go").touch()
+                cluster.troupe("job", "wait", job)
+                self.assertTrue(eventually(lambda: not cluster.instances() and not self.api.pods()), cluster.words())
+
+    def test_where_pods_are_refused_or_do_not_start_another_type_does(self) -> None:
+        bad = {"refused": POD + ", pod: {dnsPolicy: odd}", "late": POD.replace("troupe:1", "odd") + ", join: 3s", "ends": POD.replace("64MiB", "odd")}
+        for (name, text), words in zip(bad.items(), ("answers 422", "ErrImagePull", "--object-memory"), strict=True):
+            with self.subTest(name), self.cluster(f"  {name}: {{{text}, cost: 1, least: 1}}\n") as cluster:
+                self.assertTrue(eventually(lambda words=words: words in cluster.notes()), cluster.words())
+                cluster.troupe("job", "submit", "--wait", "--", "true")
+
+    def test_the_job_of_a_pod_that_is_deleted_saves_and_goes_on(self) -> None:
+        with self.cluster() as cluster:
+            script = "trap 'echo saved | tee state; exit 1' TERM; if [ -e state ]; then echo goes on; else touch runs; sleep 1000 & wait; fi"
+            job = cluster.submit("--folder", str(cluster.folder), "--", "sh", "-c", script)
+            self.assertTrue(eventually((cluster.folder / "runs").exists), cluster.words())
+            self.api.ask("DELETE", "pods")
+            cluster.troupe("job", "wait", job)
+            self.assertEqual(cluster.troupe("job", "logs", job), "saved\ngoes on\n")
+
+    def test_a_watch_that_has_expired_is_followed_by_a_list_in_pages(self) -> None:
+        many = POD.replace("most: 3", "most: 110, least: 110, pod: {nodeSelector: {a: b}}")
+        with self.cluster(f"  many: {{{many}}}\n") as cluster:
+            self.assertTrue(eventually(lambda: len(self.api.pods()) == 110), cluster.words())
+            before, names = len(self.api.lists()), {one["name"] for one in cluster.instances()}
+            self.api.forget_versions()
+            self.assertTrue(eventually(lambda: any(not one.endswith("continue=") for one in self.api.lists()[before:])), cluster.notes())
+            self.api.ask("DELETE", "pods/" + self.api.pods()[0]["metadata"]["name"])
+            self.assertTrue(eventually(lambda: "many-111" in cluster.troupe("status")), cluster.words())
+            self.assertEqual({one["name"] for one in cluster.instances()} ^ names, {"many-1", "many-111"})
+
+    def test_wrong_access_is_told_and_a_new_token_is_read(self) -> None:
+        token, ca = self.api.folder / "renewed", self.api.folder / "other.crt"
+        subprocess.run(["openssl", "req", "-x509", "-key", self.api.folder / "accounts.key", "-subj", "/CN=other", "-out", ca], check=True)
+        token.write_text("old")
+        with self.cluster(token_file=str(token), ca_file=str(ca), namespace="default") as cluster:
+            self.assertTrue(eventually(lambda: "certificate" in cluster.notes()), cluster.words())
+            shutil.copy(self.api.ca, ca)
+            self.assertTrue(eventually(lambda: "answers 401" in cluster.notes()), cluster.words())
+            shutil.copy(self.account / "token", token)
+            self.assertTrue(eventually(lambda: "pods is forbidden" in cluster.notes()), cluster.words())
+
+    def test_a_head_in_a_pod_needs_no_more_than_the_manifest_says(self) -> None:
+        if subprocess.run(["unshare", "--mount", "true"], check=False, capture_output=True).returncode != 0:
+            self.skipTest("the files of a pod need a mount namespace")
+        port = str(free_ports(1)[0])
+        fleet = self.api.ask("GET", "configmaps/troupe-fleet")["data"]["fleet.yaml"].replace("troupe-head:7000", f"localhost:{port}")
+        place = "/var/run/secrets/kubernetes.io"
+        in_pod = f'mount -n -t tmpfs none /var/run && mkdir -p {place} && cp -r {self.account} {place}/serviceaccount && exec "$@"'
+        with Cluster(fleet, head=("unshare", "--mount", "sh", "-c", in_pod, "sh", "troupe", "head", "--port", port)) as cluster:
+            cluster.troupe("job", "submit", "--wait", "--", "true")
+            self.assertEqual(self.api.pods()[0]["spec"]["containers"][0]["resources"]["requests"]["cpu"], "2")
+
+    def test_the_guide(self) -> None:
+        programs = Path(str(shutil.which("troupe"))).parent
+        given = {"ACCOUNT": str(self.account), "SERVER": self.api.url, "PORT": str(free_ports(1)[0])}
+        done = subprocess.run([TOP / "docs/guides/run", TOP / "docs/guides/kubernetes.md", programs], env=os.environ | given, check=False, timeout=300)
+        self.assertEqual(done.returncode, 0)
+
+
+if __name__ == "__main__":
+    unittest.main()

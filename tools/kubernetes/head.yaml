@@ -1,0 +1,56 @@
+# A head with its node types. It needs account.yaml, and your image in place of troupe:1.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: troupe-fleet, namespace: troupe}
+data:
+  fleet.yaml: |
+    kubernetes: {head: "troupe-head:7000"}
+    types:
+      small: {engine: kubernetes, image: "troupe:1", cpus: 2, memory: 4GiB, most: 10}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: troupe-head, namespace: troupe}
+spec:
+  selector: {app: troupe-head}
+  publishNotReadyAddresses: true
+  ports: [{name: head, port: 7000}]
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: troupe-head, namespace: troupe}
+spec:
+  serviceName: troupe-head
+  replicas: 1
+  selector:
+    matchLabels: {app: troupe-head}
+  template:
+    metadata:
+      labels: {app: troupe-head}
+    spec:
+      serviceAccountName: troupe-head
+      enableServiceLinks: false
+      # Otherwise each start would open the token to the group.
+      securityContext: {fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch}
+      containers:
+        - name: head
+          image: troupe:1
+          command: [troupe, head, --host, 0.0.0.0, --port, "7000", --heartbeat-timeout, "5000", --autoscale, /etc/troupe/fleet.yaml]
+          env: [{name: TROUPE_HOME, value: /var/lib/troupe/home}]
+          resources:
+            requests: {cpu: "1", memory: 1Gi}
+          lifecycle:
+            # SIGTERM would end the cluster; so its nodes go on, and wait for the next head.
+            preStop:
+              exec: {command: [troupe, down, --head-only]}
+          volumeMounts:
+            - {name: state, mountPath: /var/lib/troupe}
+            - {name: fleet, mountPath: /etc/troupe}
+      volumes:
+        - {name: fleet, configMap: {name: troupe-fleet}}
+  volumeClaimTemplates:
+    - metadata: {name: state}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 10Gi}
