@@ -6,12 +6,14 @@
 #include <filesystem>
 #include <functional>
 
+#include "core/blobs/hash.h"
 #include "core/config/cluster_file.h"
 #include "core/config/home.h"
 #include "core/config/host_id.h"
 #include "core/control/rpc.h"
 #include "core/os/process.h"
 #include "core/protocol/objects.capnp.h"
+#include "gcs/providers/kubernetes/provider.h"
 #include "gcs/providers/local.h"
 #include "gcs/providers/slurm.h"
 #include "tools/troupe/command.h"
@@ -20,27 +22,14 @@ namespace troupe::tools {
 namespace {
 
 constexpr auto kPatience = 5 * kj::SECONDS;
-constexpr std::uint32_t kMostObjects = 10'000;  // that are looked at one by one
 
-std::uint64_t count_held(wire::ObjectPeer::ListResults::Reader answer) {
-  std::uint64_t held = answer.getTotal() - answer.getObjects().size();
-  for (auto object : answer.getObjects()) {
-    held += object.getHolders() != 0 || object.getTransits() != 0 || object.getBorrowers().size() != 0 ||
-            object.getPinned();
-  }
-  return held;
-}
-
-kj::Promise<std::uint64_t> ask_for_held(ControlLoop& loop, const Token& token, const gcs::NodeInfo& node) {
+kj::Promise<std::uint64_t> vacate(ControlLoop& loop, const Token& token, const gcs::NodeInfo& node) {
   Address address;
   address.host = node.address;
   address.port = node.objects_port;
   auto count = rpc_connect(loop, address, token).then([](kj::Own<RpcConnection> connection) {
-    auto request = connection->bootstrap().castAs<wire::ObjectPeer>().listRequest();
-    request.setLimit(kMostObjects);
-    return request.send()
-        .then([](capnp::Response<wire::ObjectPeer::ListResults> answer) { return count_held(answer); })
-        .attach(kj::mv(connection));
+    auto request = connection->bootstrap().castAs<wire::ObjectPeer>().vacateRequest();
+    return request.send().then([](auto&& answer) { return answer.getLeft(); }).attach(kj::mv(connection));
   });
   auto late = loop.timer().afterDelay(kPatience).then([]() -> std::uint64_t {
     kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the node's object store does not answer"));
@@ -64,6 +53,14 @@ std::shared_ptr<gcs::Provider> make_slurm(const HeadPlace& place) {
       gcs::SlurmNode{"", "troupe-" + mark + "-", own_executable(), home, is_here ? "127.0.0.1" : "auto"});
 }
 
+gcs::kubernetes::Cluster cluster_of_pods(const FleetFile& file, const HeadPlace& place) {
+  std::string head = file.head_for_pods.empty() ? place.address : file.head_for_pods;
+  if (head.starts_with("0.0.0.0:") || head.starts_with("[::]:"))
+    throw Failed("pods cannot reach the head at " + head +
+                 ": say where they do, \"kubernetes: {head: 'HOST:PORT'}\" in the file of --autoscale");
+  return {hash_of(place.token.hex() + place.state).substr(0, 8), head, place.token.hex()};
+}
+
 }  // namespace
 
 std::shared_ptr<const gcs::FleetOptions> make_fleet(const FleetFile& file, const HeadPlace& place) {
@@ -84,8 +81,11 @@ std::shared_ptr<const gcs::FleetOptions> make_fleet(const FleetFile& file, const
   // Or a head before this one may have left nodes there.
   if (has_slurm || std::filesystem::exists(place.state + "/slurm", none))
     fleet->engines["slurm"] = make_slurm(place);
-  fleet->count_held = [&loop = place.loop, token = place.token](const gcs::NodeInfo& node) {
-    return ask_for_held(loop, token, node);
+  if (file.kubernetes)
+    fleet->engines["kubernetes"] =
+        std::make_shared<gcs::kubernetes::KubernetesProvider>(*file.kubernetes, cluster_of_pods(file, place));
+  fleet->vacate = [&loop = place.loop, token = place.token](const gcs::NodeInfo& node) {
+    return vacate(loop, token, node);
   };
   return fleet;
 }
