@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/http/message.h"
+
 namespace troupe {
 namespace {
 
@@ -10,16 +12,14 @@ constexpr std::size_t kLongestPart = 200;  // file systems take 255 bytes
 bool is_plain(char c) { return static_cast<unsigned char>(c) >= 0x20 && c != '%' && c != 0x7f; }
 
 std::string to_file_name(std::string_view part) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
   std::string out;
   for (char c : part) {
-    if (is_plain(c) && !(out.empty() && c == '.')) {
+    if (out.empty() && c == '.')
+      out = "%2E";  // which a URL may have
+    else if (is_plain(c))
       out += c;
-    } else {
-      out += '%';
-      out += kDigits[static_cast<unsigned char>(c) >> 4];
-      out += kDigits[static_cast<unsigned char>(c) & 15];
-    }
+    else
+      out += encode_url({&c, 1});
   }
   return out;
 }
@@ -41,17 +41,6 @@ Result<std::string> to_path(const std::string& name) {
   return out;
 }
 
-std::string from_path(std::string_view path) {
-  std::string out;
-  for (std::size_t i = 0; i < path.size(); ++i) {
-    if (path[i] == '%' && i + 2 < path.size()) {
-      out += static_cast<char>(std::stoi(std::string(path.substr(i + 1, 2)), nullptr, 16));
-      i += 2;
-    } else {
-      out += path[i];
-    }
-  }
-  return out;
-}
+std::string from_path(std::string_view path) { return decode_url(path); }
 
 }  // namespace troupe

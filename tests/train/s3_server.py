@@ -60,6 +60,7 @@ class Store:
         self.moto.start()
         _, self.port = self.moto.get_host_and_port()
         self.refused: list[str] = []
+        self.loses_answers = False  # to conditional changes that were made
         store = self
 
         class Door(http.server.BaseHTTPRequestHandler):
@@ -75,7 +76,10 @@ class Store:
                     store.refused.append(f"{self.command} {self.path}: {wrong}")
                     self.say(HTTPStatus.FORBIDDEN, {}, f"<Error><Message>{wrong}</Message></Error>".encode())
                     return
-                self.say(*store.ask(self.command, self.path, body, headers))
+                status, fields, text = store.ask(self.command, self.path, body, headers)
+                if store.loses_answers and status == HTTPStatus.OK and {"if-match", "if-none-match"} & headers.keys():
+                    status = HTTPStatus.GATEWAY_TIMEOUT
+                self.say(status, fields, text)
 
             def say(self, status: int, headers: dict[str, str], body: bytes) -> None:
                 self.send_response(status)

@@ -56,6 +56,16 @@ class Bucket(unittest.TestCase):
         self.digits("--steps", "200", "--checkpoint", "s3://runs/x")
         self.assertIn("another program is training in s3://runs/x", first.communicate(timeout=200)[0])
 
+    def test_names_outlast_lost_answers_and_foreign_keys(self) -> None:
+        def bind() -> str:
+            words = ["trainee", "bind=s3://runs/names"]
+            return subprocess.run(words, env=self.environment, capture_output=True, text=True, check=False, timeout=200).stdout
+
+        self.store.ask("PUT", "/runs/names/names/some/100%25sure", b"foreign", {})
+        self.store.loses_answers = True
+        self.assertEqual(bind().splitlines(), ["some/100%sure", "some/name"])
+        self.assertIn("somebody else", bind())
+
     def test_what_is_wrong_is_said(self) -> None:
         self.assertIn("AWS_ACCESS_KEY_ID", self.digits("--checkpoint", "s3://runs/x", AWS_ACCESS_KEY_ID="").stderr)
         self.assertIn("no bucket none", self.digits("--checkpoint", "s3://none/x").stderr)

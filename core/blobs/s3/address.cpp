@@ -2,15 +2,12 @@
 
 #include <algorithm>
 
+#include "core/http/message.h"
+
 namespace troupe::s3 {
 namespace {
 
 constexpr std::string_view kScheme = "s3://";
-
-bool is_unreserved(char c) {
-  return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_' ||
-         c == '.' || c == '~';
-}
 
 Error wrong(const std::string& why) { return {ErrorKind::invalid_argument, why}; }
 
@@ -31,7 +28,7 @@ Result<Address> parse_address(const std::string& text,
   out.bucket = rest.substr(0, slash);
   out.prefix = rest.substr(std::min(slash + 1, rest.size()));
   while (!out.prefix.empty() && out.prefix.back() == '/') out.prefix.pop_back();
-  if (out.bucket.empty() || !std::all_of(out.bucket.begin(), out.bucket.end(), is_unreserved))
+  if (out.bucket.empty() || encode_url(out.bucket) != out.bucket)
     return wrong("\"" + text + "\" names no bucket: write s3://BUCKET/FOLDER");
   out.key = variable("AWS_ACCESS_KEY_ID");
   out.secret = variable("AWS_SECRET_ACCESS_KEY");
@@ -42,24 +39,15 @@ Result<Address> parse_address(const std::string& text,
   if (out.region.empty()) out.region = "us-east-1";
   out.endpoint = first_of({"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
   if (out.endpoint.empty()) out.endpoint = "https://s3." + out.region + ".amazonaws.com";
-  while (out.endpoint.back() == '/') out.endpoint.pop_back();
+  while (out.endpoint.size() > 1 && out.endpoint.back() == '/') out.endpoint.pop_back();
   if (out.endpoint.rfind("http://", 0) != 0 && out.endpoint.rfind("https://", 0) != 0)
     return wrong("AWS_ENDPOINT_URL is \"" + out.endpoint + "\": it must begin with http:// or https://");
   return out;
 }
 
 std::string encoded(std::string_view text, bool keeps_slashes) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
   std::string out;
-  for (char c : text) {
-    if (is_unreserved(c) || (c == '/' && keeps_slashes)) {
-      out += c;
-    } else {
-      out += '%';
-      out += kDigits[static_cast<unsigned char>(c) >> 4];
-      out += kDigits[static_cast<unsigned char>(c) & 15];
-    }
-  }
+  for (char c : text) out += c == '/' && keeps_slashes ? "/" : encode_url({&c, 1});
   return out;
 }
 

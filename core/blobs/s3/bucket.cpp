@@ -1,13 +1,11 @@
 #include "core/blobs/s3/bucket.h"
 
-#include <algorithm>
 #include <cstdlib>
 #include <ctime>
 #include <fstream>
 #include <sstream>
 
 #include "core/blobs/hash.h"
-#include "core/blobs/names.h"
 
 namespace troupe::s3 {
 namespace {
@@ -27,8 +25,6 @@ std::string key_of(const std::string& blob) { return "files/" + blob.substr(0, 2
 std::string blob_of(const std::string& key) {
   return key.size() < 66 ? "" : key.substr(key.size() - 65, 2) + key.substr(key.size() - 62);
 }
-
-std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
 
 }  // namespace
 
@@ -114,48 +110,6 @@ Result<void> Bucket::expect(const std::vector<std::string>& blobs) const {
   return {};
 }
 
-Result<void> Bucket::bind(const std::string& name, const std::string& blob,
-                          const std::optional<std::string>& before,
-                          const std::vector<std::string>& needed) const {
-  auto path = to_path(name);
-  if (!path) return path.error();
-  std::vector<std::string> all = {blob};
-  all.insert(all.end(), needed.begin(), needed.end());
-  if (auto there = expect(all); !there) return there;
-  std::string condition;
-  if (before) {
-    std::string etag;
-    auto now = text_of("names/" + *path, &etag);
-    if (!now && now.error().kind != ErrorKind::not_found) return now.error();
-    if ((now ? first_line(*now) : "") != *before)
-      return Error(ErrorKind::already_exists, name + " has been changed by somebody else");
-    condition = now ? "If-Match: " + etag : "If-None-Match: *";
-  }
-  std::string text;
-  for (const std::string& one : all) (text += text.empty() ? "" : "\n") += one;
-  auto written = client_->ask({"PUT", "names/" + *path, {}, text, {}, condition});
-  if (!written) return written.error();
-  if (written->status == 412)
-    return Error(ErrorKind::already_exists, name + " has been changed by somebody else");
-  return {};
-}
-
-Result<void> Bucket::unbind(const std::string& name) const {
-  auto path = to_path(name);
-  if (!path) return path.error();
-  if (auto there = text_of("names/" + *path); !there) return there.error();
-  auto gone = client_->ask({"DELETE", "names/" + *path, {}, {}, {}, {}});
-  return gone ? Result<void>() : gone.error();
-}
-
-Result<std::string> Bucket::find(const std::string& name) const {
-  auto path = to_path(name);
-  if (!path) return path.error();
-  auto text = text_of("names/" + *path);
-  if (!text) return text;
-  return first_line(*text);
-}
-
 Result<std::vector<Object>> Bucket::objects(const std::string& folder) const {
   const Address& address = client_->address();
   std::string before = address.prefix.empty() ? "" : address.prefix + "/";
@@ -176,21 +130,6 @@ Result<std::vector<Object>> Bucket::objects(const std::string& folder) const {
     }
     if (is_last) return out;
   }
-}
-
-Result<std::vector<std::pair<std::string, std::string>>> Bucket::list(const std::string& folder) const {
-  auto path = to_path(folder);
-  if (!path) return path.error();
-  auto all = objects("names/" + *path + "/");
-  if (!all) return all.error();
-  std::vector<std::pair<std::string, std::string>> out;
-  for (const Object& one : *all) {
-    auto text = text_of(one.key);
-    if (!text && text.error().kind != ErrorKind::not_found) return text.error();
-    if (text) out.emplace_back(from_path(one.key.substr(6)), first_line(*text));
-  }
-  std::sort(out.begin(), out.end());
-  return out;
 }
 
 Result<std::uint64_t> Bucket::collect(const std::vector<std::string>& at_once) const {

@@ -88,7 +88,8 @@ std::string reason(const std::string& body) {
   return ": " + body.substr(from + 9, std::min<std::size_t>(to - from - 9, 300));
 }
 
-bool may_pass(int status) { return status == 0 || status == 429 || status >= 500; }
+// 409: two conditional changes have met.
+bool may_pass(int status) { return status == 0 || status == 409 || status == 429 || status >= 500; }
 
 }  // namespace
 
@@ -114,6 +115,7 @@ Result<Answer> Client::ask(const Request& request) {
     auto answer = ask_once(request, hash);
     int status = answer ? answer->status : 0;
     if (answer && !may_pass(status)) {
+      answer->is_repeated = time > 1;
       if (status < 300 || status == 404 || status == 412) return answer;
       std::string what = "s3://" + address_.bucket + " at " + address_.endpoint + " refuses with " +
                          std::to_string(status) + reason(answer->body);

@@ -30,6 +30,7 @@ struct Answer {
   int status = 0;
   std::string body, etag;
   std::int64_t modified = 0;  // Unix seconds; 0: unknown
+  bool is_repeated = false;   // an earlier try may have done it, and its answer was lost
 };
 
 class Client {
