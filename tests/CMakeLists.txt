@@ -78,7 +78,7 @@ add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-b
 # With libtorch and CUDA, where they are.
 if(TROUPE_HAS_TORCH)
   add_executable(test_torch torch/torch_test.cpp)
-  target_link_libraries(test_torch PRIVATE troupe_torch GTest::gtest GTest::gtest_main)
+  target_link_libraries(test_torch PRIVATE troupe_torch troupe_train GTest::gtest GTest::gtest_main)
   gtest_discover_tests(test_torch DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${short_limit} LABELS torch)
   add_test(NAME Conv.ReachesItsAccuracy COMMAND troupe run --nodes 2 --cpus 4 $<TARGET_FILE:conv>)
   add_test(NAME Examples.LanguageModel COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin
@@ -173,7 +173,11 @@ target_link_options(crashes PRIVATE -Wl,--wrap=mkostemp,--wrap=write,--wrap=fsyn
 add_test(NAME Train.crashes COMMAND crashes --points 1000)
 set_tests_properties(Train.crashes PROPERTIES TIMEOUT ${short_limit} LABELS train)
 add_executable(trainee train/trainee.cpp)
-target_link_libraries(trainee PRIVATE troupe_train)
+target_link_libraries(trainee PRIVATE troupe_sweep troupe_train)
+foreach(test folders models places)
+  add_test(NAME Train.${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ../train/${test}_test.py)
+  set_tests_properties(Train.${test} PROPERTIES TIMEOUT ${long_limit} LABELS train)
+endforeach()
 add_test(NAME Train.digits COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ../train/digits_test.py)
 set_tests_properties(Train.digits PROPERTIES TIMEOUT ${long_limit} LABELS train)
 add_test(NAME Train.s3 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ../train/s3_test.py)

@@ -5,7 +5,7 @@
 #include <cstdio>
 #include <utility>
 
-#include "troupe/errors.h"
+#include "actors/train/answers.h"
 #include "troupe/runtime.h"
 
 namespace troupe::train {
@@ -27,17 +27,11 @@ ActorOptions asking(ActorOptions options, const Settings& settings) {
   return options.max_restarts(-1);
 }
 
-// None: it was lost. What a method throws goes on.
-template <class R>
-std::optional<R> result_of(Future<R>& future, std::string& problem) {
-  try {
-    return future.get();
-  } catch (const ActorDied& lost) {
-    problem = lost.what();
-  } catch (const Unavailable& lost) {
-    problem = lost.what();
-  }
-  return std::nullopt;
+void tell_why_waiting(const Gang& gang) {
+  std::string problem;
+  auto asked = gang.waiting();
+  std::string why = result_of(asked, problem).value_or("");
+  if (!why.empty()) std::fprintf(stderr, "training waits for its places: %s\n", why.c_str());
 }
 
 }  // namespace
@@ -54,7 +48,7 @@ Crew::Crew(const detail::Recipe& recipe, const Settings& settings) {
   }
   auto seat = [&](int i) { return asking(gang_.size() > 0 ? gang_.seat(i) : ActorOptions(), settings); };
   for (int i = 0; i < count; ++i) least_.push_back(spawn<Rank>(seat(i), recipe, settings));
-  if (evaluates) evaluator_ = spawn<Evaluator>(seat(count), recipe);
+  if (evaluates) evaluator_ = spawn<Evaluator>(seat(count), recipe, settings.seed);
   wait_for_places();
   auto places = GangOptions().priority(kLast).preemptible(kNotice);
   for (std::uint32_t i = settings.ranks; i < settings.most_ranks; ++i) {
@@ -69,8 +63,7 @@ Crew::Crew(const detail::Recipe& recipe, const Settings& settings) {
 void Crew::wait_for_places() const {
   if (gang_.size() == 0) return;
   auto placed = gang_.placed();
-  if (!placed.wait_for(kLong))
-    std::fprintf(stderr, "training waits for its places: %s\n", gang_.waiting().get().c_str());
+  if (!placed.wait_for(kLong)) tell_why_waiting(gang_);
   placed.get();
 }
 
@@ -107,16 +100,35 @@ bool Crew::has_more() {
                      [](const Extra& extra) { return !extra.has_joined && extra.prepared.ready(); });
 }
 
+// The least are away, perhaps for the very places of the others, who alone have the last steps.
+void Crew::relieve_extras() {
+  if (ranks_.size() <= least_.size() || std::exchange(has_relieved_, true)) return;
+  auto others = std::span(ranks_).subspan(least_.size());
+  refuge_.take_from_any(others);
+  if (refuge_.is_empty()) return;
+  for (auto& rank : others) rank.tell<&Rank::release>();
+}
+
+void Crew::prepare_least(State& out) {
+  std::vector<Future<std::uint64_t>> prepared;
+  for (auto& rank : least_)
+    prepared.push_back(rank.with(CallOptions().retries(kRetries)).call<&Rank::prepare>());
+  bool has_told = gang_.size() == 0;
+  for (auto& one : prepared) {
+    if (!one.wait_for(kPatience)) relieve_extras();
+    if (!one.wait_for(kLong) && !std::exchange(has_told, true)) tell_why_waiting(gang_);
+    out.samples = result_of(one, out.problem).value_or(out.samples);
+  }
+  if (!out.problem.empty() || has_resumed_) return;
+  auto resumed = least_.front().call<&Rank::resume>();
+  has_resumed_ = result_of(resumed, out.problem).has_value();
+}
+
 Crew::State Crew::form(Formation formation) {
   State out;
-  auto patient = CallOptions().retries(kRetries);
-  std::vector<Future<std::uint64_t>> prepared;
-  for (auto& rank : least_) prepared.push_back(rank.with(patient).call<&Rank::prepare>());
-  for (auto& one : prepared) out.samples = result_of(one, out.problem).value_or(out.samples);
-  if (out.problem.empty() && !has_checked_) {
-    auto checked = least_.front().with(patient).call<&Rank::expect_own_checkpoints>();
-    has_checked_ = result_of(checked, out.problem).has_value();
-  }
+  prepare_least(out);
+  if (formation.goes_back) refuge_.clear();
+  if (out.problem.empty()) refuge_.offer_to(least_.front(), out.problem);
   if (!out.problem.empty()) return out;
   ranks_ = least_;
   add_extras();
@@ -136,6 +148,7 @@ Crew::State Crew::form(Formation formation) {
     if (!formed || !view) continue;
     views_[i] = *view;
     out.step = formed->step;
+    out.loss = formed->loss;
     if (out.problem.empty()) out.problem = formed->problem;
   }
   return out;
@@ -156,6 +169,8 @@ std::optional<R> Crew::answer_of(std::size_t rank, Future<R>& future, std::strin
 }
 
 void Crew::begin(const Orders& orders) {
+  refuge_.clear();  // all have it
+  has_relieved_ = false;
   running_.clear();
   for (auto& rank : ranks_) running_.push_back(rank.call<&Rank::train>(orders));
 }
@@ -164,6 +179,9 @@ std::vector<Report> Crew::end() {
   std::vector<Report> out;
   for (std::size_t i = 0; i < running_.size(); ++i) {
     std::string problem;
+    // An order that had not reached a lost rank waits for its next place.
+    while (i < least_.size() && !running_[i].wait_for(kPatience))
+      if (running_.back().ready() && !running_[i].wait_for(kPatience)) relieve_extras();
     out.push_back(answer_of(i, running_[i], problem).value_or(Report()));
     if (!problem.empty()) out.back().problem = problem;
     views_[i].busy = out.back().busy;
@@ -174,7 +192,8 @@ std::vector<Report> Crew::end() {
   return out;
 }
 
-void Crew::release() {
+void Crew::release(bool is_saved) {
+  if (!is_saved) refuge_.take_from_any(ranks_);
   for (auto& rank : ranks_) rank.tell<&Rank::release>();
 }
 
@@ -191,7 +210,7 @@ std::optional<Numbers> Crew::evaluation() {
   return result_of(evaluation_, problem);
 }
 
-std::optional<Numbers> Crew::evaluate_at_end() {
+std::optional<Numbers> Crew::evaluate_now() {
   evaluation_ = {};  // of earlier ones
   auto asked = ranks_.front().call<&Rank::evaluate>();
   std::string problem;

@@ -10,6 +10,7 @@
 
 #include "actors/train/evaluator.h"
 #include "actors/train/rank/rank.h"
+#include "actors/train/refuge.h"
 #include "troupe/gang.h"
 
 namespace troupe::train {
@@ -23,6 +24,7 @@ class Crew {
 
   struct State {
     std::uint64_t step = 0, samples = 0;
+    double loss = 0;
     std::string problem;  // empty: all stand at that step
   };
   // Waits until the least have places, and lets them and whoever else is there agree on a state.
@@ -32,7 +34,8 @@ class Crew {
   // All begin; all end, or fail together.
   void begin(const Orders& orders);
   std::vector<Report> end();
-  void release();
+  // Who must go may. Unless it is saved, the state is kept here until they have formed again.
+  void release(bool is_saved);
 
   // Evaluates the parameters as they are now, beside what follows.
   void evaluate();
@@ -40,7 +43,7 @@ class Crew {
   // What has come of it, if it is there before the first rank has ended its stretch.
   std::optional<Numbers> evaluation();
   // On the first rank, which has nothing else to do. None: it is lost.
-  std::optional<Numbers> evaluate_at_end();
+  std::optional<Numbers> evaluate_now();
 
   std::optional<std::vector<Parameter>> parameters();  // none: their rank is lost
   const std::vector<RankView>& views() const { return views_; }
@@ -56,6 +59,8 @@ class Crew {
   static void prepare(Extra& extra);
   void add_extras();
   void wait_for_places() const;
+  void prepare_least(State& out);
+  void relieve_extras();
   template <class R>
   std::optional<R> answer_of(std::size_t rank, Future<R>& future, std::string& problem);
 
@@ -67,7 +72,8 @@ class Crew {
   Future<Numbers> evaluation_;
   std::vector<Future<Report>> running_;
   std::vector<RankView> views_;
-  bool has_checked_ = false;  // that the folder's checkpoints are of this model
+  Refuge refuge_;
+  bool has_resumed_ = false, has_relieved_ = false;
 };
 
 }  // namespace troupe::train

@@ -14,11 +14,12 @@ namespace troupe::train {
 
 class Evaluator {
  public:
-  explicit Evaluator(const detail::Recipe& recipe) : recipe_(recipe) {}
+  Evaluator(const detail::Recipe& recipe, std::uint64_t seed) : recipe_(recipe), seed_(seed) {}
   Numbers evaluate(const Snapshot& snapshot);
 
  private:
   detail::Recipe recipe_;
+  std::uint64_t seed_;
   std::unique_ptr<Model> model_;
 };
 
@@ -27,5 +28,5 @@ class Evaluator {
 template <>
 inline constexpr auto troupe::actor<troupe::train::Evaluator> =
     troupe::describe<troupe::train::Evaluator>("troupe::train::Evaluator")
-        .constructor<troupe::train::detail::Recipe>()
+        .constructor<troupe::train::detail::Recipe, std::uint64_t>()
         .methods<&troupe::train::Evaluator::evaluate>();

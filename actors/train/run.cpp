@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <chrono>
 #include <cstdio>
 #include <memory>
@@ -11,6 +10,7 @@
 #include <utility>
 
 #include "actors/train/crew.h"
+#include "actors/train/notice.h"
 #include "actors/train/plan/course.h"
 #include "actors/train/plan/slowest.h"
 #include "actors/train/saves.h"
@@ -32,32 +32,17 @@ Course::Time now() {
   return std::chrono::duration_cast<std::chrono::milliseconds>(time).count();
 }
 
-// Told by the program's own notice, on another thread, which may outlast the training.
-struct Notice {
-  std::atomic<bool> is_given{false};
-  std::atomic<bool> may_go{true};  // nothing has been done since the last checkpoint, or nothing can be saved
-  std::atomic<std::uint64_t> step{0};
-
-  void wait(std::chrono::milliseconds left) {
-    is_given = true;
-    for (auto end = std::chrono::steady_clock::now() + left;
-         !may_go && std::chrono::steady_clock::now() < end;)
-      std::this_thread::sleep_for(10ms);
-    std::fprintf(stderr, "the training makes room for others after %llu steps\n",
-                 static_cast<unsigned long long>(step));
-  }
-};
-
 class Run {
  public:
   Run(const detail::Recipe& recipe, const Settings& settings,
-      const std::function<void(const Progress&)>& on_progress);
-  ~Run() { notice_->may_go = true; }
+      const std::function<void(const Progress&)>& on_progress, const OnReport& on_report);
+  ~Run() { notice_->is_over = notice_->may_go = true; }
   Outcome go();
 
  private:
   void form();
   void train();
+  void report();
   bool end_stretch();
   void failed(const std::string& problem);
   void go_back(const Report& report);
@@ -70,6 +55,7 @@ class Run {
 
   Settings settings_;
   const std::function<void(const Progress&)>& on_progress_;
+  const OnReport& on_report_;
   Saves saves_;  // before the ranks wait for places: they may be in vain
   Course course_;
   Crew crew_;
@@ -84,9 +70,10 @@ class Run {
 };
 
 Run::Run(const detail::Recipe& recipe, const Settings& settings,
-         const std::function<void(const Progress&)>& on_progress)
+         const std::function<void(const Progress&)>& on_progress, const OnReport& on_report)
     : settings_(settings),
       on_progress_(on_progress),
+      on_report_(on_report),
       saves_(settings),
       course_(settings, now()),
       crew_(recipe, settings) {
@@ -107,6 +94,11 @@ void Run::form() {
   Crew::State state = crew_.form(formation_);
   if (!state.problem.empty()) return failed(state.problem);
   formation_.goes_back = false;
+  if (state.step < course_.step())
+    std::fprintf(stderr, "training goes back from step %llu to %llu\n",
+                 static_cast<unsigned long long>(course_.step()),
+                 static_cast<unsigned long long>(state.step));
+  progress_.loss = state.loss;
   course_.formed(state.step, state.samples);
   if (!std::exchange(has_begun_, true)) first_step_ = state.step;
   is_formed_ = true;
@@ -162,7 +154,7 @@ std::string in_words(const Slow& slow, const RankView& rank) {
 }
 
 void Run::note() {
-  progress_.steps = course_.steps();
+  progress_.steps = course_.is_over() ? course_.step() : course_.steps();
   progress_.samples = (std::max(progress_.step, first_step_) - first_step_) * settings_.batch;
   progress_.ranks = crew_.views();
   std::vector<double> seconds;
@@ -191,11 +183,20 @@ void Run::train() {
   show();
   if (!end_stretch()) return;
   note();
-  if (course_.evaluates() && !course_.is_over() && !crew_.is_evaluating()) {
+  if (course_.evaluates() && !course_.reports() && !course_.is_over() && !crew_.is_evaluating()) {
     crew_.evaluate();
     evaluated_ = course_.step();
   }
   if (crew_.has_more()) is_formed_ = false;
+}
+
+void Run::report() {
+  auto found = crew_.evaluate_now();
+  if (!found) return failed("the first rank was lost");
+  note_evaluation(*found, course_.step());
+  if (std::none_of(found->begin(), found->end(), [](const auto& one) { return one.first == "loss"; }))
+    found->emplace(found->begin(), "loss", progress_.loss);
+  course_.reported(on_report_(static_cast<std::int64_t>(course_.step()), *found));
 }
 
 // Whoever must go may, once the work is saved.
@@ -208,14 +209,14 @@ void Run::make_room() {
   must_leave_ = is_formed_ = false;
   saves_.forget_parts();
   course_.saved();
-  crew_.release();
+  crew_.release(saves_.has_folder());
 }
 
 // False: somebody was lost, and all agree on the result again.
 bool Run::finish(Outcome& out) {
   if (!save()) return false;
   if (settings_.evaluate_every > 0) {
-    auto found = crew_.evaluate_at_end();
+    auto found = crew_.evaluate_now();
     if (!found) return failed("the first rank was lost"), false;
     note_evaluation(std::move(*found), course_.step());
   }
@@ -234,6 +235,8 @@ Outcome Run::go() {
   for (bool is_done = false; !is_done;) {
     if (!is_formed_)
       form();
+    else if (course_.reports())
+      report();
     else if (!course_.is_over())
       train();
     else
@@ -245,8 +248,8 @@ Outcome Run::go() {
 }  // namespace
 
 Outcome run(const detail::Recipe& recipe, const Settings& settings,
-            const std::function<void(const Progress&)>& on_progress) {
-  return Run(recipe, settings, on_progress).go();
+            const std::function<void(const Progress&)>& on_progress, const OnReport& on_report) {
+  return Run(recipe, settings, on_progress, on_report).go();
 }
 
 }  // namespace troupe::train

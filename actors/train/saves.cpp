@@ -13,7 +13,8 @@ bool can_be_locked(const std::string& folder) { return folder.find("://") == std
 
 }  // namespace
 
-Saves::Saves(const Settings& settings) : folder_(settings.folder), seed_(settings.seed) {
+Saves::Saves(const Settings& settings)
+    : folder_(settings.folder), seed_(settings.seed), batch_(settings.batch) {
   if (folder_.empty()) return;
   checkpoints_.emplace(folder_);
   try {
@@ -28,6 +29,10 @@ Saves::Saves(const Settings& settings) : folder_(settings.folder), seed_(setting
     throw_failure(Error(
         ErrorKind::invalid_argument,
         folder_ + " has a training with the seed " + std::to_string(newest->seed) + ": name another folder"));
+  if (newest && settings.epochs > 0 && newest->step > 0 && newest->batch > 0 && newest->batch != batch_)
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        folder_ + " has a training with batches of " + std::to_string(newest->batch) +
+                            ", by which its epochs are counted: keep that size, or say steps()"));
 }
 
 void Saves::add(WrittenPart part) {
@@ -51,7 +56,8 @@ bool Saves::commit() {
 }
 
 Manifest Saves::manifest_of(std::vector<WrittenPart> parts) const {
-  Manifest manifest{parts[0].step, parts[0].position, seed_, parts[0].digest, {}, parts[0].tensors};
+  Manifest manifest{parts[0].step,    parts[0].position, seed_, parts[0].digest, {},
+                    parts[0].tensors, parts[0].loss,     batch_};
   for (WrittenPart& part : parts) {
     if (!part.problem.empty())
       throw_failure(Error(ErrorKind::unavailable, "the checkpoint of step " + std::to_string(part.step) +

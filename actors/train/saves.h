@@ -17,7 +17,7 @@ namespace troupe::train {
 class Saves {
  public:
   // AlreadyExists: another program is training there. InvalidArgument: what is there was begun with another
-  // seed.
+  // seed, or counts its epochs in other batches.
   explicit Saves(const Settings& settings);
 
   bool has_folder() const { return checkpoints_.has_value(); }
@@ -32,6 +32,7 @@ class Saves {
 
   std::string folder_;
   std::uint64_t seed_;
+  std::uint32_t batch_;
   std::optional<RecordFile> lock_;
   std::optional<Checkpoints> checkpoints_;
   std::vector<WrittenPart> parts_;

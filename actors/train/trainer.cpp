@@ -3,6 +3,7 @@
 #include <array>
 #include <cmath>
 #include <cstdio>
+#include <filesystem>
 
 #include "actors/train/run.h"
 #include "troupe/errors.h"
@@ -27,6 +28,11 @@ Settings checked(Settings all) {
     refuse("shards() is at least the number of ranks, " + std::to_string(all.most_ranks));
   for (double one : {all.rate, all.momentum, all.decay, all.clip, all.spike, all.cpus, all.gpus})
     if (!std::isfinite(one) || one < 0) refuse("rates and amounts are numbers from 0 on");
+  if (all.spike > 0 && all.spike <= 1) refuse("spike() is above 1: so many times the usual loss");
+  if (!all.folder.empty() && all.folder.find("://") == std::string::npos)
+    all.folder = std::filesystem::absolute(all.folder).string();  // ranks may stand elsewhere
+  else if (!all.folder.empty() && all.folder.rfind("s3://", 0) != 0)
+    refuse("folder() is a path or s3://BUCKET/FOLDER, not " + all.folder);
   return all;
 }
 
@@ -69,8 +75,9 @@ std::vector<std::pair<std::string, std::string>> Outcome::facts() const {
 Outcome Trainer::run(const detail::Recipe& recipe) const {
   Settings settings = checked(settings_);
   if (rate_batch_ > 0) settings.rate *= static_cast<double>(settings.batch) / rate_batch_;
-  if (on_progress_) return train::run(recipe, settings, on_progress_);
-  return train::run(recipe, settings, ProgressLine());
+  if ((settings.report_every > 0) != static_cast<bool>(on_report_))
+    refuse("report_every() takes at least one step, and a function");
+  return train::run(recipe, settings, on_progress_ ? on_progress_ : ProgressLine(), on_report_);
 }
 
 }  // namespace troupe::train

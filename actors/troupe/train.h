@@ -61,7 +61,7 @@ enum class Schedule : std::uint8_t { constant, linear, cosine };
 
 struct Settings {
   std::uint32_t ranks = 1, most_ranks = 1, batch = 32, shards = 16, pieces = 1;
-  std::uint64_t steps = 0, epochs = 0, seed = 1, evaluate_every = 0;
+  std::uint64_t steps = 0, epochs = 0, seed = 1, evaluate_every = 0, report_every = 0;
   Averaging averaging = Averaging::exact;
   bool has_second = true;  // AdamW; else SGD
   double rate = 1e-3, momentum = 0.9, decay = 0.01, clip = 0, spike = 0;
@@ -71,6 +71,9 @@ struct Settings {
   double cpus = 1, gpus = 0;
   bool spreads = false;
 };
+
+// Hears the loss of a step, and what Model::evaluate() says after it. False: the training is to end there.
+using OnReport = std::function<bool(std::int64_t step, const Numbers& values)>;
 
 // What is to be trained, and how. Each call sets one thing. Any thread; run() blocks it.
 class Trainer {
@@ -122,6 +125,11 @@ class Trainer {
   Trainer& folder(std::string path) { return settings_.folder = std::move(path), *this; }
   // Calls Model::evaluate() beside training, after so many steps each, and at the end. Default: never.
   Trainer& evaluate_every(std::uint64_t steps) { return settings_.evaluate_every = steps, *this; }
+  // After so many steps each and after the last, once for each of these, while the ranks wait: for a trial of
+  // a sweep, or to stop early.
+  Trainer& report_every(std::uint64_t steps, OnReport callback) {
+    return settings_.report_every = steps, on_report_ = std::move(callback), *this;
+  }
   // Called between stretches of steps, while the next one runs. Default: a ProgressLine.
   Trainer& on_progress(std::function<void(const Progress&)> callback) {
     return on_progress_ = std::move(callback), *this;
@@ -141,6 +149,7 @@ class Trainer {
   Settings settings_;
   std::uint32_t rate_batch_ = 0;
   std::function<void(const Progress&)> on_progress_;
+  OnReport on_report_;
 };
 
 // Shows how training goes: rewritten in place on a terminal, now and then a line elsewhere.

@@ -15,6 +15,9 @@ using Numbers = std::vector<std::pair<std::string, double>>;
 struct Parameter {
   std::string name;
   Tensor value;  // f32, contiguous, on the CPU; changed in place
+  // False: it is measured, as the running mean of a BatchNorm is. In place of a gradient each sample says how
+  // it is to change, and a step adds the mean of that.
+  bool is_learnt = true;
 };
 
 struct Batch {
@@ -31,8 +34,14 @@ class Model {
   Model(const Model&) = delete;
   Model& operator=(const Model&) = delete;
 
+  // Called before the constructor, with Trainer::seed(). A class whose first parameters are random hides it.
+  static void seed_construction(std::uint64_t /*seed*/) {}
+
   // The same tensors each time. All ranks begin with the numbers of the first.
   virtual std::vector<Parameter> parameters() = 0;
+  // They have other numbers than at the last gradients() or evaluate(), one of which comes next. A model that
+  // computes on a GPU copies them there.
+  virtual void parameters_changed() {}
   virtual std::uint64_t samples() const = 0;  // that there are to train on
   // Adds the gradients of each parameter, summed over the samples, to `sums`, which are shaped like them.
   // Returns the sum of their losses.

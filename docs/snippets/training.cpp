@@ -1,5 +1,6 @@
 // The C++ of docs/guides/training.md; compiled and run by a test.
 #include <troupe/serve.h>
+#include <troupe/sweep.h>
 #include <troupe/train.h>
 #include <troupe/troupe.h>
 
@@ -41,6 +42,12 @@ void push(const troupe::train::Outcome& outcome) {
   network.layers.push_back({1, 1, troupe::serve::Activation::none, numbers(0), numbers(1)});
   network.save("line.model");
   troupe::serve::push("line", "line.model", outcome.facts());
+}
+
+void try_rate(troupe::sweep::Trial& trial) {
+  auto trainer = troupe::train::Trainer().ranks(2).steps(900).sgd(trial.get<double>("rate"));
+  trainer.report_every(100, [&](auto step, const auto& values) { return trial.report(step, values); });
+  trainer.folder(trial.folder()).run<Line>();
 }
 
 int main(int argc, char** argv) {

@@ -2,7 +2,9 @@
 #include <gtest/gtest.h>
 #include <torch/torch.h>
 #include <troupe/torch.h>
+#include <troupe/torch_model.h>
 
+#include "actors/train/rank/state.h"
 #include "core/tensor/tensor_error.h"
 
 namespace troupe::test {
@@ -70,6 +72,62 @@ TEST(Torch, OfAParameterWithGradient) {
   EXPECT_EQ(from_torch(parameter.grad()).span<float>()[3], 3);
   from_torch(parameter).span<float>()[0] = 9;
   EXPECT_EQ(parameter[0].item<float>(), 9);
+}
+
+namespace nn = torch::nn;
+
+// With running statistics, and a layer that is used twice.
+nn::Sequential layers_of(torch::Device device, torch::Dtype type) {
+  train::TorchModel::seed_construction(1);
+  nn::Linear twice(4, 4);
+  nn::Sequential out(nn::Linear(1, 4), nn::BatchNorm1d(4), twice, nn::Tanh(), twice);
+  out->to(device, type);
+  return out;
+}
+
+struct Squares : train::TorchModel {
+  explicit Squares(const nn::Sequential& its_layers) : TorchModel(its_layers.ptr()), layers(its_layers) {}
+  std::uint64_t samples() const override { return 4; }
+  torch::Tensor loss(const torch::Tensor& samples) override {
+    return layers->forward(samples.unsqueeze(1).to(layers->parameters()[0].options())).square().sum();
+  }
+  nn::Sequential layers;
+};
+
+void expect_as_by_hand(torch::Device device, torch::Dtype type) {
+  Squares model(layers_of(device, type)), by_hand(layers_of(torch::kCPU, torch::kFloat));
+  train::Settings settings;
+  settings.has_second = false;
+  settings.momentum = settings.decay = 0;
+  train::State state(model.parameters(), settings);
+  for (int step = 0; step < 5; ++step) {
+    auto sums = Tensor::zeros(DType::f32, {static_cast<std::int64_t>(state.size())});
+    model.parameters_changed();
+    model.gradients({{0, 1, 2, 3}, 0}, state.shaped(sums));
+    ASSERT_TRUE(state.step(sums.span<float>(), 4, 0.1));
+    by_hand.loss(torch::arange(4)).backward();
+    for (auto& one : by_hand.layers->parameters()) {
+      one.detach().sub_(one.grad(), 0.1 / 4);
+      one.grad().zero_();
+    }
+  }
+  train::Outcome outcome;
+  outcome.parameters = state.parameters();
+  Squares result(layers_of(torch::kCPU, torch::kFloat));
+  train::copy_into(*result.layers, outcome);
+  result.layers->eval();
+  by_hand.layers->eval();
+  EXPECT_NEAR(result.loss(torch::arange(9)).item<double>(), by_hand.loss(torch::arange(9)).item<double>(),
+              1e-4);
+  nn::Linear other(1, 4);
+  EXPECT_THROW(train::copy_into(*other, outcome), InvalidArgument);
+}
+
+TEST(TorchModel, IsTrainedInPlace) { expect_as_by_hand(torch::kCPU, torch::kFloat); }
+TEST(TorchModel, OfAnotherTypeIsTrainedThroughACopy) { expect_as_by_hand(torch::kCPU, torch::kDouble); }
+TEST(TorchModel, OnAGpuIsTrainedThroughACopy) {
+  if (!torch::cuda::is_available()) GTEST_SKIP() << "libtorch has no GPU here";
+  expect_as_by_hand(torch::kCUDA, torch::kFloat);
 }
 
 }  // namespace

@@ -59,19 +59,8 @@ class Training(unittest.TestCase):
         digits("--sync", "ps", "--steps", "200", "--checkpoint", run)
         digits("--sync", "ps", "--steps", "400", "--checkpoint", run, "--save", longer)
         self.assertEqual(Path(longer).read_bytes(), Path(alone).read_bytes())
-        other = subprocess.run(["trainee", "well", run], capture_output=True, text=True, check=False, timeout=100)
+        other = subprocess.run(["trainee", f"folder={run}", "batch=200"], capture_output=True, text=True, check=False, timeout=100)
         self.assertIn("another model", other.stdout)
-
-    def test_what_is_wrong_with_a_model(self) -> None:
-        def trainee(how: str) -> subprocess.CompletedProcess[str]:
-            (self.folder / how).mkdir()
-            return subprocess.run(["trainee", how, str(self.folder / how)], capture_output=True, text=True, check=False, timeout=100)
-
-        nan, throws, flips = trainee("nan"), trainee("throws"), trainee("flips")
-        self.assertIn("slope=2.000 steps=300", nan.stdout, nan.stderr)
-        self.assertEqual(throws.returncode, 3)
-        self.assertIn("sample 123 is broken", throws.stdout)
-        self.assertIn("slope=2.000 steps=300", flips.stdout, flips.stderr)
 
     def test_what_cannot_be_says_why(self) -> None:
         self.assertIn("no-such-file", digits("--data", "no-such-file", status=1))

@@ -1,60 +1,108 @@
-// trainee HOW FOLDER: trains a line while something is wrong with the model: "nan", "throws" or "flips".
-#include <fcntl.h>
-#include <troupe/train.h>
-#include <troupe/troupe.h>
-#include <unistd.h>
+// trainee [NAME=VALUE]…: troupe::train as a command, for the tests. Status 3: the library has thrown.
+//
+//   how, pause                                              the model: odd_model.h
+//   ranks, most, cpus, batch, epochs, spike, folder, seed   the trainer
+//   in=FOLDER      goes there first
+//   until=FILE     reports after each epoch, and ends when that file is there
+//   kill=STEP      kills the first rank in the report of that step
+//   sweep=FOLDER   trainings are the trials of a sweep
+//   bind=PLACE     trains nothing: gives a blob a name that must be new, and lists the names
+#include <troupe/blob.h>
+#include <troupe/runtime.h>
+#include <troupe/sweep.h>
 
-#include <cmath>
+#include <algorithm>
+#include <cinttypes>
 #include <cstdio>
-#include <limits>
-#include <stdexcept>
+#include <filesystem>
+#include <map>
+
+#include "tests/train/odd_model.h"
 
 namespace {
 
-constexpr std::uint64_t kBad = 123;  // the sample that is wrong
+namespace train = troupe::train;
+using troupe::test::Odd;
+using Words = std::map<std::string, std::string>;
 
-class Odd : public troupe::train::Model {
- public:
-  Odd(std::string how, std::string folder) : how_(std::move(how)), folder_(std::move(folder)) {}
-  std::vector<troupe::train::Parameter> parameters() override { return {{"slope", slope_}}; }
-  std::uint64_t samples() const override { return 1000; }
+void show(const train::Progress& now) {
+  std::printf("step %" PRIu64, now.step);
+  for (const train::RankView& rank : now.ranks) std::printf(" %s", rank.node.c_str());
+  std::printf("\n");
+  std::fflush(stdout);
+}
 
-  double gradients(const troupe::train::Batch& batch, const std::vector<troupe::Tensor>& sums) override {
-    float& slope = slope_.span<float>()[0];
-    double loss = 0;
-    for (std::uint64_t sample : batch.samples) {
-      if (sample == kBad && how_ == "nan") return std::numeric_limits<double>::quiet_NaN();
-      if (sample == kBad && how_ == "throws") throw std::runtime_error("sample 123 is broken");
-      if (sample == kBad && how_ == "flips" && is_first()) slope += 1;  // as bad memory would
-      float x = static_cast<float>(sample) / 1000, wrong = (slope - 2) * x;
-      sums[0].span<float>()[0] += 2 * wrong * x;
-      loss += wrong * wrong;
-    }
-    return loss;
-  }
+void kill_and_wait(int process) {
+  ::kill(process, SIGKILL);
+  while (::kill(process, 0) == 0) ::usleep(10'000);
+}
 
- private:
-  bool is_first() const {
-    int file = ::open((folder_ + "/flipped").c_str(), O_CREAT | O_EXCL | O_WRONLY, 0600);
-    if (file >= 0) ::close(file);
-    return file >= 0;
-  }
-  std::string how_, folder_;
-  troupe::Tensor slope_ = troupe::Tensor::zeros(troupe::DType::f32, {1});
-};
+void train_once(Words& words) {
+  auto number = [&](const char* name, std::uint32_t usual) {
+    return words[name].empty() ? usual : static_cast<std::uint32_t>(std::stoul(words[name]));
+  };
+  auto trainer = train::Trainer().ranks(number("ranks", 3), number("most", 0)).spread().sgd(0.1);
+  trainer.cpus(words["cpus"].empty() ? 0.25 : std::stod(words["cpus"])).spike(number("spike", 0));
+  trainer.batch(number("batch", Odd::kBatch)).epochs(number("epochs", 15)).seed(number("seed", 1));
+  int first = 0;  // the process of that rank
+  if (!words["until"].empty())
+    trainer.report_every(Odd::kSamples / Odd::kBatch, [&](std::int64_t step, const train::Numbers&) {
+      if (step == number("kill", 0) && first > 0) kill_and_wait(first);
+      return !std::filesystem::exists(words["until"]);
+    });
+  trainer.folder(words["folder"]).on_progress([&](const train::Progress& now) {
+    first = now.ranks[0].pid;
+    show(now);
+  });
+  auto outcome = trainer.run<Odd>(words["how"], words["folder"], number("pause", 0));
+  double slope = outcome.parameters[0].value.span<float>()[0];
+  auto seen = outcome.parameters[1].value.span<float>();
+  auto [least, most] = std::minmax_element(seen.begin(), seen.end());
+  std::printf("slope=%.2f steps=%" PRIu64 " seen=%g..%g bits=%a loss=%a\n", slope, outcome.step, *least,
+              *most, slope, outcome.loss);
+}
+
+void try_rate(troupe::sweep::Trial& trial) {
+  auto trainer = train::Trainer().ranks(2).steps(90).sgd(trial.get<double>("rate"), 0).folder(trial.folder());
+  trainer.report_every(10, [&](auto step, const auto& values) { return trial.report(step, values); });
+  trainer.run<Odd>("", "", 0U);
+}
+
+void sweep(const std::string& folder) {
+  troupe::sweep::Sweep rates;
+  rates.values("rate", {0.1, 0.01, 0.005, 0.004, 0.003, 0.002, 0.001, 0.0005})
+      .searcher("grid")
+      .minimize("error");
+  auto outcome =
+      rates.set("troupe.stopping", "{type: asha, min: 10, max: 90}").folder(folder).run<&try_rate>();
+  std::printf("trials=%u failed=%u stopped=%u best=%s\n", outcome.trials, outcome.failed, outcome.stopped,
+              outcome.best.parameters.c_str());
+}
+
+void bind_name(const std::string& place) {
+  troupe::Blobs blobs(place);
+  blobs.bind("some/name", blobs.add("bytes"), "");
+  for (const auto& one : blobs.list("some")) std::printf("%s\n", one.first.c_str());
+}
 
 }  // namespace
 
 int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv);
-  if (argc != 3) return 2;
-  std::string how = argv[1], folder = argv[2];
+  Words words;
+  for (int i = 1; i < argc; ++i) {
+    std::string word = argv[i];
+    words[word.substr(0, word.find('='))] = word.substr(word.find('=') + 1);
+  }
   try {
-    auto trainer = troupe::train::Trainer().ranks(3).cpus(0.25).batch(48).steps(300).sgd(0.1);
-    auto outcome = trainer.folder(folder).run<Odd>(how, folder);
-    float slope = outcome.parameters[0].value.span<float>()[0];
-    std::printf("slope=%.3f steps=%llu\n", slope, static_cast<unsigned long long>(outcome.step));
-    return std::abs(slope - 2) < 0.01 ? 0 : 1;
+    if (words.contains("in")) std::filesystem::current_path(words["in"]);
+    if (words.contains("sweep"))
+      sweep(words["sweep"]);
+    else if (words.contains("bind"))
+      bind_name(words["bind"]);
+    else
+      train_once(words);
+    return 0;
   } catch (const std::exception& error) {
     std::printf("failed: %s\n", error.what());
     return 3;

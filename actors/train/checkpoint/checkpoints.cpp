@@ -62,6 +62,10 @@ bool Checkpoints::load_newest(const std::function<void(const Manifest&)>& load) 
     try {
       load(Manifest::parse(blobs_.read(at->second)));
       return true;
+    } catch (const OtherVersion&) {
+      throw;  // what is passed over is removed in time, and nothing is wrong with these
+    } catch (const Unavailable&) {
+      throw;
     } catch (const std::exception& error) {
       std::fprintf(stderr, "the checkpoint %s/names/%s is left out: %s\n", folder_.c_str(), at->first.c_str(),
                    error.what());

@@ -26,8 +26,9 @@ class Checkpoints {
   void commit(Manifest manifest);
 
   // Tries them from the newest on, until `load` accepts one; what it throws, and what cannot be read, is
-  // logged. False: none.
+  // logged. False: none. OtherVersion; Unavailable: the store does not answer.
   bool load_newest(const std::function<void(const Manifest&)>& load);
+  bool has_seen_any() const { return !known_.empty(); }
 
   Blobs& blobs() { return blobs_; }
 

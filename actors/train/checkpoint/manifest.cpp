@@ -21,8 +21,8 @@ std::vector<std::string> Manifest::blobs() const {
 }
 
 std::string Manifest::to_text() const {
-  ordered_json all = {{"format", kFormat}, {"step", step},     {"position", position},
-                      {"seed", seed},      {"digest", digest}, {"parent", parent}};
+  ordered_json all = {{"format", kFormat}, {"step", step},     {"position", position}, {"seed", seed},
+                      {"digest", digest},  {"parent", parent}, {"loss", loss},         {"batch", batch}};
   ordered_json& list = all["tensors"] = ordered_json::array();
   for (const StoredTensor& one : tensors)
     list.push_back({{"name", one.name}, {"shape", one.shape}, {"chunks", one.chunks}});
@@ -33,9 +33,12 @@ Manifest Manifest::parse(const std::string& text) {
   try {
     auto all = ordered_json::parse(text);
     if (all.at("format") != kFormat)
-      throw_failure(Error(ErrorKind::invalid_argument,
-                          "the checkpoint is of another version: " + all.at("format").get<std::string>()));
+      throw OtherVersion(Error(ErrorKind::invalid_argument,
+                               "a checkpoint has the format " + all.at("format").dump() +
+                                   ": use the release of Troupe that wrote it, or name another folder"));
     Manifest out{all.at("step"), all.at("position"), all.at("seed"), all.at("digest"), all.at("parent"), {}};
+    out.loss = all.value("loss", 0.0);
+    out.batch = all.value("batch", 0U);
     for (const auto& one : all.at("tensors"))
       out.tensors.push_back({one.at("name"), one.at("shape"), one.at("chunks")});
     return out;

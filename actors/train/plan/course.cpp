@@ -20,8 +20,8 @@ void Course::formed(std::uint64_t step, std::uint64_t samples) {
 
 Course::Stretch Course::next(Time now, bool may_save) {
   Stretch out{steps_, false};
-  if (std::uint64_t each = settings_.evaluate_every; each > 0)
-    out.until = std::min(out.until, (step_ / each + 1) * each);
+  for (std::uint64_t each : {settings_.evaluate_every, settings_.report_every})
+    if (each > 0) out.until = std::min(out.until, (step_ / each + 1) * each);
   if (settings_.folder.empty() || is_saving_ || !may_save) return out;
   // The first one shows whether the folder can be written.
   out.saves = !has_saved_ || now - saved_at_ >= interval(now);
@@ -50,6 +50,16 @@ void Course::reached(std::uint64_t step, Time cost) {
 
 bool Course::evaluates() const {
   return settings_.evaluate_every > 0 && (is_over() || step_ % settings_.evaluate_every == 0);
+}
+
+bool Course::reports() const {
+  return settings_.report_every > 0 && step_ > reported_ &&
+         (is_over() || step_ % settings_.report_every == 0);
+}
+
+void Course::reported(bool goes_on) {
+  reported_ = step_;
+  if (!goes_on) stop_ = step_;
 }
 
 bool Course::failed() {

@@ -1,5 +1,6 @@
 // How ranks come to stand at one step with one state.
 #include <algorithm>
+#include <bit>
 #include <optional>
 #include <span>
 
@@ -29,7 +30,7 @@ Formed Rank::join(const Group& group, const Formation& formation) {
     if (ranks_ > 1) agree();
     state_->position = std::max(state_->position, formation.position);
     sums_ = std::make_unique<Sums>(group_, rank_, ranks_, *state_, settings_);
-    return {state_->steps, {}};
+    return {state_->steps, {}, state_->loss};
   } catch (const Failure& failure) {
     if (ranks_ > 1) group_.leave();  // the others need not wait
     return {0, failure.what()};
@@ -48,8 +49,9 @@ void Rank::forget() {
 void Rank::agree() {
   auto own = Tensor::from(std::vector<std::int64_t>{
       static_cast<std::int64_t>(state_->steps), static_cast<std::int64_t>(state_->digest()),
-      is_whole_ ? 1 : 0, static_cast<std::int64_t>(state_->position)});
-  auto all = Tensor::zeros(DType::i64, {ranks_, 4});
+      is_whole_ ? 1 : 0, static_cast<std::int64_t>(state_->position),
+      std::bit_cast<std::int64_t>(state_->loss)});
+  auto all = Tensor::zeros(DType::i64, {ranks_, own.numel()});
   group_.all_gather(own, all).get();
   std::vector<Vote> votes;
   auto said = all.view<std::int64_t, 2>();
@@ -69,15 +71,35 @@ void Rank::agree() {
   state_->changed();
   state_->steps = votes[*chosen].step;
   state_->position = static_cast<std::uint64_t>(said(*chosen, 3));
+  state_->loss = std::bit_cast<double>(said(*chosen, 4));
   is_whole_ = true;
 }
 
-void Rank::load_checkpoint() {
-  if (settings_.folder.empty()) return;
+Handover Rank::hand_over() const {
+  if (!model_ || !is_whole_) return {};
+  return {state_->steps, state_->position, state_->loss, snapshot_of(state_->everything())};
+}
+
+bool Rank::take_over(const Handover& given) {
+  expect_state();
+  if (is_whole_ && state_->steps >= given.step) return false;
+  std::vector<Parameter> found = read(given.tensors);
+  for (std::size_t i = 0; i < found.size(); ++i) state_->everything().at(i).value.copy_from(found[i].value);
+  state_->changed();
+  state_->steps = given.step;
+  state_->position = given.position;
+  state_->loss = given.loss;
+  return is_whole_ = true;
+}
+
+// False: there are some, and none can be read.
+bool Rank::load_checkpoint() {
+  if (settings_.folder.empty()) return true;
   Checkpoints checkpoints(settings_.folder);
-  checkpoints.load_newest([&](const Manifest& manifest) {
+  bool is_loaded = checkpoints.load_newest([&](const Manifest& manifest) {
     if (!is_whole_ || manifest.step > state_->steps) load(manifest, checkpoints.blobs());
   });
+  return is_loaded || !checkpoints.has_seen_any();
 }
 
 void Rank::expect_own(const Manifest& manifest) const {
@@ -93,11 +115,16 @@ void Rank::expect_own(const Manifest& manifest) const {
                   " has checkpoints of another model, or of another optimizer: name another folder"));
 }
 
-bool Rank::expect_own_checkpoints() {
+bool Rank::resume() {
+  expect_state();
   if (settings_.folder.empty()) return true;
   std::optional<Manifest> newest;
   Checkpoints(settings_.folder).load_newest([&](const Manifest& found) { newest = found; });
   if (newest) expect_own(*newest);
+  if (!load_checkpoint())  // to begin anew would remove them
+    throw_failure(Error(ErrorKind::mismatch,
+                        "none of the checkpoints in " + settings_.folder +
+                            " can be read: restore its files, or name another folder to begin anew"));
   return true;
 }
 
@@ -119,11 +146,7 @@ void Rank::load(const Manifest& manifest, Blobs& blobs) {
   }
   if (State::digest(std::span(found).first(state_->parameters().size())) != manifest.digest)
     throw_failure(Error(ErrorKind::mismatch, "its numbers are not what they were"));
-  for (std::size_t i = 0; i < tensors.size(); ++i) tensors[i].value.copy_from(found[i].value);
-  state_->changed();
-  state_->steps = manifest.step;
-  state_->position = manifest.position;
-  is_whole_ = true;
+  take_over({manifest.step, manifest.position, manifest.loss, {std::move(found), {}}});
 }
 
 }  // namespace troupe::train

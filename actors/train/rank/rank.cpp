@@ -5,6 +5,7 @@
 #include <cmath>
 #include <thread>
 
+#include "actors/train/answers.h"
 #include "actors/train/plan/schedule.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
@@ -39,23 +40,23 @@ constexpr double kUsual = 50;    // steps that the usual loss is the mean of
 Rank::Rank(const detail::Recipe& recipe, const Settings& settings) : recipe_(recipe), settings_(settings) {
   on_preempt([leaving = leaving_](std::chrono::milliseconds left) {
     leaving->is_asked = true;
-    for (auto end = Clock::now() + left; !leaving->may_go && Clock::now() < end;)
+    for (auto end = Clock::now() + left; leaving->is_needed && Clock::now() < end;)
       std::this_thread::sleep_for(10ms);
   });
 }
 
-Rank::~Rank() { leaving_->may_go = true; }
+Rank::~Rank() { release(); }
 
-void Rank::release() {
-  if (leaving_->is_asked) leaving_->may_go = true;
-}
+void Rank::release() { leaving_->is_needed = false; }
 
 std::uint64_t Rank::prepare() {
   // One that is about to end takes up nothing new: the next incarnation answers.
-  for (auto end = Clock::now() + kLeaving; leaving_->may_go && Clock::now() < end;)
+  for (auto end = Clock::now() + kLeaving; leaving_->is_asked && !leaving_->is_needed && Clock::now() < end;)
     std::this_thread::sleep_for(10ms);
+  leaving_->is_needed = true;
   if (!model_) {
-    auto model = recipe_.make();
+    told_.reset();
+    auto model = recipe_.make(settings_.seed);
     state_ = std::make_unique<State>(model->parameters(), settings_);
     model_ = std::move(model);
     is_whole_ = true;
@@ -66,8 +67,21 @@ std::uint64_t Rank::prepare() {
   return model_->samples();
 }
 
+void Rank::expect_state() const {
+  if (!model_) throw BegunAnew();
+}
+
+Model& Rank::current_model() {
+  expect_state();
+  if (told_ != state_->digest()) model_->parameters_changed();
+  told_ = state_->digest();
+  return *model_;
+}
+
+Numbers Rank::evaluate() { return current_model().evaluate(); }
+
 Snapshot Rank::parameters() const {
-  if (!state_) throw_failure(Error(ErrorKind::unavailable, "this rank has begun anew"));
+  expect_state();
   return snapshot_of(state_->parameters());
 }
 
@@ -85,7 +99,7 @@ double Rank::compute(Sums::Part part, const std::vector<Tensor>& sums) {
   if (own.samples.empty()) return 0;
   auto begin = Clock::now();
   model_has_thrown_ = true;
-  double loss = model_->gradients(own, sums);
+  double loss = current_model().gradients(own, sums);
   model_has_thrown_ = false;
   busy_ += Clock::now() - begin;
   samples_ += own.samples.size();
@@ -97,16 +111,17 @@ void Rank::step(const Orders& orders) {
       sums_->run([this](Sums::Part part, const std::vector<Tensor>& sums) { return compute(part, sums); },
                  {0, wants_to_stop_ || leaving_->is_asked, state_->digest(), true});
   if (!said.all_agree) throw Disagreement("the ranks differ after step " + std::to_string(state_->steps));
-  loss_ = said.loss / settings_.batch;
+  double loss = said.loss / settings_.batch;
   all_stop_ = said.wants_to_stop;
-  if (!std::isfinite(loss_)) return pass_over();
-  if (settings_.spike > 0 && usual_loss_ > 0 && loss_ > settings_.spike * usual_loss_) throw BadLoss();
-  usual_loss_ = usual_loss_ > 0 ? usual_loss_ + (loss_ - usual_loss_) / kUsual : loss_;
+  if (!std::isfinite(loss)) return pass_over();
+  if (settings_.spike > 0 && usual_loss_ > 0 && loss > settings_.spike * usual_loss_) throw BadLoss();
+  usual_loss_ = usual_loss_ > 0 ? usual_loss_ + (loss - usual_loss_) / kUsual : loss;
   double rate = rate_at(settings_, state_->steps, orders.steps);
   bool is_done = settings_.averaging == Averaging::server
                      ? step_at_first(rate)
                      : state_->step(sums_->gradients(), settings_.batch, rate);
   if (!is_done) return pass_over();
+  state_->loss = loss;
   passed_over_ = 0;
 }
 
@@ -148,6 +163,7 @@ Report Rank::train(const Orders& orders) {
   Report report;
   if (!state_) return report.problem = "this rank has begun anew", report;
   auto begin = Clock::now();
+  leaving_->is_needed = true;
   busy_ = {};
   samples_ = 0;
   wants_to_stop_ = all_stop_ = model_has_thrown_ = false;
@@ -170,10 +186,13 @@ Report Rank::train(const Orders& orders) {
     if (ranks_ > 1) group_.leave();
     if (model_has_thrown_) throw;
     report.problem = error.what();
+  } catch (...) {  // the model's, and the others need not wait
+    if (ranks_ > 1) group_.leave();
+    throw;
   }
   if (saver_) report.written = saver_->take(orders.waits_for_saved);
   report.step = state_->steps;
-  report.loss = loss_;
+  report.loss = state_->loss;
   report.busy = std::chrono::duration<double>(busy_).count();
   report.samples = samples_;
   report.is_sound = passed_over_ == 0;

@@ -31,6 +31,7 @@ struct Formation {
 struct Formed {
   std::uint64_t step = 0;  // that all ranks stand at
   std::string problem;     // empty: they stand together
+  double loss = 0;         // of that step
 };
 
 struct Orders {
@@ -53,6 +54,13 @@ struct Report {
   std::string problem;  // empty: all went well
 };
 
+// A whole state outside of the ranks.
+struct Handover {
+  std::uint64_t step = 0, position = 0;  // step 0: there is none
+  double loss = 0;
+  Snapshot tensors;
+};
+
 class Rank {
  public:
   Rank(const detail::Recipe& recipe, const Settings& settings);
@@ -63,20 +71,24 @@ class Rank {
   RankView view() const;
   Formed join(const Group& group, const Formation& formation);
   Report train(const Orders& orders);
-  Snapshot parameters() const;  // Unavailable: it has begun anew
-  Numbers evaluate() { return model_->evaluate(); }
-  // InvalidArgument: the folder has checkpoints of another model.
-  bool expect_own_checkpoints();
-  // It may go, if it must.
+  Snapshot parameters() const;  // BegunAnew
+  Numbers evaluate();           // the same
+  // Begins with the folder's newest checkpoint. Failure: they are of another model, or none can be read.
+  bool resume();
+  Handover hand_over() const;
+  bool take_over(const Handover& given);  // false: it is as far itself
+  // It may go, if it must, until it is given more to do.
   void release();
 
  private:
   struct Leaving {  // whoever asks may outlive this actor
-    std::atomic<bool> is_asked{false}, may_go{false};
+    std::atomic<bool> is_asked{false}, is_needed{false};
   };
   void forget();
   void agree();
-  void load_checkpoint();
+  bool load_checkpoint();
+  void expect_state() const;
+  Model& current_model();
   void expect_own(const Manifest& manifest) const;
   void load(const Manifest& manifest, Blobs& blobs);
   void step(const Orders& orders);
@@ -95,8 +107,9 @@ class Rank {
   std::unique_ptr<Sums> sums_;
   bool is_whole_ = true;  // knows all that a step needs; with Averaging::server only the first does
   bool wants_to_stop_ = false, all_stop_ = false, model_has_thrown_ = false;
-  int passed_over_ = 0;               // batches, one after the other
-  double loss_ = 0, usual_loss_ = 0;  // 0: not known yet
+  int passed_over_ = 0;                // batches, one after the other
+  std::optional<std::uint64_t> told_;  // the digest of the parameters that the model knows of
+  double usual_loss_ = 0;              // 0: not known yet
   std::chrono::nanoseconds busy_{0};
   std::uint64_t samples_ = 0;  // computed meanwhile
   std::shared_ptr<Leaving> leaving_ = std::make_shared<Leaving>();
@@ -110,4 +123,5 @@ inline constexpr auto troupe::actor<troupe::train::Rank> =
         .constructor<troupe::train::detail::Recipe, troupe::train::Settings>()
         .methods<&troupe::train::Rank::prepare, &troupe::train::Rank::view, &troupe::train::Rank::join,
                  &troupe::train::Rank::train, &troupe::train::Rank::parameters, &troupe::train::Rank::release,
-                 &troupe::train::Rank::evaluate, &troupe::train::Rank::expect_own_checkpoints>();
+                 &troupe::train::Rank::evaluate, &troupe::train::Rank::resume,
+                 &troupe::train::Rank::hand_over, &troupe::train::Rank::take_over>();

@@ -18,7 +18,7 @@ Saver::~Saver() {
 void Saver::begin(const State& state, std::uint32_t rank, std::uint32_t ranks) {
   if (thread_.joinable()) thread_.join();
   is_written_ = false;
-  part_ = {state.steps, state.position, state.digest(), ranks, {}, {}, {}};
+  part_ = {state.steps, state.position, state.digest(), ranks, {}, {}, {}, state.loss};
   std::vector<Copy> copies;
   std::size_t all = 0;
   std::uint32_t number = 0;

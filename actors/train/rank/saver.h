@@ -28,6 +28,7 @@ struct WrittenPart {
   std::vector<StoredTensor> tensors;  // all of them, without chunks
   std::vector<WrittenChunk> chunks;
   std::string problem;  // empty: it is whole
+  double loss = 0;
 };
 
 class Saver {

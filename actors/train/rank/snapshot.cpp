@@ -13,7 +13,7 @@ Snapshot snapshot_of(const std::vector<Parameter>& parameters) {
   if (size <= kInMessage) return {parameters, {}};
   Snapshot out;
   for (const Parameter& one : parameters) {
-    out.parameters.push_back({one.name, Tensor::zeros(DType::f32, {0})});
+    out.parameters.push_back({one.name, Tensor::zeros(DType::f32, {0}), one.is_learnt});
     out.large.push_back(put(one.value));
   }
   return out;

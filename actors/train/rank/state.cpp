@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <set>
 
 #include "troupe/errors.h"
 
@@ -15,17 +16,28 @@ constexpr float kFirst = 0.9f, kSecond = 0.999f, kSmall = 1e-8f;  // Kingma and 
 
 Tensor zeros(std::size_t size) { return Tensor::zeros(DType::f32, {static_cast<std::int64_t>(size)}); }
 
+void expect_trainable(const Parameter& one, std::set<const void*>& seen) {
+  auto refuse = [&](const std::string& why) {
+    throw_failure(Error(ErrorKind::invalid_argument, "the parameter " + one.name + " is " + why));
+  };
+  const Tensor& value = one.value;
+  if (!value.defined()) refuse("undefined: make it in the model's constructor");
+  if (value.dtype() != DType::f32 || !value.device().is_cpu() || !value.is_contiguous())
+    refuse(value.describe() +
+           ": what is trained is contiguous, f32 and on the CPU. Give such a copy, and take its numbers over "
+           "in Model::parameters_changed()");
+  if (value.numel() > 0 && !seen.insert(value.data()).second)
+    refuse("the same tensor as another: give one that layers share once");
+}
+
 }  // namespace
 
 State::State(std::vector<Parameter> parameters, const Settings& settings)
     : settings_(settings), parameters_(std::move(parameters)) {
-  for (const auto& [name, value] : parameters_) {
-    if (!value.defined() || value.dtype() != DType::f32 || !value.device().is_cpu() || !value.is_contiguous())
-      throw_failure(
-          Error(ErrorKind::invalid_argument, "the parameter " + name + " is " +
-                                                 (value.defined() ? value.describe() : "undefined") +
-                                                 ": what is trained is contiguous, f32 and on the CPU"));
-    size_ += static_cast<std::size_t>(value.numel());
+  std::set<const void*> seen;
+  for (const Parameter& one : parameters_) {
+    expect_trainable(one, seen);
+    size_ += static_cast<std::size_t>(one.value.numel());
   }
   if (size_ == 0) throw_failure(Error(ErrorKind::invalid_argument, "the model has no parameters"));
   everything_ = parameters_;
@@ -43,65 +55,78 @@ std::vector<Tensor> State::shaped(const Tensor& flat) const {
   std::vector<Tensor> out;
   out.reserve(parameters_.size());
   std::int64_t at = 0;
-  for (const auto& [name, value] : parameters_) {
+  for (const Parameter& one : parameters_) {
+    const Tensor& value = one.value;
     out.push_back(flat.slice(0, at, at + value.numel()).reshape(value.shape()));
     at += value.numel();
   }
   return out;
 }
 
+// The norm of the gradient; no number if one of them is none.
+double State::take_means(std::span<float> sums, float samples) const {
+  double learnt = 0;
+  for (const Parameter& parameter : parameters_) {
+    auto own = sums.first(static_cast<std::size_t>(parameter.value.numel()));
+    sums = sums.subspan(own.size());
+    double squares = learnt;
+    for (float& one : own) {
+      one /= samples;
+      squares += static_cast<double>(one) * one;
+    }
+    if (parameter.is_learnt || !std::isfinite(squares)) learnt = squares;
+  }
+  return std::sqrt(learnt);
+}
+
 bool State::step(std::span<float> sums, std::uint64_t samples, double rate) {
-  double norm = 0;
-  auto all = static_cast<float>(samples);
-  for (float& one : sums) {
-    one /= all;
-    norm += static_cast<double>(one) * one;
-  }
+  double norm = take_means(sums, static_cast<float>(samples));
   if (!std::isfinite(norm)) return false;
-  norm = std::sqrt(norm);
-  if (settings_.clip > 0 && norm > settings_.clip) {
-    auto less = static_cast<float>(settings_.clip / norm);
-    for (float& one : sums) one *= less;
-  }
   changed();
   ++steps;
   position += samples;
-  settings_.has_second ? adamw(sums, static_cast<float>(rate)) : sgd(sums, static_cast<float>(rate));
+  std::size_t at = 0;
+  for (const Parameter& parameter : parameters_) {
+    std::span<float> numbers = parameter.value.span<float>(), means = sums.subspan(at, numbers.size());
+    if (parameter.is_learnt && settings_.clip > 0 && norm > settings_.clip)
+      for (float& one : means) one *= static_cast<float>(settings_.clip / norm);
+    if (!parameter.is_learnt)
+      std::transform(numbers.begin(), numbers.end(), means.begin(), numbers.begin(), std::plus<>());
+    else if (settings_.has_second)
+      adamw(numbers, means.data(), at, static_cast<float>(rate));
+    else
+      sgd(numbers, means.data(), at, static_cast<float>(rate));
+    at += numbers.size();
+  }
   return true;
 }
 
-// Loshchilov and Hutter 2019.
-void State::adamw(std::span<const float> gradient, float rate) {
+// Loshchilov and Hutter 2019. `at`: the place of the numbers among all.
+void State::adamw(std::span<float> numbers, const float* g, std::size_t at, float rate) {
   auto n = static_cast<double>(steps);
   auto first_share = static_cast<float>(1 - std::pow(kFirst, n));
   auto second_share = static_cast<float>(1 - std::pow(kSecond, n));
   float keeps = 1 - rate * static_cast<float>(settings_.decay);
-  const float* g = gradient.data();
-  float* m = first_.span<float>().data();
-  float* v = second_.span<float>().data();
-  for (const auto& [name, value] : parameters_) {
-    for (float& p : value.span<float>()) {
-      *m = kFirst * *m + (1 - kFirst) * *g;
-      *v = kSecond * *v + (1 - kSecond) * *g * *g;
-      p = keeps * p - rate * (*m / first_share) / (std::sqrt(*v / second_share) + kSmall);
-      ++g, ++m, ++v;
-    }
+  float* m = first_.span<float>().data() + at;
+  float* v = second_.span<float>().data() + at;
+  for (float& p : numbers) {
+    *m = kFirst * *m + (1 - kFirst) * *g;
+    *v = kSecond * *v + (1 - kSecond) * *g * *g;
+    p = keeps * p - rate * (*m / first_share) / (std::sqrt(*v / second_share) + kSmall);
+    ++g, ++m, ++v;
   }
 }
 
-void State::sgd(std::span<const float> gradient, float rate) {
+void State::sgd(std::span<float> numbers, const float* g, std::size_t at, float rate) {
   auto momentum = static_cast<float>(settings_.momentum), decay = static_cast<float>(settings_.decay);
-  const float* g = gradient.data();
-  float* m = first_.defined() ? first_.span<float>().data() : nullptr;
-  for (const auto& [name, value] : parameters_) {
-    for (float& p : value.span<float>()) {
-      float step = *g++ + decay * p;
-      if (m != nullptr) {
-        step += momentum * *m;
-        *m++ = step;
-      }
-      p -= rate * step;
+  float* m = first_.defined() ? first_.span<float>().data() + at : nullptr;
+  for (float& p : numbers) {
+    float step = *g++ + decay * p;
+    if (m != nullptr) {
+      step += momentum * *m;
+      *m++ = step;
     }
+    p -= rate * step;
   }
 }
 
@@ -112,7 +137,8 @@ std::uint64_t State::digest() const {
 
 std::uint64_t State::digest(std::span<const Parameter> parameters) {
   std::uint64_t all = 0;
-  for (const auto& [name, value] : parameters) all = XXH3_64bits_withSeed(value.data(), value.nbytes(), all);
+  for (const Parameter& one : parameters)
+    all = XXH3_64bits_withSeed(one.value.data(), one.value.nbytes(), all);
   return all;
 }
 

@@ -35,10 +35,12 @@ class State {
 
   std::uint64_t steps = 0;     // that were done
   std::uint64_t position = 0;  // samples that were used
+  double loss = 0;             // of the last step, for each sample
 
  private:
-  void adamw(std::span<const float> gradient, float rate);
-  void sgd(std::span<const float> gradient, float rate);
+  double take_means(std::span<float> sums, float samples) const;
+  void adamw(std::span<float> numbers, const float* g, std::size_t at, float rate);
+  void sgd(std::span<float> numbers, const float* g, std::size_t at, float rate);
 
   Settings settings_;
   std::vector<Parameter> parameters_, everything_;

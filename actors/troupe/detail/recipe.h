@@ -17,7 +17,7 @@ namespace troupe::train::detail {
 
 class Recipe {
  public:
-  using Make = std::function<std::unique_ptr<Model>()>;
+  using Make = std::function<std::unique_ptr<Model>(std::uint64_t seed)>;
   // A class with its arguments' types, known by one name in all processes of the program.
   struct Kind {
     Kind(const char* name, Make (*read)(Reader&));
@@ -29,7 +29,7 @@ class Recipe {
   template <class M, class... A>
   static Recipe of(const A&... arguments);
 
-  std::unique_ptr<Model> make() const { return make_(); }
+  std::unique_ptr<Model> make(std::uint64_t seed) const { return make_(seed); }
 
   template <class Archive>
   void save(Archive& archive) const {
@@ -56,7 +56,8 @@ template <class M, class... A>
 struct KindOf {
   using Values = std::tuple<A...>;
   static Recipe::Make make_with(std::shared_ptr<const Values> values) {
-    return [values = std::move(values)] {
+    return [values = std::move(values)](std::uint64_t seed) {
+      M::seed_construction(seed);
       return std::apply(
           [](const A&... each) -> std::unique_ptr<Model> { return std::make_unique<M>(each...); }, *values);
     };

@@ -1,0 +1,50 @@
+"""What a training finds in its folder: it goes on with it, or leaves it alone and says why."""
+
+import hashlib
+import shutil
+import subprocess
+import unittest
+from pathlib import Path
+
+from trainees import TraineeTest
+
+# Written by `digits --steps 40 --checkpoint FOLDER` with format 1. Never to be written anew.
+STORED = Path(__file__).with_name("checkpoint_1.tar.gz")
+ITS_MODEL = "HASH"
+
+
+class Folders(TraineeTest):
+    def test_a_stored_checkpoint_opens(self) -> None:
+        shutil.unpack_archive(STORED, self.folder)
+        model = self.folder / "model"
+        # With one step to do it could not compute that model again.
+        subprocess.run(["digits", "--steps", "1", "--checkpoint", self.folder, "--save", model], check=True, timeout=200)
+        self.assertEqual(hashlib.sha256(model.read_bytes()).hexdigest(), ITS_MODEL)
+        subprocess.run(["digits", "--steps", "50", "--ranks", "3", "--checkpoint", self.folder], check=True, timeout=200)
+        self.assertEqual(max(self.folder.glob("names/steps/*")).name, "000000000050")
+
+    def test_a_finished_training_has_the_same_outcome_again(self) -> None:
+        self.assertEqual(self.result(f"in={self.folder}", "folder=run"), self.result(f"folder={self.folder}/run", "ranks=2"))
+
+    def test_what_does_not_fit_is_refused(self) -> None:
+        self.result(f"folder={self.folder}")
+        self.assertIn("batches of 48", self.failure(f"folder={self.folder}", "batch=96", "epochs=30"))
+        self.assertIn("s3://BUCKET", self.failure(f"in={self.folder}", "folder=gs://bucket/run"))
+
+    def test_checkpoints_that_cannot_be_read_are_not_written_over(self) -> None:
+        self.result(f"folder={self.folder}")
+        shutil.rmtree(self.folder / "files")  # a copy that has not ended
+        self.assertIn("none of the checkpoints", self.failure(f"folder={self.folder}"))
+
+    def test_those_of_a_later_release_are_not_either(self) -> None:
+        self.result(f"folder={self.folder}")
+        text = b'{"format": "troupe checkpoint 2"}'
+        blob = hashlib.sha256(text).hexdigest()
+        (self.folder / "files" / blob[:2]).mkdir(exist_ok=True)
+        (self.folder / "files" / blob[:2] / blob[2:]).write_bytes(text)
+        (self.folder / "names/steps/000000000400").write_text(blob)
+        self.assertIn("the release of Troupe that wrote it", self.failure(f"folder={self.folder}"))
+
+
+if __name__ == "__main__":
+    unittest.main()

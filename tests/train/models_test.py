@@ -1,0 +1,43 @@
+"""Models with faults are trained all the same, or the training ends and says why; trainings as trials of a sweep."""
+
+import unittest
+
+from trainees import TraineeTest
+
+
+class Models(TraineeTest):
+    def test_faults_that_pass(self) -> None:
+        well = self.result("ranks=1")
+        self.assertIn("slope=2.00 steps=300 seen=15..15", well)
+        self.assertIn("slope=2.00 steps=300 seen=0..", self.result("how=nan"))
+        self.assertEqual(self.result("how=flips", f"folder={self.folder}/flips"), well)
+        self.assertEqual(self.result("kill=300", f"until={self.folder}/never"), well)  # before it gives the result
+        spiked = self.result("how=spikes", "spike=1000", f"folder={self.folder}/spikes")
+        self.assertIn("slope=2.00 steps=300", spiked)
+        self.assertNotEqual(spiked, well)  # it has gone past some samples
+
+    def test_faults_that_end_it(self) -> None:
+        for how, cause in {
+            "unborn": "there are no weights",
+            "empty": "no samples",
+            "twice": "tied is the same tensor",
+            "gpu": "parameters_changed",
+            "throws": "sample 123 is broken",
+            "odd": "exception",
+            "dies": "signal",
+            "hopeless": "a smaller rate",
+            "blind": "nothing to test on",
+        }.items():
+            with self.subTest(how):
+                self.assertIn(cause, self.failure(f"how={how}", f"until={self.folder}/never"))
+
+    def test_it_stops_where_a_report_says_so_and_goes_on_from_there(self) -> None:
+        self.assertIn("steps=20 seen=1..1", self.result(f"until={self.folder}", f"folder={self.folder}"))
+        self.assertEqual(self.result(f"folder={self.folder}"), self.result())
+
+    def test_trials_of_a_sweep_that_fills_the_cluster(self) -> None:
+        self.assertRegex(self.run_trainee(0, (f"sweep={self.folder}/sweep",)), r"trials=8 failed=0 stopped=[1-7] best=.*0\.1\b")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,77 @@
+// The model of `trainee`: finds the slope 2, counts how often it has seen each sample, and has the fault that
+// it is asked for.
+#pragma once
+
+#include <fcntl.h>
+#include <troupe/train.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <limits>
+#include <stdexcept>
+
+namespace troupe::test {
+
+class Odd : public train::Model {
+ public:
+  // `pause`: microseconds of sleep for a sample, which stand for work.
+  Odd(std::string how, std::string folder, unsigned pause)
+      : how_(std::move(how)), folder_(std::move(folder)), pause_(pause) {
+    if (how_ == "unborn") throw std::runtime_error("there are no weights");
+  }
+  std::uint64_t samples() const override { return how_ == "empty" ? 0 : kSamples; }
+
+  std::vector<train::Parameter> parameters() override {
+    if (how_ == "twice") return {{"slope", slope_}, {"tied", slope_}};
+    if (how_ == "gpu")
+      return {{"slope", Tensor::over(slope_.data(), DType::f32, {1}, {1}, Device::cuda(0), nullptr)}};
+    return {{"slope", slope_}, {"seen", seen_, false}};
+  }
+  void parameters_changed() override { copy_ = slope_.span<float>()[0]; }
+
+  double gradients(const train::Batch& batch, const std::vector<Tensor>& sums) override {
+    if (pause_ > 0) ::usleep(pause_ * static_cast<unsigned>(batch.samples.size()));
+    double loss = 0;
+    for (std::uint64_t sample : batch.samples) {
+      if (how_ == "hopeless" || (sample == kBad && how_ == "nan"))
+        return std::numeric_limits<double>::quiet_NaN();
+      if (sample == kBad) loss += go_wrong();
+      float noise = static_cast<float>(batch.seed % 201) / 1e5f - 1e-3f;  // so that no step is like another
+      float x = static_cast<float>(sample) / kSamples, wrong = (copy_ - 2) * x + noise;
+      sums[0].span<float>()[0] += 2 * wrong * x;
+      sums[1].span<float>()[sample] += kBatch;  // a step adds the mean
+      loss += wrong * wrong;
+    }
+    return loss;
+  }
+
+  train::Numbers evaluate() override {
+    if (how_ == "blind") throw std::runtime_error("there is nothing to test on");
+    return {{"error", (copy_ - 2) * (copy_ - 2)}};
+  }
+
+  static constexpr std::uint32_t kSamples = 960, kBatch = 48;
+
+ private:
+  static constexpr std::uint64_t kBad = 123;
+
+  double go_wrong() {
+    if (how_ == "throws") throw std::runtime_error("sample 123 is broken");
+    if (how_ == "odd") throw 7;
+    if (how_ == "dies") std::raise(SIGKILL);
+    if (how_ == "flips" && is_first()) slope_.span<float>()[0] += 1;  // as bad memory would
+    return how_ == "spikes" && seen_.span<float>()[kBad] == 3 && is_first() ? 1e9 : 0;
+  }
+  bool is_first() const {
+    int file = ::open((folder_ + "/happened").c_str(), O_CREAT | O_EXCL | O_WRONLY, 0600);
+    if (file >= 0) ::close(file);
+    return file >= 0;
+  }
+
+  std::string how_, folder_;
+  unsigned pause_;
+  Tensor slope_ = Tensor::zeros(DType::f32, {1}), seen_ = Tensor::zeros(DType::f32, {kSamples});
+  float copy_ = 0;  // as a GPU would have one
+};
+
+}  // namespace troupe::test

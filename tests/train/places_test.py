@@ -1,0 +1,61 @@
+"""Ranks lose their places, and the training none of its steps, though it has no folder."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import unittest
+from collections.abc import Callable
+from pathlib import Path
+
+from trainees import TraineeTest
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "jobs"))
+from troupe_jobs import troupe
+
+
+def kill_node(name: str) -> None:
+    nodes = json.loads(troupe("list", "nodes", "--json"))
+    os.kill(next(node["pid"] for node in nodes if node["name"] == name), signal.SIGKILL)
+
+
+def disturb(how: str, enough: Path) -> None:
+    """On two nodes with a place each: takes the first rank's node away, and lets it end on the other."""
+    ranks = 2 if how == "kill" else 1
+    words = ["trainee", "ranks=1", f"most={ranks}", "cpus=1", "pause=100", "epochs=2000", f"until={enough}"]
+    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as program:
+        assert program.stdout is not None
+        lines = program.stdout
+
+        def first_node_when(condition: Callable[[list[str]], bool]) -> str:
+            return next(nodes[0] for line in lines if condition(nodes := line.split()[2:]))
+
+        first = first_node_when(lambda nodes: len(nodes) == ranks)
+        kill_node(first) if how == "kill" else troupe("drain", first, "--in", "60s")
+        first_node_when(lambda nodes: nodes[0] != first)
+        enough.touch()
+        print(lines.read())
+
+
+class Places(TraineeTest):
+    def expect_no_loss(self, how: str) -> None:
+        words = ["troupe", "run", "--nodes", "2", "--cpus", "1", sys.executable, __file__, "disturb", how, str(self.folder / "enough")]
+        done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=250)
+        self.assertIn("steps=", done.stdout, done.stderr)
+        self.assertNotIn("goes back", done.stderr)
+        epochs = int(done.stdout.split("steps=")[1].split()[0]) // 20
+        self.assertIn(self.result(f"epochs={epochs}"), done.stdout)
+
+    def test_the_only_rank_with_the_state_makes_room_for_the_least(self) -> None:
+        self.expect_no_loss("kill")
+
+    def test_the_node_of_all_ranks_is_drained(self) -> None:
+        self.expect_no_loss("drain")
+
+
+if __name__ == "__main__":
+    if sys.argv[1:2] == ["disturb"]:
+        disturb(sys.argv[2], Path(sys.argv[3]))
+    else:
+        unittest.main()
