@@ -16,6 +16,7 @@
 #include "troupe/context.h"
 #include "troupe/errors.h"
 #include "troupe/gang.h"
+#include "troupe/metrics.h"
 #include "troupe/program.h"
 #include "troupe/runtime.h"
 
@@ -150,6 +151,7 @@ void JobRunner::attend() {
         leaving_->has_left = true;
         return;
       }
+      telemetry::tell_end("the command of job " + std::to_string(number_), how, status != 0 && !is_unwanted_);
       goes_on = insist([&] { return keeper.call<&JobKeeper::end>(number_, status, how, unix_now()).get(); });
     }
   } catch (const Failure& failure) {
@@ -162,7 +164,8 @@ void JobRunner::attend() {
 
 // The programs that it starts find there which places are theirs.
 std::vector<std::string> JobRunner::environment() const {
-  std::vector<std::string> all = {"TROUPE_NOTICE_MS=" + std::to_string(plan_.notice_ms)};
+  std::vector<std::string> all = {"TROUPE_NOTICE_MS=" + std::to_string(plan_.notice_ms),
+                                  "TROUPE_JOB=" + std::to_string(number_)};
   if (!plan_.gang.empty()) {
     all.push_back("TROUPE_GANG=" + plan_.gang);
     std::string places = "TROUPE_GANG_PLACES=" + std::to_string(plan_.nodes);

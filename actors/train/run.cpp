@@ -16,6 +16,7 @@
 #include "actors/train/saves.h"
 #include "troupe/errors.h"
 #include "troupe/gang.h"
+#include "troupe/metrics.h"
 
 namespace troupe::train {
 namespace {
@@ -36,7 +37,10 @@ class Run {
  public:
   Run(const detail::Recipe& recipe, const Settings& settings,
       const std::function<void(const Progress&)>& on_progress, const OnReport& on_report);
-  ~Run() { notice_->is_over = notice_->may_go = true; }
+  ~Run() {
+    notice_->is_over = notice_->may_go = true;
+    raise_alarm("slow_rank", "");
+  }
   Outcome go();
 
  private:
@@ -161,6 +165,7 @@ void Run::note() {
   for (const RankView& rank : progress_.ranks) seconds.push_back(rank.per_sample);
   auto slow = slowest_.look(seconds);
   progress_.slow = slow ? in_words(*slow, progress_.ranks[slow->rank]) : std::string();
+  raise_alarm("slow_rank", progress_.slow);
   is_shown_ = false;
 }
 

@@ -69,7 +69,7 @@ Result<pid_t> LocalProvider::start(const std::string& name, const NodeType& type
   if (!log || !null) return system_error(errno, "cannot write to " + folder);
   SpawnOptions spawn;
   spawn.executable = options_.executable;
-  spawn.arguments = node_arguments(name, type.resources);
+  spawn.arguments = node_arguments(name, type);
   spawn.arguments.insert(spawn.arguments.begin(), "troupe");
   spawn.arguments.insert(spawn.arguments.end(), {"--state", folder});
   if (options_.arguments) {

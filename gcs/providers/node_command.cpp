@@ -18,10 +18,10 @@ std::string amount(std::int64_t units) {
 
 }  // namespace
 
-std::vector<std::string> node_arguments(const std::string& name, const Resources& resources) {
+std::vector<std::string> node_arguments(const std::string& name, const NodeType& type) {
   std::vector<std::string> all = {"node", "--name", name};
   bool has_gpus = false;
-  for (const auto& [resource, units] : resources.all()) {
+  for (const auto& [resource, units] : type.resources.all()) {
     if (resource == "cpu") {
       all.insert(all.end(), {"--cpus", amount(units)});
     } else if (resource == "gpu") {
@@ -36,6 +36,8 @@ std::vector<std::string> node_arguments(const std::string& name, const Resources
     }
   }
   if (!has_gpus) all.insert(all.end(), {"--gpus", "0"});  // not what is found there
+  if (auto price = type.settings.find("price"); price != type.settings.end())
+    all.insert(all.end(), {"--price", price->second});
   return all;
 }
 

@@ -10,7 +10,7 @@
 namespace troupe::gcs {
 
 // "node --name NAME --cpus 4 …"
-std::vector<std::string> node_arguments(const std::string& name, const Resources& resources);
+std::vector<std::string> node_arguments(const std::string& name, const NodeType& type);
 
 // Seconds between the engine's word that a node must end, and its end.
 int notice_of(const NodeType& type);

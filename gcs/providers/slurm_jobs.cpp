@@ -81,7 +81,8 @@ std::vector<std::string> sbatch_command(const SlurmNode& node, const NodeType& t
     command.push_back("--mem=" + std::to_string((memory + kMebi - 1) / kMebi) + "M");
   if (type.resources.units("gpu") > 0) command.push_back("--gres=gpu:" + whole("gpu"));
   for (const auto& [setting, value] : type.settings)
-    if (setting != "notice") command.push_back(std::string("--").append(setting).append("=").append(value));
+    if (setting != "notice" && setting != "price")
+      command.push_back(std::string("--").append(setting).append("=").append(value));
   command.insert(command.end(), type.options.begin(), type.options.end());
   return command;
 }
@@ -90,7 +91,7 @@ std::vector<std::string> sbatch_command(const SlurmNode& node, const NodeType& t
 std::string batch_script(const SlurmNode& node, const NodeType& type) {
   std::string script =
       "#!/bin/sh\nexport TROUPE_HOME=" + quoted(node.home) + "\nexec " + quoted(node.executable);
-  for (const std::string& word : node_arguments(node.name, type.resources)) script += " " + quoted(word);
+  for (const std::string& word : node_arguments(node.name, type)) script += " " + quoted(word);
   return script + " --host " + quoted(node.host) + " --notice " + agents_notice(type) + "\n";
 }
 

@@ -10,6 +10,7 @@
 #include "troupe/context.h"
 #include "troupe/errors.h"
 #include "troupe/gang.h"
+#include "troupe/metrics.h"
 #include "troupe/order.h"
 #include "troupe/runtime.h"
 
@@ -34,6 +35,14 @@ struct BadLoss : std::runtime_error {
 constexpr auto kLeaving = 60s;
 constexpr int kMostInARow = 10;  // batches without a step
 constexpr double kUsual = 50;    // steps that the usual loss is the mean of
+
+// For the job that bears the cost: the submitted one, where there is one.
+void count_epochs(double epochs) {
+  const char* submitted = std::getenv("TROUPE_JOB");
+  counter("troupe_train_epochs_total", "Epochs that ranks have computed.",
+          {{"job_id", submitted != nullptr ? submitted : to_string(context().job())}})
+      .add(epochs);
+}
 
 }  // namespace
 
@@ -107,6 +116,7 @@ double Rank::compute(Sums::Part part, const std::vector<Tensor>& sums) {
 }
 
 void Rank::step(const Orders& orders) {
+  telemetry::Span stepping("step", "train");
   Said said =
       sums_->run([this](Sums::Part part, const std::vector<Tensor>& sums) { return compute(part, sums); },
                  {0, wants_to_stop_ || leaving_->is_asked, state_->digest(), true});
@@ -179,6 +189,7 @@ Report Rank::train(const Orders& orders) {
       wants_to_stop_ = rank_ == 0 && Clock::now() - begin >= std::chrono::milliseconds(orders.most_ms);
     }
     vote();
+    count_epochs(static_cast<double>(samples_) / static_cast<double>(model_->samples()));
   } catch (const std::exception& error) {
     report.is_bad = dynamic_cast<const BadLoss*>(&error) != nullptr;
     report.position = state_->position + settings_.batch;

@@ -67,7 +67,7 @@ std::string secret_manifest(const Cluster& cluster) {
 }
 
 std::string pod_manifest(const Cluster& cluster, const std::string& node, const NodeType& type) {
-  std::vector<std::string> words = node_arguments(node, type.resources);
+  std::vector<std::string> words = node_arguments(node, type);
   words.insert(words.end(), {"--head", cluster.head, "--host", "auto", "--notice", agents_notice(type)});
   words.insert(words.end(), type.options.begin(), type.options.end());
   json token = {{"name", "TROUPE_TOKEN"}};

@@ -30,8 +30,8 @@ gcs::Time milliseconds(const Section& section, const char* key, gcs::Time otherw
 
 template <class... Keys>
 void expect_type(const Section& section, Keys... of_engine) {
-  section.expect({"engine", "cpus", "gpus", "memory", "resources", "labels", "cost", "least", "most", "join",
-                  "options", of_engine...});
+  section.expect({"engine", "cpus", "gpus", "memory", "resources", "labels", "cost", "price", "least", "most",
+                  "join", "options", of_engine...});
 }
 
 void read_notice(const Section& section, gcs::NodeType& type) {
@@ -101,6 +101,8 @@ gcs::NodeType read_type(const std::string& name, const Section& section) {
   type.join = milliseconds(section, "join", type.join);
   constexpr double kGpu = 20;  // CPUs that cost as much
   type.cost = section.number("cost", type.resources.amount("cpu") + kGpu * type.resources.amount("gpu"));
+  if (!(section.number("price", 0) >= 0)) section.fail("price is what an hour costs", section.node("price"));
+  if (section.has("price")) type.settings["price"] = std::to_string(section.number("price", 0));
   if (!(type.cost > 0)) section.fail("cost is a number above 0", section.node("cost"));
   type.options = read_options(section);
   return type;
