@@ -9,6 +9,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <memory>
 #include <random>
 #include <stdexcept>
@@ -63,6 +64,7 @@ struct Answers {
   double per_second = 0;          // of those that were served
   double p50_us = 0, p99_us = 0;  // of all
   double lost = 0;                // requests without any answer
+  double refused = 0;             // with an error
 };
 
 double microseconds(const char* text) {
@@ -97,7 +99,8 @@ Answers ask(const Place& place, const std::string& address, int connections, int
   double requests = std::atof(after("Requests/sec:"));
   double refused = std::atof(after("Non-2xx or 3xx responses:")) / std::atof(kSeconds);
   if (requests == 0) throw std::runtime_error("wrk had no answers:\n" + all);
-  Answers out{requests - refused, microseconds(after("50%")), microseconds(after("99%")), 0};
+  Answers out{requests - refused, microseconds(after("50%")), microseconds(after("99%")), 0,
+              std::atof(after("Non-2xx or 3xx responses:"))};
   double connect = 0, read = 0, write = 0, timeout = 0;
   if (std::sscanf(after("Socket errors:"), " connect %lf, read %lf, write %lf, timeout %lf", &connect, &read,
                   &write, &timeout) == 4)
@@ -115,11 +118,14 @@ serve::GatewayOptions any_port() {
 class Served {
  public:
   explicit Served(const serve::Deployment& deployment) : gateway_(any_port()) {
-    gateway_.apply({1, {deployment}});
-    while (!gateway_.view().deployments[0].is_live || gateway_.view().address.empty()) {
-      if (const auto& failure = gateway_.view().deployments[0].failure; !failure.empty())
-        throw std::runtime_error(failure);
-      std::this_thread::sleep_for(1ms);
+    if (std::string failure = change(deployment); !failure.empty()) throw std::runtime_error(failure);
+  }
+  // Returns when it answers; or why it will not.
+  std::string change(const serve::Deployment& deployment) {
+    for (++generation_;; std::this_thread::sleep_for(1ms)) {
+      serve::GatewayView view = gateway_.apply({generation_, {deployment}});
+      if (!view.deployments[0].failure.empty() || (view.deployments[0].is_live && !view.address.empty()))
+        return view.deployments[0].failure;
     }
   }
   std::string address(const std::string& model) const {
@@ -128,6 +134,7 @@ class Served {
 
  private:
   serve::Gateway gateway_;
+  std::uint64_t generation_ = 0;
 };
 
 Answers served(std::vector<std::size_t> sizes, serve::Deployment deployment, int connections, int pause = 0) {
@@ -204,6 +211,50 @@ serve::Deployment batches(std::int64_t rows) {
   return out;
 }
 
+double failures_while_it_changes() {
+  Place place;
+  Blobs blobs;
+  auto push = [&] {
+    auto version = serve::Registry(blobs).push("bench", place.path("network"), {});
+    return serve::VersionShare{version.record, version.number, 100};
+  };
+  std::vector<serve::VersionShare> versions;
+  for (std::size_t width : {500, 501}) {
+    network({64, width, 10}).save(place.path("network"));
+    versions.push_back(push());
+  }
+  fs::resize_file(place.path("network"), 1000);
+  serve::VersionShare broken = push();
+  serve::Deployment deployment = batches(8);
+  deployment.name = "bench";
+  deployment.versions = {versions[0]};
+  Served gateway(deployment);
+  auto change = [&](std::vector<serve::VersionShare> to) {
+    std::this_thread::sleep_for(50ms);
+    deployment.versions = std::move(to);
+    if (gateway.change(deployment).empty() == (deployment.versions[0] == broken))
+      throw std::runtime_error("an update has ended otherwise than it should");
+  };
+  auto changes = std::async(std::launch::async, [&] {
+    for (std::uint32_t n = 1; n <= 20; ++n) {
+      change({versions[n % 2]});
+      if (n % 2 != 0) continue;
+      deployment.replicas = 1 + n % 3;
+      change(deployment.versions);
+      change(n % 4 == 0 ? std::vector{broken}
+                        : std::vector<serve::VersionShare>{{versions[0].record, 1, 100 - n},
+                                                           {versions[1].record, 2, n}});
+    }
+  });
+  double failures = 0;
+  while (changes.wait_for(0s) != std::future_status::ready) {
+    Answers answers = ask(place, gateway.address("bench"), 32);
+    failures += answers.lost + answers.refused;
+  }
+  changes.get();
+  return failures;
+}
+
 serve::Deployment with_queue() {
   serve::Deployment out = batches(1);
   out.queue = 8;
@@ -247,6 +298,9 @@ std::vector<Case> serve_cases() {
       each(
           "serve_refusals", "µs", "the median answer there: most say that there is no room",
           [] { return served(kLarge, with_queue(), 40, 1).p50_us; }, nullptr),
+      each("serve_rollout", "",
+           "failed requests in 20 updates, 5 that fail, 10 changes of scale, 5 moves of a canary",
+           failures_while_it_changes, nullptr),
       each(
           "serve_kills", "", "requests without an answer while 20 replicas are killed",
           [] { return served_by_mortals().lost; }, nullptr),

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <cstring>
 
 namespace troupe::serve {
 namespace {
@@ -15,9 +14,11 @@ struct Job {
   std::size_t count, inputs, outputs;
   const float *weights, *biases;
   float* to;
+  float least;  // of a result: ReLU costs nothing while the sums are in registers
 };
 
 using Wide = float __attribute__((vector_size(32)));  // what a register holds
+using Unaligned = float __attribute__((vector_size(32), aligned(4), may_alias));
 constexpr std::size_t kWide = sizeof(Wide) / sizeof(float);
 
 // The sums stay in registers, if the loops below are unrolled. They go over the inputs in their order, so
@@ -28,7 +29,7 @@ template <std::size_t Rows, std::size_t Panels>
   Wide sums[Rows][kParts];
 #pragma GCC unroll 16
   for (std::size_t p = 0; p < kParts; ++p) {
-    std::memcpy(&sums[0][p], job.biases + panel * kPanel + p * kWide, sizeof(Wide));
+    sums[0][p] = *reinterpret_cast<const Unaligned*>(job.biases + panel * kPanel + p * kWide);
 #pragma GCC unroll 16
     for (std::size_t r = 1; r < Rows; ++r) sums[r][p] = sums[0][p];
   }
@@ -40,8 +41,8 @@ template <std::size_t Rows, std::size_t Panels>
     Wide parts[kParts];
 #pragma GCC unroll 16
     for (std::size_t p = 0; p < kParts; ++p)
-      std::memcpy(&parts[p], weights + (p * kWide / kPanel * job.inputs + i) * kPanel + p * kWide % kPanel,
-                  sizeof(Wide));
+      parts[p] = *reinterpret_cast<const Unaligned*>(
+          weights + (p * kWide / kPanel * job.inputs + i) * kPanel + p * kWide % kPanel);
 #pragma GCC unroll 16
     for (std::size_t r = 0; r < Rows; ++r) {
 #pragma GCC unroll 16
@@ -53,9 +54,12 @@ template <std::size_t Rows, std::size_t Panels>
 #pragma GCC unroll 16
     for (std::size_t p = 0; p < kParts; ++p) {
       std::size_t first = panel * kPanel + p * kWide;
-      if (first < job.outputs)
-        std::memcpy(job.to + (row + r) * job.outputs + first, &sums[r][p],
-                    std::min(kWide, job.outputs - first) * sizeof(float));
+      Wide result = sums[r][p] < job.least ? Wide{} + job.least : sums[r][p];
+      float* to = job.to + (row + r) * job.outputs;
+      if (first + kWide <= job.outputs)
+        *reinterpret_cast<Unaligned*>(to + first) = result;
+      else
+        for (std::size_t i = first; i < job.outputs; ++i) to[i] = result[i - first];
     }
   }
 }
@@ -78,6 +82,10 @@ template <std::size_t Rows>
     for (; panel + 2 <= panels; panel += 2) tile<1, 2>(job, 0, panel);
   for (; panel < panels; ++panel) {
     std::size_t row = 0;
+    // Fewer than four rows wait for their own additions: 32 are two fours and four sixes.
+    for (; job.count - row > kTile && (job.count - row) % kTile != 0 && (job.count - row) % kTile < 4;
+         row += 4)
+      tile<4, 1>(job, row, panel);
     for (; row + kTile <= job.count; row += kTile) tile<kTile, 1>(job, row, panel);
     last_rows<kTile - 1>(job, row, panel);
   }
@@ -99,9 +107,7 @@ Multiply best() {
 void activate(float* row, std::size_t size, Activation how) {
   switch (how) {
     case Activation::none:
-      break;
     case Activation::relu:
-      for (std::size_t i = 0; i < size; ++i) row[i] = std::max(row[i], 0.0F);
       break;
     case Activation::tanh:
       for (std::size_t i = 0; i < size; ++i) row[i] = std::tanh(row[i]);
@@ -122,17 +128,18 @@ void activate(float* row, std::size_t size, Activation how) {
 PackedLayer::PackedLayer(const DenseLayer& layer)
     : inputs_(layer.inputs), outputs_(layer.outputs), activation_(layer.activation) {
   std::size_t panels = (outputs_ + kPanel - 1) / kPanel;
-  weights_.resize(panels * inputs_ * kPanel);
+  weights_.resize(panels * inputs_);
   biases_.resize(panels * kPanel);
   std::copy(layer.biases.begin(), layer.biases.end(), biases_.begin());
   for (std::size_t i = 0; i < inputs_; ++i)
     for (std::size_t o = 0; o < outputs_; ++o)
-      weights_[(o / kPanel * inputs_ + i) * kPanel + o % kPanel] = layer.weights[i * outputs_ + o];
+      weights_[o / kPanel * inputs_ + i].weights[o % kPanel] = layer.weights[i * outputs_ + o];
 }
 
 void PackedLayer::compute(const float* rows, std::size_t count, float* to) const {
   static const Multiply fastest = best();
-  fastest({rows, count, inputs_, outputs_, weights_.data(), biases_.data(), to});
+  fastest({rows, count, inputs_, outputs_, reinterpret_cast<const float*>(weights_.data()), biases_.data(),
+           to, activation_ == Activation::relu ? 0 : -HUGE_VALF});
   for (std::size_t row = 0; row < count; ++row) activate(to + row * outputs_, outputs_, activation_);
 }
 

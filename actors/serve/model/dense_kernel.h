@@ -18,10 +18,13 @@ class PackedLayer {
   void compute(const float* rows, std::size_t count, float* to) const;
 
  private:
+  struct alignas(64) CacheLine {
+    float weights[16];
+  };
   std::size_t inputs_, outputs_;
   Activation activation_;
-  std::vector<float> weights_;  // for each 16 outputs those of the first input, of the second, …
-  std::vector<float> biases_;   // padded to 16
+  std::vector<CacheLine> weights_;  // for each 16 outputs those of the first input, of the second, …
+  std::vector<float> biases_;       // padded to 16
 };
 
 }  // namespace troupe::serve
