@@ -1,6 +1,7 @@
 #include "runtime/process/reports.h"
 
 #include <cstdlib>
+#include <ctime>
 #include <string_view>
 
 #include "runtime/call/meter.h"
@@ -11,6 +12,16 @@ namespace {
 bool variable_is(const char* name, std::string_view value) {
   const char* given = std::getenv(name);
   return given != nullptr && given == value;
+}
+
+// In whole milliseconds: a process that idles has seldom news. One that works has, also inside of one long
+// call, and so hears when a timeline is wanted.
+void count_processor_time() {
+  static telemetry::Series& seconds = **find_series(telemetry::Kind::counter, "troupe_cpu_seconds_total",
+                                                    "Processor time of programs and workers.");
+  static std::clock_t counted = 0;
+  std::clock_t now = std::clock() / (CLOCKS_PER_SEC / 1000);
+  seconds.add(static_cast<double>(now - std::exchange(counted, now)) / 1000);
 }
 
 }  // namespace
@@ -26,7 +37,11 @@ std::unique_ptr<telemetry::Reporter> report_through(Executor& loop, ControlPlane
         plane.sessions()};
   };
   return std::make_unique<telemetry::Reporter>(
-      loop, head, [](telemetry::Report&) { CallMeter::update_series(); },
+      loop, head,
+      [](telemetry::Report&) {
+        CallMeter::update_series();
+        count_processor_time();
+      },
       variable_is("TROUPE_TIMELINE", "1"));
 }
 
