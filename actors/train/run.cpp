@@ -128,7 +128,7 @@ bool Run::end_stretch() {
 }
 
 void Run::go_back(const Report& report) {
-  if (!std::exchange(formation_.goes_back, true) && ++setbacks_ > kMostSetbacks)
+  if (!std::exchange(formation_.goes_back, true) && ++setbacks_ >= kMostSetbacks)
     throw_failure(Error(ErrorKind::unavailable, "the training has gone back " +
                                                     std::to_string(kMostSetbacks) + " times, as " +
                                                     report.problem + ": a smaller rate may help, or clip()"));

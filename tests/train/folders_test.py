@@ -10,7 +10,7 @@ from trainees import TraineeTest
 
 # Written by `digits --steps 40 --checkpoint FOLDER` with format 1. Never to be written anew.
 STORED = Path(__file__).with_name("checkpoint_1.tar.gz")
-ITS_MODEL = "HASH"
+ITS_MODEL = "2c45a1a6f97f429d3748af56a69843034cf07dacd93805ecc4a258574bef4127"
 
 
 class Folders(TraineeTest):

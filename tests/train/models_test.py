@@ -24,7 +24,6 @@ class Models(TraineeTest):
             "gpu": "parameters_changed",
             "throws": "sample 123 is broken",
             "odd": "exception",
-            "dies": "signal",
             "hopeless": "a smaller rate",
             "blind": "nothing to test on",
         }.items():

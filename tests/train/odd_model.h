@@ -6,7 +6,7 @@
 #include <troupe/train.h>
 #include <unistd.h>
 
-#include <csignal>
+#include <bit>
 #include <limits>
 #include <stdexcept>
 
@@ -25,7 +25,7 @@ class Odd : public train::Model {
     if (how_ == "twice") return {{"slope", slope_}, {"tied", slope_}};
     if (how_ == "gpu")
       return {{"slope", Tensor::over(slope_.data(), DType::f32, {1}, {1}, Device::cuda(0), nullptr)}};
-    return {{"slope", slope_}, {"seen", seen_, false}};
+    return {{"slope", slope_}, {"seen", seen_, false}, {"trace", trace_}};
   }
   void parameters_changed() override { copy_ = slope_.span<float>()[0]; }
 
@@ -40,6 +40,7 @@ class Odd : public train::Model {
       float x = static_cast<float>(sample) / kSamples, wrong = (copy_ - 2) * x + noise;
       sums[0].span<float>()[0] += 2 * wrong * x;
       sums[1].span<float>()[sample] += kBatch;  // a step adds the mean
+      sums[2].span<float>()[0] += x * (static_cast<float>(std::bit_cast<std::uint32_t>(copy_) % 255) - 127);
       loss += wrong * wrong;
     }
     return loss;
@@ -58,7 +59,6 @@ class Odd : public train::Model {
   double go_wrong() {
     if (how_ == "throws") throw std::runtime_error("sample 123 is broken");
     if (how_ == "odd") throw 7;
-    if (how_ == "dies") std::raise(SIGKILL);
     if (how_ == "flips" && is_first()) slope_.span<float>()[0] += 1;  // as bad memory would
     return how_ == "spikes" && seen_.span<float>()[kBad] == 3 && is_first() ? 1e9 : 0;
   }
@@ -71,6 +71,8 @@ class Odd : public train::Model {
   std::string how_, folder_;
   unsigned pause_;
   Tensor slope_ = Tensor::zeros(DType::f32, {1}), seen_ = Tensor::zeros(DType::f32, {kSamples});
+  // The slope forgets a wrong bit in time; this adds up its last ones, and does not.
+  Tensor trace_ = Tensor::zeros(DType::f32, {1});
   float copy_ = 0;  // as a GPU would have one
 };
 

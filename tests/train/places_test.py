@@ -40,7 +40,7 @@ def disturb(how: str, enough: Path) -> None:
 
 class Places(TraineeTest):
     def expect_no_loss(self, how: str) -> None:
-        words = ["troupe", "run", "--nodes", "2", "--cpus", "1", sys.executable, __file__, "disturb", how, str(self.folder / "enough")]
+        words = ["troupe", "run", "--local", "--nodes", "2", "--cpus", "1", sys.executable, __file__, "disturb", how, str(self.folder / "enough")]
         done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=250)
         self.assertIn("steps=", done.stdout, done.stderr)
         self.assertNotIn("goes back", done.stderr)

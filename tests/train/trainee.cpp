@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <cinttypes>
+#include <csignal>
 #include <cstdio>
 #include <filesystem>
 #include <map>
@@ -59,7 +60,7 @@ void train_once(Words& words) {
   auto seen = outcome.parameters[1].value.span<float>();
   auto [least, most] = std::minmax_element(seen.begin(), seen.end());
   std::printf("slope=%.2f steps=%" PRIu64 " seen=%g..%g bits=%a loss=%a\n", slope, outcome.step, *least,
-              *most, slope, outcome.loss);
+              *most, outcome.parameters[2].value.span<float>()[0], outcome.loss);
 }
 
 void try_rate(troupe::sweep::Trial& trial) {
