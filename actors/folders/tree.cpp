@@ -83,7 +83,7 @@ std::vector<std::string> files_of(const std::string& folder, const std::set<std:
       if (at->is_directory() && !at->is_symlink()) at.disable_recursion_pending();
       continue;
     }
-    if (at->is_symlink() || at->is_regular_file()) out.push_back(path);
+    if (at->is_symlink() || at->is_regular_file() || at->is_directory()) out.push_back(path);
     if (out.size() > kMostFiles)
       refuse(folder + " has more than " + std::to_string(kMostFiles) +
              " files: name a smaller one, or ignore some in .gitignore");
@@ -98,7 +98,13 @@ Tree pack_files(Blobs& blobs, const std::string& folder, const std::vector<std::
   for (const std::string& path : files) {
     fs::path file = fs::path(folder) / path;
     if (fs::is_symlink(file)) {
-      list += "l " + to_word(fs::read_symlink(file).string()) + " " + to_word(path) + "\n";
+      fs::path target = fs::read_symlink(file);
+      if (target.string().starts_with(folder + "/")) target = target.lexically_relative(file.parent_path());
+      list += "l " + to_word(target.string()) + " " + to_word(path) + "\n";
+      continue;
+    }
+    if (fs::is_directory(file)) {
+      list += "d - " + to_word(path) + "\n";
       continue;
     }
     out.bytes += fs::file_size(file);
@@ -122,7 +128,15 @@ Tree pack(Blobs& blobs, const std::string& folder, const std::string& left_out) 
 }
 
 Tree pack_whole(Blobs& blobs, const std::string& folder) {
-  return pack_files(blobs, folder, files_of(folder, {}), UINT64_MAX);
+  std::vector<std::string> files;
+  for (const auto& entry : fs::recursive_directory_iterator(folder)) {
+    if (entry.is_symlink() || entry.is_regular_file() || entry.is_directory())
+      files.push_back(entry.path().lexically_relative(folder));
+    if (files.size() > 10 * kMostFiles)
+      refuse(folder + " has more than " + std::to_string(10 * kMostFiles) +
+             " files: save an archive of them");
+  }
+  return pack_files(blobs, folder, files, UINT64_MAX);
 }
 
 void unpack(Blobs& blobs, const std::string& tree, const std::string& folder) {
@@ -134,8 +148,8 @@ void unpack(Blobs& blobs, const std::string& tree, const std::string& folder) {
     fs::path place = fs::path(folder) / decode_url(path);
     if (place.lexically_relative(folder).begin()->string() == "..")
       refuse("a path leaves the folder: " + path);
-    fs::create_directories(place.parent_path());
-    fs::remove_all(place);
+    fs::create_directories(kind == "d" ? place : place.parent_path());
+    if (kind == "d") continue;
     if (kind == "l") {
       fs::create_symlink(decode_url(what), place);
       continue;

@@ -3,6 +3,7 @@
 //   troupe tree 1
 //   x 1f3a… bin/run          a file that may be executed; "-": one that may not
 //   l ../data train/data     a link, and where it points
+//   d - out                  a folder, which may be empty
 //
 // Spaces, line breaks and percent signs in names are written as in a URL. Thread: any. Errors:
 // InvalidArgument, NotFound, Failure.
@@ -28,9 +29,8 @@ inline constexpr std::size_t kMostFiles = 20'000;
 // A program's folder: without what Git ignores there, Git's own files, and `left_out`, a path inside of it.
 // InvalidArgument: it is larger than the limits.
 Tree pack(Blobs& blobs, const std::string& folder, const std::string& left_out = "");
-// What a program has made: all of it, of any size. InvalidArgument: it has too many files.
+// What a program has made: all its files, of any size. InvalidArgument: it has too many files.
 Tree pack_whole(Blobs& blobs, const std::string& folder);
-// Files of the same name are replaced, others stay.
 void unpack(Blobs& blobs, const std::string& tree, const std::string& folder);
 
 }  // namespace troupe::folders

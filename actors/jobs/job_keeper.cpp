@@ -8,6 +8,7 @@
 #include "troupe/blob.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
+#include "troupe/metrics.h"
 #include "troupe/runtime.h"
 
 namespace troupe::jobs {
@@ -75,7 +76,27 @@ void JobKeeper::look_after() {
   });
   for (const auto& [number, job] : table_.all())
     if (!job.has_ended()) look_after(number, job, known_[number]);
+  show();
   if (++looks_ % kLooksForNodes == 0) look_for_nodes();
+}
+
+// To the head a submitted job is its submitter, which has ended: lists take the state from here.
+void JobKeeper::show() {
+  std::erase_if(shown_, [&](const auto& one) {
+    bool is_forgotten = table_.find(one.first) == nullptr;
+    if (is_forgotten) telemetry::show("submitted", std::to_string(one.first), "");
+    return is_forgotten;
+  });
+  for (const auto& [number, job] : table_.all()) {
+    if (std::exchange(shown_[number], job.phase) == job.phase) continue;
+    const char* phase = job.has_ended() ? "ended" : job.phase == JobPhase::waiting ? "waiting" : "running";
+    std::string reason =
+        job.has_ended() ? to_string(job.phase) + (job.note.empty() ? "" : ": " + job.note) : "";
+    telemetry::show("submitted", std::to_string(number),
+                    R"({"submitted":true,"name":)" + telemetry::quote(job.plan.name) +
+                        ",\"phase\":" + telemetry::quote(phase) + ",\"reason\":" + telemetry::quote(reason) +
+                        ",\"ended\":" + std::to_string(job.ended) + "}");
+  }
 }
 
 // Whoever runs a job may end without a word, and hears here that it is to stop.

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "actors/jobs/job_outputs.h"
@@ -49,9 +50,11 @@ class JobKeeper {
   };
   void look_after();
   void look_after(std::uint64_t number, const JobState& job, Known& known);
+  void show();
   void look_for_nodes();
 
   JobTable table_;
+  std::map<std::uint64_t, std::optional<JobPhase>> shown_;
   JobOutputs outputs_;
   // Not kept: found out again.
   std::map<std::uint64_t, Known> known_;

@@ -61,6 +61,11 @@ void Board::show(const View& view) {
     if (number <= state_.trials().size())
       telemetry::show("trials " + folder_, std::to_string(number), json_of(state_.trials()[number - 1]),
                       true);
+  if (view.over && !std::exchange(has_ended_, true))
+    telemetry::tell_end("the sweep in " + folder_,
+                        view.closed + "; " + std::to_string(view.failed) + " of " +
+                            std::to_string(view.begun) + " trials have failed",
+                        view.failed > 0 && view.complete + view.stopped == 0);
   double best = view.best.trial != 0 ? view.best.best : NAN;
   gauge("troupe_sweep_best", "The best value of a sweep's metric.", {{"sweep", folder_}}).set(best);
   std::string json = "{\"metric\":" + quote_json(plan_.metric.name) +

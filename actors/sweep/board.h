@@ -32,6 +32,7 @@ class Board {
   const SweepState& state_;
   std::map<std::uint32_t, Curve> curves_;
   std::set<std::uint32_t> changed_;
+  bool has_ended_ = false;
   std::uint32_t first_ = 1;  // that is shown
 };
 

@@ -126,6 +126,9 @@ void Conductor::lost(std::uint32_t worker, const std::string& why, bool at_fault
   auto active = active_.find(worker);
   if (active == active_.end()) return;
   auto [trial, attempt, is_lent] = active->second;
+  if (is_lent && news_.size() < kMostNews)
+    news_.push_back("trial " + std::to_string(trial) +
+                    ": what it has saved since it last began may not have come home");
   active_.erase(active);
   curves_.end(trial);
   end(trial, attempt, at_fault ? Ending::failed : Ending::lost, why);
@@ -160,16 +163,17 @@ std::string Conductor::lend_trial(std::uint32_t worker) {
   return Parcels(folder_).send_trial(active->second.trial, folder_of(folder_, active->second.trial));
 }
 
-void Conductor::take_back(std::uint32_t worker, const std::string& parcel) {
-  auto active = active_.find(worker);
-  if (active == active_.end()) return;
-  Parcels(folder_).receive_trial(active->second.trial, parcel, folder_of(folder_, active->second.trial));
+void Conductor::take_back(std::uint32_t trial, std::uint32_t attempt, const std::string& parcel) {
+  // Else a later attempt has begun without it.
+  if (state_->trials().at(trial - 1).attempt == attempt || is_still_run(trial, attempt + 1))
+    Parcels(folder_).receive_trial(trial, parcel, folder_of(folder_, trial));
 }
 
 View Conductor::view() {
   if (state_->over() && state_->closed().empty()) close(kDone);
   View out = view_of(*plan_, *state_, curves_);
-  for (const auto& [worker, active] : active_) out.over = out.over && !active.is_lent;
+  for (const auto& [worker, active] : active_) out.has_lent = out.has_lent || active.is_lent;
+  out.over = out.over && !out.has_lent;
   if (out.over && !std::exchange(program_, {}).empty()) Parcels(folder_).drop_all();
   out.news = std::exchange(news_, {});
   if (auto time = std::chrono::steady_clock::now(); time - synced_ > std::chrono::seconds(1) || out.over) {

@@ -41,7 +41,7 @@ class Conductor {
   // For nodes that do not see the folders: parcels (parcels.h). The sweep is not over while one is lent.
   std::string lend_program();
   std::string lend_trial(std::uint32_t worker);
-  void take_back(std::uint32_t worker, const std::string& parcel);
+  void take_back(std::uint32_t trial, std::uint32_t attempt, const std::string& parcel);
 
   const Plan& plan() const { return *plan_; }
   const SweepState& state() const { return *state_; }

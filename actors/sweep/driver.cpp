@@ -46,6 +46,7 @@ std::string conductors_node(const std::string& folder, const Plan& plan) {
   for (std::size_t i = 0; i < all.size(); ++i) {
     try {
       (answers[i].get() ? seeing : blind) = all[i].name;
+      if (!seeing.empty() && seeing == plan.needs.node) return seeing;
     } catch (const Failure&) {
       continue;  // it is drained, or has gone since
     }
@@ -96,7 +97,14 @@ void Driver::collect() {
     try {
       worker.end.get();
     } catch (const ActorDied& death) {
-      tell_lost(worker, death.error(), is_at_fault(plan_, death.error()));
+      bool at_fault = is_at_fault(plan_, death.error());
+      const Error* why = &death.error();
+      while (!at_fault && why->cause) why = why->cause.get();
+      tell_lost(worker, *why, at_fault);
+    } catch (const Infeasible&) {
+      if (!has_run_) throw;
+      room_ = 0;  // its nodes may come back
+      look_at_ = Clock::now() + 10s;
     } catch (const ActorError& error) {
       // The node cannot do it at all, or else something went wrong with this one trial.
       if (error.error().type.find("InvalidArgument") != std::string::npos)
@@ -137,6 +145,7 @@ View Driver::turn() {
   collect();
   look_for_room();
   View view = conductor_.with(CallOptions().retries(5)).call<&Conductor::view>().get();
+  has_run_ = has_run_ || !view.running.empty();
   if (plan_.time.count() > 0 && view.closed.empty() && Clock::now() - began_ > plan_.time) {
     conductor_.call<&Conductor::close>("its time is over").get();
   } else if (!view.over) {
@@ -147,9 +156,10 @@ View Driver::turn() {
 
 void Driver::interrupt() {
   for (Worker& worker : workers_) worker.end.cancel();
-  auto end = Clock::now() + 8s;
-  while (Clock::now() < end && !conductor_.call<&Conductor::view>().get().running.empty())
-    std::this_thread::sleep_for(50ms);
+  for (auto began = Clock::now();; std::this_thread::sleep_for(50ms)) {
+    View view = conductor_.call<&Conductor::view>().get();
+    if (Clock::now() - began >= (view.has_lent ? 120s : view.running.empty() ? 0s : 8s)) return;
+  }
 }
 
 }  // namespace troupe::sweep

@@ -49,6 +49,7 @@ class Driver {
   std::vector<Worker> workers_;
   std::uint32_t last_worker_ = 0;
   std::uint32_t room_ = 0;
+  bool has_run_ = false;  // a trial, so the cluster can hold one
   std::chrono::steady_clock::time_point look_at_{}, began_;
 };
 

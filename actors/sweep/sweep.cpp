@@ -8,6 +8,7 @@
 
 #include "actors/sweep/driver.h"
 #include "actors/sweep/folder.h"
+#include "actors/sweep/trial/leaving.h"
 #include "actors/sweep/trial/worker.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
@@ -84,7 +85,9 @@ bool Trial::truth(const std::string& name) const {
 
 std::string Trial::text(const std::string& name) const { return show(value_of(plan_, assignment_.at, name)); }
 
-bool Trial::report(std::int64_t step, const Numbers& values) { return link_.report(step, values); }
+bool Trial::report(std::int64_t step, const Numbers& values) {
+  return link_.report(step, values) && !node_is_drained();
+}
 
 std::string Trial::folder() const {
   std::string out = folder_of(sweep_, assignment_.trial) + "/files";
@@ -101,9 +104,11 @@ void run_functions(const Handle<Conductor>& conductor, std::uint32_t worker, con
                Trial trial(plan, assignment, here, link);
                try {
                  function(trial);
-                 bool was_cut = context().cancelled();
+                 bool was_cut = must_end();
                  link.ended(was_cut ? Ending::interrupted : Ending::complete,
-                            was_cut ? "the sweep was interrupted" : "");
+                            was_cut
+                                ? context().cancelled() ? "the sweep was interrupted" : "its node is drained"
+                                : "");
                } catch (const std::exception& error) {
                  if (link.is_broken()) throw;  // the conductor is gone: not the trial's fault
                  link.ended(Ending::failed, "it threw: " + std::string(error.what()));

@@ -26,6 +26,7 @@ struct View {
   std::uint32_t begun = 0, complete = 0, stopped = 0, paused = 0, failed = 0, waiting = 0;
   std::uint32_t wanted = 0;  // trials that could run now
   std::string closed;
+  bool has_lent = false;  // files of trials are on other nodes
   bool over = false;
   std::vector<std::string> news;  // what went wrong since the last view
 };

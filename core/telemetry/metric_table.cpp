@@ -36,6 +36,21 @@ void add_histogram(std::string& out, const Sample& of) {
 
 }  // namespace
 
+// The lines of a histogram have names of their own.
+bool MetricTable::clashes(const Sample& news) const {
+  auto first_of = [&](const std::string& name) {
+    auto at = entries_.lower_bound({name, ""});
+    return at != entries_.end() && at->first.first == name ? &at->second.sum : nullptr;
+  };
+  for (std::string end : {"_bucket", "_sum", "_count"}) {
+    if (news.kind == Kind::histogram && first_of(news.name + end) != nullptr) return true;
+    const Sample* whole =
+        news.name.ends_with(end) ? first_of(news.name.substr(0, news.name.size() - end.size())) : nullptr;
+    if (whole != nullptr && whole->kind == Kind::histogram) return true;
+  }
+  return false;
+}
+
 bool MetricTable::add(const Sample& news, std::uint64_t source) {
   if (news.kind > Kind::histogram ||
       news.counts.size() != (news.kind == Kind::histogram ? news.bounds.size() + 1 : 0))
@@ -51,7 +66,7 @@ bool MetricTable::add(const Sample& news, std::uint64_t source) {
   }
   auto at = entries_.find(key);
   if (at == entries_.end()) {
-    if (lines_ >= kMostLines) return false;
+    if (lines_ >= kMostLines || clashes(news)) return false;
     lines_ += 1 + news.counts.size();
     at = entries_.emplace(key, Entry{news, {}}).first;
   } else {

@@ -27,6 +27,7 @@ class MetricTable {
     Sample sum;
     std::map<std::uint64_t, double> parts;  // of a gauge
   };
+  bool clashes(const Sample& news) const;
   void forget(const Key& key, std::uint64_t source);
 
   std::map<Key, Entry> entries_;

@@ -81,7 +81,8 @@ kj::Promise<void> Reporter::send(bool last) {
     auto request = observed->castAs<wire::Observed>().observeRequest();
     write_report(request.initReport(), report);
     return request.send().then(
-        [this](auto&& answer) {
+        [this, alive = std::weak_ptr<int>(alive_)](auto&& answer) {
+          if (alive.expired()) return;
           record_until_ = loop_.timer().now() + answer.getRecordMs() * kj::MILLISECONDS;
           recording = records_ || answer.getRecordMs() > 0;
         },

@@ -7,6 +7,7 @@
 #include <capnp/capability.h>
 
 #include <functional>
+#include <memory>
 
 #include "core/control/executor.h"
 #include "core/telemetry/report.h"
@@ -37,6 +38,7 @@ class Reporter {
   const bool records_;
   std::uint64_t told_head_ = 0;
   kj::TimePoint round_, record_until_;
+  std::shared_ptr<int> alive_ = std::make_shared<int>();  // what flush() returns may outlive this
   kj::Promise<void> running_;
 };
 

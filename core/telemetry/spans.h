@@ -24,18 +24,18 @@ class Sampler {
 
   // For how many this one stands; 0: it is not chosen.
   std::uint32_t next() {
-    if (std::uint32_t round = round_.load(std::memory_order_relaxed); round != mine_) [[unlikely]]
-      *this = Sampler(round);
-    if (--skip_ > 0) [[likely]]
-      return 0;
-    skip_ = ++chosen_ < kFirst ? 1 : kStride;
-    return chosen_ <= kFirst ? 1 : kStride;
+    if (std::uint32_t round = round_.load(std::memory_order_relaxed); round != mine_) [[unlikely]] {
+      mine_ = round;
+      first_ = kFirst;
+    }
+    if (first_ > 0) [[unlikely]]
+      return --first_, 1;
+    return --skip_ > 0 ? 0 : skip_ = kStride;  // counts on from round to round
   }
-  constexpr explicit Sampler(std::uint32_t round = 0) : mine_(round) {}
 
  private:
   static inline constinit std::atomic<std::uint32_t> round_{0};
-  std::uint32_t mine_, skip_ = 1, chosen_ = 0;
+  std::uint32_t mine_ = 0, first_ = kFirst, skip_ = kStride;
 };
 
 std::int64_t unix_ns();

@@ -12,7 +12,7 @@ namespace {
 using Rank = std::pair<std::string_view, double>;
 
 std::string_view node_name(const ControlStore& core, const ActorRecord& actor) {
-  const NodeRecord* node = core.node(actor.node);
+  const NodeRecord* node = core.node(actor.phase == Phase::dead ? actor.history.suspect : actor.node);
   return node != nullptr ? std::string_view(node->info.name) : "";
 }
 

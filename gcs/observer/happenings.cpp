@@ -66,11 +66,12 @@ void Observer::look_at(NodeId id, Time now) {
       tell({now, "node", "node " + node->info.name, "has joined", false, {}, node->info.name});
     return;
   }
-  if (nodes_.erase(id) == 0) return;
+  auto seen = nodes_.extract(id);
+  if (!seen) return;
   metrics_.forget(source_of(id));
   boards_.forget(source_of(id));
   if (node == nullptr) return;
-  bool failed = !is_on_purpose(node->reason) && !node->draining;
+  bool failed = !is_on_purpose(node->reason) && !seen.mapped().leaves;
   if (failed) count("troupe_nodes_lost_total", "Nodes that went unasked.");
   tell({now,
         "node",

@@ -65,6 +65,7 @@ Time Observer::report(NodeId from, telemetry::Report news, Time now) {
   auto seen = nodes_.find(from);
   const NodeRecord* node = core_.node(from);
   if (seen == nodes_.end() || node == nullptr) return 0;
+  seen->second.leaves |= news.last;
   seen->second.price = news.price;
   if (!news.uses.empty()) seen->second.uses.clear();
   for (const auto& use : news.uses) seen->second.uses[use.process] = use;

@@ -52,6 +52,7 @@ class Observer {
  private:
   struct SeenNode {
     double price = 0;
+    bool leaves = false;
     std::unordered_map<std::uint64_t, telemetry::Use> uses;
   };
   static std::uint64_t source_of(NodeId node) { return ~node.value; }  // no process has that number

@@ -1,10 +1,12 @@
 #include "runtime/agent/job.h"
 
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include <utility>
 
 #include "core/base/fault_point.h"
+#include "runtime/worker/other_folder.h"
 
 namespace troupe {
 namespace {
@@ -53,6 +55,9 @@ void Job::start_launcher() {
   if (executes_)
     options.environment.push_back(std::string(kLauncherVariable) + "=" + description_.executable);
   options.directory = description_.directory;
+  for (const std::string& entry : description_.environment)
+    if (entry.starts_with(kOtherFolder) && ::access(options.directory.c_str(), X_OK) != 0)
+      options.directory = entry.substr(entry.find('=') + 1);
   Starter::Callbacks callbacks;
   callbacks.ready = [this] {
     launching_ = Launching::ready;

@@ -332,7 +332,8 @@ void NodeAgent::finish(kj::Maybe<kj::Exception> failure, const std::string& reas
   if (finishing_) return;
   finishing_ = true;
   auto state = state_;
-  auto ended = in_time(state->end_all(reason));
+  auto told = reports_ && failure == nullptr ? reports_->say_goodbye() : kj::Promise<void>(kj::READY_NOW);
+  auto ended = in_time(state->end_all(reason).then([told = kj::mv(told)]() mutable { return kj::mv(told); }));
   loop_.spawn("ending the node", ended.then([this, failure = kj::mv(failure),
                                              alive = std::weak_ptr<int>(alive_)](bool all) mutable {
     if (alive.expired()) return;

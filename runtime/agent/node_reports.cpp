@@ -67,7 +67,9 @@ kj::Promise<void> NodeReports::run() {
   });
   return seen.then([this](Seen found) {
     uses_ = std::move(found.first);
-    auto pause = std::clamp<kj::Duration>(kPauseForWork * found.second, kBetweenLooks, kLongestBetweenLooks);
+    auto pause =
+        std::clamp<kj::Duration>(kPauseForWork * std::min(found.second, std::exchange(took_, found.second)),
+                                 kBetweenLooks, kLongestBetweenLooks);
     return loop_.timer().afterDelay(pause).then([this] { return run(); });
   });
 }

@@ -17,6 +17,7 @@ class NodeReports {
  public:
   NodeReports(Executor& loop, const AgentState& state, ObjectService* objects,
               std::function<telemetry::Reporter::Head()> head);
+  kj::Promise<void> say_goodbye() { return reporter_.flush(true); }  // the node ends as it was asked to
 
  private:
   NodeUse::Facts facts() const;
@@ -29,6 +30,8 @@ class NodeReports {
   std::vector<telemetry::Use> uses_;  // not told yet
   telemetry::Reporter reporter_;
   kj::Promise<void> running_{nullptr};
+  kj::Duration took_ =
+      0 * kj::SECONDS;     // the look before: a single slow one, as NVML's first, does not count
   Background background_;  // ends first: it uses the others
 };
 

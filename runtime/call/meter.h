@@ -40,7 +40,7 @@ class alignas(64) CallMeter {
     telemetry::Series *served, *failed, *seconds;
     std::atomic<std::uint64_t> calls{0};
     std::uint64_t told = 0;  // the control thread's
-    telemetry::Sampler sampler{0};
+    telemetry::Sampler sampler{};
   };
   struct Open {
     const Invocation* call;

@@ -8,6 +8,7 @@
 
 #include "runtime/process/fingerprint.h"
 #include "runtime/process/workers_folder.h"
+#include "runtime/worker/other_folder.h"
 
 extern char** environ;
 
@@ -17,7 +18,8 @@ namespace {
 // Workers run in the driver's environment, less what names the cluster: the agent gives them that.
 bool is_passed_on(std::string_view entry) {
   return entry.rfind("TROUPE_HEAD=", 0) != 0 && entry.rfind("TROUPE_TOKEN=", 0) != 0 &&
-         entry.rfind("TROUPE_ROLE=", 0) != 0 && entry.rfind("TROUPE_WORKER=", 0) != 0;
+         entry.rfind("TROUPE_ROLE=", 0) != 0 && entry.rfind("TROUPE_WORKER=", 0) != 0 &&
+         !entry.starts_with(kOtherFolder);
 }
 
 std::string user_at_host() {
@@ -45,6 +47,9 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   // What a job starts is its submitter's, whoever runs the node.
   static const std::string user = "TROUPE_USER=" + user_at_host();
   if (std::getenv("TROUPE_USER") == nullptr) passed.push_back(user.c_str());
+  std::error_code gone;
+  std::string now = std::filesystem::current_path(gone), other = kOtherFolder + now;
+  if (now != workers_folder()) passed.push_back(other.c_str());
   auto environment = to.initEnvironment(static_cast<unsigned>(passed.size()));
   for (unsigned i = 0; i < environment.size(); ++i) environment.set(i, passed[i]);
   to.setDirectory(workers_folder().c_str());

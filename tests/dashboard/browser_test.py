@@ -19,6 +19,7 @@ class Browser(InBrowser):
     def view(self, name: str, words: str) -> None:
         self.shows(words)
         if PICTURES:
+            self.browser.execute_script("document.activeElement.blur()")
             self.browser.find_element("tag name", "body").screenshot(f"{PICTURES}/{name}.png")
 
     def confirm(self, button: str) -> None:
@@ -40,7 +41,7 @@ class Browser(InBrowser):
         Path("on").touch()
         self.shows("second")
         troupe("job", "submit", "--gpus", "1", "--", "true")
-        for name, words in (("nodes", "85 %"), ("queues", "default"), ("gangs", "2 of them"), ("jobs", "sh train")):
+        for name, words in (("nodes", "85 %"), ("queues", "default"), ("gangs", "2 of them"), ("jobs", "true\twaiting")):
             self.go(name)
             self.view(name, words)
         self.confirm(f"Stop {number}")

@@ -25,6 +25,7 @@ for epoch in range(len(done) + 1, int(os.environ["TROUPE_UNTIL"]) + 1):
     print(f"epoch={epoch} loss={sys.argv[1][4:]}")
 time.sleep(0.2)
 saved.write_text(done)
+if len(done) == 1: saved.with_name("last").symlink_to(saved)
 """
 SWEEP = """
 program: train.py
@@ -69,13 +70,31 @@ class Folders(unittest.TestCase):
         self.assertEqual(max(trial["step"] for trial in trials), "4")
         for trial in trials:
             own, steps = Path(f"sweeps/s/trials/{trial['trial']:0>4}"), int(trial["step"])
-            self.assertEqual((own / "files" / "epochs").read_text(), "e" * steps)
+            self.assertEqual((own / "files" / "last").read_text(), "e" * steps)
             self.assertEqual((own / "log").read_text().count("epoch="), steps)
+
+    def test_a_trial_takes_its_files_along_from_a_node_that_is_drained(self) -> None:
+        self.node("near", 0, self.disk)
+        self.node("far", 1, self.top / "far")
+        Path("trial").write_text(f'cd "$TROUPE_TRIAL_DIR"; [ -d saved ] || {{ mkdir saved; touch {self.top}/runs; sleep 1000; }}; echo loss=1')
+        sweep = subprocess.Popen(["troupe", "sweep", "run", "sh", "x=1", "--metric", "loss", "--set", "command=[sh, trial]"])
+        self.addCleanup(sweep.kill)
+        self.assertTrue(support.eventually((self.top / "runs").exists))
+        support.run("drain", "far", "--in", "60s")
+        support.run("kill", "node:far")
+        self.node("next", 1, self.top / "next")
+        self.assertEqual(sweep.wait(90), 0)
 
     def test_a_shipped_job_needs_nothing_on_its_node(self) -> None:
         self.node("far", 1, self.top / "far")
         Path("data/letter").write_text("e")
         support.run("job", "submit", "--ship", "--wait", "--", "grep", "e", "data/letter")
+
+    def test_a_program_may_change_its_folder_before_it_joins(self) -> None:
+        for node, disk, folder in (("far", self.top / "far", str(self.top)), ("near", self.disk, "data")):
+            self.node(node, 1, disk)
+            subprocess.run(["watched"], input=b"", env=os.environ | {"WATCHED_FOLDER": folder}, check=True, timeout=60)
+            support.run("kill", "node:" + node)
 
     def test_large_files_come_from_other_nodes_and_never_damaged(self) -> None:
         weights = "w" * 3_000_000

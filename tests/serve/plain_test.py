@@ -12,9 +12,9 @@ import support
 
 MIRROR = """
 def handle(model, request):
-    if request.path == "/refuse": raise ValueError("not this")
-    if request.path == "/odd": return "", 42
-    return {"method": request.method, "path": request.path, "query": request.query, "size": len(request.body)}, 201
+    if request["path"] == "/refuse": raise ValueError("not this")
+    if request["path"] == "/odd": return "", 42
+    return {"method": request["method"], "path": request["path"], "query": request["query"], "size": len(request["body"])}, 201
 """
 GATED = """
 import os, time

@@ -12,7 +12,7 @@ using troupe::serve::Values;
 
 class TorchScript final : public troupe::serve::Model {
  public:
-  explicit TorchScript(const std::string& file) : module_(torch::jit::load(file, device_)) { module_.eval(); }
+  explicit TorchScript(const std::string& file) : module_(load(file)) { module_.eval(); }
 
   const troupe::serve::Signature& signature() const override { return none_; }  // the file has no shapes
 
@@ -33,11 +33,25 @@ class TorchScript final : public troupe::serve::Model {
                                   c10::toString(forward.function().getSchema()));
     }
     Values out;
-    add(out, forward({}, given));
+    try {
+      add(out, forward({}, given));
+    } catch (const std::exception& failure) {
+      // The log has the traceback, with the model's code; the client its last line.
+      std::string why = failure.what();
+      std::fprintf(stderr, "%s\n", why.c_str());
+      why.erase(why.find_last_not_of('\n') + 1);
+      throw std::runtime_error(why.substr(why.rfind('\n') + 1));
+    }
     return out;
   }
 
  private:
+  torch::jit::Module load(const std::string& file) const try {
+    return torch::jit::load(file, device_);
+  } catch (const c10::Error& failure) {
+    throw std::runtime_error(file + " must be of torch.jit.save, not of torch.save: " + failure.msg());
+  }
+
   static void add(Values& to, const c10::IValue& found, std::string name = "") {
     if (found.isGenericDict()) {
       for (const auto& one : found.toGenericDict()) add(to, one.value(), one.key().toStringRef());

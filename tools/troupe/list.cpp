@@ -149,7 +149,7 @@ void tell_if_store_is_away(HeadClient& client) {
 
 void check_filters(const Options& options) {
   std::map<std::string, std::string> states = {{"nodes", " alive gone "},
-                                               {"jobs", " running detached ended "},
+                                               {"jobs", " waiting running detached ended "},
                                                {"actors", " pending starting alive restarting dead "}};
   if (!options.state.empty() && states[options.what].find(" " + options.state + " ") == std::string::npos)
     throw UsageError("--state: " + options.what + " have " +

@@ -165,9 +165,13 @@ int work(const Options& options, const std::string& path, std::optional<Cluster>
     return !local || !local->ended(pid, how) || local->can_go_on();
   });
   kill_children_except(local ? local->pids() : std::vector<pid_t>());
-  if (!options.timeline.empty()) {
+  if (options.timeline.empty()) return exit_status(status);
+  try {
     HeadClient client(cluster->address);
     write_timeline(client, options.timeline, 0, recorded);
+  } catch (const Failed& failure) {
+    std::fprintf(stderr, "troupe run: there is no timeline: %s\n", failure.what());
+    if (status == 0) return kFailed;
   }
   return exit_status(status);
 }

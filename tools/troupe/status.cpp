@@ -24,6 +24,7 @@ int status(const Options& options) {
   if (options.json) {
     nlohmann::json all = to_json(cluster);
     if (fleet.getTypes().size() > 0) all["autoscaler"] = to_json(fleet);
+    all["jobs_running"] = count_running_jobs(client);
     all["alarms"] = ask_alarms(client);
     print_json(all);
     return kOk;
@@ -43,7 +44,7 @@ int status(const Options& options) {
               show_age(cluster.getStartedUnix()).c_str(), cluster.getStoreState().cStr());
   std::printf(
       "nodes %u alive, jobs %u running, actors %u alive, %u starting, %u pending, %u restarting, %u dead\n",
-      alive, cluster.getJobsRunning(), cluster.getAlive(), cluster.getStarting(), cluster.getPending(),
+      alive, count_running_jobs(client), cluster.getAlive(), cluster.getStarting(), cluster.getPending(),
       cluster.getRestarting(), cluster.getDead());
   if (cluster.getNodes().size() > 0)
     std::printf("\n%s", nodes.text().c_str());

@@ -130,7 +130,7 @@ void Gateway::load_all() {
       has_news_.notify_all();
       continue;
     }
-    if (old_.empty())
+    if (old_.empty() && retired_.empty())
       has_news_.wait(lock);
     else
       has_news_.wait_for(lock, kBurials);
@@ -171,6 +171,7 @@ void Gateway::change(const Loading& next, std::unique_lock<std::mutex>& lock) {
   lock.lock();
   if (!is_latest()) return;
   if (served) show(name, served.get());
+  if (!failure.empty()) telemetry::tell_end("deploying " + name, failure, true);
   states_[name].is_live = failure.empty();
   states_[name].failure = failure;
 }
@@ -244,12 +245,21 @@ void Gateway::show(const std::string& name, const Served* served) {
   old_.push_back(std::exchange(table_, std::move(next)));
 }
 
+// Requests hold their host. It works off its queue, and ends here, never on a thread of its own.
 void Gateway::bury() {
-  std::vector<std::shared_ptr<const Table>> unused;  // they end after the lock
+  std::vector<std::shared_ptr<Host>> unused;  // they end after the lock
   std::lock_guard lock(mutex_);
-  std::erase_if(old_, [&](auto& table) {
-    bool is_unused = table.use_count() == 1;
-    if (is_unused) unused.push_back(std::move(table));
+  auto each_host = [](const Table& table, auto use) {
+    for (const auto& [name, served] : table.served)
+      for (const auto* all : {&served.versions, &served.shadows})
+        for (const auto& version : *all) use(version.host);
+  };
+  for (const auto& table : std::exchange(old_, {}))
+    each_host(*table, [&](const auto& host) { retired_.insert(host); });
+  each_host(*table_, [&](const auto& host) { retired_.erase(host); });
+  std::erase_if(retired_, [&](const auto& host) {
+    bool is_unused = host.use_count() == 1;
+    if (is_unused) unused.push_back(host);
     return is_unused;
   });
 }

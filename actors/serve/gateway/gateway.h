@@ -54,6 +54,7 @@ class Gateway {
   void bury();  // models that nobody uses any more: their end may take a while
 
   Board board_;
+  std::set<std::shared_ptr<Host>> retired_;  // under the lock
   GatewayOptions options_;
   mutable std::mutex mutex_;
   std::condition_variable has_news_;

@@ -18,22 +18,15 @@ std::string next_part(std::string_view& path) {
   return part.find('%') == part.npos ? std::string(part) : decode_url(part);
 }
 
-// Requests hold their table until they are answered. So its hosts work off their queues, and end on a thread
-// of the gateway's, never on one of their own.
-using HeldTable = std::shared_ptr<const Table>;
-
 struct Target {
-  HeldTable table;
   std::string model, version, action;
   const Served* served = nullptr;
   const Served::Version* chosen = nullptr;
 };
 
 // "/M[/versions/V][/ACTION]"
-Target find_target(const HeldTable& held, std::string_view path) {
-  const Table& table = *held;
+Target find_target(const Table& table, std::string_view path) {
   Target out;
-  out.table = held;
   out.model = next_part(path);
   out.action = next_part(path);
   if (out.action == "versions") {
@@ -127,7 +120,7 @@ void infer(const Target& target, const HttpRequest& request, HttpReply& reply) {
     InferRequest asked;
     HttpReply reply;
     std::string model;
-    HeldTable table;
+    std::shared_ptr<Host> host;
     telemetry::Span span;
   };
   std::optional<InferRequest> copy;
@@ -136,7 +129,7 @@ void infer(const Target& target, const HttpRequest& request, HttpReply& reply) {
   std::uint64_t priority = asked.priority;
   std::chrono::microseconds timeout(std::min<std::uint64_t>(asked.timeout, INT32_MAX));
   auto call = std::make_shared<Call>(
-      Call{std::move(asked), std::move(reply), target.model, target.table, span_of(request)});
+      Call{std::move(asked), std::move(reply), target.model, target.chosen->host, span_of(request)});
   host->predict(
       std::move(inputs), priority, timeout, [call] { return call->reply.is_unwanted(); },
       [call, number = target.chosen->number](const Outcome& outcome) {
@@ -153,12 +146,12 @@ void generate(const Target& target, const HttpRequest& request, HttpReply& reply
     std::optional<HttpReply> reply;
     std::optional<HttpStream> stream;
     std::string model, version, text;
-    HeldTable table;
+    std::shared_ptr<Host> host;
     telemetry::Span span;
   };
   auto call = std::make_shared<Call>(Call{.span = span_of(request)});
   call->reply = std::move(reply);
-  call->table = target.table;
+  call->host = target.chosen->host;
   call->model = target.model;
   call->version = std::to_string(target.chosen->number);
   auto on_piece = [call, is_stream](const std::string& piece) {
@@ -185,22 +178,22 @@ void generate(const Target& target, const HttpRequest& request, HttpReply& reply
 }
 
 // "/M[/…]"
-void answer_plainly(const HeldTable& table, const HttpRequest& request, HttpReply& reply) {
+void answer_plainly(const Table& table, const HttpRequest& request, HttpReply& reply) {
   std::string_view rest = request.path();
   std::string name = next_part(rest);
-  if (table->is_told && table->find(name) == nullptr && table->coming.count(name) == 0)
+  if (table.is_told && table.find(name) == nullptr && table.coming.count(name) == 0)
     throw BadRequest("there is nothing at this address; /v2 says what this is", 404);
-  Host& host = *find_target(table, "/" + encode_url(name)).chosen->host;
+  const auto host = find_target(table, "/" + encode_url(name)).chosen->host;
   Request asked{std::string(request.method()), rest.empty() ? "/" : decode_url(rest),
                 std::string(request.query()), std::string(request.header("content-type")), request.body()};
   struct Call {
     HttpReply reply;
     Response response;
-    HeldTable table;
+    std::shared_ptr<Host> host;
     telemetry::Span span;
   };
-  auto call = std::make_shared<Call>(Call{std::move(reply), {}, table, span_of(request)});
-  host.handle(
+  auto call = std::make_shared<Call>(Call{std::move(reply), {}, host, span_of(request)});
+  host->handle(
       std::move(asked), call->response, [call] { return call->reply.is_unwanted(); },
       [call](const Outcome& outcome) {
         if (outcome.status != 200) return send_refusal(call->reply, outcome);
@@ -208,10 +201,10 @@ void answer_plainly(const HeldTable& table, const HttpRequest& request, HttpRepl
       });
 }
 
-void answer_for_model(const HeldTable& table, std::string_view path, const HttpRequest& request,
+void answer_for_model(const Table& table, std::string_view path, const HttpRequest& request,
                       HttpReply& reply) {
-  if (path == "/stats" && table->find("stats") == nullptr)
-    return reply.send(200, statistics_json(*table, "", ""));
+  if (path == "/stats" && table.find("stats") == nullptr)
+    return reply.send(200, statistics_json(table, "", ""));
   Target target = find_target(table, path);
   if (target.action == "infer") return infer(target, request, reply);
   if (target.action == "generate" || target.action == "generate_stream")
@@ -224,7 +217,7 @@ void answer_for_model(const HeldTable& table, std::string_view path, const HttpR
   else if (target.action == "config")
     reply.send(200, config_json(target.model, *target.chosen->host));
   else if (target.action == "stats")
-    reply.send(200, statistics_json(*table, target.model, target.version));
+    reply.send(200, statistics_json(table, target.model, target.version));
   else
     throw BadRequest("models have no " + target.action, 404);
 }
@@ -250,7 +243,7 @@ void answer(const std::shared_ptr<const Table>& table, const HttpRequest& reques
   std::string_view path = request.path();
   try {
     if (path.substr(0, kModels.size() + 1) == "/v2/models/")
-      answer_for_model(table, path.substr(kModels.size()), request, reply);
+      answer_for_model(*table, path.substr(kModels.size()), request, reply);
     else if (path.substr(0, kRepository.size() + 1) == "/v2/repository/")
       answer_for_repository(*table, path.substr(kRepository.size()), request, reply);
     else if (path == "/v2" || path == "/v2/")
@@ -258,7 +251,7 @@ void answer(const std::shared_ptr<const Table>& table, const HttpRequest& reques
     else if (path == "/v2/health/live" || path == "/v2/health/ready")
       reply.send(path == "/v2/health/live" || table->is_ready() ? 200 : 400, "", "");
     else
-      answer_plainly(table, request, reply);
+      answer_plainly(*table, request, reply);
   } catch (const BadRequest& wrong) {
     if (wrong.status == 503)
       reply.send(503, error_json(wrong.what()), "application/json", {{"Retry-After", "1"}});

@@ -6,6 +6,7 @@
 #include "actors/sweep/folder.h"
 #include "actors/sweep/trial/bounded_log.h"
 #include "actors/sweep/trial/command_line.h"
+#include "actors/sweep/trial/leaving.h"
 #include "actors/sweep/trial/report_reader.h"
 #include "actors/sweep/trial/wandb_module.h"
 #include "troupe/context.h"
@@ -105,7 +106,7 @@ void run_program(const Plan& plan, const std::string& folder, const Assignment& 
       goes_on = link.flush() && goes_on;
       if (plan.trial_time.count() > 0 && Clock::now() > limit && why.empty())
         why = "it ran for longer than trial_time, " + std::to_string(plan.trial_time.count()) + " s";
-      cancelled = cancelled || context().cancelled();
+      cancelled = cancelled || must_end();
       if (!goes_on || !why.empty() || cancelled) program.end();
     }
     results.read(reader);
@@ -119,8 +120,12 @@ void run_program(const Plan& plan, const std::string& folder, const Assignment& 
     why = failure.error().message;  // the program cannot be started
   }
   log.close();
+  if (!why.empty() && !std::filesystem::exists(journal_of(folder)))
+    why += "\nit ran on " + context().node_name() +
+           ", in a copy without what .gitignore names or lies outside of its folder";
   if (cancelled)
-    link.ended(Ending::interrupted, "the sweep was interrupted");
+    link.ended(Ending::interrupted,
+               context().cancelled() ? "the sweep was interrupted" : "its node is drained");
   else
     link.ended(why.empty() ? Ending::complete : Ending::failed, why.empty() ? silence : why);
 }

@@ -10,6 +10,7 @@
 #include "actors/folders/tree.h"
 #include "actors/sweep/folder.h"
 #include "actors/sweep/parcels.h"
+#include "actors/sweep/trial/leaving.h"
 #include "actors/sweep/trial/program_trial.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
@@ -19,6 +20,7 @@ namespace troupe::sweep {
 namespace {
 
 constexpr std::chrono::seconds kTurn{10}, kLongestSave{600};
+constexpr int kMostHomecomings = 60;
 constexpr int kTurnsForACopy = 20;  // so that copying takes a twentieth at most
 
 // The sweep's folder and the program's, on a node that does not see them.
@@ -47,10 +49,23 @@ class Copies {
     std::string own = folder_of(place_.path(), trial.trial);
     parcels_.receive_trial(trial.trial, conductor_.call<&Conductor::lend_trial>(worker_).get(), own);
     run(plan, place_.path(), trial, link);
-    try {
-      conductor_.call<&Conductor::take_back>(worker_, parcels_.send_trial(trial.trial, own)).get();
-    } catch (const Cancelled&) {  // that cuts off one wait; what the trial has saved is still wanted
-      conductor_.call<&Conductor::take_back>(worker_, parcels_.send_trial(trial.trial, own)).get();
+    // This is the only copy: it outlasts a restart of head or conductor, and the wait that an interruption
+    // cuts off.
+    for (int tries = 1;; ++tries, std::this_thread::sleep_for(std::chrono::seconds(1))) {
+      try {
+        conductor_
+            .call<&Conductor::take_back>(trial.trial, trial.attempt, parcels_.send_trial(trial.trial, own))
+            .get();
+        break;
+      } catch (const Failure& failure) {
+        if (tries < kMostHomecomings && failure.error().kind != ErrorKind::invalid_argument) continue;
+        std::string why =
+            "its files cannot come home from node " + context().node_name() + ": " + failure.error().message;
+        std::fprintf(stderr, "trial %u: %s\n", trial.trial,
+                     why.c_str());  // one that was judged stays as it is
+        link.ended(Ending::failed, why);
+        break;
+      }
     }
     std::filesystem::remove_all(own);
   }
@@ -59,6 +74,7 @@ class Copies {
   const Handle<Conductor>& conductor_;
   std::uint32_t worker_;
   Parcels parcels_;
+  FilesAway away_;
   folders::TemporaryFolder place_;
 };
 
@@ -75,6 +91,7 @@ bool sees(const std::string& path) { return ::access(path.c_str(), R_OK) == 0; }
 
 void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
                 const std::string& folder, const RunTrial& run) {
+  if (node_is_drained()) return;
   auto began = std::chrono::steady_clock::now();
   Plan plan = read_plan(decode_record(source).source);
   std::optional<Copies> copies;
@@ -89,7 +106,7 @@ void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const 
       copies->run(plan, trial, link, run);
     else
       run(plan, folder, trial, link);
-    if (context().cancelled() || std::chrono::steady_clock::now() > end) return link.close();
+    if (must_end() || std::chrono::steady_clock::now() > end) return link.close();
   }
 }
 

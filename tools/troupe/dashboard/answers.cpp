@@ -66,6 +66,7 @@ json summary(HeadClient& client) {
   json out = to_json(client.wait(client.admin().statusRequest().send()).getCluster());
   out["nodes"] = std::count_if(out["nodes"].begin(), out["nodes"].end(),
                                [](const json& node) { return node["alive"] == true; });
+  out["jobs_running"] = count_running_jobs(client);
   out["alarms"] = ask_alarms(client);
   return out;
 }

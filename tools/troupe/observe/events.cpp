@@ -51,7 +51,10 @@ int show_events(EventOptions options) {
 Run add_events(CLI::App& app) {
   auto options = std::make_shared<EventOptions>();
   add_head_option(app, options->head);
-  app.add_option("WORDS", options->wanted.words, "only those in which they occur: a user, a class, a cause");
+  app.add_option("WORDS", options->wanted.words, "only those in which they occur: a user, a class, a cause")
+      ->expected(0, -1)
+      ->allow_extra_args()
+      ->join(' ');
   app.add_flag("--failed", options->failed, "only what nobody asked for");
   app.add_option("--since", options->since, "only those of the last 30m, 12h, 2d");
   app.add_option("--job", options->wanted.job, "only those of this job");

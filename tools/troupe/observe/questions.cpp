@@ -19,6 +19,13 @@ void write_search(wire::Search::Builder to, const gcs::Query& wanted) {
   to.setLimit(wanted.limit);
 }
 
+std::map<std::string, nlohmann::json> board_of(HeadClient& client, const char* name) {
+  auto board = nlohmann::json::parse(ask_notes(client, name, 0));
+  std::map<std::string, nlohmann::json> out;
+  for (auto& note : board["notes"]) out[note[0]] = std::move(note[2]);
+  return out;
+}
+
 }  // namespace
 
 capnp::Response<wire::ObserverAdmin::FindActorsResults> find_actors(HeadClient& client,
@@ -46,14 +53,20 @@ nlohmann::json ask_jobs(HeadClient& client) {
     out.emplace_back(to_json(one.getView()))
         .update(
             {{"user", one.getUser().cStr()}, {"command", one.getCommand().cStr()}, {"cost", one.getCost()}});
+  auto submitted = board_of(client, "submitted");
+  for (auto& job : out)
+    if (const auto& state = submitted[job["job"].dump()]; state.is_object()) job.update(state);
   return out;
+}
+
+unsigned count_running_jobs(HeadClient& client) {
+  auto jobs = ask_jobs(client);
+  return std::count_if(jobs.begin(), jobs.end(), [](const auto& job) { return job["phase"] == "running"; });
 }
 
 nlohmann::json ask_nodes(HeadClient& client) {
   auto out = list_to_json(client.wait(client.admin().nodesRequest().send()).getNodes());
-  auto board = nlohmann::json::parse(ask_notes(client, "nodes", 0));
-  std::map<std::string, nlohmann::json> uses;
-  for (auto& note : board["notes"]) uses[note[0]] = std::move(note[2]);
+  auto uses = board_of(client, "nodes");
   for (auto& node : out)
     if (const auto& use = uses[node["name"]]; use.is_object() && node["alive"]) node.update(use);
   return out;

@@ -1,4 +1,7 @@
 // troupe timeline
+#include <unistd.h>
+
+#include <filesystem>
 #include <fstream>
 #include <thread>
 
@@ -57,13 +60,17 @@ int show_timeline(const TimelineOptions& options) {
     throw UsageError(options.job + " is no job: write its number, as `troupe list jobs` shows it");
   auto time = duration_of("--record", options.record);
   if (time > std::chrono::hours(1)) throw UsageError("--record: an hour at most");
+  if (::access(std::filesystem::absolute(options.out).parent_path().c_str(), W_OK) != 0 &&
+      ::access(options.out.c_str(), W_OK) != 0)
+    throw Failed(system_error(errno, "cannot write " + options.out));
   HeadClient client(options.head);
   if (time.count() > 0) {
     from = end_of_timeline(client);
     auto request = observer(client).recordRequest();
     request.setMs((time + kNextReport).count());
     client.wait(request.send());
-    std::fprintf(stderr, "recording for %s\n", options.record.c_str());
+    std::fprintf(stderr, "recording for %s; after Ctrl-C `troupe timeline` writes what there is\n",
+                 options.record.c_str());
     std::this_thread::sleep_for(time);
   }
   write_timeline(client, options.out, job, from);

@@ -15,6 +15,7 @@
 #include "actors/serve/model/process/shared_memory.h"
 #include "actors/serve/protocol/bad_request.h"
 #include "troupe/errors.h"
+#include "troupe/metrics.h"
 #include "troupe/program.h"
 
 namespace troupe::serve {
@@ -83,6 +84,7 @@ struct ModelProcess::State {
   // What it wrote may be about other clients' requests: only who deploys it is told.
   [[noreturn]] void ended(const std::string& what) {
     has_ended = true;
+    if (has_begun) telemetry::tell_end("a replica of " + title, what, true);
     bool is_told = !has_begun && !said.empty();
     throw_failure(Error(ErrorKind::actor_died, what + (is_told ? ":\n" + said : "")));
   }
@@ -176,7 +178,10 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
 ModelProcess::~ModelProcess() = default;
 const Signature& ModelProcess::signature() const { return state_->signature; }
 bool ModelProcess::has_ended() {
-  if (!state_->has_ended) state_->has_ended = !state_->runs();
+  if (!state_->has_ended && !state_->runs()) {
+    state_->has_ended = true;
+    telemetry::tell_end("a replica of " + state_->title, "its process " + state_->program->ending(), true);
+  }
   return state_->has_ended;
 }
 

@@ -8,7 +8,7 @@ What model.py may have:
     def load(folder): ...                     # called once; what it returns is given to predict
     def predict(model, inputs): ...           # {name: array} -> {name: array}, or one array
     def generate(model, request): ...         # {"text_input": …, "parameters": …} -> pieces of text, by yield
-    def handle(model, request): ...           # .method, .path, .query, .type, .body -> text, bytes or JSON[, status]
+    def handle(model, request): ...           # {method, path, query, type, body} -> text, bytes or JSON[, status]
 """
 
 import importlib.util
@@ -182,11 +182,14 @@ def handle(code: Any, model: Any, texts: NDArray[Any]) -> list[Any]:
     found, status = {"error": "this model has no plain route: ask it under /v2/models"}, 404
     if hasattr(code, "handle"):
         method, path, query, kind = (text.decode(errors="replace") for text in texts[:4])
-        said = code.handle(model, SimpleNamespace(method=method, path=path, query=query, type=kind, body=texts[4]))
+        said = code.handle(model, {"method": method, "path": path, "query": query, "type": kind, "body": texts[4]})
+        if isinstance(said, tuple) and len(said) != 2:
+            raise TypeError("handle returns a body, or a body and a status")
         found, status = said if isinstance(said, tuple) else (said, 200)
     if isinstance(found, (str, bytes)):
         return [found, "text/plain; charset=utf-8" if isinstance(found, str) else "application/octet-stream", int(status)]
-    return [json.dumps(found, default=lambda array: array.tolist()), "application/json", int(status)]
+    finite = json.loads(json.dumps(found, default=lambda array: array.tolist()), parse_constant=lambda _: None)
+    return [json.dumps(finite), "application/json", int(status)]
 
 
 def answer(code: Any, model: Any, memory: Memory, question: dict[str, Any]) -> dict[str, Any]:
@@ -225,6 +228,9 @@ def main() -> None:
     for line in words:
         question = json.loads(line)
         try:
+            needed = "generate" if "generate" in question else "predict"
+            if "plain" not in question and not hasattr(code, needed):
+                raise ValueError(f"this model has no {needed}()")
             if "generate" not in question:
                 say(answer(code, model, memory, question))
                 continue

@@ -24,6 +24,8 @@ TEST(Metrics, CountersOutliveTheirProcessesAndGaugesDoNot) {
   table.add({Kind::gauge, "g", "", "", NAN}, 2);
   table.forget(2);
   EXPECT_EQ(table.text(), "# HELP c_total c_total\n# TYPE c_total counter\nc_total 15\n");
+  EXPECT_TRUE(table.add({Kind::histogram, "h", "", "", 0, {}, {0}}));
+  EXPECT_FALSE(table.add({Kind::gauge, "h_count", "", "", 1}));
 }
 
 TEST(Metrics, WhatPrometheusWouldRefuseIsRefusedAndTheirNumberIsBounded) {
@@ -55,6 +57,9 @@ TEST(Metrics, FewAreChosenAndStandForAll) {
   EXPECT_NEAR(weight, 1'000'000, Sampler::kStride);
   Sampler::next_round();
   EXPECT_EQ(sampler.next(), 1U);
+  for (int round = 0; round < 100; ++round, Sampler::next_round())
+    for (int i = 0; i < 1000; ++i) weight += sampler.next();
+  EXPECT_NEAR(weight, 1'100'000, Sampler::kStride);
 }
 
 }  // namespace

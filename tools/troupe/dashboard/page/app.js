@@ -64,7 +64,8 @@ const drawFrame = ({ name, query }) => {
   const list = lists[name];
   const views = Object.entries(lists).filter(([, { title }]) => title);
   update(find("#views"), views.map(([key, { title }]) => make("a", title, { href: `#${key}`, ariaCurrent: key === (list.below ?? name) ? "page" : null })));
-  if (document.activeElement !== find("#search")) find("#search").value = query.get("q") ?? "";
+  find("#outcome").textContent = "";
+  if (find("#search").value !== query.get("q")) find("#search").value = query.get("q") ?? "";
   const choices = Object.entries(list.choices ?? {}).map(([key, values]) => {
     const label = make("label", "State ");
     const options = [["", "all"], ...values.map((one) => [one, one].flat())].map(([value, words]) => make("option", words, { value, defaultSelected: value === query.get(key) }));

@@ -1,0 +1,36 @@
+#include "actors/sweep/trial/leaving.h"
+
+#include <atomic>
+#include <mutex>
+
+#include "troupe/context.h"
+#include "troupe/gang.h"
+
+namespace troupe::sweep {
+namespace {
+
+std::atomic<int> folders_away{0};
+std::atomic<bool> is_drained{false};
+
+}  // namespace
+
+FilesAway::FilesAway() {
+  ++folders_away;
+  static std::once_flag once;
+  std::call_once(once, [] {
+    on_preempt([](auto&&...) {
+      is_drained = true;
+      while (int away = folders_away) folders_away.wait(away);  // the notice is its limit
+    });
+  });
+}
+
+FilesAway::~FilesAway() {
+  --folders_away;
+  folders_away.notify_all();
+}
+
+bool node_is_drained() { return is_drained; }
+bool must_end() { return is_drained || context().cancelled(); }
+
+}  // namespace troupe::sweep
