@@ -12,6 +12,7 @@ namespace {
 struct EventOptions {
   std::optional<std::string> head;
   gcs::Query wanted{.limit = 50};
+  std::vector<std::string> words;
   std::string since;
   bool failed = false, json = false;
 };
@@ -32,6 +33,7 @@ void print_event(const nlohmann::json& event) {
 }
 
 int show_events(EventOptions options) {
+  options.wanted.words = CLI::detail::join(options.words, " ");
   if (options.failed) options.wanted.state = "failed";
   if (!options.since.empty())
     options.wanted.since = std::time(nullptr) - duration_of("--since", options.since).count() / 1000;
@@ -51,10 +53,7 @@ int show_events(EventOptions options) {
 Run add_events(CLI::App& app) {
   auto options = std::make_shared<EventOptions>();
   add_head_option(app, options->head);
-  app.add_option("WORDS", options->wanted.words, "only those in which they occur: a user, a class, a cause")
-      ->expected(0, -1)
-      ->allow_extra_args()
-      ->join(' ');
+  app.add_option("WORDS", options->words, "only those in which they occur: a user, a class, a cause");
   app.add_flag("--failed", options->failed, "only what nobody asked for");
   app.add_option("--since", options->since, "only those of the last 30m, 12h, 2d");
   app.add_option("--job", options->wanted.job, "only those of this job");
