@@ -185,7 +185,7 @@ set_tests_properties(Train.s3 PROPERTIES TIMEOUT ${long_limit} SKIP_RETURN_CODE 
 add_executable(data_probe prepare/probe.cpp)
 target_link_libraries(data_probe PRIVATE troupe_data)
 target_include_directories(data_probe SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
-foreach(test files near tokens workers)
+foreach(test files memory mishaps near tokens workers)
   add_test(NAME Data.${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ../prepare/${test}_test.py)
   set_tests_properties(Data.${test} PROPERTIES TIMEOUT ${long_limit} LABELS data SKIP_RETURN_CODE 77)
 endforeach()

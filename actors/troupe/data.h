@@ -58,7 +58,8 @@ class ReadOptions {
   ReadOptions& strict() { return settings_.is_strict = true, *this; }
   // Writes broken records to this file, each as a line of JSON with its place.
   ReadOptions& aside(std::string path) { return settings_.aside = std::move(path), *this; }
-  // That each block reserves. Default: 1.
+  // That each block reserves. With 2 or more as many threads of one process share it, and call the functions
+  // at the same time. Default: 1.
   ReadOptions& cpus(double value) { return settings_.cpus = value, *this; }
   // Called about every half second and at the end. Default: a line on a terminal, and a warning of broken
   // records.

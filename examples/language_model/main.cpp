@@ -22,6 +22,8 @@ using language_model::kLength;
 
 constexpr std::uint64_t kHeldOut = 256;  // rows, to see how it does on what it has not read
 
+torch::Device device() { return torch::cuda::is_available() ? torch::kCUDA : torch::kCPU; }
+
 class Writer : public train::TorchModel {
  public:
   explicit Writer(const std::string& rows) : Writer(rows, make()) {}
@@ -42,12 +44,13 @@ class Writer : public train::TorchModel {
   Writer(const std::string& rows, const language_model::Transformer& network)
       : TorchModel(network.ptr()), network_(network), rows_(rows) {}
   static language_model::Transformer make() {
-    torch::manual_seed(1);
-    return {};
+    language_model::Transformer network;
+    network->to(device());
+    return network;
   }
 
   torch::Tensor loss_of(const std::vector<std::uint64_t>& rows) {
-    auto tokens = troupe::to_torch(rows_.take(rows).tokens).to(torch::kLong);
+    auto tokens = troupe::to_torch(rows_.take(rows).tokens).to(device(), torch::kLong);
     auto scores = network_(tokens.narrow(1, 0, kLength)).flatten(0, 1);
     auto next = tokens.narrow(1, 1, kLength).flatten();
     namespace F = torch::nn::functional;
@@ -63,6 +66,7 @@ train::Outcome train_on(const data::Prepared& rows, std::uint64_t steps) {
   bool is_killed = false;
   return train::Trainer()
       .ranks(2)
+      .gpus(device().is_cuda() ? 0.25 : 0)  // one is enough for all
       .batch(32)
       .steps(steps)
       .adamw(3e-3)
@@ -83,9 +87,7 @@ train::Outcome train_on(const data::Prepared& rows, std::uint64_t steps) {
 // What `troupe serve` needs: a program called "model", and what that reads.
 void save(const train::Outcome& outcome, const data::Tokeniser& tokeniser, const fs::path& folder) {
   language_model::Transformer network;
-  torch::NoGradGuard no_gradients;
-  auto own = network->parameters();
-  for (std::size_t i = 0; i < own.size(); ++i) own[i].copy_(troupe::to_torch(outcome.parameters[i].value));
+  train::copy_into(*network, outcome);
   torch::save(network, (folder / "weights").string());
   tokeniser.save((folder / "tokenizer.json").string());
   fs::copy_file(fs::read_symlink("/proc/self/exe").parent_path() / "language_model_answers",

@@ -29,7 +29,7 @@ struct LayerImpl : nn::Module {
     auto parts =
         look(before_look(x)).view({rows, length, 3, kHeads, kWidth / kHeads}).permute({2, 0, 3, 1, 4});
     auto scores = parts[0].matmul(parts[1].transpose(2, 3)) / std::sqrt(static_cast<double>(kWidth / kHeads));
-    auto later = torch::ones({length, length}, torch::kBool).triu(1);
+    auto later = torch::ones({length, length}, x.options().dtype(torch::kBool)).triu(1);
     auto seen = scores.masked_fill(later, -1e9).softmax(3).matmul(parts[2]);
     auto y = x + join(seen.transpose(1, 2).reshape({rows, length, kWidth}));
     return y + narrow(torch::gelu(widen(before_think(y))));
@@ -53,7 +53,7 @@ struct TransformerImpl : nn::Module {
 
   // Tokens as i64 [rows, length]; gives a score for each that may come next, [rows, length, kTokens].
   torch::Tensor forward(const torch::Tensor& tokens) {
-    auto x = words(tokens) + places(torch::arange(tokens.size(1)));
+    auto x = words(tokens) + places(torch::arange(tokens.size(1), tokens.options()));
     for (auto& layer : *layers) x = layer->as<Layer>()->forward(x);
     return last(x).matmul(words->weight.t());
   }

@@ -1,15 +1,19 @@
 // data_probe: troupe::data as a command, for the tests.
 //
 //   data_probe records [--column NAME] [--unit paragraph|document] [--encoding NAME] [--aside FILE] [--strict]
+//                      [--cpus N] [--in FOLDER]
 //                      [--slow] [--equal] [--similar 0.8] PLACE…   each record as a JSON string, then the report
 //   data_probe tokens TOKENIZER FILE                  the tokens of the whole file, a line each
 //   data_probe learn SIZE TOKENIZER PLACE…            writes a tokeniser
 //   data_probe batches TOKENIZER LENGTH ROWS SEED PLACE…   the tokens of each batch on a line
+//   data_probe pass TOKENIZER pack|pad LENGTH PLACE…   makes batches, and tells the bytes read so far
 #include <troupe/data.h>
 #include <troupe/runtime.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <cstdio>
+#include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
 #include <sstream>
@@ -26,6 +30,8 @@ std::string slowly(const std::string& text) {
 bool is_wanted(const std::string& text) { return text.find("unwanted") == text.npos; }
 std::string checked(const std::string& text) {
   if (text.find("trap") != text.npos) throw std::runtime_error("it is a trap");
+  if (text == "throws 7") throw 7;
+  if (text == "ends its process") std::raise(SIGKILL);
   return text;
 }
 
@@ -44,6 +50,10 @@ int records(std::vector<std::string> words) {
       options.aside(words.at(++i));
     else if (word == "--unit")
       options.unit(words.at(++i) == "document" ? data::Unit::document : data::Unit::paragraph);
+    else if (word == "--cpus")
+      options.cpus(std::stod(words.at(++i)));
+    else if (word == "--in")
+      std::filesystem::current_path(words.at(++i));
     else if (word == "--strict")
       options.strict();
     else if (word == "--slow")
@@ -105,6 +115,22 @@ int batches(const std::vector<std::string>& words) {
   return 0;
 }
 
+int pass(const std::vector<std::string>& words) {
+  auto options = data::ReadOptions().on_progress([](const data::Report& now) {
+    std::puts(std::to_string(now.bytes).c_str());
+    std::fflush(stdout);
+  });
+  auto all = data::read({words.begin() + 3, words.end()}, options)
+                 .filter<&is_wanted>()
+                 .tokenise(data::Tokeniser::load(words.at(0)));
+  auto length = static_cast<std::uint32_t>(std::stoul(words.at(2)));
+  std::int64_t rows = 0;
+  for (const data::Batch& batch : (words[1] == "pad" ? all.pad(length) : all.pack(length)).batch(32))
+    rows += batch.tokens.size(0);
+  std::getchar();  // its memory is looked at
+  return rows > 0 ? 0 : 1;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -114,6 +140,7 @@ int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv);
   try {
     if (what == "records") return records({words.begin() + 1, words.end()});
+    if (what == "pass") return pass({words.begin() + 1, words.end()});
     if (what == "learn") return learn({words.begin() + 1, words.end()});
     if (what == "batches") return batches({words.begin() + 1, words.end()});
   } catch (const std::exception& failure) {

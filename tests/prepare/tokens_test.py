@@ -15,6 +15,7 @@ from support import need
 
 need("tokenizers==0.21.0")
 import tokenizers  # noqa: E402
+from huggingface_hub import hf_hub_download  # noqa: E402
 from tokenizers import decoders, models, normalizers, pre_tokenizers, trainers  # noqa: E402
 
 DICTIONARY = Path("/usr/share/dictd/gcide.dict.dz")
@@ -37,6 +38,14 @@ def all_kinds(size: int) -> str:
     return "".join(out)
 
 
+def published(model: str) -> Path | None:
+    try:
+        return Path(hf_hub_download(model, "tokenizer.json"))
+    except Exception as error:  # the client has many kinds
+        print(f"the tokeniser of {model} is not at hand: {error}", file=sys.stderr)
+        return None
+
+
 class Tokens(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
@@ -57,10 +66,13 @@ class Tokens(unittest.TestCase):
         made.train_from_iterator([self.english[:1_000_000], all_kinds(100_000)], trainer)
         return made
 
-    def expect_equal(self, theirs: tokenizers.Tokenizer, text: str) -> None:
+    def expect_equal(self, theirs: tokenizers.Tokenizer | Path, text: str) -> None:
         file, tokeniser = self.folder / "text", self.folder / "tokenizer.json"
         file.write_text(text, newline="")
-        theirs.save(str(tokeniser))
+        if isinstance(theirs, Path):  # as it is, not as the library would write it
+            tokeniser, theirs = theirs, tokenizers.Tokenizer.from_file(str(theirs))
+        else:
+            theirs.save(str(tokeniser))
         theirs.encode_special_tokens = True
         ours = [int(token) for token in probe("tokens", str(tokeniser), str(file)).split()]
         expected = theirs.encode(text, add_special_tokens=False).ids
@@ -69,9 +81,15 @@ class Tokens(unittest.TestCase):
             self.fail(f"token {at}: {ours[at : at + 8]} for {theirs.decode(expected[max(0, at - 3) : at + 8])!r}")
 
     def test_english_and_all_kinds_of_text(self) -> None:
-        theirs = self.learnt()
+        theirs = published("openai-community/gpt2") or self.learnt()
         self.expect_equal(theirs, self.english + "<|endoftext|>")
         self.expect_equal(theirs, all_kinds(300_000))
+
+    def test_one_that_lacks_some_bytes(self) -> None:
+        theirs = published("HuggingFaceTB/SmolLM2-135M-Instruct")
+        if theirs is None:
+            self.skipTest("it is not at hand")
+        self.expect_equal(theirs, all_kinds(100_000) + "".join(map(chr, range(256))))
 
     def test_other_forms(self) -> None:
         cut = pre_tokenizers.Sequence(

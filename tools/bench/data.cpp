@@ -18,7 +18,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t kText = 32 << 20, kFiles = 16;
+constexpr std::size_t kText = 32 << 20, kPiece = 1 << 16, kAll = 1'000'000'000;
 constexpr double kMiB = 1 << 20;
 
 // Lines of words, the frequent ones short.
@@ -50,7 +50,9 @@ struct Place {
     if (known == nullptr) learner.add(std::string_view(text).substr(0, 4 << 20));
     tokeniser.emplace(known != nullptr ? data::Tokeniser::load(known) : learner.learn(8000));
     fs::create_directories(folder);
-    for (std::size_t i = 0; i < kFiles; ++i) std::ofstream(folder / (std::to_string(i) + ".txt")) << text;
+    std::ofstream(folder / "0.txt") << text;
+    for (; !text.empty() && files * text.size() < kAll; ++files)
+      fs::create_hard_link(folder / "0.txt", folder / (std::to_string(files) + ".txt"));
   }
   ~Place() {
     std::error_code none;
@@ -61,6 +63,7 @@ struct Place {
 
   fs::path folder;
   std::string text;
+  std::size_t files = 1;
   std::optional<data::Tokeniser> tokeniser;
 };
 const Place& place() {
@@ -70,10 +73,13 @@ const Place& place() {
 
 double tokenise() {
   const std::string& text = place().text;
+  auto encode = [](std::string_view half) {  // in pieces, as the peer gets it
+    for (std::size_t at = 0; at < half.size(); at += kPiece)
+      (void)place().tokeniser->encode(half.substr(at, kPiece));
+  };
   double begin = seconds_now();
-  std::thread other(
-      [&] { (void)place().tokeniser->encode(std::string_view(text).substr(0, text.size() / 2)); });
-  (void)place().tokeniser->encode(std::string_view(text).substr(text.size() / 2));
+  std::thread other(encode, std::string_view(text).substr(0, text.size() / 2));
+  encode(std::string_view(text).substr(text.size() / 2));
   other.join();
   return static_cast<double>(text.size()) / kMiB / (seconds_now() - begin);
 }
@@ -86,7 +92,7 @@ double pipeline() {
   auto texts = data::read(place().folder.string()).map<&clean>().filter<&is_good>();
   for (const data::Batch& batch : texts.tokenise(*place().tokeniser).pack(512).batch(32))
     batches += static_cast<double>(batch.tokens.size(0)) / 32;
-  double all = static_cast<double>(place().text.size() * kFiles) / kMiB;
+  double all = static_cast<double>(place().text.size() * place().files) / kMiB;
   return batches > 0 ? all / (seconds_now() - begin) : 0;
 }
 

@@ -1,36 +1,74 @@
-"""What versus_data measures beside us: data_peers.py learn|data_tokenise TEXT TOKENISER. Prints MiB/s."""
+"""What versus_data measures beside us: data_peers.py data_tokenise|data_pipeline TEXT TOKENISER. Prints MiB/s."""
 
+import functools
+import importlib
+import itertools
 import os
 import sys
+import tempfile
 import time
 from pathlib import Path
+from typing import Any
 
-os.environ["RAYON_NUM_THREADS"] = "2"
-os.environ["TOKENIZERS_PARALLELISM"] = "true"
-import tokenizers  # noqa: E402
-from tokenizers import models, pre_tokenizers, trainers  # noqa: E402
+ALL, PIECE, LENGTH = 1_000_000_000, 1 << 16, 512  # as in data.cpp
 
 
-def learn(text: Path, tokeniser: Path) -> float:
-    made = tokenizers.Tokenizer(models.BPE())
-    made.pre_tokenizer = pre_tokenizers.ByteLevel(add_prefix_space=False)
-    alphabet = pre_tokenizers.ByteLevel.alphabet()
-    trainer = trainers.BpeTrainer(vocab_size=8000, special_tokens=["<|endoftext|>"], initial_alphabet=alphabet, show_progress=False)
-    made.train_from_iterator([text.read_text()[:4_000_000]], trainer)
-    made.save(str(tokeniser))
-    return 0
+@functools.cache
+def compiled(tokeniser: Path) -> Any:
+    import tokenizers
+
+    return tokenizers.Tokenizer.from_file(str(tokeniser)).compile()
 
 
 def tokenise(text: Path, tokeniser: Path) -> float:
-    """In batches of lines, as the library is meant to be used."""
-    made = tokenizers.Tokenizer.from_file(str(tokeniser))
-    lines = text.read_text().splitlines(keepends=True)
-    pieces = ["".join(lines[i : i + 100]) for i in range(0, len(lines), 100)]
+    os.environ.update(RAYON_NUM_THREADS="2", TOKENIZERS_PARALLELISM="true")
+    whole = text.read_text()
+    pieces = [whole[at : at + PIECE] for at in range(0, len(whole), PIECE)]
+    compiled(tokeniser).encode_batch(pieces[:2], add_special_tokens=False)  # its threads start
     begin = time.monotonic()
-    made.encode_batch_fast(pieces, add_special_tokens=False)
+    compiled(tokeniser).encode_batch(pieces, add_special_tokens=False)
     return text.stat().st_size / 2**20 / (time.monotonic() - begin)
 
 
+def rows_of(table: Any, tokeniser: Path) -> dict[str, Any]:
+    """All steps in one function of whole batches."""
+    import numpy
+    from pyarrow import compute
+
+    texts = compute.ascii_ltrim(table["text"], " ")
+    texts = texts.filter(compute.greater_equal(compute.binary_length(texts), 20))
+    made = compiled(tokeniser)
+    end = [made.token_to_id("<|endoftext|>")]
+    encoded = made.encode_batch(texts.to_pylist(), add_special_tokens=False)
+    tokens = numpy.fromiter(itertools.chain.from_iterable(one.ids + end for one in encoded), numpy.int32)
+    return {"tokens": tokens[: len(tokens) // LENGTH * LENGTH].reshape(-1, LENGTH)}
+
+
+def pipeline(text: Path, tokeniser: Path) -> float:
+    os.environ.update(TOKENIZERS_PARALLELISM="false", RAY_USAGE_STATS_ENABLED="0", PYTHONPATH=str(Path(__file__).parent))
+    import data_peers  # by its name, so that a worker keeps its tokeniser
+
+    ray = importlib.import_module("ray")  # mypy would take the folder beside this file for it
+
+    def run(files: list[str]) -> None:
+        rows = ray.data.read_text(files).map_batches(data_peers.rows_of, fn_args=[tokeniser], batch_format="pyarrow", batch_size=8192)
+        for _ in rows.iter_batches(batch_size=32):
+            pass
+
+    size = text.stat().st_size
+    with tempfile.TemporaryDirectory() as folder:
+        files = [f"{folder}/{i}.txt" for i in range(-(-ALL // size))]
+        for file in files:
+            Path(file).symlink_to(text.resolve())
+        ray.init(address="local", include_dashboard=False, logging_level="ERROR", _node_ip_address="127.0.0.1", _temp_dir=folder)
+        run(files[:2])  # its workers start, and are not timed
+        begin = time.monotonic()
+        run(files)
+        seconds = time.monotonic() - begin
+        ray.shutdown()
+    return size * len(files) / 2**20 / seconds
+
+
 if __name__ == "__main__":
-    what, text, tokeniser = sys.argv[1], Path(sys.argv[2]), Path(sys.argv[3])
-    print(learn(text, tokeniser) if what == "learn" else tokenise(text, tokeniser))
+    measure = {"data_tokenise": tokenise, "data_pipeline": pipeline}[sys.argv[1]]
+    print(measure(Path(sys.argv[2]), Path(sys.argv[3])))

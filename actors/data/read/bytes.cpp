@@ -48,6 +48,7 @@ class GzipBytes final : public Bytes {
     return size > 0 ? static_cast<std::size_t>(size) : 0;
   }
   bool is_packed() const override { return ::gzdirect(file_) == 0; }
+  std::uint64_t position() const override { return static_cast<std::uint64_t>(::gzoffset(file_)); }
 
  private:
   std::string path_;
@@ -80,6 +81,7 @@ class ZstdBytes final : public Bytes {
     return out.pos;
   }
   bool is_packed() const override { return true; }
+  std::uint64_t position() const override { return static_cast<std::uint64_t>(std::ftell(file_.get())); }
 
  private:
   std::string path_;
@@ -99,7 +101,9 @@ std::unique_ptr<Bytes> open_bytes(const std::string& path) {
   std::string_view begin(first, std::fread(first, 1, sizeof first, file.get()));
   for (auto& [mark, why] : kOthers)
     if (begin.substr(0, mark.size()) == mark) refuse(path, why);
-  if (begin.substr(0, 4) == "\x28\xB5\x2F\xFD") return std::make_unique<ZstdBytes>(path);
+  // pzstd begins with a frame that is skipped.
+  if (begin.starts_with("\x28\xB5\x2F\xFD") || begin.starts_with("P*M\x18"))
+    return std::make_unique<ZstdBytes>(path);
   return std::make_unique<GzipBytes>(path);
 }
 

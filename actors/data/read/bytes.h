@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -18,6 +19,7 @@ class Bytes {
   Bytes& operator=(const Bytes&) = delete;
   virtual std::size_t read(char* to, std::size_t room) = 0;  // 0: the end
   virtual bool is_packed() const = 0;
+  virtual std::uint64_t position() const = 0;  // in the file
 };
 
 std::unique_ptr<Bytes> open_bytes(const std::string& path);

@@ -11,28 +11,42 @@ namespace {
 constexpr int kMostTitle = 20;  // rows above the header
 constexpr std::size_t kMostNames = 300;
 
+// Where the quote ends that begins there; npos: not in this text.
+std::size_t end_of_quote(std::string_view text, std::size_t at, std::string& cell) {
+  for (;; cell += '"') {
+    std::size_t quote = text.find('"', ++at);
+    if (quote == text.npos) return text.npos;
+    cell += text.substr(at, quote - at);
+    at = quote + 1;
+    if (at == text.size() || text[at] != '"') return at;
+  }
+}
+
 // Behind the row that begins there; npos: it does not end in this text. A text that ends ends its last row.
-std::size_t read_row(std::string_view text, std::size_t at, char separator, std::vector<std::string>* cells) {
-  if (cells != nullptr) cells->clear();
-  for (;;) {
-    std::string cell;
-    if (at < text.size() && text[at] == '"') {
-      for (;;) {
-        std::size_t quote = text.find('"', ++at);
-        if (quote == text.npos) return text.npos;
-        cell += text.substr(at, quote - at);
-        at = quote + 1;
-        if (at == text.size() || text[at] != '"') break;
-        cell += '"';
-      }
+// One whose quote would swallow the rows behind it ends with its line, and has no cells.
+std::size_t read_row(std::string_view text, std::size_t at, char separator, std::vector<std::string>& cells) {
+  auto end_of_cell = [&](std::size_t from) {
+    while (from < text.size() && text[from] != separator && text[from] != '\n') ++from;
+    return from;
+  };
+  for (cells.clear();;) {
+    std::size_t first = text.find_first_not_of(' ', at), end = end_of_cell(at);
+    std::string cell(text.substr(at, end - at)), quoted;
+    if (cell.ends_with('\r')) cell.pop_back();
+    if (first < end && text[first] == '"') {
+      std::size_t behind = end_of_quote(text, first, quoted);
+      if (behind == text.npos) return behind;
+      if (is_blank(text.substr(behind, end_of_cell(behind) - behind))) {
+        cell = without_returns(std::move(quoted));
+        end = end_of_cell(behind);
+      } else if (quoted.find('\n') != quoted.npos) {
+        cells.clear();
+        return text.find('\n', at) + 1;
+      }  // else the quotes are part of the text: "Yes" she said
     }
-    const char ends[] = {separator, '\n', 0};
-    std::size_t end = std::min(text.find_first_of(ends, at), text.size());
-    if (cells != nullptr) cells->push_back(cell += text.substr(at, end - at));
+    cells.push_back(std::move(cell));
     at = end;
-    if (at < text.size() && text[at++] == separator) continue;
-    if (cells != nullptr && !cells->back().empty() && cells->back().back() == '\r') cells->back().pop_back();
-    return at;
+    if (at == text.size() || text[at++] != separator) return at;
   }
 }
 
@@ -58,10 +72,10 @@ std::size_t read_header(std::string_view begin, Layout& layout) {
   std::vector<std::string> cells;
   std::string names;
   std::size_t found = 0;
-  for (char separator : {',', ';', '\t', '|'}) {
+  for (char separator : {layout.separator, ',', ';', '\t', '|'}) {
     std::size_t at = 0;
     for (int row = 0; row < kMostTitle && at < begin.size(); ++row) {
-      at = read_row(begin, at, separator, &cells);
+      at = read_row(begin, at, separator, cells);
       if (at == begin.npos) break;
       while (!cells.empty() && trimmed(cells.back()).empty()) cells.pop_back();
       if (cells.size() > 1 && names.empty())
@@ -73,6 +87,7 @@ std::size_t read_header(std::string_view begin, Layout& layout) {
         layout.separator = separator;
         layout.cell = static_cast<std::uint32_t>(column - cells.begin());
         layout.cells = static_cast<std::uint32_t>(cells.size());
+        layout.is_spaced = layout.cell > 0 && column->starts_with(' ');
         found = at;
       }
       break;
@@ -87,12 +102,13 @@ std::size_t read_header(std::string_view begin, Layout& layout) {
 }
 
 std::size_t end_of_rows(std::string_view text, const Layout& layout) {
+  std::vector<std::string> cells;
   std::size_t end = 0;
   for (std::size_t at = 0; at < text.size() && at != text.npos;
-       at = read_row(text, at, layout.separator, nullptr))
+       at = read_row(text, at, layout.separator, cells))
     end = at;
   // The last row may go on behind this text.
-  std::size_t last = read_row(text, end, layout.separator, nullptr);
+  std::size_t last = read_row(text, end, layout.separator, cells);
   return last != text.npos && !text.empty() && text.back() == '\n' ? last : end;
 }
 
@@ -100,12 +116,14 @@ void each_row(std::string_view text, const Layout& layout, const OnRecord& on_re
   std::vector<std::string> cells;
   std::uint64_t line = 0;
   for (std::size_t at = 0; at < text.size();) {
-    std::size_t end = read_row(text, at, layout.separator, &cells);
-    if (end == text.npos) {  // or the whole rest would be one cell
-      end = std::min(text.find('\n', at), text.size() - 1) + 1;
+    std::size_t end = read_row(text, at, layout.separator, cells);
+    if (end == text.npos || cells.empty()) {  // or the whole rest would be one cell
+      if (end == text.npos) end = std::min(text.find('\n', at), text.size() - 1) + 1;
       on_record({std::string(text.substr(at, end - at)), line, "a quote begins in it that does not end"});
     } else if (std::any_of(cells.begin(), cells.end(), [](auto& cell) { return !is_blank(cell); })) {
       while (cells.size() > layout.cells && is_blank(cells.back())) cells.pop_back();
+      if (layout.is_spaced && layout.cell < cells.size() && cells[layout.cell].starts_with(' '))
+        cells[layout.cell].erase(0, 1);
       if (cells.size() != layout.cells)
         on_record({std::string(text.substr(at, end - at)), line,
                    "it has " + std::to_string(cells.size()) + " cells, and the header " +

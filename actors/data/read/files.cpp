@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <filesystem>
 #include <memory>
+#include <set>
 
 #include "troupe/errors.h"
 
@@ -18,17 +19,29 @@ namespace fs = std::filesystem;
 File described(const std::string& path) {
   struct stat found {};
   if (::stat(path.c_str(), &found) != 0) throw_failure(system_error(errno, "cannot read " + path));
-  return {path, static_cast<std::uint64_t>(found.st_size),
+  if (!S_ISREG(found.st_mode))
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              path + " is a pipe or a device, which other processes cannot read again: write it to a file"));
+  return {fs::absolute(path).string(), static_cast<std::uint64_t>(found.st_size),
           found.st_mtim.tv_sec * std::int64_t{1'000'000'000} + found.st_mtim.tv_nsec};
+}
+
+// Links are followed, but not in a circle.
+void add_below(const fs::path& folder, std::set<fs::path> above, std::vector<std::string>& to) {
+  if (!above.insert(fs::canonical(folder)).second) return;
+  for (const auto& one : fs::directory_iterator(folder)) {
+    if (one.path().filename().string().front() == '.') continue;
+    if (one.is_directory())
+      add_below(one.path(), above, to);
+    else if (one.is_regular_file() || !one.exists())  // a link to nothing is told of
+      to.push_back(one.path().string());
+  }
 }
 
 void add_folder(const std::string& path, std::vector<std::string>& to) {
   std::vector<std::string> found;
-  for (auto at = fs::recursive_directory_iterator(path); at != fs::recursive_directory_iterator(); ++at) {
-    bool is_hidden = at->path().filename().string().front() == '.';
-    if (is_hidden && at->is_directory()) at.disable_recursion_pending();
-    if (!is_hidden && at->is_regular_file()) found.push_back(at->path().string());
-  }
+  add_below(path, {}, found);
   std::sort(found.begin(), found.end());
   to.insert(to.end(), found.begin(), found.end());
 }
@@ -47,12 +60,20 @@ void add(const std::string& place, std::vector<std::string>& to) {
 
 }  // namespace
 
-std::vector<File> files_of(const std::vector<std::string>& places) {
+std::vector<File> files_of(const std::vector<std::string>& places, const std::string& written) {
+  auto is_written = [&](const std::string& path) {
+    std::error_code missing;
+    return !written.empty() && fs::equivalent(path, written, missing);
+  };
   std::vector<File> out;
   try {
     for (const std::string& place : places) {
       std::vector<std::string> found;
+      if (is_written(place))
+        throw_failure(
+            Error(ErrorKind::invalid_argument, place + " is to be read: name another file with aside()"));
       add(place, found);
+      std::erase_if(found, is_written);
       if (found.empty()) throw_failure(Error(ErrorKind::not_found, "there are no files to read: " + place));
       for (const std::string& path : found) out.push_back(described(path));
     }

@@ -13,8 +13,9 @@ struct File {
   std::int64_t changed = 0;  // when: nanoseconds
 };
 
-// In the order of the list, and by name in each folder and pattern; hidden ones are left out. Any thread.
-// NotFound: one of them means none.
-std::vector<File> files_of(const std::vector<std::string>& places);
+// In the order of the list, and by name in each folder and pattern, with absolute paths; hidden ones are left
+// out, and `written`. Any thread. NotFound: one of them means none; InvalidArgument: it is a pipe, or
+// `written`.
+std::vector<File> files_of(const std::vector<std::string>& places, const std::string& written = {});
 
 }  // namespace troupe::data

@@ -18,11 +18,19 @@ bool Parts::has_free_lines() const {
   return is_by_line && file_.is_plain();
 }
 
-// The rest of a record that was too long.
-void Parts::skip() {
-  std::size_t end = end_of_records(text_, layout_);
-  skips_ = end == 0 && !has_ended_;
-  text_.erase(0, skips_ || end == 0 ? text_.size() : end);
+// The rest of a record that was too long, and no more. Gives the lines that it had.
+std::uint64_t Parts::skip() {
+  Unit unit = layout_.format == Format::text ? layout_.unit : Unit::line;
+  std::uint64_t lines = 0;
+  std::size_t at = 0;
+  for (; skips_ && text_.find('\n', at) != text_.npos; ++lines) {
+    bool is_empty = is_blank(next_line(text_, at));
+    skips_ = unit == Unit::document || (unit == Unit::paragraph && (is_in_line_ || !is_empty));
+    is_in_line_ = false;
+  }
+  if (skips_) is_in_line_ |= !is_blank(std::string_view(text_).substr(at));
+  text_.erase(0, skips_ ? text_.size() : at);
+  return lines;
 }
 
 Part Parts::next() {
@@ -30,19 +38,21 @@ Part Parts::next() {
   std::size_t enough = kPart, end = 0;
   while (end == 0 && !has_ended_) {
     has_ended_ = !file_.read(text_);
-    if (skips_) skip();
+    if (skips_) out.lines_before += skip();
     if (has_ended_ || text_.size() < enough) continue;
     end = end_of_records(text_, layout_);
     if (end == 0 && text_.size() > kMostRecord) {
       // What each_record() tells of; a quote that never ends costs a line only.
       end = layout_.format == Format::csv ? std::min(text_.find('\n'), text_.size() - 1) + 1 : text_.size();
       skips_ = layout_.format != Format::csv;
+      is_in_line_ = !is_blank(std::string_view(text_).substr(text_.rfind('\n') + 1));
     }
     enough = text_.size() + text_.size() / 2;
   }
   if (end == 0) end = text_.size();
   out.text = text_.substr(0, end);
   text_.erase(0, end);
+  out.read = file_.position();
   out.is_last = has_ended_ && text_.empty();
   if (layout_.format != Format::csv || std::exchange(has_begun_, true) || is_blank(out.text)) return out;
   try {
@@ -65,7 +75,11 @@ std::string read_lines(const std::string& path, std::uint64_t begin, std::uint64
   in.seekg(static_cast<std::streamoff>(from));
   in.read(text.data(), static_cast<std::streamsize>(text.size()));
   if (in.bad() || !in.is_open()) throw_failure(system_error(errno, "cannot read " + path));
-  text.resize(static_cast<std::size_t>(in.gcount()));
+  if (static_cast<std::size_t>(in.gcount()) < text.size())
+    throw_failure(Error(
+        ErrorKind::invalid_argument,
+        path +
+            " has become shorter while it was read: all nodes must see the same file, which nobody writes"));
   if (begin == 0) {
     text.erase(0, encoding_of(text).mark);
   } else {

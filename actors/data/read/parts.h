@@ -18,6 +18,7 @@ struct Part {
   Layout layout;
   std::uint64_t lines_before = 0;  // that it does not have, since the part before: titles and headers
   bool is_last = false;
+  std::uint64_t read = 0;  // bytes of the file, so far
 };
 
 class Parts {
@@ -29,12 +30,13 @@ class Parts {
   const Layout& layout() const { return layout_; }
 
  private:
-  void skip();
+  std::uint64_t skip();
 
   std::string path_, text_;
   Layout layout_;
   TextFile file_;
   bool has_begun_ = false, has_ended_ = false, skips_ = false;
+  bool is_in_line_ = false;  // what was skipped ends behind words of a line
 };
 
 // The lines of a file that begin in a piece of it, without the mark of its encoding.

@@ -47,14 +47,27 @@ std::string_view next_line(std::string_view text, std::size_t& at) {
   return line;
 }
 
-bool is_blank(std::string_view text) { return text.find_first_not_of(" \t\r\n\v\f") == text.npos; }
+std::string without_returns(std::string text) {
+  std::size_t to = std::min(text.find('\r'), text.size());
+  for (std::size_t at = to; at < text.size(); ++at)
+    if (text[at] != '\r' || text[at + 1] != '\n') text[to++] = text[at];
+  text.resize(to);
+  return text;
+}
+
+// From the end: lines begin with spaces more often than they end so.
+bool is_blank(std::string_view text) {
+  return std::all_of(text.rbegin(), text.rend(),
+                     [](char one) { return one == ' ' || (one >= '\t' && one <= '\r'); });
+}
 
 Layout layout_of(const std::string& path, const detail::Settings& settings) {
   Layout layout{settings.format, settings.unit, settings.column, ',', 0, 0};
   if (layout.format != Format::by_name) return layout;
   std::string name = path;
   std::transform(name.begin(), name.end(), name.begin(), [](unsigned char one) { return std::tolower(one); });
-  if (has_end(name, {".gz", ".zst", ".dz"})) name.erase(name.rfind('.'));
+  if (has_end(name, {".gz", ".gzip", ".zst", ".zstd", ".dz"})) name.erase(name.rfind('.'));
+  if (has_end(name, {".tsv"})) layout.separator = '\t';
   layout.format = has_end(name, {".csv", ".tsv"})                 ? Format::csv
                   : has_end(name, {".json", ".jsonl", ".ndjson"}) ? Format::json_lines
                                                                   : Format::text;
@@ -87,7 +100,7 @@ void each_record(std::string_view text, const Layout& layout, const OnRecord& on
   if (layout.format == Format::json_lines) return each_json_line(text, layout, checked);
   if (layout.unit == Unit::line) return each_line(text, checked);
   if (layout.unit == Unit::paragraph) return each_paragraph(text, checked);
-  if (!is_blank(text)) checked({std::string(text), 0, {}});
+  if (!is_blank(text)) checked({without_returns(std::string(text)), 0, {}});
 }
 
 }  // namespace troupe::data

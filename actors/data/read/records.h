@@ -20,6 +20,7 @@ struct Layout {
   std::string column;
   char separator = ',';               // of CSV: between cells
   std::uint32_t cell = 0, cells = 0;  // the text's place in a row, and how many it has
+  bool is_spaced = false;  // the header has a space behind the separator, so that is no part of a text
 };
 
 struct Record {
@@ -47,6 +48,7 @@ std::size_t end_of_rows(std::string_view text, const Layout& layout);
 
 // The next line, without its end; `at` is behind it then.
 std::string_view next_line(std::string_view text, std::size_t& at);
+std::string without_returns(std::string text);  // \n for \r\n
 bool is_blank(std::string_view text);
 
 }  // namespace troupe::data

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "troupe/errors.h"
+
 namespace troupe::data {
 namespace {
 
@@ -15,6 +17,9 @@ TextFile::TextFile(const std::string& path, const std::string& encoding) : bytes
   std::size_t size = 0;
   while (std::size_t more = size < kSome ? bytes_->read(begin.data() + size, kSome - size) : 0) size += more;
   begin.resize(size);
+  if (size >= 512 && begin.compare(256, 6, "\0ustar", 6) == 0)
+    throw_failure(
+        Error(ErrorKind::invalid_argument, path + " is a tar archive: unpack it, and read its folder"));
   Encoding found = encoding_of(begin);
   if (found.mark == 0 && !encoding.empty()) found.name = encoding;
   if (!found.name.empty()) converter_.emplace(found.name);

@@ -18,6 +18,7 @@ class TextFile {
   bool read(std::string& to);  // appends some more; false: the end
   // Whether its bytes are the text, but for a mark at their beginning: then it can be read from any line.
   bool is_plain() const { return !bytes_->is_packed() && !converter_ && !has_old_lines_; }
+  std::uint64_t position() const { return bytes_->position(); }
 
  private:
   void take(std::string_view bytes, std::string& to);

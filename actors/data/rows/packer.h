@@ -23,7 +23,8 @@ class Packer {
   // `pads`: each text begins a row; else it goes on in the last one. `end` comes behind each text.
   Packer(std::uint32_t length, Token end, bool pads) : end_(end), pads_(pads), rows_{length, {}, {}} {}
   void add(std::span<const Token> text);
-  void finish();  // the last row has what is left
+  void finish();                                                      // the last row has what is left
+  std::size_t tokens() const { return rows_.size() * rows_.length; }  // in the rows that are full
   // The rows that are full; they are the caller's now.
   RowList take();
 

@@ -35,23 +35,30 @@ class RowFlow {
       : flow_(chain, &tokeniser), packer_(length, tokeniser.end(), pads) {}
   // Some more; empty at the end.
   RowList next() {
-    for (;;) {
-      auto block = is_over_ ? std::nullopt : flow_.next();
-      if (block) {
-        each_text(*block, block->tokens, [&](const Token* text, std::size_t size) {
-          packer_.add({text, size});
-        });
-      } else if (!std::exchange(is_over_, true)) {
+    while (!is_over_ && packer_.tokens() < kSomeTokens) {
+      if (text_ < block_.ends.size()) {
+        std::uint64_t begin = text_ == 0 ? 0 : block_.ends[text_ - 1];
+        packer_.add(std::span(block_.tokens).subspan(begin, block_.ends[text_++] - begin));
+      } else if (packer_.tokens() > 0) {
+        break;  // the next block may take long
+      } else if (auto block = flow_.next()) {
+        block_ = std::move(*block);
+        text_ = 0;
+      } else {
+        is_over_ = true;
         packer_.finish();
       }
-      RowList out = packer_.take();
-      if (is_over_ || out.size() > 0) return out;
     }
+    return packer_.take();
   }
 
  private:
+  static constexpr std::size_t kSomeTokens = 1 << 14;  // a whole block of short texts, padded, has gigabytes
+
   Flow flow_;
   Packer packer_;
+  Block block_;
+  std::size_t text_ = 0;  // the next of it
   bool is_over_ = false;
 };
 
@@ -96,7 +103,8 @@ Batches Rows::batch(std::uint32_t rows) const {
 }
 
 Prepared Rows::prepare() const {
-  std::string key = key_of({chain_, tokeniser_, length_, pads_}, files_of(chain_.places));
+  std::string key =
+      key_of({chain_, tokeniser_, length_, pads_}, files_of(chain_.places, chain_.settings.aside));
   Shelf shelf;
   if (auto blob = shelf.find(key)) return Prepared(*blob);
   RowFlow flow(chain_, tokeniser_, length_, pads_);

@@ -15,7 +15,7 @@ namespace troupe::data {
 namespace {
 
 constexpr std::size_t kMost = 32;
-constexpr const char* kVersion = "troupe data 1";
+constexpr const char* kVersion = "troupe data 2";
 
 class Hash {
  public:
@@ -58,7 +58,7 @@ const std::string& program() {
 std::string key_of(const Wanted& wanted, const std::vector<File>& files) {
   Hash hash;
   const detail::Settings& how = wanted.chain.settings;
-  hash.add(kVersion).add(wanted.tokeniser.json()).add(wanted.length).add(wanted.pads);
+  hash.add(kVersion).add(wanted.tokeniser.json()).add(wanted.length).add(wanted.pads).add(how.is_strict);
   hash.add(static_cast<int>(how.format)).add(static_cast<int>(how.unit)).add(how.column).add(how.encoding);
   for (const detail::Step& step : wanted.chain.steps) {
     hash.add(static_cast<int>(step.kind)).add(step.function).add(step.bands).add(step.rows).add(step.words);

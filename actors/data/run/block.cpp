@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "actors/data/curate/sieve.h"
+#include "actors/data/run/slices.h"
 #include "actors/data/text/normalise.h"
 #include "actors/data/text/utf8.h"
 #include "troupe/errors.h"
@@ -54,6 +55,8 @@ class Work {
       if (record.problem.empty()) return step(record.text, out);
     } catch (const std::exception& failure) {
       record.problem = failure.what();
+    } catch (...) {
+      record.problem = "a function has thrown what is no std::exception";
     }
     out.broken.push_back({{}, record.line, std::move(record.problem), std::move(record.text)});
   }
@@ -109,19 +112,48 @@ class Work {
   std::vector<Digest> digests_;
 };
 
-}  // namespace
-
-Block work(const Plan& plan, const Piece& piece) {
+Block block_of(const Plan& plan, const Piece& piece) {
   std::string own;
   if (piece.end > 0) own = read_lines(piece.path, piece.begin, piece.end);
   const std::string& text = piece.end > 0 ? own : piece.part.text;
   Block out;
   Work steps(plan);
-  each_record(text, piece.part.layout, [&](Record&& record) { steps.take(std::move(record), out); });
+  if (plan.threads > 1) {
+    std::vector<Record> records;
+    each_record(text, piece.part.layout, [&](Record&& record) { records.push_back(std::move(record)); });
+    out = in_slices(records, plan.threads, [&](std::span<Record> some) {
+      Block slice;
+      Work its_steps = steps;
+      for (Record& record : some) its_steps.take(std::move(record), slice);
+      return slice;
+    });
+  } else {
+    plan.tokeniser ? out.tokens.reserve(text.size() / 2) : out.text.reserve(text.size());
+    each_record(text, piece.part.layout, [&](Record&& record) { steps.take(std::move(record), out); });
+  }
   out.lines =
       static_cast<std::uint64_t>(std::count(text.begin(), text.end(), '\n')) + piece.part.lines_before;
   for (BrokenRecord& broken : out.broken) broken.line += piece.part.lines_before;
   return out;
 }
+
+bool fits_a_message(const Block& block) {
+  constexpr std::size_t kMost = 56 << 20;  // of 64 MiB
+  std::size_t size = block.text.size() + std::span(block.tokens).size_bytes() +
+                     std::span(block.digests).size_bytes() + 2 * std::span(block.ends).size_bytes();
+  for (const BrokenRecord& one : block.broken) size += sizeof one + one.problem.size() + one.text.size();
+  return size < kMost;
+}
+
+}  // namespace
+
+Worked work(const Plan& plan, const Piece& piece) {
+  Block block = block_of(plan, piece);
+  if (!fits_a_message(block)) return {{}, piece};
+  return {std::move(block), std::nullopt};
+}
+
+// A function of its own, so that it runs again when the object is lost.
+ObjectRef<Block> work_large(const Plan& plan, const Piece& piece) { return put(block_of(plan, piece)); }
 
 }  // namespace troupe::data

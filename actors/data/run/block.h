@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,7 @@ namespace troupe::data {
 struct Plan {
   std::vector<detail::Step> steps;
   ObjectRef<std::string> tokeniser;  // its JSON; of nothing: texts stay texts
+  int threads = 1;                   // that share a piece
 };
 
 struct Piece {
@@ -38,7 +40,13 @@ struct Block {
   std::vector<BrokenRecord> broken;  // with the line in the piece
 };
 
+struct Worked {
+  Block block;
+  std::optional<Piece> too_large;  // the block is, for a message, and is not here: ask work_large()
+};
+
 // Thread: any. Errors: what is wrong with the file or the tokeniser.
-Block work(const Plan& plan, const Piece& piece);
+Worked work(const Plan& plan, const Piece& piece);
+ObjectRef<Block> work_large(const Plan& plan, const Piece& piece);
 
 }  // namespace troupe::data

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "actors/data/run/outcome.h"
 #include "actors/data/run/progress.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
@@ -21,15 +22,15 @@ std::size_t cpus_of_cluster(double each) {
   double all = 0;
   for (const NodeDescription& node : nodes())
     if (node.alive) all += node.total.amount("cpu");
-  return std::max<std::size_t>(1, static_cast<std::size_t>(all / std::max(each, 0.01)));
+  return std::max<std::size_t>(1, static_cast<std::size_t>(all / std::max(each, 0.25)));
 }
 
 }  // namespace
 
 Flow::Flow(const detail::Chain& chain, const Tokeniser* tokeniser)
     : chain_(chain),
-      plan_{chain.steps, {}},
-      sources_(files_of(chain.places), chain.settings),
+      plan_{chain.steps, {}, static_cast<int>(chain.settings.cpus)},
+      sources_(files_of(chain.places, chain.settings.aside), chain.settings),
       sieve_(chain.steps) {
   report_.all_bytes = sources_.bytes();
   options_.cpus(chain.settings.cpus).retries(10);
@@ -95,7 +96,6 @@ void Flow::note(BrokenRecord& broken) {
 }
 
 void Flow::count(Block& block, const Flight& flight) {
-  if (flight.begins_file) line_ = 0;
   report_.bytes += flight.bytes;
   report_.records += block.records;
   report_.filtered += block.filtered;
@@ -119,7 +119,8 @@ void Flow::show(bool is_end) {
 std::optional<Block> Flow::next() {
   fill();
   if (flights_.empty()) {
-    aside_.flush();
+    if (aside_.is_open() && !aside_.flush())
+      throw_failure(system_error(errno, "cannot write " + chain_.settings.aside));
     show(true);
     if (report_.records == 0 || report_.broken < report_.records) return std::nullopt;
     const BrokenRecord& first = report_.examples.front();
@@ -129,7 +130,14 @@ std::optional<Block> Flow::next() {
   }
   Flight flight = std::move(flights_.front());
   flights_.pop_front();
-  Block block = flight.block.get();
+  if (flight.begins_file) line_ = 0;
+  std::string place = flight.path + " from line " + std::to_string(line_ + 1) + " on";
+  Worked worked = outcome_of(flight.block, place);
+  Block block = std::move(worked.block);
+  if (worked.too_large) {
+    auto again = submit<&work_large>(options_, plan_, *worked.too_large);
+    block = *outcome_of(again, place).get();
+  }
   count(block, flight);
   show(false);
   return block;

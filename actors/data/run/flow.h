@@ -32,7 +32,7 @@ class Flow {
 
  private:
   struct Flight {
-    Future<Block> block;
+    Future<Worked> block;
     std::string path;
     std::uint64_t bytes;
     bool begins_file;

@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <numeric>
 
+#include "actors/data/run/outcome.h"
 #include "troupe/runtime.h"
 
 namespace troupe::data {
 namespace {
 
-constexpr std::size_t kMostLanes = 64,
-                      kAhead = 2;  // files that are looked at; parts that a reader is asked for
-constexpr int kRetries = 10;       // of a part whose reader dies
+constexpr std::size_t kMostLanes = 64;  // files that are looked at
+constexpr int kRetries = 10;            // of a part whose reader dies
 
 }  // namespace
 
@@ -24,7 +24,8 @@ std::uint64_t Sources::bytes() const {
 }
 
 void Sources::ask(Lane& lane) {
-  while (lane.coming.size() < kAhead)
+  std::size_t ahead = &lane == &lanes_.front() ? Pace::kAheadInTurn : Pace::kAheadBehind;
+  while (lane.coming.size() < ahead)
     lane.coming.push_back(lane.reader.with(CallOptions().retries(kRetries))
                               .call<&Reader::read>(lane.file->path, settings_, lane.at++));
 }
@@ -32,7 +33,7 @@ void Sources::ask(Lane& lane) {
 void Sources::look_ahead() {
   auto busy = static_cast<std::size_t>(
       std::count_if(lanes_.begin(), lanes_.end(), [](const Lane& lane) { return !lane.is_free; }));
-  while (opened_ < files_.size() && (lanes_.empty() || (busy < wanted_ && lanes_.size() < kMostLanes))) {
+  while (opened_ < files_.size() && (lanes_.empty() || (busy < readers() && lanes_.size() < kMostLanes))) {
     Lane& lane = lanes_.emplace_back();
     lane.file = &files_[opened_++];
     Parts parts(lane.file->path, settings_);
@@ -67,12 +68,13 @@ Sources::Next Sources::cut(Lane& lane) {
 
 Sources::Next Sources::take(Lane& lane, std::size_t most) {
   bool has_waited = !lane.coming.front().ready();
-  Part part = lane.coming.front().get();
+  Part part = outcome_of(lane.coming.front(), lane.file->path);
   lane.coming.pop_front();
-  if (has_waited && wanted_ < most) ++wanted_;
+  pace_.took_part(has_waited, most);
+  std::uint64_t done = part.is_last ? lane.file->size : std::min(part.read, lane.file->size);
   bool is_last = part.is_last;
   Next out{{lane.file->path, 0, 0, std::move(part)},
-           is_last ? lane.file->size : 0,
+           done - std::exchange(lane.done, done),
            !std::exchange(lane.has_begun, true)};
   is_last ? end_first() : ask(lane);
   return out;

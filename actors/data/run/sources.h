@@ -13,6 +13,7 @@
 
 #include "actors/data/read/files.h"
 #include "actors/data/run/block.h"
+#include "actors/data/run/pace.h"
 #include "actors/data/run/reader.h"
 #include "troupe/future.h"
 #include "troupe/handle.h"
@@ -34,14 +35,15 @@ class Sources {
   };
   // Waits until it is read. `most`: readers that may be at work.
   std::optional<Next> next(std::size_t most);
-  std::size_t readers() const { return wanted_; }
+  std::size_t readers() const { return pace_.readers(); }
   std::uint64_t bytes() const;  // of all files
 
  private:
   struct Lane {  // a file
     const File* file;
-    bool is_free;          // cut anywhere, and read by whoever works on it
-    std::uint64_t at = 0;  // the next byte to be given, or the next part to be asked for
+    bool is_free;            // cut anywhere, and read by whoever works on it
+    std::uint64_t at = 0;    // the next byte to be given, or the next part to be asked for
+    std::uint64_t done = 0;  // bytes that its parts have come from
     bool has_begun = false;
     Layout layout;
     Handle<Reader> reader;
@@ -58,7 +60,7 @@ class Sources {
   std::size_t opened_ = 0;
   std::deque<Lane> lanes_;
   std::vector<Handle<Reader>> readers_, idle_;
-  std::size_t wanted_ = 1;
+  Pace pace_;
 };
 
 }  // namespace troupe::data

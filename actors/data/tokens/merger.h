@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -19,20 +20,22 @@ class Merger {
   void encode(std::string_view word, std::vector<Token>& to) const;
 
  private:
-  struct Slot {
-    std::uint64_t pair = kNone;
-    std::uint32_t rank = 0;
-    Token made = 0;
-  };
+  static constexpr std::uint32_t kFree = ~std::uint32_t{0}, kRanks = (1U << 24) - 1;
   static constexpr std::uint64_t kNone = ~std::uint64_t{0};
   static std::uint64_t pair_of(Token left, Token right) { return std::uint64_t{left} << 32 | right; }
-  const Slot* find(Token left, Token right) const;
-  std::size_t place_of(std::uint64_t pair) const {
-    return (pair * 0x9E3779B97F4A7C15U >> 20) & (slots_.size() - 1);
-  }
+  void encode_short(std::string_view word, std::vector<Token>& to) const;
+  std::uint64_t merge_of(Token left, Token right) const;  // its rank and result as a pair, or kNone
+  struct Place {
+    std::size_t at;     // of the pair, or a free one
+    std::uint32_t tag;  // spares most looks at other merges
+  };
+  Place place_of(Token left, Token right) const;
 
-  std::vector<Slot> slots_;  // a power of two of them, at most half full
-  Token bytes_[256] = {};
+  // Small, to stay in the processor's cache: the frequent merges lie together, as they are the first.
+  std::vector<Merge> merges_;
+  std::vector<std::uint32_t> slots_;     // tag and rank; a power of two of them, at most half full
+  std::vector<std::uint64_t> of_bytes_;  // merge_of() any two bytes: each word begins with these
+  std::optional<Token> bytes_[256];      // one without a token is left out, as by Hugging Face's library
 };
 
 }  // namespace troupe::data

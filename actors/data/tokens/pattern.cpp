@@ -33,7 +33,7 @@ struct Pattern::Code {
   pcre2_code* code;
 };
 
-Pattern::Pattern(const std::string& expression) {
+Pattern::Pattern(const std::string& expression) : is_of_words_(expression == kWords) {
   int error = 0;
   std::size_t where = 0;
   pcre2_code* code = pcre2_compile(reinterpret_cast<const unsigned char*>(expression.data()),

@@ -9,6 +9,8 @@
 #include <string>
 #include <string_view>
 
+#include "actors/data/tokens/ascii_words.h"
+
 namespace troupe::data {
 
 // Of GPT-2: words with the space before them, numbers, signs, white space.
@@ -29,6 +31,10 @@ class Pattern {
   template <class F>
   void cut(std::string_view text, F on_piece) const {
     for (std::size_t at = 0; at < text.size();) {
+      std::size_t ends[128], count = is_of_words_ ? ends_of_ascii_words(text, at, ends) : 0;
+      for (std::size_t i = 0; i < count; at = ends[i++])
+        on_piece(std::string_view(text.data() + at, ends[i] - at), true);
+      if (count > 0) continue;
       Match match = next(text, at);
       if (match.begin > at) on_piece(text.substr(at, match.begin - at), false);
       if (match.end > match.begin) on_piece(text.substr(match.begin, match.end - match.begin), true);
@@ -39,6 +45,7 @@ class Pattern {
  private:
   struct Code;
   std::shared_ptr<const Code> code_;
+  bool is_of_words_;  // kWords
 };
 
 std::string expression_of(std::string_view text);  // an expression for the text itself

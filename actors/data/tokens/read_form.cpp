@@ -84,6 +84,7 @@ class Form {
       numbers_.emplace(name, static_cast<Token>(token));
       put(token, bytes_of(name).value_or(std::string(name)));
     }
+    if (!has(model_, "unk_token")) return;
     for (int byte = 0; byte < 256; ++byte)
       if (!numbers_.contains(written({reinterpret_cast<const char*>(&byte), 1})))
         refuse("it has no token for the byte " + std::to_string(byte) + ", which texts may have");
@@ -109,6 +110,7 @@ class Form {
         right = both.substr(space + 1);
       }
       out_.merges.push_back({number_of(left), number_of(right), number_of(left + right)});
+      if (out_.merges.size() >= kMostTokens) refuse("it has too many merges");
     }
   }
 

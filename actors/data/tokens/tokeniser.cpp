@@ -1,8 +1,6 @@
 #include "troupe/tokeniser.h"
 
 #include <algorithm>
-#include <atomic>
-#include <cstring>
 #include <fstream>
 #include <sstream>
 #include <utility>
@@ -12,47 +10,10 @@
 #include "actors/data/tokens/form.h"
 #include "actors/data/tokens/merger.h"
 #include "actors/data/tokens/pattern.h"
+#include "actors/data/tokens/word_coder.h"
 #include "troupe/errors.h"
 
 namespace troupe::data {
-namespace {
-
-std::atomic<std::uint64_t> made{0};
-
-// The words of a thread and their tokens: most words have come before.
-class Memory {
- public:
-  // Null: it is not there.
-  const Token* find(std::string_view word, std::size_t hash, std::size_t& count) const {
-    const Slot& slot = slots_[hash % kSlots];
-    if (slot.size != word.size() || std::memcmp(slot.word, word.data(), word.size()) != 0) return nullptr;
-    count = slot.count;
-    return slot.tokens;
-  }
-  void keep(std::string_view word, std::size_t hash, const Token* tokens, std::size_t count) {
-    if (word.size() > kLongest || count > kMost) return;
-    Slot& slot = slots_[hash % kSlots];
-    slot.size = static_cast<std::uint8_t>(word.size());
-    slot.count = static_cast<std::uint8_t>(count);
-    std::memcpy(slot.word, word.data(), word.size());
-    std::copy_n(tokens, count, slot.tokens);
-  }
-  void belong_to(std::uint64_t tokeniser) {
-    if (std::exchange(owner_, tokeniser) != tokeniser) slots_.assign(kSlots, {});
-  }
-
- private:
-  static constexpr std::size_t kSlots = 1 << 15, kLongest = 30, kMost = 8;
-  struct Slot {
-    std::uint8_t size = 0, count = 0;
-    char word[kLongest] = {};
-    Token tokens[kMost] = {};
-  };
-  std::vector<Slot> slots_;
-  std::uint64_t owner_ = 0;
-};
-
-}  // namespace
 
 struct Tokeniser::State {
   explicit State(std::string its_json) : json(std::move(its_json)), form(read_form(json)), merger(form) {
@@ -67,31 +28,23 @@ struct Tokeniser::State {
     if (!all.empty()) added.emplace(all);
   }
 
-  void cut(std::string_view text, std::size_t level, Memory& memory, std::vector<Token>& to) const {
-    if (level == patterns.size()) return encode_word(text, memory, to);
-    patterns[level].cut(text, [&](std::string_view piece, bool) { cut(piece, level + 1, memory, to); });
+  void cut(std::string_view text, std::size_t level, std::vector<Token>& to) const {
+    if (level == patterns.size()) return merge(text, to);
+    if (level + 1 == patterns.size()) return words.encode(text, patterns.back(), to);
+    patterns[level].cut(text, [&](std::string_view piece, bool) { cut(piece, level + 1, to); });
   }
-  void encode_word(std::string_view word, Memory& memory, std::vector<Token>& to) const {
-    std::size_t hash = std::hash<std::string_view>()(word), count = 0, begin = to.size();
-    if (const Token* known = memory.find(word, hash, count)) {
-      to.insert(to.end(), known, known + count);
-      return;
-    }
+  void merge(std::string_view word, std::vector<Token>& to) const {
     auto whole = form.takes_whole_words ? numbers.find(word) : numbers.end();
-    if (whole != numbers.end())
-      to.push_back(whole->second);
-    else
-      merger.encode(word, to);
-    memory.keep(word, hash, to.data() + begin, to.size() - begin);
+    whole != numbers.end() ? to.push_back(whole->second) : merger.encode(word, to);
   }
-  void encode_between(std::string_view text, Memory& memory, std::vector<Token>& to) const {
-    if (!form.begins_with_space || text.empty() || text[0] == ' ') return cut(text, 0, memory, to);
-    cut(" " + std::string(text), 0, memory, to);
+  void encode_between(std::string_view text, std::vector<Token>& to) const {
+    if (!form.begins_with_space || text.empty() || text[0] == ' ') return cut(text, 0, to);
+    cut(" " + std::string(text), 0, to);
   }
-  void encode(std::string_view text, Memory& memory, std::vector<Token>& to) const {
-    if (!added) return encode_between(text, memory, to);
+  void encode(std::string_view text, std::vector<Token>& to) const {
+    if (!added) return encode_between(text, to);
     added->cut(text, [&](std::string_view piece, bool is_added) {
-      is_added ? to.push_back(numbers.at(piece)) : encode_between(piece, memory, to);
+      is_added ? to.push_back(numbers.at(piece)) : encode_between(piece, to);
     });
   }
 
@@ -101,7 +54,7 @@ struct Tokeniser::State {
   std::vector<Pattern> patterns;
   std::optional<Pattern> added;
   std::unordered_map<std::string_view, Token> numbers;  // by bytes
-  std::uint64_t number = ++made;
+  WordCoder words{[this](std::string_view word, std::vector<Token>& to) { merge(word, to); }};
 };
 
 Tokeniser Tokeniser::parse(std::string json) {
@@ -131,14 +84,12 @@ std::vector<Token> Tokeniser::encode(std::string_view text) const {
 }
 
 void Tokeniser::encode(std::string_view text, std::vector<Token>& to) const {
-  thread_local Memory memory;
-  memory.belong_to(state_->number);
   while (!text.empty()) {
     std::size_t good = is_utf8(text) ? text.size() : utf8_until(text);
     std::string_view piece = text.substr(0, good);
     std::string normal;
     for (const std::string& form : state_->form.normal_forms) piece = normal = normal_form(piece, form);
-    if (!piece.empty()) state_->encode(piece, memory, to);
+    if (!piece.empty()) state_->encode(piece, to);
     if (good < text.size()) state_->merger.encode(text.substr(good++, 1), to);
     text.remove_prefix(good);
   }

@@ -6,7 +6,9 @@
 #include "actors/data/curate/digest_set.h"
 #include "actors/data/rows/packer.h"
 #include "actors/data/rows/rows_file.h"
+#include "actors/data/run/pace.h"
 #include "actors/data/tokens/alphabet.h"
+#include "actors/data/tokens/pattern.h"
 #include "troupe/errors.h"
 #include "troupe/tokeniser.h"
 
@@ -17,6 +19,33 @@ Tokeniser learnt(std::uint32_t size = 300) {
   TokeniserLearner learner;
   learner.add("the cat and the dog and the bird saw the other cat");
   return learner.learn(size);
+}
+
+TEST(DataTokens, WordsOfAsciiAreThoseOfTheExpression) {
+  Pattern quick{std::string(kWords)}, plain("(?:" + std::string(kWords) + ")");
+  const std::vector<std::string> often = {" ", " ", "\n",     "'",      "s",      "re",
+                                          "l", "7", "\u00fc", "\u00a0", "\u0663", "\u2014"};
+  std::mt19937 random(1);
+  for (int i = 0; i < 20'000; ++i) {
+    std::string text;
+    while (random() % 10 > 0)
+      text += random() % 4 > 0 ? often[random() % often.size()]
+                               : std::string(1, static_cast<char>(random() % 128));
+    std::vector<std::string_view> found, expected;
+    quick.cut(text, [&](std::string_view word, bool) { found.push_back(word); });
+    plain.cut(text, [&](std::string_view word, bool) { expected.push_back(word); });
+    ASSERT_EQ(found, expected);
+  }
+}
+
+TEST(DataPace, ReadersComeWhileTheyAreTheSlowestAndGoAgain) {
+  Pace pace;
+  for (int i = 0; i < 20; ++i) pace.took_part(true, 8);
+  EXPECT_EQ(pace.readers(), 8U);
+  pace.took_part(false, 6);  // a node has gone
+  EXPECT_EQ(pace.readers(), 6U);
+  for (int i = 0; i < 1000; ++i) pace.took_part(false, 6);
+  EXPECT_EQ(pace.readers(), 1U);
 }
 
 TEST(DataTokens, AnyBytesComeBack) {

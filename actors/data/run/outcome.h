@@ -1,0 +1,26 @@
+// What has become of a piece of a file elsewhere, as if it had been done here. Any thread; it waits.
+#pragma once
+
+#include <string>
+
+#include "troupe/errors.h"
+#include "troupe/future.h"
+
+namespace troupe::data {
+
+// Errors of the library keep their kind; a death names the place.
+template <class R>
+R outcome_of(Future<R>& future, const std::string& place) {
+  try {
+    return future.get();
+  } catch (const ActorError& thrown) {
+    if (thrown.error().cause) throw_failure(*thrown.error().cause);
+    throw;
+  } catch (const ActorDied& died) {
+    throw_failure(Error(ErrorKind::actor_died, "each process that works on " + place +
+                                                   " dies: try the chain's functions on the records there")
+                      .because(died.error()));
+  }
+}
+
+}  // namespace troupe::data
