@@ -64,44 +64,49 @@ template <std::size_t Rows, std::size_t Panels>
   }
 }
 
-// The rows that are left, with a tile of their number.
-template <std::size_t Rows>
-[[gnu::always_inline]] inline void last_rows(const Job& job, std::size_t row, std::size_t panel) {
-  if constexpr (Rows > 0) {
-    if (job.count - row == Rows)
-      tile<Rows, 1>(job, row, panel);
-    else
-      last_rows<Rows - 1>(job, row, panel);
+// Each tile is a function of its own: inside of a large one the compiler keeps some sums in memory, which
+// takes three times as long.
+struct AnyProcessor {
+  template <std::size_t Rows, std::size_t Panels = 1>
+  [[gnu::noinline]] static void run(const Job& job, std::size_t row, std::size_t panel) {
+    tile<Rows, Panels>(job, row, panel);
   }
-}
+};
+#ifdef __x86_64__
+struct Avx2 {
+  template <std::size_t Rows, std::size_t Panels = 1>
+  [[gnu::noinline, gnu::target("avx2,fma")]] static void run(const Job& job, std::size_t row,
+                                                             std::size_t panel) {
+    tile<Rows, Panels>(job, row, panel);
+  }
+};
+#endif
 
-[[gnu::always_inline]] inline void multiply(const Job& job) {
+template <class On>
+void multiply(const Job& job) {
+  static constexpr void (*kByRows[kTile])(const Job&, std::size_t, std::size_t) = {
+      On::template run<1>, On::template run<2>, On::template run<3>,
+      On::template run<4>, On::template run<5>, On::template run<6>};
   std::size_t panels = (job.outputs + kPanel - 1) / kPanel;
   std::size_t panel = 0;
   if (job.count == 1)  // more sums at a time: each waits for its last addition
-    for (; panel + 2 <= panels; panel += 2) tile<1, 2>(job, 0, panel);
+    for (; panel + 2 <= panels; panel += 2) On::template run<1, 2>(job, 0, panel);
   for (; panel < panels; ++panel) {
-    std::size_t row = 0;
-    // Fewer than four rows wait for their own additions: 32 are two fours and four sixes.
-    for (; job.count - row > kTile && (job.count - row) % kTile != 0 && (job.count - row) % kTile < 4;
-         row += 4)
-      tile<4, 1>(job, row, panel);
-    for (; row + kTile <= job.count; row += kTile) tile<kTile, 1>(job, row, panel);
-    last_rows<kTile - 1>(job, row, panel);
+    // For the same reason tiles are alike, rather than full ones and a small rest.
+    for (std::size_t row = 0, left = (job.count + kTile - 1) / kTile; left > 0; --left) {
+      std::size_t rows = (job.count - row + left - 1) / left;
+      kByRows[rows - 1](job, row, panel);
+      row += rows;
+    }
   }
 }
-
-void multiply_anywhere(const Job& job) { multiply(job); }
-#ifdef __x86_64__
-[[gnu::target("avx2,fma")]] void multiply_avx2(const Job& job) { multiply(job); }
-#endif
 
 using Multiply = void (*)(const Job&);
 Multiply best() {
 #ifdef __x86_64__
-  if (__builtin_cpu_supports("avx2") != 0 && __builtin_cpu_supports("fma") != 0) return multiply_avx2;
+  if (__builtin_cpu_supports("avx2") != 0 && __builtin_cpu_supports("fma") != 0) return multiply<Avx2>;
 #endif
-  return multiply_anywhere;
+  return multiply<AnyProcessor>;
 }
 
 void activate(float* row, std::size_t size, Activation how) {

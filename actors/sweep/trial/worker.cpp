@@ -92,7 +92,7 @@ bool sees(const std::string& path) { return ::access(path.c_str(), R_OK) == 0; }
 void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
                 const std::string& folder, const RunTrial& run) {
   // Functions come to a process for as long as it is there.
-  if (node_is_drained()) return (void)context().self<Conductor>().kill();
+  if (node_is_drained()) return (void)troupe::detail::kill(context().id(), true);
   auto began = std::chrono::steady_clock::now();
   Plan plan = read_plan(decode_record(source).source);
   std::optional<Copies> copies;
