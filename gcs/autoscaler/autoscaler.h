@@ -92,6 +92,7 @@ class Autoscaler {
     Instance record;
     bool is_asked_for = false;       // a launch is under way
     bool is_listed = false;          // the engine has spoken since the last step
+    bool is_drained = false;         // by somebody else: it is not opened again
     std::optional<Machine> machine;  // what it said
     Time started = 0;                // it runs there
     Time rests = 0;                  // since then nobody needs it; 0: somebody does
@@ -106,11 +107,13 @@ class Autoscaler {
   using Nodes = std::map<std::string, const SeenNode*>;
 
   bool advance(Known& one, InstanceTrigger trigger, Time now, Orders& out, std::string why = {});
+  void launch(const NodeType& type, std::string why, Time now, Orders& out);
+
+  // following.cpp
   void blame(const Known& one, const std::string& why, Time now);
   void follow(Known& one, const SeenNode* node, Time now, Orders& out);
   void follow_one_that_comes(Known& one, Time now, Orders& out);
   void follow_one_that_leaves(Known& one, const SeenNode& node, Time now, Orders& out);
-  void launch(const NodeType& type, std::string why, Time now, Orders& out);
 
   // growth.cpp
   void grow(const Sight& sight, const Nodes& nodes, Time now, Orders& out);

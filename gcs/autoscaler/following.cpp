@@ -23,13 +23,17 @@ void Autoscaler::blame(const Known& one, const std::string& why, Time now) {
 }
 
 void Autoscaler::follow_one_that_comes(Known& one, Time now, Orders& out) {
+  const NodeType* type = this->type(one.record.type);
+  Time patience = type == nullptr ? 0 : type->join;
+  // Another type may serve. Should the engine have it after all, it is ended as one without a record.
+  bool is_unsure = one.record.phase == InstancePhase::wanted && !one.is_asked_for && !one.machine;
+  if (is_unsure && now - std::max(one.record.since, began_) >= patience)
+    return refused(one.record.number, "its engine has not taken it within " + seconds(patience), now, out);
   if (!one.is_listed) return;
   if (one.record.phase == InstancePhase::wanted) {
     advance(one, one.machine ? InstanceTrigger::taken : InstanceTrigger::vanished, now, out);
     return;
   }
-  const NodeType* type = this->type(one.record.type);
-  Time patience = type == nullptr ? 0 : type->join;
   std::string why;
   if (!one.machine) {
     why = "it has ended before it joined";
@@ -77,8 +81,11 @@ void Autoscaler::follow(Known& one, const SeenNode* node, Time now, Orders& out)
         advance(one, InstanceTrigger::lost, now, out, why);
       } else if (one.record.phase == InstancePhase::leaving) {
         follow_one_that_leaves(one, *node, now, out);
-      } else if (!is_young) {
-        pauses_.erase(one.record.type);
+      } else {
+        if (!is_young) pauses_.erase(one.record.type);
+        one.is_drained = !node->is_open;
+        if (one.is_drained && !node->works)
+          advance(one, InstanceTrigger::unneeded, now, out, "it was drained");
       }
       break;
     }

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "core/base/labels.h"
 #include "gcs/autoscaler/autoscaler.h"
 
 namespace troupe::gcs {
@@ -37,19 +38,29 @@ void Autoscaler::explain(const Wish& wish, std::uint64_t left) {
   std::string what = wish.who;
   if (left > 1) what += " and " + std::to_string(left - 1) + " more";
   if (const Resources* never = find_impossible(types_, wish)) {
-    unserved_.push_back(what + ": no type of node has room for " + never->describe() +
-                        (wish.strategy == Strategy::strict_pack && wish.bundles.size() > 1
-                             ? ", " + std::to_string(wish.bundles.size()) + " times on one node"
-                             : ""));
+    what += ": no type of node has room for " + never->describe();
+    if (wish.strategy == Strategy::strict_pack && wish.bundles.size() > 1)
+      what += ", " + std::to_string(wish.bundles.size()) + " times on one node";
+    for (const auto& wanted : never->all()) {
+      if (is_name_label(wanted.first)) return;  // it waits for that node, not for a new one
+      auto names = [&](const NodeType& type) { return type.resources.units(wanted.first) > 0; };
+      if (std::none_of(types_.begin(), types_.end(), names)) what += "; none of them names " + wanted.first;
+    }
+    unserved_.push_back(what);
     return;
   }
+  std::string limits;
   for (const NodeType& type : types_) {
-    if (find_impossible({type}, wish) != nullptr || pauses_.count(type.name) != 0) continue;
-    if (count(type, false) < type.most) continue;
-    unserved_.push_back(what + ": there are " + std::to_string(type.most) + " nodes of type " + type.name +
-                        ", as many as there may be");
-    return;
+    if (find_impossible({type}, wish) != nullptr) continue;
+    if (count(type, false) >= type.most) {
+      unserved_.push_back(what + ": there are " + std::to_string(type.most) + " nodes of type " + type.name +
+                          ", as many as there may be");
+      return;
+    }
+    if (pauses_.count(type.name) == 0) limits += ", " + std::to_string(type.most) + " of type " + type.name;
   }
+  if (wish.bundles.size() > 1 && !limits.empty())
+    unserved_.push_back(what + ": it needs more nodes than there may be" + limits);
 }
 
 void Autoscaler::grow(const Sight& sight, const Nodes& nodes, Time now, Orders& out) {
@@ -60,8 +71,9 @@ void Autoscaler::grow(const Sight& sight, const Nodes& nodes, Time now, Orders& 
     std::uint32_t there = count(type, false);
     auto pause = pauses_.find(type.name);
     bool waits = pause != pauses_.end() && now < pause->second.until;
-    std::uint32_t room = waits || there >= type.most ? 0 : std::min(type.most - there, batch);
-    for (std::uint32_t stay = count(type, true); stay < type.least && room > 0; ++stay, --room)
+    std::uint32_t room = waits || there >= type.most ? 0 : type.most - there;
+    for (std::uint32_t stay = count(type, true); stay < type.least && room > 0 && batch > 0;
+         ++stay, --room, --batch)
       launch(type, "there are " + std::to_string(type.least) + " at least", now, out);
     plan.offer(type, room);
   }
@@ -74,7 +86,7 @@ void Autoscaler::grow(const Sight& sight, const Nodes& nodes, Time now, Orders& 
     for (auto& [number, one] : known_) {
       bool comes = one.record.phase <= InstancePhase::launched;
       if (comes != (last == InstancePhase::launched) || (!comes && one.record.phase != last)) continue;
-      if (places.count(one.record.name) != 0) continue;
+      if (places.count(one.record.name) != 0 || one.is_drained) continue;
       const NodeType* type = this->type(one.record.type);
       auto node = nodes.find(one.record.name);
       if (node != nodes.end())

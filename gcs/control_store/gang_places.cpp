@@ -12,7 +12,13 @@ class ControlStore::Emptied {
   explicit Emptied(const ControlStore& core) : slots_(core.placement_.empty_hosts()) {
     hosts_.reserve(slots_.size());
     for (const auto& [id, slots] : slots_) hosts_.push_back({id, &slots, 0});
-    for (const NodeType& type : core.options_.types) types_.emplace_back(type.resources, type.most);
+    if (core.options_.types.empty()) return;
+    std::set<std::string> names;
+    for (const auto& [id, slots] : slots_) names.insert(core.node(id)->info.name);
+    std::map<std::string, std::uint32_t> there;
+    for (const auto& [number, one] : core.instances()) there[one.type] += names.contains(one.name) ? 1 : 0;
+    for (const NodeType& type : core.options_.types)
+      types_.emplace_back(type.resources, type.most - std::min(type.most, there[type.name]));
   }
   Emptied(const Emptied&) = delete;
 

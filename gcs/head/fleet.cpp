@@ -41,7 +41,15 @@ void Fleet::turn() {
   }
   ask_for_objects();
   Orders out;
-  scaler_.decide(look_at(head_.core(), held_), head_.now(), out);
+  // Of an engine that the file names no more: its nodes end by themselves when they are removed.
+  for (const Instance* one : scaler_.instances()) {
+    if (one->phase != InstancePhase::gone && !options_.engines.contains(one->engine))
+      scaler_.listed(one->engine, {}, head_.now(), out);
+  }
+  // Who was at work when the cluster ended must be there once, to take it up.
+  Sight sight = look_at(head_.core(), held_, !has_had_node_);
+  has_had_node_ |= !sight.nodes.empty();
+  scaler_.decide(sight, head_.now(), out);
   carry_out(out);
 }
 

@@ -51,6 +51,8 @@ class Fleet {
   bool needs(const std::string& engine) const;
   void ask(const std::string& name, Provider& provider);
   void ask_for_objects();
+
+  // fleet_orders.cpp
   void carry_out(const Orders& orders);
   kj::Promise<void> launch(std::uint64_t number);
   void end_machine(const Orders::End& end);
@@ -60,6 +62,7 @@ class Fleet {
   Autoscaler scaler_;
   std::map<std::string, Engine> engines_;
   std::map<std::string, std::uint64_t> held_;  // objects, by node, since it was closed
+  bool has_had_node_ = false;
   kj::TimePoint next_count_ = kj::origin<kj::TimePoint>();
 };
 

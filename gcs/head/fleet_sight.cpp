@@ -52,9 +52,13 @@ class QueueRoom {
   std::map<std::string, Known> queues_;
 };
 
-bool has_company(const ControlStore& core, const NodeRecord& node) {
+// The head sees no calls. A program that runs may be making some to the sleepers of its own executable, as
+// `troupe job wait` does.
+bool has_company(const ControlStore& core, const NodeRecord& node, const std::set<std::string>& running) {
   return std::any_of(node.processes.begin(), node.processes.end(), [&](ProcessId id) {
-    return core.process(id)->hosted.any([&](const ActorRecord& one) { return !core.can_sleep(one); });
+    return core.process(id)->hosted.any([&](const ActorRecord& one) {
+      return !core.can_sleep(one) || running.contains(core.job(one.job)->info.executable);
+    });
   });
 }
 
@@ -74,7 +78,7 @@ void add_gangs(const ControlStore& core, QueueRoom& room, std::vector<Wish>& out
   }
 }
 
-void add_actors(const ControlStore& core, QueueRoom& room, std::vector<Wish>& out) {
+void add_actors(const ControlStore& core, bool wakes, QueueRoom& room, std::vector<Wish>& out) {
   for (const Placement::Line& line : core.placement().lines()) {
     // A node of that name, or a place in a gang, is not had by adding nodes.
     if (!line.affinity.empty() || (line.seat.gang && !line.seat.elsewhere)) continue;
@@ -82,8 +86,9 @@ void add_actors(const ControlStore& core, QueueRoom& room, std::vector<Wish>& ou
     std::uint64_t count = line.actors.size();
     const ActorRecord* first = core.actor(line.actors.begin()->second);
     if (line.wanted.empty()) {  // any node does for all of them
-      auto awake = std::find_if(line.actors.begin(), line.actors.end(),
-                                [&](const auto& one) { return !core.can_sleep(*core.actor(one.second)); });
+      auto awake = std::find_if(line.actors.begin(), line.actors.end(), [&](const auto& one) {
+        return wakes || !core.can_sleep(*core.actor(one.second));
+      });
       if (awake == line.actors.end()) continue;
       first = core.actor(awake->second);
       count = 1;
@@ -105,8 +110,12 @@ std::pair<std::int64_t, std::int64_t> size_of(const Wish& wish) {
 
 }  // namespace
 
-Sight look_at(const ControlStore& core, const std::map<std::string, std::uint64_t>& held) {
+Sight look_at(const ControlStore& core, const std::map<std::string, std::uint64_t>& held, bool wakes) {
   Sight sight;
+  std::set<std::string> running;
+  for (const auto& [id, job] : core.jobs()) {
+    if (!job.ended) running.insert(job.info.executable);
+  }
   std::set<std::string> awaited;  // by actors that cannot be elsewhere
   for (const Placement::Line& line : core.placement().lines()) awaited.insert(line.affinity);
   for (const auto& [id, node] : core.nodes()) {
@@ -116,14 +125,14 @@ Sight look_at(const ControlStore& core, const std::map<std::string, std::uint64_
     // One that has not come back yet, after a restart of the head, will take what waits.
     seen.is_open = !node.draining;
     bool is_free = slots->free() == slots->total();
-    seen.works = !is_free || awaited.count(node.info.name) != 0 || has_company(core, node);
+    seen.works = !is_free || awaited.count(node.info.name) != 0 || has_company(core, node, running);
     seen.is_empty = is_free && core.placement().live(id) == 0;
     if (auto at = held.find(node.info.name); at != held.end()) seen.held = at->second;
     sight.nodes.push_back(std::move(seen));
   }
   QueueRoom room(core);
   add_gangs(core, room, sight.wishes);
-  add_actors(core, room, sight.wishes);
+  add_actors(core, wakes, room, sight.wishes);
   std::stable_sort(sight.wishes.begin(), sight.wishes.end(),
                    [](const Wish& a, const Wish& b) { return size_of(a) > size_of(b); });
   return sight;

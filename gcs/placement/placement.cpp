@@ -310,6 +310,8 @@ std::string Placement::reason(ActorId actor) const {
     return "waits for " + what + " to become free in its " + gang;
   }
   if (!shape.affinity.empty()) what += " on node " + shape.affinity;
+  if (shape.may_be && shape.wanted.empty())
+    return "waits for a node that is to come: `troupe status` shows how far it is";
   if (shape.may_be) return "waits for a node that is to come, with room for " + what;
   if (nodes_.empty() && expected_.empty()) return "no node has joined yet";
   if (shape.infeasible) return "no node of the cluster could ever hold " + what;

@@ -46,12 +46,14 @@ std::string last_words(const std::string& path) {
   return last;
 }
 
-void remove_old_folders(const std::string& folder) {
+// A node that has just been started has not locked its own yet.
+void remove_old_folders(const std::string& folder, const auto& children) {
   std::vector<std::pair<fs::file_time_type, fs::path>> ended;
   std::error_code bad;
   for (fs::directory_iterator at(folder, bad), end; !bad && at != end; at.increment(bad)) {
     std::error_code gone;
-    if (!is_locked(at->path())) ended.emplace_back(at->last_write_time(gone), at->path());
+    if (!children.contains(at->path().filename()) && !is_locked(at->path()))
+      ended.emplace_back(at->last_write_time(gone), at->path());
   }
   std::sort(ended.rbegin(), ended.rend());
   for (std::size_t i = kOldFolders; i < ended.size(); ++i) fs::remove_all(ended[i].second, bad);
@@ -62,7 +64,7 @@ void remove_old_folders(const std::string& folder) {
 Result<pid_t> LocalProvider::start(const std::string& name, const NodeType& type) {
   std::string folder = path(name);
   if (auto made = make_private_directory(options_.folder); !made) return made.error();
-  remove_old_folders(options_.folder);
+  remove_old_folders(options_.folder, children_);
   if (auto made = make_private_directory(folder); !made) return made.error();
   UniqueFd log(::open((folder + kLog).c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   UniqueFd null(::open("/dev/null", O_RDONLY | O_CLOEXEC));

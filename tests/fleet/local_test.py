@@ -87,11 +87,45 @@ class Local(unittest.TestCase):
             cluster.troupe("job", "stop", job)
             self.assertTrue(eventually(lambda: not cluster.notes()), cluster.notes())
 
+    def test_who_waits_for_too_many_nodes_is_told_and_makes_none_come_and_go(self) -> None:
+        with Cluster(FLEET + "  clock: {cpus: 1, most: 1, cost: 9, labels: {is: clock}, options: [--object-memory, 0]}\n") as cluster:
+            self.assertIn("could never hold 4", cluster.troupe("job", "submit", "--nodes", "4", "--cpus", "2", "--", "true"))
+            self.assertTrue(eventually(lambda: "more nodes than there may be" in cluster.notes()), cluster.notes())
+            with subprocess.Popen(["troupe", "job", "wait", "1"], env=cluster.environment) as waiting:
+                try:
+                    # Another node comes, idles and goes meanwhile.
+                    cluster.troupe("job", "submit", "--wait", "--label", "is=clock", "--", "true")
+                    before = {one["name"] for one in cluster.instances() if one["state"] == "joined"}
+                    self.assertTrue(eventually(lambda: len(cluster.instances()) == 1), cluster.words())
+                    self.assertIn([(one["name"], one["state"]) for one in cluster.instances()], [[(name, "joined")] for name in before])
+                finally:
+                    waiting.kill()
+
+    def test_jobs_go_on_unasked_when_the_cluster_begins_anew(self) -> None:
+        with Cluster(FLEET.replace("2s", "1m")) as cluster:
+            runs = cluster.folder / "runs"
+            cluster.submit("--retries", "1", "--", "sh", "-c", f"touch {runs}; exec sleep 1000")
+            self.assertTrue(eventually(runs.exists))
+            cluster.troupe("down")
+            cluster.head.communicate()
+            runs.unlink()
+            cluster.head = cluster.start_head()
+            self.assertTrue(eventually(runs.exists), cluster.words())
+
     def test_a_wrong_file_is_refused_with_its_line(self) -> None:
         for text, words in {
             "types:\n  small: {cpus: 2}\n": "fleet.yaml:2: ",
             "types:\n  small:\n    cpus: 2\n    mots: 3\n": "fleet.yaml:4: unknown key mots in type small; did you mean most?",
             "types:\n  Big Ones: {cpus: 2, most: 1}\n": "small letters",
+            "types:\n  a: {cpus: 2, most: 1, gpus: 0.5}\n": "whole GPUs",
+            "types:\n  a: {cpus: 2, most: 1, memory: 8}\n": "needs its unit",
+            "types:\n  a: {cpus: 2, most: 1, options: --x}\n": "a list of words",
+            "types:\n  a: {cpus: 2, most: 1, join: 0}\n": "above 0",
+            "types:\n  a: {cpus: 2, most: 1, resources: {a b: 1}}\n": "a name of its own",
+            "types:\n  a: {cpus: 2, most: 1, labels: {a: }}\n": "is no label",
+            "types:\n  a: {cpus: 2, most: 1, engine: slurm, time: 30}\n": "as soon as they come",
+            "types:\n  a: {cpus: 2, most: 1, engine: kubernetes}\n": "which image",
+            "types:\n  a: {}\n  a: {}\n": "has a twice",
             "idle: 1m\n": "there are no types",
             "types:\n  a: {cpus: 2, most: 1, engine: slrum}\n": "engine must be one of",
         }.items():

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <optional>
 #include <thread>
 
@@ -170,7 +171,8 @@ int head(const Options& options) {
   server_options.heartbeat_timeout = options.heartbeat_timeout * kj::MILLISECONDS;
   server_options.core.grace = options.grace * 1000;
   if (!options.autoscale.empty())
-    server_options.fleet = make_fleet(fleet, {loop, token, folder, state, bound.text()});
+    server_options.fleet =
+        make_fleet(fleet, {loop, token, folder, std::filesystem::absolute(state), bound.text()});
   gcs::HeadServer server(loop.timer(), store, server_options);
   auto force = kj::newPromiseAndFulfiller<void>();
   bool asked = false;

@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "core/base/labels.h"
+#include "core/config/amounts.h"
 #include "gcs/providers/node_command.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/fleet/kubernetes.h"
@@ -82,6 +83,23 @@ std::vector<std::string> read_options(const Section& section) {
   return words;
 }
 
+// What `troupe node` would refuse, or nobody means, is told now and not when the first node fails.
+Resources read_resources(const Section& section) {
+  Resources all = read_amounts(section);
+  if (all.units("cpu") == 0) section.fail("how many CPUs has each node? Write \"cpus: 4\"");
+  if (all.units("gpu") % Resources::kOne != 0) section.fail("a node has whole GPUs", section.node("gpus"));
+  if (section.has("memory") && all.amount("memory") < (1 << 20))
+    section.fail("memory needs its unit: \"memory: 8GiB\"", section.node("memory"));
+  for (const auto& [name, amount] : section.node("resources").pairs) {
+    if (!parse_resource(name.text + "=1"))
+      section.fail(
+          "a further resource has a name of its own, of letters, digits and _-./, not \"" + name.text + "\"",
+          name);
+  }
+  for (const std::string& label : read_labels(section)) all = with_label(std::move(all), label);
+  return all;
+}
+
 gcs::NodeType read_type(const std::string& name, const Section& section) {
   gcs::NodeType type;
   type.name = name;
@@ -92,13 +110,12 @@ gcs::NodeType read_type(const std::string& name, const Section& section) {
     read_pod(section, type);
   else
     expect_type(section);
-  type.resources = read_amounts(section);
-  for (const std::string& label : read_labels(section)) type.resources = with_label(type.resources, label);
-  if (type.resources.units("cpu") == 0) section.fail("how many CPUs has each node? Write \"cpus: 4\"");
+  type.resources = read_resources(section);
   if (!section.has("most")) section.fail("how many nodes may there be at once? Write \"most: 10\"");
   type.most = static_cast<std::uint32_t>(section.integer("most", 0, 0, kMostNodes));
   type.least = static_cast<std::uint32_t>(section.integer("least", 0, 0, type.most));
   type.join = milliseconds(section, "join", type.join);
+  if (type.join == 0) section.fail("join is a time above 0, such as 2m", section.node("join"));
   constexpr double kGpu = 20;  // CPUs that cost as much
   type.cost = section.number("cost", type.resources.amount("cpu") + kGpu * type.resources.amount("gpu"));
   if (!(type.cost > 0)) section.fail("cost is a number above 0", section.node("cost"));
@@ -116,6 +133,7 @@ FleetFile read_fleet(const std::string& path) {
     FleetFile file;
     file.rules.idle = milliseconds(all, "idle", file.rules.idle);
     file.rules.young = std::min(file.rules.young, file.rules.idle);
+    if (all.has("types")) (void)all.section("types", "types");  // a map, with no name twice
     for (const auto& [name, settings] : all.node("types").pairs) {
       if (!is_name(name.text))
         all.fail("a type's name has up to " + std::to_string(kLongestName) +

@@ -4,9 +4,11 @@
 #include <charconv>
 #include <chrono>
 #include <cstdio>
+#include <ctime>
 #include <thread>
 
 #include "actors/jobs/job_keeper.h"
+#include "tools/troupe/fleet/view.h"
 #include "troupe/errors.h"
 
 namespace troupe::tools {
@@ -18,6 +20,16 @@ using jobs::JobState;
 
 constexpr auto kLook = 100ms;
 constexpr auto kPatience = 20s;  // with whoever knows the jobs
+
+bool is_node_coming() {
+  HeadClient client({});
+  auto fleet = ask_for_fleet(client);
+  for (auto one : fleet.getInstances()) {
+    bool is_new = one.getPhase() == "joined" && std::time(nullptr) - one.getSinceUnix() < kPatience.count();
+    if (is_new || is_on_its_way(one)) return true;
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -32,7 +44,12 @@ std::uint64_t job_number(const std::string& word) {
 
 std::map<std::uint64_t, JobState> JobVisit::jobs() const {
   try {
-    return find<jobs::JobKeeper>(jobs::kKeeperName).call<&jobs::JobKeeper::jobs>().get(kPatience);
+    auto all = find<jobs::JobKeeper>(jobs::kKeeperName).call<&jobs::JobKeeper::jobs>();
+    for (int turn = 0; !all.wait_for(kPatience) && is_node_coming(); ++turn) {
+      if (turn == 0)
+        std::fputs("the list of jobs waits for a node that is to come: see `troupe status`\n", stderr);
+    }
+    return all.get(kLook);
   } catch (const NotFound&) {
     return {};  // nothing was ever submitted
   } catch (const DeadlineExceeded&) {

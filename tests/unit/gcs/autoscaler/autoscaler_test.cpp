@@ -51,6 +51,38 @@ TEST(Autoscaler, TakesTheCheapestTypesThatDo) {
   EXPECT_EQ(cluster.launched["small"], 0);
 }
 
+TEST(Autoscaler, ReplacesANodeThatSomebodyHasDrained) {
+  NodeType type = type_of("small", amounts(4), 1);
+  type.least = 1;
+  Imagined cluster({type}, rules());
+  for (int i = 0; i < 3; ++i) cluster.turn(kMinute);
+  cluster.machines.at("small-1").is_open = false;
+  cluster.submit(amounts(4), 1, 60 * kMinute);
+  for (int i = 0; i < 6; ++i) cluster.turn(kMinute);
+  EXPECT_THAT(cluster.waiting, IsEmpty());
+  EXPECT_EQ(cluster.machines.count("small-1"), 0u);
+}
+
+TEST(Autoscaler, AGangLargerThanABatchGetsItsNodes) {
+  Autoscaler scaler({type_of("small", amounts(4), 200)}, rules());
+  Sight sight{{}, {{std::vector(150, amounts(4)), Strategy::pack, 1, "gang"}}};
+  for (std::size_t launches : {100, 50, 0}) {
+    Orders out;
+    scaler.decide(sight, kSecond, out);
+    EXPECT_EQ(out.launch.size(), launches);
+  }
+}
+
+TEST(Autoscaler, AnEngineThatNeverAnswersLetsAnotherTypeServe) {
+  Autoscaler scaler({type_of("mute", amounts(4), 1, 1), type_of("dear", amounts(4), 1, 2)}, rules());
+  Sight sight{{}, {{{amounts(4)}, Strategy::pack, 1, "work"}}};
+  Orders out;
+  scaler.decide(sight, kSecond, out);
+  scaler.unsure(1);
+  scaler.decide(sight, 3 * kMinute, out);
+  EXPECT_EQ(scaler.instances().back()->name, "dear-2");
+}
+
 TEST(Autoscaler, KeepsNodesWhileTheLoadSwings) {
   Imagined cluster({type_of("small", amounts(4), 20)}, rules());
   for (int minute = 0; minute < 120; ++minute) {
