@@ -57,6 +57,11 @@ Result<double> read_number(const std::string& text, char separator) {
   if (may_be_thousands && !(separator == ';' && plain[mark] == ','))
     return Error(ErrorKind::invalid_argument, "\"" + text + "\" may have thousands or a fraction: write " +
                                                   std::string(plain).erase(mark, 1) + " or " + plain + "0");
+  std::size_t first = plain.find_first_of(",."), last = plain.find_last_of(",.");
+  if (first != last && plain[first] != plain[last] && (last - first) % 4 == 0) {  // 3,600.5 or 3.600,5
+    char thousands = plain[first];
+    std::erase(plain, thousands);
+  }
   std::replace(plain.begin(), plain.end(), ',', '.');
   double value = 0;
   auto [end, error] = std::from_chars(plain.data(), plain.data() + plain.size(), value);

@@ -59,6 +59,8 @@ class Reader {
       fail("there are more cells than columns: put what has a comma in quotes");
     TraceJob job;
     job.name = cell("job_id");
+    if (std::string name = cells::plain_name(job.name); name == "total" || name == "sum")
+      fail("a row of sums is no job: take it out");
     if (job.name.empty()) fail("column job_id is empty");
     job.gpus = number("num_gpu", 1e6);
     job.cpus = number("num_cpu", 1e6);

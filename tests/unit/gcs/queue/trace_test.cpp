@@ -39,11 +39,11 @@ TEST(TraceTest, FilesOfSpreadsheetsAreRead) {
 }
 
 TEST(TraceTest, TitlesCapitalsAndDecimalCommasAreRead) {
-  auto jobs = read_trace("Jobs of May\rJob ID;NUM_GPU;Submit Time;Duration\ra;0,5;1,250;2.5\r", "t.csv");
+  auto jobs = read_trace("Jobs of May\rJob ID;NUM_GPU;Submit Time;Duration\ra;0,5;1,250;1.002,5\r", "t.csv");
   ASSERT_TRUE(jobs) << jobs.error().message;
   EXPECT_EQ(jobs->at(0).gpus, 0.5);
   EXPECT_EQ(jobs->at(0).submitted, 1250);
-  EXPECT_EQ(jobs->at(0).duration, 2500);
+  EXPECT_EQ(jobs->at(0).duration, 1'002'500);
 }
 
 TEST(TraceTest, WhatMayBeReadInTwoWaysIsRefused) {
@@ -52,6 +52,7 @@ TEST(TraceTest, WhatMayBeReadInTwoWaysIsRefused) {
             "t.csv:2: column duration: \"1,500\" may have thousands or a fraction: write 1500 or 1,5000");
   EXPECT_EQ(wrong(names + "1,1,0,1,5\n"),
             "t.csv:2: there are more cells than columns: put what has a comma in quotes");
+  EXPECT_EQ(wrong(names + "Total,9,5,70\n"), "t.csv:2: a row of sums is no job: take it out");
   EXPECT_NE(wrong("job_id;num_gpu;submit_time;duration\n1;1;0;1.500\n"), "");
 }
 
