@@ -78,7 +78,7 @@ void Autoscaler::follow(Known& one, const SeenNode* node, Time now, Orders& out)
       if (node == nullptr) {
         std::string why = "its node was lost" + std::string(is_young ? " soon after it had joined" : "");
         if (is_young && !ends_) blame(one, why, now);
-        advance(one, InstanceTrigger::lost, now, out, why);
+        advance(one, InstanceTrigger::lost, now, out, ends_ ? "the cluster was shut down" : why);
       } else if (one.record.phase == InstancePhase::leaving) {
         follow_one_that_leaves(one, *node, now, out);
       } else {

@@ -1,7 +1,11 @@
 """Nodes that come and go by themselves as processes of this machine."""
 
+import contextlib
 import json
+import os
+import signal
 import subprocess
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -47,6 +51,15 @@ class Local(unittest.TestCase):
             (cluster.folder / "go").touch()
             cluster.troupe("job", "wait", job)
             self.assertEqual({one["name"] for one in cluster.instances()} - before, set())
+            self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
+
+    def test_one_that_is_killed_is_replaced_also_below_a_relative_state(self) -> None:
+        with tempfile.TemporaryDirectory() as here, contextlib.chdir(here), Cluster(FLEET, head=("troupe", "head", "--state", "state")) as cluster:
+            os.chdir(cluster.folder)
+            job = cluster.submit("--retries", "1", "--", "sh", "-c", "[ -e runs ] || { touch runs; exec sleep 1000; }")
+            self.assertTrue(eventually(Path("runs").exists), cluster.words())
+            os.kill(json.loads(cluster.troupe("list", "nodes", "--json"))[0]["pid"], signal.SIGKILL)
+            cluster.troupe("job", "wait", job)
             self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
 
     def test_a_node_stays_for_an_object_that_somebody_holds(self) -> None:

@@ -132,7 +132,9 @@ int node(const Options& options) {
   agent_options.name = options.name;
   agent_options.tcp_host = options.host == "auto" ? host_towards(cluster->addresses.front()) : options.host;
   agent_options.resources = std::move(resources);
-  agent_options.state = options.state.empty() ? default_state(options.name) : options.state;
+  // Workers begin in other folders.
+  agent_options.state =
+      std::filesystem::absolute(options.state.empty() ? default_state(options.name) : options.state);
   if (options.state.empty()) agent_options.journals = *home() + "/journals";
   agent_options.head = [head = options.head] {
     auto now = find_cluster(head);

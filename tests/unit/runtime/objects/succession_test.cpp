@@ -133,7 +133,7 @@ TEST_F(Moving, WhatHasMadeRoomComesBackFromTheDisk) {
   for (std::uint64_t reader : {2, 3}) {
     until([&] { return stores[2]->core().usage().pinned == 0; });
     stores[2]->decide([&](StoreCore& core, auto now, auto& out) {
-      core.create(kHolder, 1, 1 << 20, now + 1000, now, out);
+      core.create(kHolder, 1, core.usage().capacity, now + 1000, now, out);
       core.discard(kHolder, std::get<StoreCore::Made>(out.at(0)).blank.slot, now, out);
     });
     ASSERT_FALSE(stores[2]->core().copy(id));
