@@ -106,11 +106,12 @@ class Local(unittest.TestCase):
             self.assertTrue(eventually(lambda: "more nodes than there may be" in cluster.notes()), cluster.notes())
             with subprocess.Popen(["troupe", "job", "wait", "1"], env=cluster.environment) as waiting:
                 try:
-                    # Another node comes, idles and goes meanwhile.
-                    cluster.troupe("job", "submit", "--wait", "--label", "is=clock", "--", "true")
-                    before = {one["name"] for one in cluster.instances() if one["state"] == "joined"}
-                    self.assertTrue(eventually(lambda: len(cluster.instances()) == 1), cluster.words())
-                    self.assertIn([(one["name"], one["state"]) for one in cluster.instances()], [[(name, "joined")] for name in before])
+                    kept = set()
+                    for _ in range(2):  # another node comes, idles and goes meanwhile
+                        cluster.troupe("job", "submit", "--wait", "--label", "is=clock", "--", "true")
+                        self.assertTrue(eventually(lambda: len(cluster.instances()) == 1), cluster.words())
+                        kept.add(cluster.instances()[0]["name"])
+                    self.assertEqual(len(kept), 1, cluster.words())
                 finally:
                     waiting.kill()
 
