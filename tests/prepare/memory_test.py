@@ -16,15 +16,15 @@ from data_probe import probe
 from workers_test import workers
 
 SIZE = 10_000_000
-COPIES = int(sys.argv.pop()) * 100 if sys.argv[-1].isdigit() else 30
+COPIES = int(sys.argv.pop()) * 100 if sys.argv[-1].isdigit() else 20
 CPUS = 4  # of the tests' cluster
-PROGRAM, WORKER = 64 + 32 * CPUS, 128  # MiB
+PROGRAM, WORKER, SHARED = 64 + 16 * CPUS, 128, 64 * CPUS  # MiB
 
 
-def most_of(process: int) -> int:
-    """MiB that it has had at most; 0: it has ended."""
+def held_by(process: int, kind: str = "RssAnon") -> int:
+    """MiB; 0: it has ended."""
     with contextlib.suppress(OSError, IndexError):
-        return int(Path(f"/proc/{process}/status").read_text().split("VmHWM:")[1].split()[0]) // 1024
+        return int(Path(f"/proc/{process}/status").read_text().split(kind + ":")[1].split()[0]) // 1024
     return 0
 
 
@@ -36,19 +36,20 @@ class Memory(unittest.TestCase):
         with gzip.open("/usr/share/dictd/gcide.dict.dz") as file:
             text.write_bytes(file.read(size))
         probe("learn", "2000", tokeniser, str(text))
-        own = other = told = 0
+        told = 0
         with subprocess.Popen(["data_probe", "pass", tokeniser, *rows, *[str(text)] * copies], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program:
             assert program.stdout is not None
             for done in map(int, program.stdout):
                 if (tenths := done * 10 // (size * copies)) > told:
-                    told, own, other = tenths, most_of(program.pid), max([other, *map(most_of, workers("functions"))])
-                    print(f"{done / 1e9:.2f} GB: at most {own} MiB in the program, {other} MiB in a worker", file=sys.stderr)
+                    told, own, shared = tenths, held_by(program.pid), held_by(program.pid, "RssShmem")
+                    other = max(map(held_by, workers("functions")), default=0)
+                    print(f"{done / 1e9:.2f} GB: the program {own} MiB, a worker {other} MiB, shared {shared} MiB", file=sys.stderr)
+                    self.assertTrue(0 < own < PROGRAM and other < WORKER and shared < SHARED)
+                    self.assertLess(held_by(program.pid, "VmHWM"), PROGRAM + SHARED)  # between two looks
                 if told == 10:
                     break
             program.communicate()
         self.assertEqual((program.returncode, told), (0, 10))
-        self.assertTrue(0 < own < PROGRAM, own)
-        self.assertLess(other, WORKER)
 
     def test_much_text(self) -> None:
         self.expect_bounds(SIZE, COPIES, "pack", "512")

@@ -42,9 +42,10 @@ def theirs(texts: list[str]) -> set[int]:
     """What datasketch leaves out."""
     index = MinHashLSH(threshold=SIMILARITY, num_perm=HASHES)
     out = set()
+    empty = MinHash(num_perm=HASHES)  # to draw its functions takes longer than all the rest
     for i, text in enumerate(texts):
         words = text.split()
-        made = MinHash(num_perm=HASHES)
+        made = empty.copy()
         made.update_batch([" ".join(words[at : at + WORDS]).encode() for at in range(len(words) - WORDS + 1)])
         if index.query(made):
             out.add(i)
