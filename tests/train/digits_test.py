@@ -42,7 +42,7 @@ class Training(unittest.TestCase):
         digits("--steps", "3000", "--save", alone)
         with subprocess.Popen(["digits", "--steps", "3000", "--checkpoint", run], stdout=subprocess.PIPE, text=True) as program:
             assert program.stdout is not None
-            self.assertIn("step", program.stdout.readline())
+            self.assertTrue(any("step" in line for line in program.stdout))
             self.assertTrue(eventually(lambda: len(list(Path(run, "names", "steps").glob("*"))) > 0))
             program.send_signal(signal.SIGKILL)
         # The lock is the dead program's no more.

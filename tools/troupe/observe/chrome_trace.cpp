@@ -32,7 +32,8 @@ void write_chrome_trace(std::ostream& out, Tracks tracks) {
   using telemetry::quote;
   std::int64_t first = INT64_MAX;
   std::set<std::uint64_t> sent, arrived;  // an arrow needs both ends
-  for (auto& [name, slices] : tracks) {
+  for (auto& track : tracks) {
+    std::vector<telemetry::Slice>& slices = track.second;
     std::sort(slices.begin(), slices.end(), [](const auto& a, const auto& b) {
       return std::pair(a.begin, b.length) < std::pair(b.begin, a.length);
     });
