@@ -120,6 +120,7 @@ void drop_separator(std::vector<std::string>& args, const CLI::App& app) {
 int run_command(int argc, char** argv) {
   CLI::App app("Distributed actors in C++: runs and looks after a cluster.", "troupe");
   app.option_defaults()->always_capture_default();
+  app.require_subcommand(0, 1);  // after it, "model" and "events" are words like others
   app.set_version_flag("--version", kVersion, "print the version");
   std::vector<std::pair<CLI::App*, Run>> runs;
   for (const auto& command : kCommands) {
