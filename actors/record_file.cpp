@@ -74,10 +74,10 @@ bool check_head(int fd, const std::string& kind, const std::string& path) {
 }
 
 // Hands over the sound records; how far they go, and how many there were so far.
-struct Place {
+struct Position {
   std::uint64_t size = sizeof(Head), last = 0;
 };
-std::size_t take_records(int fd, Place& place, const std::string& path,
+std::size_t take_records(int fd, Position& place, const std::string& path,
                          const RecordFile::OnRecord& on_record) {
   Bytes image = read_rest(fd, place.size, path);
   auto scan = scan_blocks(image, place.last);
@@ -97,7 +97,7 @@ std::size_t take_records(int fd, Place& place, const std::string& path,
 struct RecordFile::State {
   std::string path;
   UniqueFd fd;
-  Place place;
+  Position place;
   BlockBuilder added;
   Bytes block;  // finished, and not yet written whole
   std::uint32_t count = 0;
@@ -164,7 +164,7 @@ void RecordFile::sync() {
 struct RecordFollower::State {
   std::string path, kind;
   UniqueFd fd;
-  Place place;
+  Position place;
   bool begun = false;
 };
 

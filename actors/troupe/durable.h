@@ -22,8 +22,8 @@
 #include <cstdint>
 #include <string>
 
+#include "core/cluster/durability.h"
 #include "core/codec/archive.h"
-#include "runtime/durable/durability.h"
 
 namespace troupe {
 

@@ -11,7 +11,7 @@ interface Door extends(Cluster.Head) {
   blobs @0 () -> (store :BlobStore);
 }
 
-interface NodeDoor extends(Objects.ObjectPeer) {
+interface NodeDoor extends(Objects.OtherStore) {
   # The bootstrap capability of a node's port for other nodes.
   blobs @0 () -> (store :BlobStore);
 }

@@ -32,7 +32,7 @@ struct JobInfo {
 enum JournalPlace { node @0; shared @1; store @2; }
 
 struct Durability {
-  # Mirrors troupe::Durability (runtime/durable/durability.h).
+  # Mirrors troupe::Durability (core/cluster/durability.h).
   place @0 :JournalPlace;
   path @1 :Text;
   key @2 :UInt64;
@@ -226,7 +226,7 @@ interface JobClient {
   # The actors of this process must leave their places. Answered when they have saved what they want to.
 }
 
-interface WorkerHost {
+interface WorkersAgent @0xc81be73999c7039f {
   # Bootstrap capability an agent gives its worker over the inherited socket.
   register @0 (worker :Worker, client :JobClient, endpoint :Common.Endpoint, fingerprint :UInt64)
     -> (job :UInt64);

@@ -1,7 +1,7 @@
 @0xe0f3c1d27a9b5e44;
 # The object store of a node. Processes of the node speak ObjectStore over an authenticated Unix socket, whose
 # first byte brings the descriptors of the shared memory; agents of other nodes and the `troupe` command speak
-# ObjectPeer over TCP.
+# OtherStore over TCP.
 
 using Cxx = import "/capnp/c++.capnp";
 using Common = import "common.capnp";
@@ -75,7 +75,7 @@ struct Borrow {
   transit @1 :Transit;      # node 0: none to be ended
 }
 
-interface ObjectPeer {
+interface OtherStore @0xbff996dcebd102a7 {
   # At an object's home, or at the node that sent a reference.
   hello @0 (node :UInt64) -> (node :UInt64);  # who calls; the connection's end is the end of its borrows
   borrow @1 (refs :List(Borrow)) -> (unknown :List(UInt32));

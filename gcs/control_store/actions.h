@@ -19,7 +19,7 @@ struct StartJob {
   NodeId node;
   JobId job;
 };
-struct Place {
+struct PlaceActor {
   NodeId node;
   SpecPtr spec;
   std::uint32_t incarnation;
@@ -89,7 +89,8 @@ struct Reply {
 
 struct Action {
   Turn after;  // not before that turn's batch is durable; 0: at once
-  std::variant<Persist, StartJob, Place, Destroy, EndJob, NodeGone, ShutdownNode, Warn, Notify, Reply> what;
+  std::variant<Persist, StartJob, PlaceActor, Destroy, EndJob, NodeGone, ShutdownNode, Warn, Notify, Reply>
+      what;
 };
 using Actions = std::vector<Action>;
 

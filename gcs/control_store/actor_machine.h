@@ -36,10 +36,10 @@ enum Effect : std::uint8_t {
 };
 
 struct Step {
-  Phase to;
+  ActorPhase to;
   std::uint8_t effects;
 };
 
-std::optional<Step> step(Phase from, Trigger trigger);
+std::optional<Step> step(ActorPhase from, Trigger trigger);
 
 }  // namespace troupe::gcs

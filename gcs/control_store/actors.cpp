@@ -25,7 +25,7 @@ bool ControlStore::advance(ActorRecord& record, Trigger trigger, Actions& out) {
     record.infeasible = false;
     record.wake_at = 0;
   }
-  if (next->to != Phase::alive) record.endpoint = nullptr;
+  if (next->to != ActorPhase::alive) record.endpoint = nullptr;
   if (next->effects & kPersist) persist(record, out);
   if (next->effects & kBury) {
     auto named = names_.find(record.spec->name);
@@ -64,7 +64,7 @@ bool ControlStore::restart_left(ActorRecord& record) const {
 // it and what it holds is free only then.
 void ControlStore::incarnation_over(ActorRecord& record, Cause why, Lease lease, bool may_restart,
                                     Actions& out, bool counts) {
-  bool live = record.phase == Phase::starting || record.phase == Phase::alive;
+  bool live = record.phase == ActorPhase::starting || record.phase == ActorPhase::alive;
   if (live) {
     record.children.each([&](ActorRecord& child) {
       doomed_.push_back(
@@ -101,8 +101,8 @@ void ControlStore::incarnation_over(ActorRecord& record, Cause why, Lease lease,
 }
 
 void ControlStore::doom(ActorRecord& record, Cause why, Actions& out) {
-  if (record.phase == Phase::dead) return;
-  if (record.phase == Phase::starting || record.phase == Phase::alive) {
+  if (record.phase == ActorPhase::dead) return;
+  if (record.phase == ActorPhase::starting || record.phase == ActorPhase::alive) {
     incarnation_over(record, std::move(why), Lease::held, false, out);
   } else {
     record.failure = std::move(why);
@@ -159,7 +159,7 @@ void ControlStore::release_lease(ActorRecord& record, Actions& out) {
   if (gang && record.spec->seat.elsewhere) gangs_.at(gang).actors.remove(record);
   if (gang) gang_left(gang, out);
   end_drain_if_alone(node, out);
-  if (record.phase == Phase::restarting) requeue(record, now_);
+  if (record.phase == ActorPhase::restarting) requeue(record, now_);
   bury_if_gone(record, out);
 }
 
@@ -251,8 +251,8 @@ void ControlStore::send_place(const ActorRecord& record, Actions& out) {
   // In a gang, an actor that asks for no GPU of its own sees all of its bundle.
   const Part* part = placement_.bundles().part(record.spec->seat.gang, record.bundle);
   const GpuSlots& gpus = part != nullptr && record.gpus.empty() ? part->gpus : record.gpus;
-  out.push_back({turn_, Place{record.node, record.spec, record.incarnation, record.job, record.process, gpus,
-                              record.served}});
+  out.push_back({turn_, PlaceActor{record.node, record.spec, record.incarnation, record.job, record.process,
+                                   gpus, record.served}});
 }
 
 void ControlStore::announce(ActorRecord& record, Actions& out) {
@@ -271,7 +271,7 @@ void ControlStore::announce(ActorRecord& record, Actions& out) {
 
 // Dead and without lease: only the record is left, among the last of its kind.
 void ControlStore::bury_if_gone(ActorRecord& record, Actions& out) {
-  if (record.phase != Phase::dead || record.node || !record.in_job.linked) return;
+  if (record.phase != ActorPhase::dead || record.node || !record.in_job.linked) return;
   name_heir(record, {});
   JobId job = record.job;
   jobs_.at(job).actors.remove(record);

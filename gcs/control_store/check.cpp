@@ -34,29 +34,31 @@ std::string ControlStore::check() const {
     auto who = [&] { return "actor " + to_string(id) + ": "; };
     ++counts[static_cast<int>(record.phase)];
     if (record.heir) ++heirs[record.heir];
-    if (record.heir && !record.node && record.phase != Phase::dead) return who() + "waits for its heir";
-    bool running = record.phase == Phase::starting || record.phase == Phase::alive;
+    if (record.heir && !record.node && record.phase != ActorPhase::dead) return who() + "waits for its heir";
+    bool running = record.phase == ActorPhase::starting || record.phase == ActorPhase::alive;
     if (running && !record.node) return who() + "runs nowhere";
     if (running && record.ending) return who() + "runs although it was destroyed";
-    if (record.phase == Phase::pending && record.node) return who() + "is pending with a lease";
+    if (record.phase == ActorPhase::pending && record.node) return who() + "is pending with a lease";
     bool queued = placement_.waits(id);
-    if (queued && (record.node || running || record.phase == Phase::dead))
+    if (queued && (record.node || running || record.phase == ActorPhase::dead))
       return who() + "waits for a second lease";
-    bool backs_off = record.phase == Phase::restarting && record.wake_at != 0;
-    bool waits = record.phase == Phase::pending || (record.phase == Phase::restarting && !record.node);
+    bool backs_off = record.phase == ActorPhase::restarting && record.wake_at != 0;
+    bool waits =
+        record.phase == ActorPhase::pending || (record.phase == ActorPhase::restarting && !record.node);
     if (waits && !queued && !backs_off) return who() + "waits for nothing";
     bool is_beyond = queued && gang(record.spec->seat.gang) != nullptr && record.spec->seat.elsewhere &&
                      record.spec->node.empty() && record.home.empty() && !record.spec->resources.empty();
     if (is_beyond && !ending_ && !record.queued) return who() + "waits for nobody's decision";
     if (record.infeasible && !queued) return who() + "is infeasible but does not wait";
     if (backs_off && wakes_.count({record.wake_at, id}) == 0) return who() + "has lost its alarm";
-    if (record.phase != Phase::dead && !record.spec->name.empty() && named(record.spec->name) != id) {
+    if (record.phase != ActorPhase::dead && !record.spec->name.empty() && named(record.spec->name) != id) {
       return who() + "has lost its name";
     }
-    if (record.phase == Phase::dead && !record.children.empty()) return who() + "is dead and has children";
-    if (record.phase != Phase::dead && !record.spec->detached && !record.in_owner.linked)
+    if (record.phase == ActorPhase::dead && !record.children.empty())
+      return who() + "is dead and has children";
+    if (record.phase != ActorPhase::dead && !record.spec->detached && !record.in_owner.linked)
       return who() + "has no owner";
-    if (record.in_job.linked == (record.phase == Phase::dead && !record.node))
+    if (record.in_job.linked == (record.phase == ActorPhase::dead && !record.node))
       return who() + "burial is wrong";
     if (!record.node) continue;
     const ProcessRecord* process = this->process(record.process);
@@ -88,7 +90,8 @@ std::string ControlStore::check() const {
   }
   for (const auto& [name, id] : names_) {
     const ActorRecord* holder = actor(id);
-    if (holder == nullptr || holder->phase == Phase::dead) return "name " + name + " belongs to a dead actor";
+    if (holder == nullptr || holder->phase == ActorPhase::dead)
+      return "name " + name + " belongs to a dead actor";
   }
   for (const auto& [id, node] : nodes_) {
     if (node.phase == NodePhase::dead) {

@@ -5,11 +5,6 @@
 
 namespace troupe::gcs {
 
-const char* to_string(Phase phase) {
-  constexpr const char* kNames[] = {"pending", "starting", "alive", "restarting", "dead"};
-  return kNames[static_cast<int>(phase)];
-}
-
 const char* to_string(Table table) {
   constexpr const char* kNames[] = {"nodes", "jobs", "actors", "counters", "gangs", "instances"};
   return kNames[static_cast<int>(table)];
@@ -53,7 +48,7 @@ void ControlStore::on(Tick&, Actions& out) {
     auto at = actors_.find(id);
     if (at != actors_.end()) {
       ActorRecord& record = at->second;
-      bool due = record.phase == Phase::restarting && record.wake_at != 0 && record.wake_at <= now_;
+      bool due = record.phase == ActorPhase::restarting && record.wake_at != 0 && record.wake_at <= now_;
       if (due && !record.node) enqueue(record);
       continue;
     }
@@ -63,7 +58,7 @@ void ControlStore::on(Tick&, Actions& out) {
       wakes_.insert({until, id});
       continue;
     }
-    ActorState state{id, 0, Phase::dead, false, nullptr, nullptr, nullptr};
+    ActorState state{id, 0, ActorPhase::dead, false, nullptr, nullptr, nullptr};
     state.failure = std::make_shared<Error>(
         ErrorKind::actor_died,
         "actor " + to_string(id) + " is not known: it was never spawned or ended long ago");
@@ -150,7 +145,7 @@ void ControlStore::trim(Actions& out) {
     ActorId id = dead_actors_.front();
     dead_actors_.pop_front();
     actors_.erase(id);
-    --counts_[static_cast<int>(Phase::dead)];
+    --counts_[static_cast<int>(ActorPhase::dead)];
     persist(Table::actors, id.value, out);
   }
   while (dead_jobs_.size() > options_.dead_jobs) {
@@ -188,7 +183,7 @@ const ProcessRecord* ControlStore::process(ProcessId id) const {
   return at == processes_.end() ? nullptr : &at->second;
 }
 
-bool ControlStore::wants(const Place& place) const {
+bool ControlStore::wants(const PlaceActor& place) const {
   const ActorRecord* record = actor(place.spec->actor);
   return record != nullptr && record->incarnation == place.incarnation && record->node == place.node &&
          record->process == place.process && !record->ending;

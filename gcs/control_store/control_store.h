@@ -76,11 +76,11 @@ class ControlStore {
   bool can_sleep(const ActorRecord& record) const;
   // Whether another job waits for resources that has fewer leases than this one: none, or less by two.
   bool should_give_way(JobId job) const;
-  bool ending() const { return ending_; }  // the cluster was shut down
-  bool wants(const Place& place) const;    // whether the command is still to be given
+  bool ending() const { return ending_; }     // the cluster was shut down
+  bool wants(const PlaceActor& place) const;  // whether the command is still to be given
   // Incarnations that have ended since the last call, for those who follow them (groups).
   std::vector<IncarnationOver> take_over() { return std::exchange(over_, {}); }
-  std::uint64_t count(Phase phase) const { return counts_[static_cast<int>(phase)]; }
+  std::uint64_t count(ActorPhase phase) const { return counts_[static_cast<int>(phase)]; }
   std::uint64_t events() const { return events_; }  // applied so far: the tables change with them only
   std::string check() const;                        // empty, or which invariant is broken
 

@@ -157,7 +157,7 @@ void ControlStore::empty_gang(GangRecord& record, Actions& out) {
 
 // It is made again where its gang comes to be, if it may be at all; nothing has failed.
 void ControlStore::move_out(ActorRecord& record, const std::string& why, Actions& out) {
-  if (record.phase != Phase::starting && record.phase != Phase::alive) return;
+  if (record.phase != ActorPhase::starting && record.phase != ActorPhase::alive) return;
   incarnation_over(record, failure(ErrorKind::actor_died, "it had to leave its place: " + why, record),
                    Lease::held, record.spec->max_restarts != 0, out, false);
 }

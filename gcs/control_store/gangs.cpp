@@ -92,7 +92,7 @@ void ControlStore::on(GangCreate& e, Actions& out) {
   }
   if (spec.owner && !spec.detached) {
     const ActorRecord* owner = actor(spec.owner);
-    if (owner == nullptr || owner->process != e.session || owner->ending || owner->phase == Phase::dead)
+    if (owner == nullptr || owner->process != e.session || owner->ending || owner->phase == ActorPhase::dead)
       return refuse(ErrorKind::cancelled, "its owner " + to_string(spec.owner) + " has ended");
   }
   GangRecord& record = gangs_[id];

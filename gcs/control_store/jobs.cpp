@@ -94,7 +94,7 @@ void ControlStore::end_job(JobId id, const std::string& reason, Actions& out) {
   job.actors.each([&](ActorRecord& record) {
     if (!outlives_job(record)) {
       doomed_.push_back({record.spec->actor, why});
-    } else if (record.node && record.phase != Phase::dead) {
+    } else if (record.node && record.phase != ActorPhase::dead) {
       kept.insert(record.node);
     }
   });

@@ -134,7 +134,8 @@ void ControlStore::return_node(NodeId id, NodeRecord& node, NodeJoin& join, Acti
     JobRecord& job = found->second;
     bool wanted = false;
     job.actors.each([&](ActorRecord& record) {
-      wanted |= record.node == id && (record.phase == Phase::starting || record.phase == Phase::alive);
+      wanted |=
+          record.node == id && (record.phase == ActorPhase::starting || record.phase == ActorPhase::alive);
     });
     if (!wanted) {
       end_job_on(id, job_id, out);
@@ -144,7 +145,7 @@ void ControlStore::return_node(NodeId id, NodeRecord& node, NodeJoin& join, Acti
     start_job(id, job_id, out);
     job.actors.each([&](ActorRecord& record) {
       if (record.node != id) return;
-      if (record.phase == Phase::starting || record.phase == Phase::alive) {
+      if (record.phase == ActorPhase::starting || record.phase == ActorPhase::alive) {
         send_place(record, out);
       } else {
         record.ending = false;

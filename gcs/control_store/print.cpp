@@ -45,7 +45,7 @@ struct PrintAction {
   std::string operator()(const StartJob& a) const {
     return "start_job node=" + to_string(a.node) + " job=" + to_string(a.job);
   }
-  std::string operator()(const Place& a) const {
+  std::string operator()(const PlaceActor& a) const {
     std::string text = "place " + of(a.spec->actor, a.incarnation) + " node=" + to_string(a.node) +
                        " process=" + to_string(a.process);
     for (std::size_t i = 0; i < a.gpus.size(); ++i)

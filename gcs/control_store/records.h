@@ -76,7 +76,7 @@ struct ActorRecord {
   std::uint32_t incarnation = 0;
   std::uint32_t restarts = 0;
   RestartHistory history;
-  Phase phase = Phase::pending;
+  ActorPhase phase = ActorPhase::pending;
   bool infeasible = false;
   bool ending = false;                // Destroy or EndJob is under way
   bool served = false;                // durable: some incarnation was alive
@@ -185,7 +185,7 @@ struct StoredActor {
   SpecPtr spec;
   JobId job;
   std::uint32_t incarnation = 0;
-  Phase phase = Phase::pending;
+  ActorPhase phase = ActorPhase::pending;
   NodeId node;
   ProcessId process;
   std::vector<std::uint16_t> gpus;

@@ -80,7 +80,7 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
   if (spec->owner && !spec->detached) {
     auto at = actors_.find(spec->owner);
     bool there = at != actors_.end() && at->second.process == session && !at->second.ending &&
-                 (at->second.phase == Phase::starting || at->second.phase == Phase::alive);
+                 (at->second.phase == ActorPhase::starting || at->second.phase == ActorPhase::alive);
     if (!there) {
       after = turn_;
       return {id, refusal(ErrorKind::cancelled, "its owner " + to_string(spec->owner) + " has ended")};
@@ -102,7 +102,7 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
   ActorRecord& record = actors_[id];
   record.spec = std::move(spec);
   record.job = from.job;
-  ++counts_[static_cast<int>(Phase::pending)];
+  ++counts_[static_cast<int>(ActorPhase::pending)];
   JobRecord& job = jobs_.at(from.job);
   ++job.live;
   job.actors.add(record);
@@ -129,10 +129,10 @@ bool ControlStore::may_be_spawned(ActorId id, Time& until) const {
 }
 
 bool ControlStore::answers(const ActorRecord& record, std::uint32_t after, bool over) const {
-  if (record.phase == Phase::dead || record.infeasible) return true;
-  bool between = record.phase == Phase::restarting || record.incarnation > after;
+  if (record.phase == ActorPhase::dead || record.infeasible) return true;
+  bool between = record.phase == ActorPhase::restarting || record.incarnation > after;
   if (over && after > 0 && record.incarnation >= after && between) return true;
-  return record.phase == Phase::alive && record.incarnation > after;
+  return record.phase == ActorPhase::alive && record.incarnation > after;
 }
 
 void ControlStore::on(Resolve& e, Actions& out) {
@@ -171,10 +171,10 @@ void ControlStore::on(Kill& e, Actions& out) {
   Cause why = failure(ErrorKind::cancelled, "it was killed", record);
   if (e.no_restart) {
     doom(record, why, out);
-  } else if (record.phase == Phase::starting || record.phase == Phase::alive) {
+  } else if (record.phase == ActorPhase::starting || record.phase == ActorPhase::alive) {
     incarnation_over(record, why, Lease::held, true, out);
   }
-  if (record.phase == Phase::dead) over = kAllIncarnations;
+  if (record.phase == ActorPhase::dead) over = kAllIncarnations;
   reply(e.request, Done{"actor " + to_string(e.actor), over}, record.written, out);
 }
 
@@ -188,7 +188,7 @@ void ControlStore::on(ActorAlive& e, Actions& out) {
     return;
   }
   ActorRecord& record = at->second;
-  if (record.phase != Phase::starting) return;
+  if (record.phase != ActorPhase::starting) return;
   ProcessRecord& process = processes_.at(record.process);
   // Thousands of actors share one copy.
   auto& known = process.endpoints;
@@ -228,8 +228,8 @@ void ControlStore::on(ActorDestroyed& e, Actions& out) {
 ActorState ControlStore::state_of(const ActorRecord& record) const {
   ActorState state{record.spec->actor, record.incarnation, record.phase, record.infeasible, nullptr, nullptr,
                    record.spec};
-  if (record.phase == Phase::alive) state.endpoint = record.endpoint;
-  if (record.phase != Phase::alive) state.failure = record.failure;
+  if (record.phase == ActorPhase::alive) state.endpoint = record.endpoint;
+  if (record.phase != ActorPhase::alive) state.failure = record.failure;
   if (record.infeasible) state.failure = failure(ErrorKind::infeasible, waiting_reason(record), record);
   return state;
 }
@@ -239,7 +239,7 @@ std::string ControlStore::waiting_reason(const ActorRecord& record) const {
   bool waits_with_gang = gang != nullptr && gang->phase == GangPhase::waiting && !record.spec->seat.elsewhere;
   if (waits_with_gang && placement_.waits(record.spec->actor)) return state_of(*gang).waiting;
   if (placement_.waits(record.spec->actor)) return placement_.reason(record.spec->actor);
-  if (record.phase != Phase::restarting) return {};
+  if (record.phase != ActorPhase::restarting) return {};
   if (record.node) return "waits for its old process to end";
   std::string ended = record.failure ? record.failure->message : "";
   return "backs off" + (ended.empty() ? "" : ", since it ended: " + ended.substr(0, ended.find('\n')));

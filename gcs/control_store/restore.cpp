@@ -86,7 +86,7 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
   next_[1] = limits_[1] = std::max(limits_[1], stored.job.value + 1);
   next_[2] = limits_[2] = std::max({limits_[2], stored.process.value + 1, spawner_of(id).value + 1});
   auto job = jobs_.find(stored.job);
-  bool dead = stored.phase == Phase::dead;
+  bool dead = stored.phase == ActorPhase::dead;
   if (job == jobs_.end() && !dead) {
     found.dangling.push_back({id, "its job " + to_string(stored.job) + " is not known",
                               "its record was moved to the quarantine", true});
@@ -101,7 +101,7 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
   record.served = stored.served;
   record.home = stored.home;
   next_[1] = limits_[1] = std::max(limits_[1], stored.heir.value + 1);
-  record.phase = stored.phase == Phase::alive ? Phase::starting : stored.phase;
+  record.phase = stored.phase == ActorPhase::alive ? ActorPhase::starting : stored.phase;
   restore_history(record, std::move(stored.history));
   std::string problem;
   if (stored.node && job != jobs_.end()) problem = claim_lease(stored);
@@ -129,7 +129,7 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
   if (jobs_.count(stored.heir) != 0) name_heir(record, stored.heir);
   if (leased) return;
   inherit(record, out);
-  if (record.phase == Phase::starting) {
+  if (record.phase == ActorPhase::starting) {
     found.lost.push_back({id, stored.node ? problem : "it has no node"});
     return;
   }
@@ -164,7 +164,7 @@ void ControlStore::end_gangs_of_the_lost(Actions& out) {
   for (GangId id : all) {
     const GangRecord& record = gangs_.at(id);
     const ActorRecord* owner = actor(record.spec->owner);
-    bool has_owner = record.spec->owner ? owner != nullptr && owner->phase == Phase::starting
+    bool has_owner = record.spec->owner ? owner != nullptr && owner->phase == ActorPhase::starting
                                         : processes_.count(spawner_of(id)) != 0;
     bool has_ended = record.spec->ends_with_actors && record.actors.empty();
     if (record.removed)
@@ -177,7 +177,7 @@ void ControlStore::end_gangs_of_the_lost(Actions& out) {
   // Those whose gang left no record.
   for (auto& [id, record] : actors_) {
     GangId gang = record.spec->seat.gang;
-    if (record.phase != Phase::dead && gang && !record.spec->seat.elsewhere && gangs_.count(gang) == 0)
+    if (record.phase != ActorPhase::dead && gang && !record.spec->seat.elsewhere && gangs_.count(gang) == 0)
       doomed_.push_back({id, failure(ErrorKind::cancelled, "its gang has ended", record)});
   }
 }
@@ -187,13 +187,13 @@ void ControlStore::restore_history(ActorRecord& record, RestartHistory stored) {
   for (Time& at : stored.recent) at = std::clamp<Time>(at, 0, now_);
   stored.failed_at = std::clamp<Time>(stored.failed_at, 0, now_);
   // When it came alive is not written: it counts as steady if it could have been for long enough.
-  bool running = record.phase == Phase::starting;
+  bool running = record.phase == ActorPhase::starting;
   if (running && now_ - stored.failed_at >= back_off(stored) + options_.steady) stored.strikes = 0;
   record.history = std::move(stored);
 }
 
 std::string ControlStore::claim_lease(const StoredActor& stored) {
-  if (stored.phase == Phase::pending) return "it has a lease and was never placed";
+  if (stored.phase == ActorPhase::pending) return "it has a lease and was never placed";
   auto node = nodes_.find(stored.node);
   if (node == nodes_.end()) return "its node " + to_string(stored.node) + " is not known";
   if (node->second.phase == NodePhase::dead) return "its node " + node->second.info.name + " was lost";
@@ -241,7 +241,7 @@ void ControlStore::hold_lease(ActorRecord& record, const StoredActor& stored) {
   JobRecord::OnNode& there = jobs_.at(stored.job).nodes[stored.node];
   ++there.leases;
   there.started = true;
-  if (light && record.phase != Phase::dead) there.light = stored.process;
+  if (light && record.phase != ActorPhase::dead) there.light = stored.process;
   NodeRecord& node = nodes_.at(stored.node);
   node.processes.insert(stored.process);
   node.jobs.insert(stored.job);
@@ -249,13 +249,13 @@ void ControlStore::hold_lease(ActorRecord& record, const StoredActor& stored) {
 
 void ControlStore::link_to_owner(const StoredActor& stored, Restored& found) {
   auto at = actors_.find(stored.spec->actor);
-  if (at == actors_.end() || at->second.phase == Phase::dead || stored.spec->detached) return;
+  if (at == actors_.end() || at->second.phase == ActorPhase::dead || stored.spec->detached) return;
   ActorRecord& record = at->second;
   std::string wrong;
   if (ActorId owner = stored.spec->owner) {
     auto known = actors_.find(owner);
     // Between two incarnations an owner has nothing: what it had ended with the first.
-    if (known != actors_.end() && known->second.phase == Phase::starting) {
+    if (known != actors_.end() && known->second.phase == ActorPhase::starting) {
       known->second.children.add(record);
       return;
     }
@@ -278,12 +278,12 @@ void ControlStore::link_to_owner(const StoredActor& stored, Restored& found) {
 void ControlStore::end_the_lost(Restored& found, Actions& out) {
   for (auto& [id, why] : found.lost) {
     ActorRecord& record = actors_.at(id);
-    if (record.phase != Phase::starting) continue;  // its owner was not there either
+    if (record.phase != ActorPhase::starting) continue;  // its owner was not there either
     Cause cause =
         failure(ErrorKind::actor_died, "its process was lost with the head's restart: " + why, record);
     incarnation_over(record, std::move(cause), Lease::gone, true, out);
     doom_the_doomed(out);
-    bool again = record.phase == Phase::restarting;
+    bool again = record.phase == ActorPhase::restarting;
     found.dangling.push_back(
         {id, why,
          again ? "its process counts as lost, it is restarted" : "its process counts as lost, it has ended",
@@ -297,7 +297,7 @@ void ControlStore::give_names(const Snapshot& snapshot, Restored& found, Actions
   for (const StoredActor& stored : snapshot.actors) {
     ActorId id = stored.spec->actor;
     auto at = actors_.find(id);
-    if (stored.spec->name.empty() || at == actors_.end() || at->second.phase == Phase::dead) continue;
+    if (stored.spec->name.empty() || at == actors_.end() || at->second.phase == ActorPhase::dead) continue;
     auto [holder, first] = names_.emplace(stored.spec->name, id);
     if (first) continue;
     std::string wrong = "its name " + stored.spec->name + " belongs to actor " + to_string(holder->second);

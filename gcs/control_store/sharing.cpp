@@ -8,7 +8,7 @@ namespace troupe::gcs {
 
 void ControlStore::on(Lend& e, Actions&) {
   auto at = actors_.find(e.actor);
-  if (at == actors_.end() || at->second.process != e.session || at->second.phase != Phase::alive) return;
+  if (at == actors_.end() || at->second.process != e.session || at->second.phase != ActorPhase::alive) return;
   lend(at->second, e.on);
 }
 

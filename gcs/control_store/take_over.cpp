@@ -11,7 +11,7 @@ void ControlStore::on(TakeOver& e, Actions& out) {
   };
   auto at = actors_.find(e.actor);
   auto from = processes_.find(e.session);
-  if (at == actors_.end() || at->second.phase == Phase::dead)
+  if (at == actors_.end() || at->second.phase == ActorPhase::dead)
     return refuse(ErrorKind::not_found, "no actor " + to_string(e.actor));
   if (from == processes_.end() || from->second.ending)
     return refuse(ErrorKind::cancelled, "the session's process has ended");
@@ -29,12 +29,13 @@ void ControlStore::on(TakeOver& e, Actions& out) {
     record.history = {};  // what failed was the old build's
     record.failure = nullptr;
     persist(record, out);
-    if (record.phase == Phase::starting || record.phase == Phase::alive) {
+    if (record.phase == ActorPhase::starting || record.phase == ActorPhase::alive) {
       Cause why = failure(ErrorKind::cancelled, "another build of its program goes on with it", record);
       incarnation_over(record, std::move(why), Lease::held, true, out, false);
     } else if (!record.node) {
       inherit(record, out);
-      if (record.phase == Phase::restarting && !placement_.waits(record.spec->actor)) requeue(record, now_);
+      if (record.phase == ActorPhase::restarting && !placement_.waits(record.spec->actor))
+        requeue(record, now_);
     }
   }
   reply(e.request, Done{"actor " + to_string(e.actor), over}, record.written, out);
@@ -51,7 +52,7 @@ void ControlStore::name_heir(ActorRecord& record, JobId heir) {
 
 // Once nothing of the old job's is left that it runs on.
 void ControlStore::inherit(ActorRecord& record, Actions& out) {
-  if (!record.heir || record.phase == Phase::dead) return;
+  if (!record.heir || record.phase == ActorPhase::dead) return;
   JobId from = record.job;
   JobRecord &before = jobs_.at(from), &after = jobs_.at(record.heir);
   before.actors.remove(record);

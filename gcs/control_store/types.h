@@ -10,6 +10,8 @@
 #include "core/base/error.h"
 #include "core/base/ids.h"
 #include "core/base/resources.h"
+#include "core/cluster/durability.h"
+#include "core/cluster/records.h"
 #include "gcs/placement/bundles.h"
 #include "gcs/queue/demand.h"
 
@@ -21,26 +23,12 @@ using Turn = std::uint64_t;  // numbers the batches written to the store
 using Cause = std::shared_ptr<const Error>;
 
 enum class Isolation : std::uint8_t { process, light };
-enum class Phase : std::uint8_t { pending, starting, alive, restarting, dead };
 enum class Table : std::uint8_t { nodes, jobs, actors, counters, gangs, instances };
 inline constexpr int kTables = 6;
 enum class Counter : std::uint8_t { node, job, process };  // keys of Table::counters
 inline constexpr int kCounters = 3;
 
-const char* to_string(Phase phase);
 const char* to_string(Table table);
-
-struct Endpoint {
-  ProcessId process;
-  NodeId node;
-  std::string host_id;
-  std::string unix_path;
-  std::string tcp_host;
-  std::uint16_t tcp_port = 0;
-  std::uint16_t lane = 0;  // of the process
-  std::int32_t pid = 0;    // on its host
-  bool operator==(const Endpoint&) const = default;
-};
 
 struct NodeInfo {
   std::string name;
@@ -62,15 +50,6 @@ struct JobInfo {
   std::string directory;
   std::string host_id;
   std::int32_t pid = 0;
-};
-
-// As the spawner asked; only the place matters to the head.
-struct Durability {
-  enum class Place : std::uint8_t { node, shared, store };
-  Place place = Place::node;
-  std::string path;
-  std::uint64_t key = 0, snapshot_calls = 0, snapshot_ms = 0, snapshot_bytes = 0, journal_limit = 0;
-  bool operator==(const Durability&) const = default;
 };
 
 struct ActorSpec {
@@ -100,7 +79,7 @@ inline ProcessId spawner_of(ActorId actor) { return {actor.value >> kActorCounte
 struct ActorState {
   ActorId actor;
   std::uint32_t incarnation = 0;
-  Phase phase = Phase::pending;
+  ActorPhase phase = ActorPhase::pending;
   bool infeasible = false;
   std::shared_ptr<const Endpoint> endpoint;  // when alive
   Cause failure;                             // how the incarnation before ended; or why no node can hold it

@@ -24,18 +24,12 @@
 #include <variant>
 #include <vector>
 
+#include "core/cluster/records.h"
 #include "gcs/control_store/types.h"
 
 namespace troupe::gcs {
 
 using GroupId = std::uint64_t;  // chosen by who makes the group, unique as an ActorId is
-
-struct GroupRank {
-  ActorId actor;
-  std::uint32_t incarnation = 0;
-  ProcessId process;
-  NodeId node;
-};
 
 struct GroupJoin {
   RequestId request = 0;

@@ -62,7 +62,7 @@ kj::Promise<void> AdminServant::actors(ActorsContext context) {
       params.getLimit() == 0 ? all.size() : std::min<std::size_t>(params.getLimit(), all.size());
   std::partial_sort(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(limit), all.end(),
                     [](const ActorRecord* a, const ActorRecord* b) {
-                      bool dead_a = a->phase == Phase::dead, dead_b = b->phase == Phase::dead;
+                      bool dead_a = a->phase == ActorPhase::dead, dead_b = b->phase == ActorPhase::dead;
                       return dead_a != dead_b ? dead_b : a->spec->actor < b->spec->actor;
                     });
   auto list = context.getResults().initActors(static_cast<unsigned>(limit));
@@ -111,7 +111,7 @@ kj::Promise<void> AdminServant::logs(LogsContext context) {
   }
   auto answers = kj::heapArrayBuilder<kj::Promise<std::string>>(nodes.size());
   for (NodeId id : nodes) {
-    NodePeer* peer = head().node(id);
+    NodeOutbox* peer = head().node(id);
     if (peer == nullptr) {
       answers.add(std::string());
       continue;

@@ -42,10 +42,10 @@ void Groups::resume(GroupId group, std::vector<ActorId> members, GroupFormed for
     Error unknown(ErrorKind::not_found, "the head knows nothing of it");
     if (record == nullptr) {
       table_.over(rank.actor, rank.incarnation, unknown, true, out);
-    } else if (record->incarnation > rank.incarnation || record->phase == Phase::dead ||
-               record->phase == Phase::restarting) {
+    } else if (record->incarnation > rank.incarnation || record->phase == ActorPhase::dead ||
+               record->phase == ActorPhase::restarting) {
       table_.over(rank.actor, rank.incarnation, record->failure ? *record->failure : unknown,
-                  record->phase == Phase::dead, out);
+                  record->phase == ActorPhase::dead, out);
     }
   }
   take(std::move(out));
@@ -71,7 +71,7 @@ std::optional<IncarnationOver> Groups::ended(ActorId member) const {
     return IncarnationOver{member, 1, std::make_shared<Error>(ErrorKind::cancelled, "it has ended"), true};
   }
   const ActorRecord* record = head_.core().actor(member);
-  if (record == nullptr || record->phase != Phase::dead) return std::nullopt;
+  if (record == nullptr || record->phase != ActorPhase::dead) return std::nullopt;
   return IncarnationOver{member, record->incarnation, record->failure, true};
 }
 
@@ -91,7 +91,7 @@ bool Groups::answer(Asks<T>& asks, GroupReply& reply) {
 void Groups::take(GroupActions actions) {
   for (auto& action : actions) {
     if (auto* broken = std::get_if<GroupBroken>(&action)) {
-      if (ClientPeer* peer = head_.client(broken->process)) peer->group_broken(*broken);
+      if (ClientOutbox* peer = head_.client(broken->process)) peer->group_broken(*broken);
       continue;
     }
     auto& reply = std::get<GroupReply>(action);

@@ -105,24 +105,24 @@ void HeadState::take(Actions& actions) {
 }
 
 void HeadState::carry_out(Action action) {
-  if (auto* place = std::get_if<Place>(&action.what)) {
+  if (auto* place = std::get_if<PlaceActor>(&action.what)) {
     // What ended while its record was being written must not be started any more.
     if (!core_.wants(*place)) return;
-    if (NodePeer* peer = peers_.command(place->node)) peer->place(std::move(*place));
+    if (NodeOutbox* peer = peers_.command(place->node)) peer->place(std::move(*place));
   } else if (auto* start = std::get_if<StartJob>(&action.what)) {
     const JobRecord* job = core_.job(start->job);
-    NodePeer* peer = peers_.command(start->node);
+    NodeOutbox* peer = peers_.command(start->node);
     if (peer != nullptr && job != nullptr) peer->start_job(job->info);
   } else if (auto* destroy = std::get_if<Destroy>(&action.what)) {
-    if (NodePeer* peer = peers_.command(destroy->node)) peer->destroy(*destroy);
+    if (NodeOutbox* peer = peers_.command(destroy->node)) peer->destroy(*destroy);
   } else if (auto* end = std::get_if<EndJob>(&action.what)) {
-    if (NodePeer* peer = peers_.command(end->node)) peer->end_job(end->job, end->order);
+    if (NodeOutbox* peer = peers_.command(end->node)) peer->end_job(end->job, end->order);
   } else if (auto* gone = std::get_if<NodeGone>(&action.what)) {
     peers_.tell_loss(gone->node);
   } else if (auto* shutdown = std::get_if<ShutdownNode>(&action.what)) {
     peers_.shut_down(shutdown->node, shutdown->reason);
   } else if (auto* warning = std::get_if<Warn>(&action.what)) {
-    if (ClientPeer* peer = peers_.client(warning->process))
+    if (ClientOutbox* peer = peers_.client(warning->process))
       peer->warn(*warning);
     else
       apply_later(Ready{warning->process});

@@ -1,6 +1,6 @@
 // The running head behind its servers: applies events to the pure core and carries out what that decides.
 //
-// Its parts: Turns keeps the order between the store and the world, PeerTable knows the agents and clients,
+// Its parts: Turns keeps the order between the store and the world, Connections knows the agents and clients,
 // Asks those who await an answer, Groups the groups of actors, HeadEnd how all of it ends.
 //
 // Owner: HeadServer (shared, so that servers that outlive it see that it is gone). Thread: the control
@@ -19,12 +19,12 @@
 
 #include "gcs/control_store/control_store.h"
 #include "gcs/head/asks.h"
+#include "gcs/head/connections.h"
 #include "gcs/head/damage.h"
 #include "gcs/head/fleet.h"
 #include "gcs/head/groups.h"
 #include "gcs/head/head_end.h"
 #include "gcs/head/head_server.h"
-#include "gcs/head/peer_table.h"
 #include "gcs/head/turns.h"
 #include "gcs/store/store.h"
 
@@ -59,16 +59,18 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   }
   void refuse_if_overloaded() const;  // throws
 
-  // Peers, as in PeerTable.
+  // Peers, as in Connections.
   void add_node(NodeId id, wire::Agent::Client agent) { peers_.add_node(id, kj::mv(agent)); }
-  void node_gone(NodeId id, const NodePeer* peer, const std::string& why) { peers_.node_gone(id, peer, why); }
+  void node_gone(NodeId id, const NodeOutbox* peer, const std::string& why) {
+    peers_.node_gone(id, peer, why);
+  }
   void seen(NodeId id) { peers_.seen(id); }
-  NodePeer* node(NodeId id) { return peers_.node(id); }
+  NodeOutbox* node(NodeId id) { return peers_.node(id); }
   std::uint64_t add_client(ProcessId process, wire::JobClient::Client client) {
     return peers_.add_client(process, kj::mv(client));
   }
   void client_gone(ProcessId process, std::uint64_t generation) { peers_.client_gone(process, generation); }
-  ClientPeer* client(ProcessId process) { return peers_.client(process); }
+  ClientOutbox* client(ProcessId process) { return peers_.client(process); }
   void flush_client(ProcessId process) { peers_.flush_client(process); }
 
   void background(kj::Promise<void> task) { tasks_.add(kj::mv(task)); }
@@ -94,7 +96,7 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   void tell_groups();  // while this head is sure to be the head
   void refuse(Reply reply, const Error& error) { asks_.refuse(std::move(reply), error); }
   const Turns& turns() const { return turns_; }
-  PeerTable& peers() { return peers_; }
+  Connections& peers() { return peers_; }
 
   void taskFailed(kj::Exception&& failure) override;
 
@@ -119,7 +121,7 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
 
   Asks asks_;
   Turns turns_;
-  PeerTable peers_;
+  Connections peers_;
   Groups groups_;
   HeadEnd end_;
   std::unique_ptr<Fleet> fleet_;

@@ -77,13 +77,13 @@ void split_snapshot(const std::string& from, std::uint64_t& at, std::string_view
 bool SessionServant::is_current(ActorId actor, std::uint32_t incarnation) const {
   const ActorRecord* record = head().core().actor(actor);
   return record != nullptr && record->process == process_ && record->incarnation == incarnation &&
-         (record->phase == Phase::starting || record->phase == Phase::alive);
+         (record->phase == ActorPhase::starting || record->phase == ActorPhase::alive);
 }
 
 // What is still on its way through an earlier session has been sent again through this one, and more after
 // it.
 void SessionServant::refuse_if_replaced() const {
-  const ClientPeer* peer = head().client(process_);
+  const ClientOutbox* peer = head().client(process_);
   if (peer == nullptr || peer->generation() == generation_) return;
   kj::throwFatalException(
       kj_exception(Error(ErrorKind::unavailable, "this session was replaced by a newer one of its process")));

@@ -1,7 +1,7 @@
 // News of actors that wait to be told, one of each: newer takes the place of older, where that stood. All
 // takes constant time, however many wait: a program may spawn a million actors at once.
 //
-// A pure value. Owner: ClientPeer. `State` has the member `actor`.
+// A pure value. Owner: ClientOutbox. `State` has the member `actor`.
 #pragma once
 
 #include <cstdint>

@@ -49,7 +49,8 @@ kj::Promise<void> AdminServant::findActors(FindActorsContext context) {
     view_actor(head().core(), actor, list[i].initView());
     list[i].setCpu(observer.use_of(actor).cpu);
     list[i].setMemory(observer.use_of(actor).memory);
-    list[i].setSinceUnix((actor.phase == Phase::alive ? actor.alive_since : actor.history.failed_at) / 1000);
+    list[i].setSinceUnix((actor.phase == ActorPhase::alive ? actor.alive_since : actor.history.failed_at) /
+                         1000);
   }
   context.getResults().setTotal(found.total);
   return kj::READY_NOW;

@@ -87,7 +87,7 @@ std::string encode_actor(const ActorRecord& from) {
     to.setHeir(from.heir.value);
     if (from.failure) write_failure(to.initFailure(), *from.failure);
     bool failed = from.history.failed_at != 0;
-    if (failed && from.phase != Phase::dead) write_history(to.initHistory(), from.history);
+    if (failed && from.phase != ActorPhase::dead) write_history(to.initHistory(), from.history);
   });
 }
 
@@ -152,7 +152,7 @@ StoredActor read_actor(std::uint64_t id, wire::ActorRecord::Reader from) {
   actor.spec = read(from.getSpec());
   actor.job = {from.getJob()};
   actor.incarnation = from.getIncarnation();
-  actor.phase = static_cast<Phase>(from.getPhase());
+  actor.phase = static_cast<ActorPhase>(from.getPhase());
   actor.node = {from.getNode()};
   actor.process = {from.getProcess()};
   for (auto gpu : from.getGpus()) actor.gpus.push_back(gpu);
@@ -163,7 +163,7 @@ StoredActor read_actor(std::uint64_t id, wire::ActorRecord::Reader from) {
   if (from.hasFailure()) actor.failure = std::make_shared<Error>(read_failure(from.getFailure()));
   actor.history = read_history(from.getHistory());
   actor.bundle = from.getBundle() - 1;
-  require(actor.spec->actor.value == id && actor.phase <= Phase::dead &&
+  require(actor.spec->actor.value == id && actor.phase <= ActorPhase::dead &&
           bool(actor.node) == bool(actor.process));
   require(bool(check_request(actor.spec->resources)));
   return actor;
@@ -274,7 +274,7 @@ Batch encode_all(const ControlStore& core) {
     all.push_back(encode(core, Table::actors, id.value));
     if (!journal_in_store(actor)) continue;
     std::string journal = std::to_string(id.value) + "/";
-    if (actor.phase == Phase::dead)
+    if (actor.phase == ActorPhase::dead)
       all.push_back({StoreTable::journals, journal, std::nullopt});
     else
       all.push_back({StoreTable::journals, journal + kIncompleteJournal, "1"});

@@ -110,8 +110,10 @@ void MembershipServant::report_one(wire::NodeEvent::Reader event) {
   switch (event.which()) {
     case wire::NodeEvent::ACTOR_ALIVE: {
       auto alive = event.getActorAlive();
-      head().apply(ActorAlive{
-          node_, {alive.getOf().getActor()}, alive.getOf().getIncarnation(), read(alive.getEndpoint())});
+      head().apply(ActorAlive{node_,
+                              {alive.getOf().getActor()},
+                              alive.getOf().getIncarnation(),
+                              read_endpoint(alive.getEndpoint())});
       break;
     }
     case wire::NodeEvent::ACTOR_FAILED: {
@@ -132,10 +134,10 @@ void MembershipServant::report_one(wire::NodeEvent::Reader event) {
       auto output = event.getOutput();
       const JobRecord* job = head().core().job({output.getJob()});
       const NodeRecord* node = head().core().node(node_);
-      ClientPeer* driver = job != nullptr ? head().client(job->driver) : nullptr;
+      ClientOutbox* driver = job != nullptr ? head().client(job->driver) : nullptr;
       if (driver == nullptr || node == nullptr) break;
-      ClientPeer::Output told{{output.getProcess()},        output.getError(),  node->info.name, {},
-                              text(output.getUnfinished()), output.getDropped()};
+      ClientOutbox::Output told{{output.getProcess()},        output.getError(),  node->info.name, {},
+                                text(output.getUnfinished()), output.getDropped()};
       for (auto line : output.getLines()) told.lines.push_back(text(line));
       driver->output(std::move(told));
       head().flush_client(job->driver);
@@ -181,7 +183,7 @@ kj::Promise<void> MembershipServant::deadActors(DeadActorsContext context) {
     const ActorRecord* record = head().core().actor({id});
     if (record == nullptr)
       unknown.push_back(id);
-    else if (record->phase == Phase::dead)
+    else if (record->phase == ActorPhase::dead)
       dead.push_back(id);
   }
   auto results = context.getResults();
@@ -331,7 +333,7 @@ kj::Promise<void> SessionServant::output_told(JobId id, const std::vector<NodeId
   if (job == nullptr) return kj::READY_NOW;
   kj::Vector<kj::Promise<void>> told;
   for (NodeId one : nodes) {
-    NodePeer* node = head().node(one);
+    NodeOutbox* node = head().node(one);
     if (node == nullptr) continue;
     auto request = node->agent().flushOutputRequest();
     request.setJob(id.value);
@@ -341,7 +343,7 @@ kj::Promise<void> SessionServant::output_told(JobId id, const std::vector<NodeId
                    .exclusiveJoin(head().timer().afterDelay(kOutputPatience))
                    .then([weak = head_, driver = job->driver]() -> kj::Promise<void> {
                      auto head = weak.lock();
-                     ClientPeer* client = head ? head->client(driver) : nullptr;
+                     ClientOutbox* client = head ? head->client(driver) : nullptr;
                      return client == nullptr ? kj::Promise<void>(kj::READY_NOW) : client->when_printed();
                    });
   return shown.exclusiveJoin(head().timer().afterDelay(2 * kOutputPatience));

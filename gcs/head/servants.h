@@ -36,7 +36,7 @@ class HeadServant final : public wire::Door::Server, private Servant {
 
 class MembershipServant final : public wire::ObservedMembership::Server, private Servant {
  public:
-  MembershipServant(std::weak_ptr<HeadState> head, NodeId node, const NodePeer* peer)
+  MembershipServant(std::weak_ptr<HeadState> head, NodeId node, const NodeOutbox* peer)
       : Servant(std::move(head)), node_(node), peer_(peer) {}
   ~MembershipServant();
   kj::Promise<void> report(ReportContext context) override;
@@ -52,7 +52,7 @@ class MembershipServant final : public wire::ObservedMembership::Server, private
   void report_one(wire::NodeEvent::Reader event);
 
   NodeId node_;
-  const NodePeer* peer_;  // compared only
+  const NodeOutbox* peer_;  // compared only
 };
 
 class SessionServant final : public wire::ObservedSession::Server, private Servant {

@@ -2,7 +2,7 @@
 // heartbeats late, the more so the longer it lasts: it is given three times the longest pause that it has
 // lately shown.
 //
-// A pure value: it is told the time. Owner: NodePeer.
+// A pure value: it is told the time. Owner: NodeOutbox.
 #pragma once
 
 #include <kj/time.h>

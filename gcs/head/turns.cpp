@@ -84,7 +84,7 @@ Batch Turns::encode_changes(const std::vector<Key>& keys) {
     if (table != Table::actors) continue;
     // A durable actor's journal in the store goes with its life, though its record may be forgotten already.
     const ActorRecord* actor = core_.actor({id});
-    bool dead = actor == nullptr || actor->phase == Phase::dead;
+    bool dead = actor == nullptr || actor->phase == ActorPhase::dead;
     if (actor != nullptr && journal_in_store(*actor)) journals_.insert({id});
     if (dead && journals_.count({id}) != 0)
       batch.push_back({StoreTable::journals, std::to_string(id) + "/", std::nullopt});

@@ -144,12 +144,12 @@ void view_cluster(const HeadState& head, wire::ClusterView::Builder to) {
   unsigned running = 0;
   for (const auto& [id, job] : core.jobs()) running += !job.ended;
   to.setJobsRunning(running);
-  auto count = [&](Phase phase) { return static_cast<std::uint32_t>(core.count(phase)); };
-  to.setPending(count(Phase::pending));
-  to.setStarting(count(Phase::starting));
-  to.setAlive(count(Phase::alive));
-  to.setRestarting(count(Phase::restarting));
-  to.setDead(count(Phase::dead));
+  auto count = [&](ActorPhase phase) { return static_cast<std::uint32_t>(core.count(phase)); };
+  to.setPending(count(ActorPhase::pending));
+  to.setStarting(count(ActorPhase::starting));
+  to.setAlive(count(ActorPhase::alive));
+  to.setRestarting(count(ActorPhase::restarting));
+  to.setDead(count(ActorPhase::dead));
   std::vector<std::string> warnings = warnings_of(head);
   auto list = to.initWarnings(static_cast<unsigned>(warnings.size()));
   for (unsigned i = 0; i < list.size(); ++i) list.set(i, text(warnings[i]));

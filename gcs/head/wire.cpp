@@ -18,8 +18,8 @@ void write_texts(Init&& init, const std::vector<std::string>& from) {
   for (unsigned i = 0; i < list.size(); ++i) list.set(i, text(from[i]));
 }
 
-static_assert(static_cast<int>(wire::ActorPhase::PENDING) == static_cast<int>(Phase::pending));
-static_assert(static_cast<int>(wire::ActorPhase::DEAD) == static_cast<int>(Phase::dead));
+static_assert(static_cast<int>(wire::ActorPhase::PENDING) == static_cast<int>(ActorPhase::pending));
+static_assert(static_cast<int>(wire::ActorPhase::DEAD) == static_cast<int>(ActorPhase::dead));
 
 }  // namespace
 
@@ -49,30 +49,6 @@ JobInfo read(wire::JobInfo::Reader from) {
   return info;
 }
 
-namespace {
-
-Durability read(wire::Durability::Reader from) {
-  return {static_cast<Durability::Place>(from.getPlace()),
-          text(from.getPath()),
-          from.getKey(),
-          from.getSnapshotCalls(),
-          from.getSnapshotMs(),
-          from.getSnapshotBytes(),
-          from.getJournalLimit()};
-}
-
-void write(wire::Durability::Builder to, const Durability& from) {
-  to.setPlace(static_cast<wire::JournalPlace>(from.place));
-  if (!from.path.empty()) to.setPath(text(from.path));
-  to.setKey(from.key);
-  to.setSnapshotCalls(from.snapshot_calls);
-  to.setSnapshotMs(from.snapshot_ms);
-  to.setSnapshotBytes(from.snapshot_bytes);
-  to.setJournalLimit(from.journal_limit);
-}
-
-}  // namespace
-
 SpecPtr read(wire::ActorSpec::Reader from) {
   auto spec = std::make_shared<ActorSpec>();
   auto args = from.getArgs();
@@ -88,18 +64,13 @@ SpecPtr read(wire::ActorSpec::Reader from) {
   spec->resources = read(options.getResources());
   spec->node = text(options.getNode());
   spec->max_restarts = options.getMaxRestarts();
-  if (options.hasDurability()) spec->durability = read(options.getDurability());
+  if (options.hasDurability()) spec->durability = read_durability(options.getDurability());
   spec->restart_window = options.getRestartWindow();
   spec->shared = options.getShared();
   spec->pinned = options.getPinned();
   // 0 is any: one below it in unsigned numbers.
   spec->seat = {{options.getGang()}, options.getBundle() - 1, options.getElsewhere()};
   return spec;
-}
-
-Endpoint read(wire::Endpoint::Reader from) {
-  return {{from.getProcess()},     {from.getNode()},  text(from.getHostId()), text(from.getUnixPath()),
-          text(from.getTcpHost()), from.getTcpPort(), from.getLane(),         from.getPid()};
 }
 
 void write(wire::NodeInfo::Builder to, const NodeInfo& from) {
@@ -139,7 +110,7 @@ void write(wire::ActorSpec::Builder to, const ActorSpec& from) {
   }
   if (!from.node.empty()) options.setNode(text(from.node));
   options.setMaxRestarts(from.max_restarts);
-  if (from.durability) write(options.initDurability(), *from.durability);
+  if (from.durability) write_durability(options.initDurability(), *from.durability);
   options.setRestartWindow(from.restart_window);
   options.setShared(from.shared);
   options.setPinned(from.pinned);
@@ -148,22 +119,11 @@ void write(wire::ActorSpec::Builder to, const ActorSpec& from) {
   options.setElsewhere(from.seat.elsewhere);
 }
 
-void write(wire::Endpoint::Builder to, const Endpoint& from) {
-  to.setProcess(from.process.value);
-  to.setNode(from.node.value);
-  to.setHostId(text(from.host_id));
-  to.setUnixPath(text(from.unix_path));
-  to.setTcpHost(text(from.tcp_host));
-  to.setTcpPort(from.tcp_port);
-  to.setLane(from.lane);
-  to.setPid(from.pid);
-}
-
 void write(wire::ActorState::Builder to, const ActorState& from) {
   to.setActor(from.actor.value);
   to.setIncarnation(from.incarnation);
   to.setPhase(wire_phase(from.phase));
-  if (from.endpoint) write(to.initEndpoint(), *from.endpoint);
+  if (from.endpoint) write_endpoint(to.initEndpoint(), *from.endpoint);
   if (from.failure) write_failure(to.initFailure(), *from.failure);
   if (from.spec) to.setClassName(text(from.spec->class_name));
   to.setInfeasible(from.infeasible);

@@ -1,6 +1,7 @@
 // Between wire types and the control store's plain ones.
 #pragma once
 
+#include "core/cluster/wire.h"
 #include "core/protocol/cluster.capnp.h"
 #include "core/protocol/common.capnp.h"
 #include "gcs/control_store/types.h"
@@ -11,7 +12,6 @@ Resources read(capnp::List<wire::Amount>::Reader from);
 NodeInfo read(wire::NodeInfo::Reader from);
 JobInfo read(wire::JobInfo::Reader from);
 SpecPtr read(wire::ActorSpec::Reader from);
-Endpoint read(wire::Endpoint::Reader from);
 GangPtr read(wire::Gang::Reader from);
 
 // `init` is the builder's init function for the list, bound to its struct.
@@ -27,14 +27,13 @@ void write_amounts(Init&& init, const Resources& from) {
 void write(wire::NodeInfo::Builder to, const NodeInfo& from);
 void write(wire::JobInfo::Builder to, const JobInfo& from);
 void write(wire::ActorSpec::Builder to, const ActorSpec& from);
-void write(wire::Endpoint::Builder to, const Endpoint& from);
 void write(wire::ActorState::Builder to, const ActorState& from);
 void write(wire::Gang::Builder to, const GangSpec& from);
 void write(wire::GangState::Builder to, const GangState& from);
 QueueTree read_queues(capnp::List<wire::Queue>::Reader from, Time half_life);
 void write(wire::Queue::Builder to, const Queue& from);
 
-inline wire::ActorPhase wire_phase(Phase phase) { return static_cast<wire::ActorPhase>(phase); }
+inline wire::ActorPhase wire_phase(ActorPhase phase) { return static_cast<wire::ActorPhase>(phase); }
 inline wire::Isolation wire_isolation(Isolation isolation) {
   return isolation == Isolation::light ? wire::Isolation::LIGHT : wire::Isolation::PROCESS;
 }

@@ -12,7 +12,7 @@ namespace {
 using Rank = std::pair<std::string_view, double>;
 
 std::string_view node_name(const ControlStore& core, const ActorRecord& actor) {
-  const NodeRecord* node = core.node(actor.phase == Phase::dead ? actor.history.suspect : actor.node);
+  const NodeRecord* node = core.node(actor.phase == ActorPhase::dead ? actor.history.suspect : actor.node);
   return node != nullptr ? std::string_view(node->info.name) : "";
 }
 
@@ -28,7 +28,9 @@ std::function<Rank(const ActorRecord&)> ranking(const ControlStore& core, const 
   if (key == "restarts") return [](auto& one) { return Rank("", one.restarts); };
   if (key == "cpu") return [&](auto& one) { return Rank("", observer.use_of(one).cpu); };
   if (key == "memory") return [&](auto& one) { return Rank("", observer.use_of(one).memory); };
-  return [](auto& one) { return Rank("", one.phase == Phase::dead ? 2 : one.phase == Phase::alive ? 1 : 0); };
+  return [](auto& one) {
+    return Rank("", one.phase == ActorPhase::dead ? 2 : one.phase == ActorPhase::alive ? 1 : 0);
+  };
 }
 
 bool is_wanted(const ControlStore& core, const ActorRecord& actor, const Query& wanted) {

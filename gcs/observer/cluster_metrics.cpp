@@ -65,7 +65,8 @@ std::string Observer::metrics(Time now, bool is_store_ready) const {
   }
   add("troupe_nodes", "Nodes by state.", alive, {{"state", "alive"}});
   add("troupe_nodes", "Nodes by state.", core_.nodes().size() - alive, {{"state", "gone"}});
-  for (Phase phase : {Phase::pending, Phase::starting, Phase::alive, Phase::restarting, Phase::dead})
+  for (ActorPhase phase : {ActorPhase::pending, ActorPhase::starting, ActorPhase::alive,
+                           ActorPhase::restarting, ActorPhase::dead})
     add("troupe_actors", "Actors by state.", core_.count(phase), {{"state", to_string(phase)}});
   add("troupe_jobs_running", "Programs that are connected.", running_.size());
   add("troupe_store_ready", "Whether the head's store answers.", is_store_ready ? 1 : 0);

@@ -148,7 +148,7 @@ void Observer::applied(const Actions& actions, const std::vector<IncarnationOver
   if (recorded_.empty() && now >= record_until_) return;
   each(Table::actors, [&](std::uint64_t id) {
     const ActorRecord* actor = core_.actor({id});
-    bool waits = actor != nullptr && actor->phase != Phase::alive && actor->phase != Phase::dead;
+    bool waits = actor != nullptr && actor->phase != ActorPhase::alive && actor->phase != ActorPhase::dead;
     if (waits && is_recorded(actor->job, now) && unplaced_.size() < kMostWatched)
       unplaced_.try_emplace({id}, now);
   });

@@ -138,7 +138,7 @@ void AgentState::expect_registration(WorkerProcess& worker) {
   loop_.spawn("waiting for a worker",
               loop_.timer().afterDelay(patience).then([weak = worker.weak_from_this(), patience] {
                 auto self = weak.lock();
-                if (!self || self->phase() == WorkerProcess::Phase::registered) return;
+                if (!self || self->stage() == WorkerProcess::Stage::registered) return;
                 self->kill(Error(ErrorKind::unavailable, "worker process " + std::to_string(self->process) +
                                                              " did not register with its agent in " +
                                                              std::to_string(patience / kj::SECONDS) + " s"));
@@ -180,7 +180,7 @@ void AgentState::register_worker(std::uint64_t process, wire::Worker::Client wor
                                  std::uint64_t& job) {
   auto at = workers_.find(process);
   if (at == workers_.end() || at->second->dying() ||
-      at->second->phase() == WorkerProcess::Phase::registered) {
+      at->second->stage() == WorkerProcess::Stage::registered) {
     kj::throwFatalException(
         kj_exception(Error(ErrorKind::unavailable, "this worker is not expected any more")));
   }

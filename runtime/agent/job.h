@@ -32,7 +32,7 @@ class Job {
  public:
   struct Hooks {
     std::function<WorkerStart(const WorkerProcess&)> parameters;
-    std::function<wire::WorkerHost::Client(const WorkerProcess&)> host;
+    std::function<wire::WorkersAgent::Client(const WorkerProcess&)> host;
     std::function<void(Job&, std::string_view line, bool is_error)> output;  // of the zygote
     Starter::Factory start;
     kj::Duration patience = 30 * kj::SECONDS;           // until the zygote is ready

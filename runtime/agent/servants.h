@@ -1,4 +1,4 @@
-// The agent's servers: wire::Agent for the head, wire::WorkerHost for each worker. Both look at the agent's
+// The agent's servers: wire::Agent for the head, wire::WorkersAgent for each worker. Both look at the agent's
 // state through a weak pointer and fail their calls when it is gone.
 //
 // Owner: the peer that holds the capability. Thread: the control thread.
@@ -34,7 +34,7 @@ class AgentServant final : public wire::Agent::Server {
   Shutdown shutdown_;
 };
 
-class WorkerHostServant final : public wire::WorkerHost::Server {
+class WorkerHostServant final : public wire::WorkersAgent::Server {
  public:
   WorkerHostServant(std::weak_ptr<AgentState> state, std::uint64_t process)
       : state_(std::move(state)), process_(process) {}

@@ -50,8 +50,8 @@ WorkerProcess::WorkerProcess(Executor& loop, std::uint64_t process_id, std::uint
   over_ = paf.promise.fork();
 }
 
-void WorkerProcess::launched(Starter::Ends ends, wire::WorkerHost::Client host) {
-  phase_ = Phase::launched;
+void WorkerProcess::launched(Starter::Ends ends, wire::WorkersAgent::Client host) {
+  stage_ = Stage::launched;
   open_streams_ = 3;
   auto connection = kj::heap<RpcConnection>(kj::mv(ends.channel), kj::mv(host), true);
   auto weak = weak_from_this();
@@ -79,7 +79,7 @@ void WorkerProcess::launched(Starter::Ends ends, wire::WorkerHost::Client host) 
 
 void WorkerProcess::wait_again() {
   ++launch_;
-  phase_ = Phase::waiting;
+  stage_ = Stage::waiting;
   pid_ = 0;
   open_streams_ = 0;
   out_.reset();
@@ -89,14 +89,14 @@ void WorkerProcess::wait_again() {
 
 void WorkerProcess::started(pid_t pid) {
   if (over()) return;
-  if (phase_ == Phase::launched) phase_ = Phase::running;
+  if (stage_ == Stage::launched) stage_ = Stage::running;
   pid_ = pid;  // it may have registered before this was told
   if (ending_) kill_group(pid_);
 }
 
 void WorkerProcess::registered(wire::Worker::Client worker) {
   // The message of its registration may overtake the launcher's answer.
-  if (phase_ != Phase::ended) phase_ = Phase::registered;
+  if (stage_ != Stage::ended) stage_ = Stage::registered;
   worker_ = kj::mv(worker);
   send_places();
 }
@@ -209,7 +209,7 @@ kj::Promise<void> WorkerProcess::destroy(const std::vector<Placed>& gone) {
 void WorkerProcess::kill(Error why) {
   if (over() || exited_) return;
   if (!ending_) ending_ = std::move(why);
-  if (phase_ == Phase::waiting)
+  if (stage_ == Stage::waiting)
     finish();
   else if (pid_ > 0)
     kill_group(pid_);
@@ -276,7 +276,7 @@ void WorkerProcess::finish() {
   if (over()) return;
   if (out_) out_->drain();
   if (err_) err_->drain();
-  phase_ = Phase::ended;
+  stage_ = Stage::ended;
   Error how = how_it_ended();
   loop_.post([self = shared_from_this()] {
     self->out_.reset();

@@ -27,7 +27,7 @@ namespace troupe {
 
 class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
  public:
-  enum class Phase { waiting, launched, running, registered, ended };
+  enum class Stage { waiting, launched, running, registered, ended };
   struct Placed {
     std::uint64_t actor;
     std::uint32_t incarnation;
@@ -64,13 +64,13 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
   kj::Maybe<wire::JobClient::Client> client;              // once registered: what its session is opened with
   std::unique_ptr<capnp::MallocMessageBuilder> endpoint;  // a wire::Endpoint, once an actor of it is alive
 
-  Phase phase() const { return phase_; }
+  Stage stage() const { return stage_; }
   pid_t pid() const { return pid_; }
-  bool over() const { return phase_ == Phase::ended; }
+  bool over() const { return stage_ == Stage::ended; }
   bool dying() const { return ending_.has_value() || exited_; }
 
-  void launched(Starter::Ends ends, wire::WorkerHost::Client host);
-  bool unborn() const { return phase_ == Phase::running && !ending_; }  // it has not registered
+  void launched(Starter::Ends ends, wire::WorkersAgent::Client host);
+  bool unborn() const { return stage_ == Stage::running && !ending_; }  // it has not registered
   Error no_room();                                                      // what it said before it ended
   void wait_again();  // no process came of it, or one that ended before it had registered
   void started(pid_t pid);
@@ -109,7 +109,7 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
   Executor& loop_;
   OnLine on_line_;
   OnEnd on_end_;
-  Phase phase_ = Phase::waiting;
+  Stage stage_ = Stage::waiting;
   std::uint64_t launch_ = 0;  // number of the newest; what the streams of earlier ones tell is of no interest
   pid_t pid_ = 0;
   kj::Maybe<kj::Own<RpcConnection>> channel_;

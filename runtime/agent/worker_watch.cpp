@@ -19,7 +19,7 @@ void WorkerWatch::start() {
 void WorkerWatch::look() {
   std::vector<std::shared_ptr<WorkerProcess>> lost;  // kill() may take one out of the map
   for (const auto& [process, worker] : workers_) {
-    if (worker->phase() != WorkerProcess::Phase::registered || worker->dying()) continue;
+    if (worker->stage() != WorkerProcess::Stage::registered || worker->dying()) continue;
     int silent = worker->ask_for_life();
     if (silent < kRounds || is_traced(worker->pid())) continue;
     if (silent >= kRoundsOfDump || !is_dumping_core(worker->pid())) lost.push_back(worker);

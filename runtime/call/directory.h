@@ -7,6 +7,7 @@
 #include <string>
 
 #include "core/base/error.h"
+#include "core/cluster/records.h"
 #include "core/link/link.h"
 #include "runtime/call/interface.h"
 
@@ -14,26 +15,14 @@ namespace troupe {
 
 class Lane;
 
-// A lane of some process, where calls for the actors on it go.
-struct Place {
-  ProcessId process;
-  std::uint16_t lane = 0;
-  NodeId node;
-  std::string host_id, unix_path, tcp_host;
-  std::uint16_t tcp_port = 0;
-  std::int32_t pid = 0;
-};
-
-enum class Phase : std::uint8_t { pending, starting, alive, restarting, dead };
-
 struct ActorNews {
   ActorId actor;
   std::uint32_t incarnation = 0;
-  Phase phase = Phase::pending;
+  ActorPhase phase = ActorPhase::pending;
   bool infeasible = false;
   bool durable = false;
-  std::shared_ptr<const Place> place;    // when alive
-  std::shared_ptr<const Error> failure;  // of the incarnation that ended, or why it cannot be placed
+  std::shared_ptr<const Endpoint> place;  // when alive
+  std::shared_ptr<const Error> failure;   // of the incarnation that ended, or why it cannot be placed
   std::string class_name;
 };
 
@@ -50,7 +39,7 @@ class Directory {
   // known to be infeasible; or with learn_failed when the control plane cannot tell within its bound.
   virtual void resolve(ActorId actor, std::uint32_t after, Lane& lane) = 0;
   // Answers with lane.routes().linked(place, link or error, …).
-  virtual void connect(std::shared_ptr<const Place> place, Lane& lane) = 0;
+  virtual void connect(std::shared_ptr<const Endpoint> place, Lane& lane) = 0;
 
   // A caller here has got the error that says that this incarnation has ended; 0: that the actor is dead for
   // good.

@@ -71,7 +71,7 @@ bool Peer::take_references(FrameView& view) {
   return true;
 }
 
-std::unique_ptr<Peer> Peer::calling(Lane& lane, std::unique_ptr<Link> link, const Place& place,
+std::unique_ptr<Peer> Peer::calling(Lane& lane, std::unique_ptr<Link> link, const Endpoint& place,
                                     std::shared_ptr<const Interfaces> theirs) {
   bool cheap = link->flush_is_cheap();
   auto peer = std::unique_ptr<Peer>(new Peer(lane, std::move(link), false, cheap));

@@ -34,7 +34,7 @@ class Peer final : private Link::Sink {
   static constexpr std::size_t kFramesPerRead = 512;  // of a link, before others have their turn
 
   // `theirs`: what the other end's classes are, if it is of another build, whose methods go by name.
-  static std::unique_ptr<Peer> calling(Lane& lane, std::unique_ptr<Link> link, const Place& place,
+  static std::unique_ptr<Peer> calling(Lane& lane, std::unique_ptr<Link> link, const Endpoint& place,
                                        std::shared_ptr<const Interfaces> theirs = nullptr);
   static std::unique_ptr<Peer> serving(Lane& lane, std::unique_ptr<Link> link);
   ~Peer();
@@ -63,7 +63,7 @@ class Peer final : private Link::Sink {
   std::size_t backlog() const { return link_->backlog(); }
   void lost();  // the link has closed and was taken out of the lane
   void drop(const std::string& why) { link_->close(why); }    // what it still brings is not listened to
-  const Place& place() const { return place_; }               // of a calling peer
+  const Endpoint& place() const { return place_; }            // of a calling peer
   const Interfaces* theirs() const { return theirs_.get(); }  // null: it is of this build
   void shutdown(const std::string& why);                      // the lane ends
   std::string check() const;                                  // what is wrong with its table, or nothing
@@ -134,7 +134,7 @@ class Peer final : private Link::Sink {
   Lane& lane_;
   std::unique_ptr<Link> link_;
   bool serves_, cheap_;
-  Place place_;
+  Endpoint place_;
   std::shared_ptr<const Interfaces> theirs_;
   std::vector<Slot> slots_;
   std::uint32_t free_head_ = 0, in_flight_ = 0;  // free_head_: index + 1

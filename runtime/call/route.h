@@ -155,7 +155,7 @@ class RouteTable {
   void learn(const ActorNews& news);
   void learn_failed(ActorId actor, const Error& why);
   // `theirs`: what the other end's classes are, if it is of another build.
-  void linked(const Place& place, Result<std::unique_ptr<Link>> link,
+  void linked(const Endpoint& place, Result<std::unique_ptr<Link>> link,
               std::shared_ptr<const Interfaces> theirs = nullptr);
 
   // From peers and local invocations: the incarnation does not live there; the call did not run. `state`

@@ -21,14 +21,14 @@ void RouteTable::learn(const ActorNews& news) {
   auto at = routes_.find(news.actor);
   if (at == routes_.end() || at->second->state != Route::asking) return;
   Route& route = *at->second;
-  if (news.phase == Phase::alive && news.incarnation > route.ended) {
+  if (news.phase == ActorPhase::alive && news.incarnation > route.ended) {
     fail_orphans(route, true, news.failure.get());
     if (news.incarnation != route.incarnation) route.failures = 0;
     route.durable = news.durable;
     route.incarnation = news.incarnation;
     route.known_since = steady_ns();
     open_link(route, news);
-  } else if (news.phase == Phase::dead) {
+  } else if (news.phase == ActorPhase::dead) {
     route.state = Route::dead;
     route.incarnation = std::max(route.incarnation, news.incarnation);
     route.death = news.failure;
@@ -91,7 +91,7 @@ void RouteTable::open_link(Route& route, const ActorNews& news) {
   if (entry.waiting.size() == 1) lane_.directory().connect(place, lane_);
 }
 
-void RouteTable::linked(const Place& place, Result<std::unique_ptr<Link>> link,
+void RouteTable::linked(const Endpoint& place, Result<std::unique_ptr<Link>> link,
                         std::shared_ptr<const Interfaces> theirs) {
   auto at = links_.find({place.process, place.lane});
   if (at == links_.end()) return;

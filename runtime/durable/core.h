@@ -15,8 +15,8 @@
 #include <unordered_map>
 #include <variant>
 
+#include "core/cluster/durability.h"
 #include "runtime/durable/block.h"
-#include "runtime/durable/durability.h"
 
 namespace troupe {
 

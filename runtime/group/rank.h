@@ -9,17 +9,9 @@
 
 #include "core/base/error.h"
 #include "core/base/ids.h"
+#include "core/cluster/records.h"
 
 namespace troupe {
-
-struct GroupRank {
-  ActorId actor;
-  std::uint32_t incarnation = 0;
-  ProcessId process;
-  NodeId node;
-
-  bool operator==(const GroupRank&) const = default;
-};
 
 struct GroupFormed {
   std::uint64_t generation = 0;

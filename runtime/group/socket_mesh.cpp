@@ -14,8 +14,8 @@
 #include "core/link/polling.h"
 #include "core/os/fd.h"
 #include "runtime/group/mesh_state.h"
-#include "runtime/group/peer_sockets.h"
-#include "runtime/group/socket_peer.h"
+#include "runtime/group/rank_dialer.h"
+#include "runtime/group/rank_socket.h"
 
 namespace troupe {
 namespace {
@@ -70,14 +70,14 @@ class SocketMesh final : public OpenMesh {
   void forget(const Transfers& whose);
 
  private:
-  SocketPeer& peer(int rank) { return peers_[static_cast<std::size_t>(rank)]; }
-  void activate(SocketPeer& peer) {
+  RankSocket& peer(int rank) { return peers_[static_cast<std::size_t>(rank)]; }
+  void activate(RankSocket& peer) {
     if (!std::exchange(peer.active, true)) active_.push_back(peer.rank);
   }
   bool move_all();  // whether anything moved
-  bool write(SocketPeer& peer) { return checked(peer, peer.write()); }
-  bool read(SocketPeer& peer) { return checked(peer, peer.read(notes_)); }
-  bool checked(const SocketPeer& peer, bool moved);
+  bool write(RankSocket& peer) { return checked(peer, peer.write()); }
+  bool read(RankSocket& peer) { return checked(peer, peer.read(notes_)); }
+  bool checked(const RankSocket& peer, bool moved);
   void sleep(std::int64_t until);
   bool look();
   bool take_events(int timeout_ms);
@@ -88,9 +88,9 @@ class SocketMesh final : public OpenMesh {
   void fail_lost(const std::string& what, int peer);
 
   const int rank_, size_;
-  PeerSockets meeting_;
+  RankDialer meeting_;
   const UniqueFd wake_, epoll_;
-  std::vector<SocketPeer> peers_;
+  std::vector<RankSocket> peers_;
   std::vector<int> active_;  // ranks with messages under way, or listened to
   std::deque<Note> notes_;   // that nobody has taken
   PollingPolicy polling_;
@@ -155,7 +155,7 @@ bool SocketMesh::connect(const std::vector<std::string>& addresses) {
   bool good = ::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, wake_.get(), &event) == 0;
   for (int i = 0; i < size_; ++i) {
     if (i == rank_) continue;
-    SocketPeer& to = peer(i);
+    RankSocket& to = peer(i);
     to.rank = i;
     to.socket = std::move(made.sockets[static_cast<std::size_t>(i)]);
     event.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET;
@@ -175,7 +175,7 @@ std::unique_ptr<Mesh::Buffer> SocketMesh::buffer(void* memory, std::size_t) {
 void SocketMesh::send(int to, std::uint64_t tag, const std::byte* from, std::size_t bytes, Transfers& whose) {
   ++whose.under_way;
   if (failed()) return;
-  SocketPeer& p = peer(to);
+  RankSocket& p = peer(to);
   p.out.push_back({&whose, {tag, bytes}, from});
   activate(p);
 }
@@ -183,15 +183,15 @@ void SocketMesh::send(int to, std::uint64_t tag, const std::byte* from, std::siz
 void SocketMesh::recv(int from, std::uint64_t tag, std::byte* to, std::size_t room, Transfers& whose) {
   ++whose.under_way;
   if (failed()) return;
-  SocketPeer& p = peer(from);
+  RankSocket& p = peer(from);
   p.in.push_back({&whose, tag, to, room});
   activate(p);
 }
 
 void SocketMesh::forget(const Transfers& whose) {
-  for (SocketPeer& p : peers_) {
-    std::erase_if(p.out, [&](const SocketPeer::Outgoing& one) { return one.whose == &whose; });
-    std::erase_if(p.in, [&](const SocketPeer::Incoming& one) { return one.whose == &whose; });
+  for (RankSocket& p : peers_) {
+    std::erase_if(p.out, [&](const RankSocket::Outgoing& one) { return one.whose == &whose; });
+    std::erase_if(p.in, [&](const RankSocket::Incoming& one) { return one.whose == &whose; });
   }
 }
 
@@ -220,7 +220,7 @@ bool SocketMesh::wait(Transfers& whose) {
       std::vector<int> waited_for;
       for (int i : active_) {
         auto ours = [&](const auto& one) { return one.whose == &whose; };
-        SocketPeer& p = peer(i);
+        RankSocket& p = peer(i);
         if (std::any_of(p.out.begin(), p.out.end(), ours) || std::any_of(p.in.begin(), p.in.end(), ours))
           waited_for.push_back(i);
       }
@@ -247,7 +247,7 @@ bool SocketMesh::advance(std::int64_t until) {
 bool SocketMesh::move_all() {
   bool moved = false;
   for (std::size_t i = 0; i < active_.size() && !failed();) {
-    SocketPeer& p = peer(active_[i]);
+    RankSocket& p = peer(active_[i]);
     bool wrote = !p.out.empty() && write(p);
     // What has left may have been all that the other side wanted, and this one of it: its end is no failure
     // then.
@@ -303,7 +303,7 @@ bool SocketMesh::take_events(int timeout_ms) {
       static_cast<void>(!::read(wake_.get(), &count, sizeof count));
       continue;
     }
-    SocketPeer& p = peer(rank);
+    RankSocket& p = peer(rank);
     if ((events[i].events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) p.closing = p.readable = true;
     if ((events[i].events & EPOLLIN) != 0) p.readable = true;
     if ((events[i].events & (EPOLLOUT | EPOLLHUP | EPOLLERR)) != 0) p.writable = true;
@@ -313,7 +313,7 @@ bool SocketMesh::take_events(int timeout_ms) {
 
 // ---- failure ----
 
-bool SocketMesh::checked(const SocketPeer& peer, bool moved) {
+bool SocketMesh::checked(const RankSocket& peer, bool moved) {
   if (!peer.lost.empty())
     fail_lost(peer.lost, peer.rank);
   else if (peer.too_large != 0)
@@ -328,7 +328,7 @@ bool SocketMesh::checked(const SocketPeer& peer, bool moved) {
 // Names all whose connections have ended by now: one of them may be the cause of the others.
 void SocketMesh::fail_lost(const std::string& what, int first) {
   std::vector<int> lost;
-  for (SocketPeer& p : peers_) {
+  for (RankSocket& p : peers_) {
     char byte;
     ssize_t n = p.socket ? ::recv(p.socket.get(), &byte, 1, MSG_PEEK | MSG_DONTWAIT) : 1;
     bool ended = n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);

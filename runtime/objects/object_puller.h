@@ -42,9 +42,9 @@ struct ObjectAsker {
 
 class ObjectHost {
  public:
-  // Memory of the arena. While a Place lives, its bytes stay where they are: of a reserve() until sealed() or
-  // aborted(), of a pin_copy() until it is dropped (on the control thread).
-  struct Place {
+  // Memory of the arena. While a Region lives, its bytes stay where they are: of a reserve() until sealed()
+  // or aborted(), of a pin_copy() until it is dropped (on the control thread).
+  struct Region {
     std::byte* bytes = nullptr;
     std::uint64_t offset = 0, size = 0;  // in the arena's file
     int arena = -1;                      // the arena's file, for sendfile and the like
@@ -54,12 +54,12 @@ class ObjectHost {
   virtual NodeId node() const = 0;
   // Room for a copy of a remote object that pull() asked for; waits for it. Rejected: object_store_full, or
   // object_lost when nobody wants it any more.
-  virtual kj::Promise<Place> reserve(const ObjectId& id, std::uint64_t size) = 0;
+  virtual kj::Promise<Region> reserve(const ObjectId& id, std::uint64_t size) = 0;
   virtual void sealed(const ObjectId& id) = 0;                     // all of it is there: readers go on
   virtual void aborted(const ObjectId& id, const Error& why) = 0;  // readers fail with `why`
   // The bytes of an object of this node, or of a copy, whole or coming; from disk if need be. Null promise
   // result: there is none.
-  virtual kj::Promise<std::optional<Place>> pin_copy(const ObjectId& id) = 0;
+  virtual kj::Promise<std::optional<Region>> pin_copy(const ObjectId& id) = 0;
   // Size of an object whose home is here, if it lives.
   virtual std::optional<std::uint64_t> size_of(const ObjectId& id) const = 0;
   // Asks the object's home, or tells it that this node has all of it, or has given up. Rejected: object_lost

@@ -3,7 +3,7 @@
 //
 // Processes of the machine attach over a Unix socket (wire::ObjectStore, core/protocol/objects.capnp); a
 // connection's end is the process's death. Agents of other nodes and the `troupe` command use
-// wire::ObjectPeer over TCP. Both ask for the cluster's token first.
+// wire::OtherStore over TCP. Both ask for the cluster's token first.
 //
 // Owner: NodeAgent. Thread: the control thread; files are written and read on a thread of its own, memory is
 // populated ahead on another, of low priority. Lifetime: after the loop, before it is destroyed; dropping it

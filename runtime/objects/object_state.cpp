@@ -80,7 +80,7 @@ Result<void> ObjectState::start() {
     others_ = std::make_unique<Acceptor>(
         loop_, std::move(*listening), options_.token, [this, weak](kj::Own<SocketStream> stream) {
           if (weak.expired()) return;
-          auto connection = kj::heap<RpcConnection>(kj::mv(stream), kj::heap<PeerServant>(weak), true);
+          auto connection = kj::heap<RpcConnection>(kj::mv(stream), kj::heap<OtherStoreServant>(weak), true);
           auto ended = connection->on_disconnect();
           loop_.spawn("serving another node",
                       ended.attach(kj::mv(connection)).catch_([](kj::Exception&&) {}));
@@ -412,8 +412,8 @@ void ObjectState::perform_one(StoreCore::Action& action) {
 
 // ---- the puller's host ----
 
-ObjectState::Place ObjectState::place_at(std::uint64_t offset, std::uint64_t size) {
-  Place place;
+ObjectState::Region ObjectState::place_at(std::uint64_t offset, std::uint64_t size) {
+  Region place;
   place.bytes = table_->writable(nullptr) + offset;
   place.offset = offset;
   place.size = size;
@@ -421,13 +421,13 @@ ObjectState::Place ObjectState::place_at(std::uint64_t offset, std::uint64_t siz
   return place;
 }
 
-kj::Promise<ObjectHost::Place> ObjectState::reserve(const ObjectId& id, std::uint64_t size) {
-  auto paf = kj::newPromiseAndFulfiller<Place>();
+kj::Promise<ObjectHost::Region> ObjectState::reserve(const ObjectId& id, std::uint64_t size) {
+  auto paf = kj::newPromiseAndFulfiller<Region>();
   coming_[id].reserving = kj::mv(paf.fulfiller);
   decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
     core.reserve(id, size, now + kReserve, now, out);
   });
-  return paf.promise.then([size](Place place) {
+  return paf.promise.then([size](Region place) {
     place.size = size;
     return place;
   });
@@ -444,16 +444,17 @@ void ObjectState::aborted(const ObjectId& id, const Error& why) {
       [&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) { core.aborted(id, why, now, out); });
 }
 
-kj::Promise<std::optional<ObjectHost::Place>> ObjectState::pin_copy(const ObjectId& id) {
+kj::Promise<std::optional<ObjectHost::Region>> ObjectState::pin_copy(const ObjectId& id) {
   if (succession_->homes().kept(id)) return read(id);
   if (auto at = coming_.find(id); at != coming_.end())
-    return kj::Promise<std::optional<Place>>(at->second.place);
-  if (!core_->has(id)) return kj::Promise<std::optional<Place>>(std::optional<Place>());
-  if (id.node != node() && !core_->copy(id)) return kj::Promise<std::optional<Place>>(std::optional<Place>());
+    return kj::Promise<std::optional<Region>>(at->second.place);
+  if (!core_->has(id)) return kj::Promise<std::optional<Region>>(std::optional<Region>());
+  if (id.node != node() && !core_->copy(id))
+    return kj::Promise<std::optional<Region>>(std::optional<Region>());
   return read(id);
 }
 
-kj::Promise<std::optional<ObjectHost::Place>> ObjectState::read(const ObjectId& id) {
+kj::Promise<std::optional<ObjectHost::Region>> ObjectState::read(const ObjectId& id) {
   auto paf = kj::newPromiseAndFulfiller<StoreCore::Found>();
   auto ticket = ++ticket_;
   own_gets_[ticket] = kj::mv(paf.fulfiller);
@@ -461,9 +462,9 @@ kj::Promise<std::optional<ObjectHost::Place>> ObjectState::read(const ObjectId& 
     core.get(self_, ticket, id, now + kReserve, now, out);
   });
   std::weak_ptr<int> alive = alive_;
-  return paf.promise.then([this, alive](StoreCore::Found found) -> std::optional<Place> {
+  return paf.promise.then([this, alive](StoreCore::Found found) -> std::optional<Region> {
     if (alive.expired()) return std::nullopt;
-    Place place = place_at(found.offset, found.size);
+    Region place = place_at(found.offset, found.size);
     place.pin = std::shared_ptr<void>(nullptr, [this, alive, slot = found.slot, table = table_](void*) {
       if (alive.expired() || table != table_ || own_pins_[slot] == 0 || --own_pins_[slot] > 0) return;
       own_pins_.erase(slot);
@@ -475,13 +476,13 @@ kj::Promise<std::optional<ObjectHost::Place>> ObjectState::read(const ObjectId& 
 
 kj::Promise<ObjectSource> ObjectState::ask_source(const ObjectId& id, const ObjectAsker& self) {
   return peers_.when_reached(succession_->homes().home_of(id))
-      .then([id, self](wire::ObjectPeer::Client home) {
+      .then([id, self](wire::OtherStore::Client home) {
         auto call = home.sourceRequest();
         write_id(call.initId(), id);
         call.setHost(self.host.c_str());
         call.setPort(self.port);
         call.setFailed(self.failed.value);
-        return call.send().then([](capnp::Response<wire::ObjectPeer::SourceResults> answer) {
+        return call.send().then([](capnp::Response<wire::OtherStore::SourceResults> answer) {
           return ObjectSource{
               {answer.getNode()}, answer.getHost().cStr(), answer.getPort(), answer.getSize()};
         });

@@ -1,5 +1,5 @@
 // The working state of a node's object store, shared by the parts of ObjectService: the servants of attached
-// processes (process_servant.h), the way to other nodes (object_peers.h), the host of the puller.
+// processes (process_servant.h), the way to other nodes (other_stores.h), the host of the puller.
 //
 // Owner: ObjectService; servants and tasks look at it through weak pointers. Thread: the control thread.
 #pragma once
@@ -14,10 +14,10 @@
 
 #include "core/control/rpc.h"
 #include "core/protocol/objects.capnp.h"
-#include "runtime/objects/object_peers.h"
 #include "runtime/objects/object_puller.h"
 #include "runtime/objects/object_service.h"
 #include "runtime/objects/object_table.h"
+#include "runtime/objects/other_stores.h"
 #include "runtime/objects/populate.h"
 #include "runtime/objects/spill_disk.h"
 #include "runtime/objects/store_core.h"
@@ -71,21 +71,21 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   void fill(wire::ObjectMemory::Builder to) const;
   const std::string& name() const { return name_; }
   const ObjectServiceOptions& options() const { return options_; }
-  ObjectPeers& peers() { return peers_; }
+  OtherStores& peers() { return peers_; }
   Succession& succession() { return *succession_; }
   std::shared_ptr<const void> memory() const { return table_; }  // keeps it mapped
   // Pinned, from wherever it is; nothing: the store ends.
-  kj::Promise<std::optional<Place>> read(const ObjectId& id);
+  kj::Promise<std::optional<Region>> read(const ObjectId& id);
   ObjectPuller* puller() { return puller_.get(); }
   const std::string& path() const { return options_.socket; }
   std::uint16_t port() const { return port_; }
 
   // ---- ObjectHost ----
   NodeId node() const override { return core_->node(); }
-  kj::Promise<Place> reserve(const ObjectId& id, std::uint64_t size) override;
+  kj::Promise<Region> reserve(const ObjectId& id, std::uint64_t size) override;
   void sealed(const ObjectId& id) override;
   void aborted(const ObjectId& id, const Error& why) override;
-  kj::Promise<std::optional<Place>> pin_copy(const ObjectId& id) override;
+  kj::Promise<std::optional<Region>> pin_copy(const ObjectId& id) override;
   std::optional<std::uint64_t> size_of(const ObjectId& id) const override;
   kj::Promise<ObjectSource> ask_source(const ObjectId& id, const ObjectAsker& self) override;
   void tell_fetched(const ObjectId& id, bool whole) override;
@@ -93,8 +93,8 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
 
  private:
   struct Coming {  // a copy that is being made
-    kj::Own<kj::PromiseFulfiller<Place>> reserving;
-    std::optional<Place> place;
+    kj::Own<kj::PromiseFulfiller<Region>> reserving;
+    std::optional<Region> place;
   };
   struct Waiting {  // a connection whose process has not said its first word
     kj::Own<RpcConnection> connection;
@@ -113,7 +113,7 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   void tell_gone(StoreCore::Process process, const std::vector<ObjectId>& ids);
   kj::Promise<void> tick();
   void reset();
-  Place place_at(std::uint64_t offset, std::uint64_t size);
+  Region place_at(std::uint64_t offset, std::uint64_t size);
 
   ControlLoop& loop_;
   ObjectServiceOptions options_;
@@ -122,7 +122,7 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   std::shared_ptr<ObjectTable> table_;  // with whoever uses its memory
   std::unique_ptr<StoreCore> core_;
   SpillDisk disk_;
-  ObjectPeers peers_;
+  OtherStores peers_;
   std::unique_ptr<ObjectPuller> puller_;
   kj::Own<Succession> succession_;
   std::unique_ptr<Populate> populate_;

@@ -151,16 +151,16 @@ kj::Promise<void> ProcessServant::cancel(CancelContext context) {
 
 // ---- other nodes ----
 
-PeerServant::~PeerServant() noexcept(false) {
+OtherStoreServant::~OtherStoreServant() noexcept(false) {
   if (auto state = state_.lock(); state && from_) state->peers().went(from_);
 }
 
-kj::Promise<void> PeerServant::blobs(BlobsContext context) {
+kj::Promise<void> OtherStoreServant::blobs(BlobsContext context) {
   context.getResults().setStore(kj::heap<BlobServant>());
   return kj::READY_NOW;
 }
 
-kj::Promise<void> PeerServant::hello(HelloContext context) {
+kj::Promise<void> OtherStoreServant::hello(HelloContext context) {
   auto state = locked(state_);
   if (from_) return kj_exception(Error(ErrorKind::invalid_argument, "greeted already"));
   from_ = {context.getParams().getNode()};
@@ -169,9 +169,9 @@ kj::Promise<void> PeerServant::hello(HelloContext context) {
   return kj::READY_NOW;
 }
 
-kj::Promise<void> PeerServant::borrow(BorrowContext context) { return lend(context, 0); }
+kj::Promise<void> OtherStoreServant::borrow(BorrowContext context) { return lend(context, 0); }
 
-kj::Promise<void> PeerServant::lend(BorrowContext context, int tries) {
+kj::Promise<void> OtherStoreServant::lend(BorrowContext context, int tries) {
   auto state = locked(state_);
   if (!from_) return kj_exception(Error(ErrorKind::invalid_argument, "greet first"));
   auto refs = context.getParams().getRefs();
@@ -196,7 +196,7 @@ kj::Promise<void> PeerServant::lend(BorrowContext context, int tries) {
   return state->succession().until_it_stays();
 }
 
-kj::Promise<void> PeerServant::give(GiveContext context) {
+kj::Promise<void> OtherStoreServant::give(GiveContext context) {
   auto ids = context.getParams().getIds();
   locked(state_)->decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
     for (auto id : ids) core.take_back(from_, read_id(id), now, out);
@@ -204,7 +204,7 @@ kj::Promise<void> PeerServant::give(GiveContext context) {
   return kj::READY_NOW;
 }
 
-kj::Promise<void> PeerServant::claimed(ClaimedContext context) {
+kj::Promise<void> OtherStoreServant::claimed(ClaimedContext context) {
   auto transits = context.getParams().getTransits();
   locked(state_)->decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
     for (auto transit : transits) core.claimed(read_transit(transit), now, out);
@@ -212,9 +212,9 @@ kj::Promise<void> PeerServant::claimed(ClaimedContext context) {
   return kj::READY_NOW;
 }
 
-kj::Promise<void> PeerServant::source(SourceContext context) { return source(context, 0); }
+kj::Promise<void> OtherStoreServant::source(SourceContext context) { return source(context, 0); }
 
-kj::Promise<void> PeerServant::source(SourceContext context, int tries) {
+kj::Promise<void> OtherStoreServant::source(SourceContext context, int tries) {
   auto state = locked(state_);
   auto params = context.getParams();
   if (tries < kTries && state->core().may_come(read_id(params.getId()))) {
@@ -235,7 +235,7 @@ kj::Promise<void> PeerServant::source(SourceContext context, int tries) {
   });
 }
 
-kj::Promise<void> PeerServant::fetched(FetchedContext context) {
+kj::Promise<void> OtherStoreServant::fetched(FetchedContext context) {
   auto state = locked(state_);
   auto params = context.getParams();
   if (from_ && state->puller() != nullptr)
@@ -243,29 +243,29 @@ kj::Promise<void> PeerServant::fetched(FetchedContext context) {
   return kj::READY_NOW;
 }
 
-kj::Promise<void> PeerServant::vacate(VacateContext context) {
+kj::Promise<void> OtherStoreServant::vacate(VacateContext context) {
   return locked(state_)->succession().vacate().then(
       [context](std::uint64_t left) mutable { context.getResults().setLeft(left); });
 }
 
-kj::Promise<void> PeerServant::keep(KeepContext context) {
+kj::Promise<void> OtherStoreServant::keep(KeepContext context) {
   context.getResults().setLeft(locked(state_)->succession().keep(context.getParams().getObjects()));
   return kj::READY_NOW;
 }
 
-kj::Promise<void> PeerServant::home(HomeContext context) {
+kj::Promise<void> OtherStoreServant::home(HomeContext context) {
   auto state = locked(state_);
   ObjectId id = read_id(context.getParams().getId());
   context.getResults().setNode(state->succession().homes().told_to_others(id, state->node()).value);
   return kj::READY_NOW;
 }
 
-kj::Promise<void> PeerServant::memory(MemoryContext context) {
+kj::Promise<void> OtherStoreServant::memory(MemoryContext context) {
   locked(state_)->fill(context.getResults().initMemory());
   return kj::READY_NOW;
 }
 
-kj::Promise<void> PeerServant::list(ListContext context) {
+kj::Promise<void> OtherStoreServant::list(ListContext context) {
   auto state = locked(state_);
   std::uint32_t limit = std::min(context.getParams().getLimit(), kMostListed);
   auto views = state->core().list(limit == 0 ? kMostListed : limit, state->now());

@@ -1,4 +1,4 @@
-// The servers of the object store: wire::ObjectStore for an attached process, wire::ObjectPeer for the store
+// The servers of the object store: wire::ObjectStore for an attached process, wire::OtherStore for the store
 // of another node and for the `troupe` command.
 //
 // Owner: the connection. Thread: the control thread. They look at the store through a weak pointer.
@@ -29,10 +29,10 @@ class ProcessServant final : public wire::ObjectStore::Server {
   StoreCore::Process process_ = 0;
 };
 
-class PeerServant final : public wire::NodeDoor::Server {
+class OtherStoreServant final : public wire::NodeDoor::Server {
  public:
-  explicit PeerServant(std::weak_ptr<ObjectState> state) : state_(std::move(state)) {}
-  ~PeerServant() noexcept(false);
+  explicit OtherStoreServant(std::weak_ptr<ObjectState> state) : state_(std::move(state)) {}
+  ~OtherStoreServant() noexcept(false);
   kj::Promise<void> blobs(BlobsContext context) override;
   kj::Promise<void> hello(HelloContext context) override;
   kj::Promise<void> borrow(BorrowContext context) override;

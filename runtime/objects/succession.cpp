@@ -88,7 +88,7 @@ kj::Promise<void> Succession::seek(const ObjectId& id, kj::TimePoint until) {
   }
   kj::Promise<NodeId> told = NodeId();
   if (*sender) {
-    auto answer = state_.peers().when_reached(*sender).then([id](wire::ObjectPeer::Client peer) {
+    auto answer = state_.peers().when_reached(*sender).then([id](wire::OtherStore::Client peer) {
       auto call = peer.homeRequest();
       write_id(call.initId(), id);
       return call.send().then([](auto&& said) { return NodeId{said.getNode()}; });

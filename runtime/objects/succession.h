@@ -37,7 +37,7 @@ class Succession final : private kj::TaskSet::ErrorHandler {
   std::vector<ObjectId> borrowed_from(NodeId home) const;
   const Homes& homes() const { return homes_; }
 
-  // succession_keep.cpp; see wire::ObjectPeer.
+  // succession_keep.cpp; see wire::OtherStore.
   kj::Promise<std::uint64_t> vacate();
   // Until a borrower may be answered. One that vacate() has not counted must not rely on this node.
   kj::Promise<void> until_it_stays();

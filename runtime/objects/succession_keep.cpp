@@ -17,7 +17,7 @@ constexpr int kKeepers = 4;  // objects at once
 
 using Sizes = std::vector<std::pair<ObjectId, std::uint64_t>>;
 
-kj::Promise<std::uint64_t> ask_to_keep(wire::ObjectPeer::Client& peer, const Sizes& objects) {
+kj::Promise<std::uint64_t> ask_to_keep(wire::OtherStore::Client& peer, const Sizes& objects) {
   auto call = peer.keepRequest();
   auto list = call.initObjects(static_cast<unsigned>(objects.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
@@ -54,7 +54,7 @@ kj::Promise<std::uint64_t> Succession::vacate() {
   for (auto& one : lent) {
     std::uint64_t count = one.second.size();
     auto left = state_.peers().when_reached(one.first).then(
-        [objects = std::move(one.second)](wire::ObjectPeer::Client peer) {
+        [objects = std::move(one.second)](wire::OtherStore::Client peer) {
           return ask_to_keep(peer, objects);
         });
     all.add(timer_.timeoutAfter(kBorrowersAnswer, kj::mv(left)).catch_([count](kj::Exception&&) {
@@ -111,9 +111,9 @@ kj::Promise<void> Succession::keep_next() {
 }
 
 kj::Promise<void> Succession::write_down(const ObjectId& id) {
-  return state_.read(id).then([this, id](std::optional<ObjectHost::Place>&& found) -> kj::Promise<void> {
+  return state_.read(id).then([this, id](std::optional<ObjectHost::Region>&& found) -> kj::Promise<void> {
     if (!found) return kj::READY_NOW;
-    ObjectHost::Place place = std::move(*found);
+    ObjectHost::Region place = std::move(*found);
     auto written = on_disk(
         state_, [&](SpillDisk::Done done) { disk_.write(id, place.bytes, place.size, std::move(done)); });
     return written.then([this, id, place] {
@@ -129,7 +129,7 @@ bool Succession::restore(const ObjectId& id) {
   std::optional<std::uint64_t> size = homes_.kept(id);
   if (!size) return false;
   auto room = kj::evalLater([this, id, bytes = *size] { return state_.reserve(id, bytes); });
-  auto read = room.then([this, id](ObjectHost::Place&& place) {
+  auto read = room.then([this, id](ObjectHost::Region&& place) {
     return on_disk(state_,
                    [&](SpillDisk::Done done) { disk_.read(id, place.bytes, place.size, std::move(done)); });
   });

@@ -86,7 +86,8 @@ void ControlPlane::use_session(wire::Session::Client session) {
   // What was told while there was no session is not known: everything is asked for again, when it is needed.
   std::vector<ActorId> wanted;
   for (auto& [actor, known] : known_) {
-    bool only_here = known.news.failure && known.news.phase == Phase::dead && known.news.incarnation == 0;
+    bool only_here =
+        known.news.failure && known.news.phase == ActorPhase::dead && known.news.incarnation == 0;
     if (only_here || known.unsent) continue;
     bool was_ours = std::exchange(known.ours, false);
     if (was_ours && known.waiters.empty()) known.news = ActorNews();
@@ -129,13 +130,13 @@ void ControlPlane::lost(NodeId node) {
   lost_[node] = question_;
   if (lost_.size() > kMostLost) lost_.erase(lost_.begin());
   for (auto& [actor, known] : known_) {
-    if (is_lost(known.news)) known.news.phase = Phase::restarting;
+    if (is_lost(known.news)) known.news.phase = ActorPhase::restarting;
   }
   hooks_.node_lost(node);
 }
 
 bool ControlPlane::is_lost(const ActorNews& news) const {
-  return news.phase == Phase::alive && news.place && lost_.count(news.place->node) > 0;
+  return news.phase == ActorPhase::alive && news.place && lost_.count(news.place->node) > 0;
 }
 
 void ControlPlane::give_up(const Error& why) {
@@ -195,7 +196,7 @@ void ControlPlane::spawn_failed(ActorId actor, const std::string& class_name, co
   ActorNews news;
   news.actor = actor;
   news.class_name = class_name;
-  news.phase = Phase::dead;
+  news.phase = ActorPhase::dead;
   news.failure = std::make_shared<const Error>(why);
   hooks_.died(news);
   changed(std::move(news));
@@ -344,8 +345,8 @@ void ControlPlane::leave(std::function<void()> done) {
 // ---- finding actors ----
 
 bool ControlPlane::answers(const ActorNews& news, std::uint32_t after) {
-  return news.phase == Phase::dead || news.infeasible ||
-         (news.phase == Phase::alive && news.incarnation > after);
+  return news.phase == ActorPhase::dead || news.infeasible ||
+         (news.phase == ActorPhase::alive && news.incarnation > after);
 }
 
 void ControlPlane::resolve(ActorId actor, std::uint32_t after, Lane& lane) {
@@ -382,7 +383,7 @@ void ControlPlane::resolve(ActorId actor, std::uint32_t after, Lane& lane) {
 
 bool ControlPlane::runs_functions(const std::string& class_name) const {
   return class_name == "functions" && std::any_of(known_.begin(), known_.end(), [&](const auto& one) {
-           return one.second.ours && one.second.news.phase == Phase::alive &&
+           return one.second.ours && one.second.news.phase == ActorPhase::alive &&
                   one.second.news.class_name == class_name;
          });
 }
@@ -432,9 +433,9 @@ void ControlPlane::ask_failed(ActorId actor, std::uint64_t question, const Error
 }
 
 void ControlPlane::told(ActorNews news) {
-  if (news.phase == Phase::dead) hooks_.died(news);
-  if (news.phase == Phase::dead || news.phase == Phase::restarting) {
-    hooks_.incarnation_over(news.actor, news.incarnation, news.failure, news.phase == Phase::dead);
+  if (news.phase == ActorPhase::dead) hooks_.died(news);
+  if (news.phase == ActorPhase::dead || news.phase == ActorPhase::restarting) {
+    hooks_.incarnation_over(news.actor, news.incarnation, news.failure, news.phase == ActorPhase::dead);
   }
   changed(std::move(news));
 }
@@ -460,7 +461,7 @@ void ControlPlane::changed(ActorNews news, std::uint64_t question) {
   if (at == known_.end()) return;
   Known& known = at->second;
   // News may cross answers on the way: what is older than what we know is dropped.
-  if (news.incarnation < known.news.incarnation && news.phase != Phase::dead) return;
+  if (news.incarnation < known.news.incarnation && news.phase != ActorPhase::dead) return;
   if (is_lost(news)) {
     auto lost = lost_.find(news.place->node);
     if (question <= lost->second) {
@@ -476,7 +477,7 @@ void ControlPlane::changed(ActorNews news, std::uint64_t question) {
         "actor " + to_string(actor) + " (" + news.class_name + ") waits: " + news.failure->message);
   }
   // How the incarnation before ended is what its callers want to know.
-  if (news.phase == Phase::alive && !news.failure) news.failure = known.news.failure;
+  if (news.phase == ActorPhase::alive && !news.failure) news.failure = known.news.failure;
   known.news = std::move(news);
   answer_waiters(known);
   if (!known.ours) {
@@ -503,7 +504,7 @@ void ControlPlane::forget_if_unused(ActorId actor) {
   if (at == known_.end() || !at->second.waiters.empty() || at->second.asked) return;
   // A dead actor of ours is asked about at most by handles that have not heard yet: the head remembers it a
   // while.
-  if (!at->second.ours || at->second.news.phase == Phase::dead) {
+  if (!at->second.ours || at->second.news.phase == ActorPhase::dead) {
     if (at->second.ours && at->second.news.failure && at->second.news.incarnation == 0)
       return;  // it never existed in the head: we alone know why
     known_.erase(at);
@@ -517,7 +518,7 @@ std::string ControlPlane::class_of(ActorId actor) const {
 
 // ---- links ----
 
-void ControlPlane::connect(std::shared_ptr<const Place> place, Lane& lane) {
+void ControlPlane::connect(std::shared_ptr<const Endpoint> place, Lane& lane) {
   tasks_->add(hooks_.connect(*place, self_, lane)
                   .then(
                       [place, &lane](kj::Own<OpenedLink> opened) {

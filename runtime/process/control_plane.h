@@ -38,7 +38,7 @@ class ControlPlane {
         incarnation_over;
     std::function<void(const ActorNews&)> died;  // an actor spawned here is dead for good
     // Sets a link up from one of our lanes to a place; link_setup.h in the product.
-    std::function<kj::Promise<kj::Own<OpenedLink>>(const Place&, const LinkIdentity& self, Lane&)> connect;
+    std::function<kj::Promise<kj::Own<OpenedLink>>(const Endpoint&, const LinkIdentity& self, Lane&)> connect;
   };
 
   ControlPlane(Executor& loop, LinkIdentity self, Hooks hooks);
@@ -68,7 +68,7 @@ class ControlPlane {
   void flush_output(std::function<void()> done);
   void leave(std::function<void()> done);  // a driver's last request: ends its actors, in order
   void resolve(ActorId actor, std::uint32_t after, Lane& lane);
-  void connect(std::shared_ptr<const Place> place, Lane& lane);
+  void connect(std::shared_ptr<const Endpoint> place, Lane& lane);
   GroupClient& groups() { return groups_; }
   GangClient& gangs() { return gangs_; }
   // Of an actor that was spawned here; else empty.
@@ -124,7 +124,7 @@ class ControlPlane {
   SpawnQueue spawns_;
   Screen screen_;
   std::unordered_map<ActorId, Known> known_;
-  std::map<std::pair<ProcessId, std::uint16_t>, std::weak_ptr<const Place>>
+  std::map<std::pair<ProcessId, std::uint16_t>, std::weak_ptr<const Endpoint>>
       places_;  // one copy for all actors there
   std::size_t sweep_places_at_ = 64;
   // Nodes that the head has declared lost, and the number of the last question before: what it says of actors

@@ -27,7 +27,7 @@ constexpr const char* kName = "this program";
 
 // ---- what the worker part of the process tells its node ----
 
-class InnerCluster::Host final : public wire::WorkerHost::Server {
+class InnerCluster::Host final : public wire::WorkersAgent::Server {
  public:
   explicit Host(InnerCluster& of) : of_(of) {}
   kj::Promise<void> register_(RegisterContext context) override {
@@ -105,7 +105,7 @@ class InnerCluster::Session final : public wire::Session::Server {
       return kj_exception(Error(ErrorKind::not_found, "no actor " + to_string(ActorId{params.getActor()})));
     std::uint32_t over = at->second->incarnation;
     of_.ended(at->first, Error(ErrorKind::cancelled, "it was killed"), !params.getNoRestart());
-    context.getResults().setOver(at->second->phase == Phase::dead ? kAllIncarnations : over);
+    context.getResults().setOver(at->second->phase == ActorPhase::dead ? kAllIncarnations : over);
     of_.place_waiting();
     return kj::READY_NOW;
   }
@@ -243,8 +243,8 @@ Result<void> InnerCluster::start() {
   start.host_id = host_id();
   start.isolation = 1;
   start.journals = folder_ + "/journals";
-  host_ = std::make_unique<WorkerHost>(loop_, participant_, start);
-  Place place;
+  host_ = std::make_unique<WorkerServant>(loop_, participant_, start);
+  Endpoint place;
   place.process = {kProcess};
   place.node = {kNode};
   place.host_id = start.host_id;
@@ -304,7 +304,7 @@ void InnerCluster::place_waiting() {
 void InnerCluster::begin(Actor& actor) {
   free_.subtract(actor.resources);
   actor.holds = true;
-  actor.phase = Phase::starting;
+  actor.phase = ActorPhase::starting;
   ++actor.incarnation;
   KJ_IF_MAYBE (worker, worker_) {
     auto request = worker->placeRequest();
@@ -330,10 +330,10 @@ void InnerCluster::report(wire::NodeEvent::Reader event) {
     auto alive = event.getActorAlive();
     auto at = actors_.find(alive.getOf().getActor());
     if (at == actors_.end() || at->second->incarnation != alive.getOf().getIncarnation() ||
-        at->second->phase != Phase::starting)
+        at->second->phase != ActorPhase::starting)
       return;
-    at->second->phase = Phase::alive;
-    at->second->place = std::make_shared<const Place>(read_place(alive.getEndpoint()));
+    at->second->phase = ActorPhase::alive;
+    at->second->place = std::make_shared<const Endpoint>(read_endpoint(alive.getEndpoint()));
     tell(at->first, *at->second);
   } else if (event.isActorFailed()) {
     auto failed = event.getActorFailed();
@@ -345,7 +345,7 @@ void InnerCluster::report(wire::NodeEvent::Reader event) {
 
 void InnerCluster::ended(std::uint64_t id, const Error& why, bool may_restart) {
   Actor& actor = *actors_.at(id);
-  if (actor.phase == Phase::dead) return;
+  if (actor.phase == ActorPhase::dead) return;
   KJ_IF_MAYBE (worker, worker_) {
     auto request = worker->destroyRequest();
     auto one = request.initActors(1)[0];
@@ -364,7 +364,7 @@ void InnerCluster::ended(std::uint64_t id, const Error& why, bool may_restart) {
   error->node = {kNode};
   actor.failure = error;
   actor.place = nullptr;
-  actor.phase = again ? Phase::restarting : Phase::dead;
+  actor.phase = again ? ActorPhase::restarting : ActorPhase::dead;
   std::string name = actor.read().getOptions().getName().cStr();
   if (!again && !name.empty()) names_.erase(name);
   if (again && ran) waiting_.push_back(id);
@@ -383,12 +383,13 @@ void InnerCluster::ended(std::uint64_t id, const Error& why, bool may_restart) {
 }
 
 bool InnerCluster::waits(const Actor& actor) {
-  return actor.phase == Phase::pending || actor.phase == Phase::restarting;
+  return actor.phase == ActorPhase::pending || actor.phase == ActorPhase::restarting;
 }
 
 bool InnerCluster::answers(const Actor& actor, std::uint32_t after, bool over) {
-  if (actor.phase == Phase::dead || (actor.phase == Phase::alive && actor.incarnation > after)) return true;
-  return over && after > 0 && (actor.incarnation > after || actor.phase == Phase::restarting);
+  if (actor.phase == ActorPhase::dead || (actor.phase == ActorPhase::alive && actor.incarnation > after))
+    return true;
+  return over && after > 0 && (actor.incarnation > after || actor.phase == ActorPhase::restarting);
 }
 
 void InnerCluster::write(wire::ActorState::Builder to, std::uint64_t id, Actor& actor) {
@@ -397,8 +398,8 @@ void InnerCluster::write(wire::ActorState::Builder to, std::uint64_t id, Actor& 
   to.setPhase(static_cast<wire::ActorPhase>(actor.phase));
   to.setClassName(actor.read().getClassName());
   to.setDurable(actor.read().getOptions().hasDurability());
-  if (actor.place) write_place(to.initEndpoint(), *actor.place);
-  if (actor.failure && actor.phase != Phase::alive) write_failure(to.initFailure(), *actor.failure);
+  if (actor.place) write_endpoint(to.initEndpoint(), *actor.place);
+  if (actor.failure && actor.phase != ActorPhase::alive) write_failure(to.initFailure(), *actor.failure);
 }
 
 // The program has spawned all there are.

@@ -1,6 +1,6 @@
 // A cluster inside of one process, for unit tests and debuggers (RuntimeOptions::in_process): plays the head
-// towards the program, and the node towards the WorkerHost that the program then has as well. Actors run on
-// threads of the program; what they reserve is counted, on one node with the machine's CPUs and memory.
+// towards the program, and the node towards the WorkerServant that the program then has as well. Actors run
+// on threads of the program; what they reserve is counted, on one node with the machine's CPUs and memory.
 //
 // Owner: Process. Thread: the control thread. There are no groups, no journals in a store, and nobody from
 // outside: those requests fail with invalid_argument.
@@ -17,7 +17,7 @@
 #include "core/protocol/cluster.capnp.h"
 #include "runtime/objects/object_service.h"
 #include "runtime/process/participant.h"
-#include "runtime/process/worker_host.h"
+#include "runtime/process/worker_servant.h"
 
 namespace troupe {
 
@@ -48,11 +48,11 @@ class InnerCluster {
     Resources resources;
     std::uint32_t incarnation = 0;
     int restarts_left = 0;  // -1: without limit
-    Phase phase = Phase::pending;
+    ActorPhase phase = ActorPhase::pending;
     bool holds = false;  // its resources
     bool lends = false;  // of them its CPUs
     std::shared_ptr<const Error> failure;
-    std::shared_ptr<const Place> place;
+    std::shared_ptr<const Endpoint> place;
     std::vector<Waiter> waiters;
 
     wire::ActorSpec::Reader read() { return spec.getRoot<wire::ActorSpec>().asReader(); }
@@ -74,7 +74,7 @@ class InnerCluster {
   Token token_;
   std::string folder_;  // of its socket and files
   std::unique_ptr<ObjectService> objects_;
-  std::unique_ptr<WorkerHost> host_;
+  std::unique_ptr<WorkerServant> host_;
   kj::Maybe<wire::Worker::Client> worker_;
   Resources total_, free_;
   std::unordered_map<std::uint64_t, std::unique_ptr<Actor>> actors_;

@@ -6,8 +6,8 @@
 
 namespace troupe {
 
-Result<Place> LinkListener::listen(const WorkerStart& start) {
-  Place place;
+Result<Endpoint> LinkListener::listen(const WorkerStart& start) {
+  Endpoint place;
   place.process = {start.process};
   place.node = {start.node};
   place.host_id = start.host_id;

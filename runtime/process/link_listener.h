@@ -26,7 +26,7 @@ class LinkListener {
   LinkListener(const LinkListener&) = delete;
 
   // The place that callers connect to, but for the lane.
-  Result<Place> listen(const WorkerStart& start);
+  Result<Endpoint> listen(const WorkerStart& start);
 
  private:
   ControlLoop& loop_;

@@ -75,7 +75,7 @@ kj::Promise<T> within(ControlLoop& loop, int ms, kj::Promise<T> promise, const c
 
 }  // namespace
 
-kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Place& place, const LinkIdentity& self,
+kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Endpoint& place, const LinkIdentity& self,
                                            const Token& token, int doorbell) {
   // Of a machine's users each has nodes of his own, whose sockets are private; the token opens their TCP
   // ports.

@@ -33,7 +33,7 @@ struct LinkIdentity {
 };
 
 // Rejected with an Error: unavailable, unauthenticated, mismatch, not_found.
-kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Place& place, const LinkIdentity& self,
+kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Endpoint& place, const LinkIdentity& self,
                                            const Token& token, int doorbell);
 
 // Finds the doorbell of a lane of this process, or -1.

@@ -7,7 +7,7 @@
 #include "runtime/call/class_table.h"
 #include "runtime/call/invocation.h"
 #include "runtime/call/route.h"
-#include "runtime/process/worker_host.h"
+#include "runtime/process/worker_servant.h"
 
 namespace troupe {
 namespace {
@@ -305,7 +305,7 @@ void Participant::resolve(ActorId actor, std::uint32_t after, Lane& lane) {
   });
 }
 
-void Participant::connect(std::shared_ptr<const Place> place, Lane& lane) {
+void Participant::connect(std::shared_ptr<const Endpoint> place, Lane& lane) {
   post([this, place = std::move(place), &lane] { plane_->connect(place, lane); });
 }
 

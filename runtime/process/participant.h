@@ -21,12 +21,12 @@
 
 namespace troupe {
 
-class WorkerHost;
+class WorkerServant;
 
 class Participant final : public Directory {
  public:
   struct Outside {
-    std::function<kj::Promise<kj::Own<OpenedLink>>(const Place&, const LinkIdentity& self, Lane&)> connect;
+    std::function<kj::Promise<kj::Own<OpenedLink>>(const Endpoint&, const LinkIdentity& self, Lane&)> connect;
     // A failure of this program's own actors that nobody dealt with: a driver ends.
     std::function<void(const Error&)> fail;
   };
@@ -38,7 +38,7 @@ class Participant final : public Directory {
   ControlPlane& plane() { return *plane_; }
   Supervisor& supervisor() { return *supervisor_; }
   std::vector<std::unique_ptr<Lane>>& lanes() { return lanes_; }
-  void host_on(WorkerHost* host) { host_ = host; }  // a worker's
+  void host_on(WorkerServant* host) { host_ = host; }  // a worker's
 
   // ---- any thread, once started ----
   const LinkIdentity& identity() const { return self_; }
@@ -62,7 +62,7 @@ class Participant final : public Directory {
   void post_to_group(GroupPostRequest request, GroupPosted posted);
   void leave_group(std::uint64_t group, ActorId actor, std::uint32_t incarnation);
   void resolve(ActorId actor, std::uint32_t after, Lane& lane) override;
-  void connect(std::shared_ptr<const Place> place, Lane& lane) override;
+  void connect(std::shared_ptr<const Endpoint> place, Lane& lane) override;
   void observed(ActorId actor, std::uint32_t incarnation) override;
   void lost(ActorId sender, ActorId target, std::uint64_t count, const Error& why) override;
   ProcessId self() const override { return self_.process; }
@@ -93,7 +93,7 @@ class Participant final : public Directory {
   LinkIdentity self_;
   std::unique_ptr<Supervisor> supervisor_;
   std::unique_ptr<ControlPlane> plane_;
-  WorkerHost* host_ = nullptr;
+  WorkerServant* host_ = nullptr;
   std::vector<std::unique_ptr<Lane>> lanes_;
   std::atomic<std::uint64_t> spawned_{0}, groups_{0};
 

@@ -35,7 +35,7 @@
 #include "runtime/process/own_cluster.h"
 #include "runtime/process/participant.h"
 #include "runtime/process/reports.h"
-#include "runtime/process/worker_host.h"
+#include "runtime/process/worker_servant.h"
 
 namespace troupe {
 namespace {
@@ -95,7 +95,7 @@ class Process::Impl {
   std::unique_ptr<InnerCluster> inner;  // in its place, for a program that is all of its cluster
   // A worker's:
   std::unique_ptr<LinkListener> links;
-  std::unique_ptr<WorkerHost> host;
+  std::unique_ptr<WorkerServant> host;
   kj::Own<RpcConnection> agent;
   std::once_flag first_outside;
   std::thread control;               // a driver's; a worker's control thread is its main thread
@@ -154,7 +154,7 @@ bool Process::running() { return the_process.load(std::memory_order_acquire) != 
 
 Participant::Outside Process::Impl::outside(const Token& token) {
   Participant::Outside outside;
-  outside.connect = [this, token](const Place& place, const LinkIdentity& self, Lane& lane) {
+  outside.connect = [this, token](const Endpoint& place, const LinkIdentity& self, Lane& lane) {
     return open_link(*loop, place, self, token, lane.doorbell());
   };
   outside.fail = [this](const Error& why) {
@@ -405,7 +405,7 @@ void Process::start_worker(const WorkerStart& start, const ProcessOptions& optio
   i.token = *token;
   i.participant.start(*i.loop, self, i.outside(*token));
   use_worker_store(*i.loop, *token, start.socket_dir);
-  i.host = std::make_unique<WorkerHost>(*i.loop, i.participant, start);
+  i.host = std::make_unique<WorkerServant>(*i.loop, i.participant, start);
   i.reporter = report_through(*i.loop, i.participant.plane());
   i.host->last_words = [&i] { return i.reporter->flush(false); };
   i.links = std::make_unique<LinkListener>(*i.loop, self, *token, lanes,
@@ -417,7 +417,7 @@ void Process::start_worker(const WorkerStart& start, const ProcessOptions& optio
   i.agent = kj::heap<RpcConnection>(kj::heap<SocketStream>(*i.loop, UniqueFd(start.channel_fd)));
   // Nothing that this process or its actors started survives its agent.
   i.loop->spawn("channel", i.agent->on_disconnect().then([] { end_group(); }));
-  i.host->start(*place, i.agent->bootstrap().castAs<wire::WorkerHost>(), give_up);
+  i.host->start(*place, i.agent->bootstrap().castAs<wire::WorkersAgent>(), give_up);
 }
 
 // ---- requests ----

@@ -14,9 +14,9 @@
 
 #include "core/base/error.h"
 #include "core/base/resources.h"
+#include "core/cluster/durability.h"
 #include "runtime/call/call_state.h"
 #include "runtime/call/directory.h"
-#include "runtime/durable/durability.h"
 #include "runtime/group/rank.h"
 #include "runtime/lane/lane.h"
 #include "runtime/process/actor_failure.h"

@@ -4,38 +4,14 @@
 
 namespace troupe {
 
-void write_place(wire::Endpoint::Builder to, const Place& place) {
-  to.setProcess(place.process.value);
-  to.setNode(place.node.value);
-  to.setHostId(place.host_id.c_str());
-  to.setUnixPath(place.unix_path.c_str());
-  to.setTcpHost(place.tcp_host.c_str());
-  to.setTcpPort(place.tcp_port);
-  to.setLane(place.lane);
-  to.setPid(place.pid);
-}
-
-Place read_place(wire::Endpoint::Reader from) {
-  Place out;
-  out.process = {from.getProcess()};
-  out.lane = from.getLane();
-  out.node = {from.getNode()};
-  out.host_id = from.getHostId().cStr();
-  out.unix_path = from.getUnixPath().cStr();
-  out.tcp_host = from.getTcpHost().cStr();
-  out.tcp_port = from.getTcpPort();
-  out.pid = from.getPid();
-  return out;
-}
-
 ActorNews read_news(wire::ActorState::Reader from) {
   ActorNews out;
   out.actor = {from.getActor()};
   out.incarnation = from.getIncarnation();
-  out.phase = static_cast<Phase>(from.getPhase());
+  out.phase = static_cast<ActorPhase>(from.getPhase());
   out.infeasible = from.getInfeasible();
   out.durable = from.getDurable();
-  if (from.hasEndpoint()) out.place = std::make_shared<const Place>(read_place(from.getEndpoint()));
+  if (from.hasEndpoint()) out.place = std::make_shared<const Endpoint>(read_endpoint(from.getEndpoint()));
   if (from.hasFailure()) out.failure = std::make_shared<const Error>(read_failure(from.getFailure()));
   out.class_name = from.getClassName().cStr();
   return out;
@@ -44,28 +20,6 @@ ActorNews read_news(wire::ActorState::Reader from) {
 Resources read_resources(capnp::List<wire::Amount>::Reader from) {
   Resources out;
   for (auto amount : from) out.set_units(amount.getName().cStr(), amount.getUnits());
-  return out;
-}
-
-void write_durability(wire::Durability::Builder to, const Durability& from) {
-  to.setPlace(static_cast<wire::JournalPlace>(from.place));
-  to.setPath(from.path.c_str());
-  to.setKey(from.key);
-  to.setSnapshotCalls(from.snapshot_calls);
-  to.setSnapshotMs(from.snapshot_ms);
-  to.setSnapshotBytes(from.snapshot_bytes);
-  to.setJournalLimit(from.journal_limit);
-}
-
-Durability read_durability(wire::Durability::Reader from) {
-  Durability out;
-  out.place = static_cast<Durability::Place>(from.getPlace());
-  out.path = from.getPath().cStr();
-  out.key = from.getKey();
-  out.snapshot_calls = from.getSnapshotCalls();
-  out.snapshot_ms = from.getSnapshotMs();
-  out.snapshot_bytes = from.getSnapshotBytes();
-  out.journal_limit = from.getJournalLimit();
   return out;
 }
 

@@ -18,7 +18,7 @@ struct WorkerStart {
   std::uint64_t process = 0, job = 0, node = 0;
   std::string node_name;
   std::string host_id;
-  // A connected Unix stream socket. The agent is the RPC server on it (wire::WorkerHost is its bootstrap);
+  // A connected Unix stream socket. The agent is the RPC server on it (wire::WorkersAgent is its bootstrap);
   // the worker makes RpcConnection(stream) on its end. Its end of stream means that the agent is gone.
   int channel_fd = -1;
   int isolation = 0;  // 0: a process of its own for one actor, 1: light, many actors

@@ -7,7 +7,7 @@
 namespace troupe::sim {
 namespace {
 
-gcs::Phase phase_of(wire::ActorPhase phase) { return static_cast<gcs::Phase>(phase); }
+ActorPhase phase_of(wire::ActorPhase phase) { return static_cast<ActorPhase>(phase); }
 
 Program::Options options_of(const std::string& name, const std::string& host) {
   Program::Options options;

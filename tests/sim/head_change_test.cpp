@@ -39,7 +39,7 @@ class OfDriver : public Base {
     lane.ring = [] {};
     participant_.lanes().push_back(std::make_unique<Lane>(lane, participant_));
     Participant::Outside outside;
-    outside.connect = [](const Place&, const LinkIdentity&, Lane&) -> kj::Promise<kj::Own<OpenedLink>> {
+    outside.connect = [](const Endpoint&, const LinkIdentity&, Lane&) -> kj::Promise<kj::Own<OpenedLink>> {
       return kj::NEVER_DONE;
     };
     participant_.start(process_, LinkIdentity(), std::move(outside));

@@ -113,18 +113,18 @@ void Judge::node_acknowledged(NodeId node) {
   if (nodes_ever_.count(node.value) == 0) violation("node " + to_string(node) + " joined, not on the disk");
 }
 
-void Judge::told(const std::string& listener, ActorId actor, gcs::Phase phase, std::uint32_t incarnation) {
+void Judge::told(const std::string& listener, ActorId actor, ActorPhase phase, std::uint32_t incarnation) {
   Told& known = told_[{listener, actor}];
   std::string who = listener + ": actor " + to_string(actor);
-  if (known.dead && phase != gcs::Phase::dead) violation(who + " was told dead, then " + to_string(phase));
-  if (phase == gcs::Phase::alive) {
+  if (known.dead && phase != ActorPhase::dead) violation(who + " was told dead, then " + to_string(phase));
+  if (phase == ActorPhase::alive) {
     if (incarnation < known.incarnation) {
       violation(who + " was told alive with incarnation " + std::to_string(known.incarnation) + ", then " +
                 std::to_string(incarnation));
     }
     known.incarnation = std::max(known.incarnation, incarnation);
   }
-  if (phase == gcs::Phase::dead) {
+  if (phase == ActorPhase::dead) {
     known.dead = true;
     ++facts_;
     must_be_dead_.insert(actor);
@@ -186,7 +186,7 @@ void Judge::check_tables(const gcs::ControlStore& core) {
 void Judge::check(const gcs::ControlStore& core) {
   for (ActorId id : must_be_dead_) {
     const gcs::ActorRecord* record = core.actor(id);
-    if (record != nullptr && record->phase != gcs::Phase::dead) {
+    if (record != nullptr && record->phase != ActorPhase::dead) {
       violation("actor " + to_string(id) + " is " + to_string(record->phase) + " after it was known dead");
     }
   }

@@ -51,7 +51,7 @@ class Judge {
   void job_acknowledged(JobId job);
   void node_acknowledged(NodeId node);
   // To one listener, over one connection after the other: what it hears keeps its order.
-  void told(const std::string& listener, ActorId actor, gcs::Phase phase, std::uint32_t incarnation);
+  void told(const std::string& listener, ActorId actor, ActorPhase phase, std::uint32_t incarnation);
 
   // Called before a write takes effect.
   void written(const gcs::Write& write);

@@ -97,13 +97,13 @@ class News final : public wire::JobClient::Server {
   bool hear(wire::ActorState::Reader state) {
     World& world = program_.world();
     ActorId actor{state.getActor()};
-    auto phase = static_cast<gcs::Phase>(state.getPhase());
+    auto phase = static_cast<ActorPhase>(state.getPhase());
     world.note_parts(program_.options().name, " hears ", to_string(actor), "/", state.getIncarnation(), " ",
                      to_string(phase), state.getInfeasible() ? " (infeasible)" : "");
     world.reach(std::string("news: ") + (state.getInfeasible() ? "infeasible" : to_string(phase)));
     world.judge.told(program_.options().name, actor, phase, state.getIncarnation());
-    bool over = phase == gcs::Phase::dead || phase == gcs::Phase::restarting;
-    if (!owns_ || phase != gcs::Phase::dead) return over;
+    bool over = phase == ActorPhase::dead || phase == ActorPhase::restarting;
+    if (!owns_ || phase != ActorPhase::dead) return over;
     auto news = read_news(state);
     if (!news.failure || news.failure->kind != ErrorKind::cancelled)
       world.calls.failure_told(program_.number(), actor, state.getIncarnation(), world.time.now());
@@ -116,9 +116,9 @@ class News final : public wire::JobClient::Server {
   wire::JobClient::Client to_;
 };
 
-class Agent final : public wire::WorkerHost::Server {
+class Agent final : public wire::WorkersAgent::Server {
  public:
-  Agent(Program& program, wire::WorkerHost::Client to) : program_(program), to_(kj::mv(to)) {}
+  Agent(Program& program, wire::WorkersAgent::Client to) : program_(program), to_(kj::mv(to)) {}
   kj::Promise<void> register_(RegisterContext context) override {
     auto params = context.getParams();
     auto request = to_.registerRequest();
@@ -136,7 +136,7 @@ class Agent final : public wire::WorkerHost::Server {
 
  private:
   Program& program_;
-  wire::WorkerHost::Client to_;
+  wire::WorkersAgent::Client to_;
 };
 
 }  // namespace
@@ -145,7 +145,7 @@ wire::JobClient::Client overheard(Program& program, bool owns, wire::JobClient::
   return kj::heap<News>(program, owns, kj::mv(to));
 }
 
-wire::WorkerHost::Client overheard(Program& program, wire::WorkerHost::Client agent) {
+wire::WorkersAgent::Client overheard(Program& program, wire::WorkersAgent::Client agent) {
   return kj::heap<Agent>(program, kj::mv(agent));
 }
 

@@ -12,6 +12,6 @@ namespace troupe::sim {
 // `owns`: failures that are told must reach the program's code.
 wire::JobClient::Client overheard(Program& program, bool owns, wire::JobClient::Client to);
 // An agent as a worker sees it, whose news are overheard.
-wire::WorkerHost::Client overheard(Program& program, wire::WorkerHost::Client agent);
+wire::WorkersAgent::Client overheard(Program& program, wire::WorkersAgent::Client agent);
 
 }  // namespace troupe::sim

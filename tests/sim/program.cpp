@@ -54,7 +54,7 @@ Program::Program(World& world, Options options, std::function<void(const Error&)
   self.fingerprint = options_.fingerprint;
   self.host_id = options_.host_id;
   Participant::Outside outside;
-  outside.connect = [this](const Place& place, const LinkIdentity& who, Lane& lane) {
+  outside.connect = [this](const Endpoint& place, const LinkIdentity& who, Lane& lane) {
     return connect(place, who, lane);
   };
   outside.fail = std::move(fail);
@@ -160,7 +160,7 @@ std::unique_ptr<Link> Program::link(std::unique_ptr<Network::Wire> wire, bool sh
 // The caller's side, until the callee has answered.
 class Program::Connecting {
  public:
-  Connecting(kj::PromiseFulfiller<NewLink>& done, Program& program, const Place& place, bool shared,
+  Connecting(kj::PromiseFulfiller<NewLink>& done, Program& program, const Endpoint& place, bool shared,
              Lane& lane)
       : done_(done), program_(program), shared_(shared), lane_(static_cast<std::size_t>(lane.index())) {
     World& world = program.world_;
@@ -210,7 +210,7 @@ class Program::Connecting {
   std::shared_ptr<int> alive_ = std::make_shared<int>();
 };
 
-kj::Promise<NewLink> Program::connect(const Place& place, const LinkIdentity& self, Lane& lane) {
+kj::Promise<NewLink> Program::connect(const Endpoint& place, const LinkIdentity& self, Lane& lane) {
   bool shared = place.host_id == self.host_id && !place.unix_path.empty();
   world_.reach(shared ? "link in a machine" : "link between machines");
   auto linked = kj::newAdaptedPromise<NewLink, Connecting>(*this, place, shared, lane);

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "runtime/process/participant.h"
-#include "runtime/process/worker_host.h"
+#include "runtime/process/worker_servant.h"
 #include "tests/sim/sim_process.h"
 #include "tests/sim/world.h"
 
@@ -52,7 +52,7 @@ class Program {
   Participant& participant() { return participant_; }
   const Options& options() const { return options_; }
   std::uint64_t number() const { return number_; }  // names the process in the judge
-  void serve(WorkerHost* host) { host_ = host; }
+  void serve(WorkerServant* host) { host_ = host; }
 
   Lane& lane(std::size_t index) { return *participant_.lanes()[index]; }
   // Runs code of a thread that is on no lane: takes the lane's baton, as such a thread does.
@@ -75,7 +75,7 @@ class Program {
   void step(std::size_t lane);
   void alarm(std::size_t lane, std::int64_t wake);
   std::unique_ptr<Link> link(std::unique_ptr<Network::Wire> wire, bool shared, std::size_t lane);
-  kj::Promise<kj::Own<OpenedLink>> connect(const Place& place, const LinkIdentity& self, Lane& lane);
+  kj::Promise<kj::Own<OpenedLink>> connect(const Endpoint& place, const LinkIdentity& self, Lane& lane);
   void accept(std::unique_ptr<Network::Wire> wire, bool shared, std::uint64_t process);
   template <class F>
   void as_current(F&& code);
@@ -85,7 +85,7 @@ class Program {
   std::uint64_t number_;
   SimProcess process_;
   Participant participant_;
-  WorkerHost* host_ = nullptr;
+  WorkerServant* host_ = nullptr;
   std::vector<Rung> rungs_;
   std::unordered_map<std::uint64_t, Ref<SimCall>> calls_;
   std::vector<std::unique_ptr<Network::Wire>> greeting_;  // callers that have not said whom they want

@@ -49,7 +49,7 @@ class SimStage final : public Stage {
     }
     const gcs::ActorRecord* record = actor(what.name);
     if (record == nullptr) return false;
-    bool dead = record->phase == gcs::Phase::dead, alive = record->phase == gcs::Phase::alive;
+    bool dead = record->phase == ActorPhase::dead, alive = record->phase == ActorPhase::alive;
     return what.state == "dead" ? dead : what.state == "alive" ? alive : !dead && !alive;
   }
 

@@ -110,7 +110,7 @@ class Run {
     auto settled = [&](ActorId actor) {
       const gcs::ActorRecord* record =
           cluster_.head() == nullptr ? nullptr : cluster_.head()->core().actor(actor);
-      return record == nullptr || record->phase == gcs::Phase::alive || record->phase == gcs::Phase::dead;
+      return record == nullptr || record->phase == ActorPhase::alive || record->phase == ActorPhase::dead;
     };
     bool answered = run_until(world_.time.now() + 60 * kSecond,
                               [&] { return world_.calls.outstanding_if(settled) == 0; });
@@ -130,9 +130,8 @@ class Run {
   }
 
   bool all_dead(const gcs::ControlStore& core) {
-    using gcs::Phase;
-    return core.count(Phase::pending) + core.count(Phase::starting) + core.count(Phase::alive) +
-               core.count(Phase::restarting) ==
+    return core.count(ActorPhase::pending) + core.count(ActorPhase::starting) +
+               core.count(ActorPhase::alive) + core.count(ActorPhase::restarting) ==
            0;
   }
 

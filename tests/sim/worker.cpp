@@ -48,20 +48,20 @@ void Worker::begin(std::uint64_t fingerprint) {
     options.agent = agent_;
     options.crash = [this] { later(0, [this] { die(SIGSEGV); }); };
     program_ = std::make_unique<Program>(world_, options, [](const Error&) {});
-    server_ = std::make_unique<WorkerHost>(program_->process(), program_->participant(), start_);
+    server_ = std::make_unique<WorkerServant>(program_->process(), program_->participant(), start_);
     program_->serve(server_.get());
     auto connection = kj::heap<RpcConnection>(kj::mv(*stream), nullptr, false);
     stream_ = nullptr;
     program_->process().spawn(
         "channel", connection->on_disconnect().then([this] { later(0, [this] { die(SIGKILL); }); }));
-    Place place;
+    Endpoint place;
     place.process = options.process;
     place.node = {start_.node};
     place.host_id = start_.host_id;
     place.unix_path = "/w" + std::to_string(start_.process);
     place.tcp_host = host_;
     place.tcp_port = 1;
-    auto agent = overheard(*program_, connection->bootstrap().castAs<wire::WorkerHost>());
+    auto agent = overheard(*program_, connection->bootstrap().castAs<wire::WorkersAgent>());
     channel_ = kj::mv(connection);
     server_->start(std::move(place), kj::mv(agent), [this](const std::string&) {
       later(0, [this] { die(1 << 8); });  // it gives up, with status 1

@@ -1,5 +1,5 @@
-// A simulated worker process: the product's WorkerHost in a Program, and what a real process adds to it: it
-// starts, it registers over its channel, it dies.
+// A simulated worker process: the product's WorkerServant in a Program, and what a real process adds to it:
+// it starts, it registers over its channel, it dies.
 //
 // Owner: Workers. Thread: the simulation's. die() is called at the top of a step, never from inside the loop.
 #pragma once
@@ -46,7 +46,7 @@ class Worker final {
   OnDeath on_death_;
   kj::Maybe<kj::Own<kj::AsyncIoStream>> stream_;
   std::unique_ptr<Program> program_;
-  std::unique_ptr<WorkerHost> server_;
+  std::unique_ptr<WorkerServant> server_;
   kj::Maybe<kj::Own<RpcConnection>> channel_;
   bool dead_ = false;
   std::uint64_t spawned_ = 0;

@@ -44,7 +44,7 @@ class Cluster {
       if (const auto* reply = std::get_if<Reply>(&action.what)) {
         if (const auto* opened = std::get_if<JobOpened>(&reply->answer)) program_ = opened->process;
       }
-      if (const auto* place = std::get_if<gcs::Place>(&action.what)) placed_.push_back(*place);
+      if (const auto* place = std::get_if<gcs::PlaceActor>(&action.what)) placed_.push_back(*place);
     }
   }
 
@@ -61,9 +61,9 @@ class Cluster {
       request.actors.push_back(std::move(spec));
     }
     apply(std::move(request));
-    std::vector<gcs::Place> placed;
+    std::vector<gcs::PlaceActor> placed;
     placed.swap(placed_);
-    for (const gcs::Place& one : placed)
+    for (const gcs::PlaceActor& one : placed)
       apply(ActorAlive{
           one.node, one.spec->actor, one.incarnation,
           Endpoint{one.process, one.node, "host", "/run/user/1000/troupe/lane", "10.0.0.1", 7000}});
@@ -74,12 +74,12 @@ class Cluster {
   Time now_ = 0;
   Turn turn_ = 0;
   ProcessId program_;
-  std::vector<gcs::Place> placed_;
+  std::vector<gcs::PlaceActor> placed_;
 };
 
 double memory_gib() {
   Cluster cluster;
-  return cluster.core().count(gcs::Phase::alive) == kActors ? cluster.bytes() / kGiB : 0;
+  return cluster.core().count(ActorPhase::alive) == kActors ? cluster.bytes() / kGiB : 0;
 }
 
 // From what its store gives back to a head that knows all of it.

@@ -12,7 +12,7 @@ std::vector<StoreClient> object_stores(HeadClient& head, std::vector<std::string
     address.port = node.getObjectsPort();
     try {
       auto connection = head.connect(address);
-      auto peer = connection->bootstrap().castAs<wire::ObjectPeer>();
+      auto peer = connection->bootstrap().castAs<wire::OtherStore>();
       out.push_back({node.getName().cStr(), kj::mv(connection), kj::mv(peer)});
     } catch (const Failed& failure) {
       missing.push_back(std::string(node.getName().cStr()) + ": " + failure.what());

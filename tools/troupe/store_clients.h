@@ -14,7 +14,7 @@ namespace troupe::tools {
 struct StoreClient {
   std::string name;
   kj::Own<RpcConnection> connection;
-  wire::ObjectPeer::Client peer;
+  wire::OtherStore::Client peer;
 };
 
 std::vector<StoreClient> object_stores(HeadClient& head, std::vector<std::string>& missing);

@@ -68,7 +68,7 @@ void Transfer::receive_from(const ObjectId& id, std::uint64_t number, ObjectSour
   std::weak_ptr<int> alive = alive_;
   kj::Promise<void> room = kj::READY_NOW;
   if (!pull->place) {
-    room = host_.reserve(id, source.size).then([this, alive, id, number](ObjectHost::Place place) {
+    room = host_.reserve(id, source.size).then([this, alive, id, number](ObjectHost::Region place) {
       if (alive.expired()) return;
       Pull* pull = find(id, number);
       if (pull == nullptr) return;
@@ -134,7 +134,7 @@ void Transfer::received(const ObjectId& id, std::uint64_t number, Result<void> r
   if (passing_.count(filling.get()) == 0) return;
   std::weak_ptr<int> alive = alive_;
   loop_.spawn("keeping an object for those that receive it",
-              host_.pin_copy(id).then([this, alive, filling](std::optional<ObjectHost::Place> place) {
+              host_.pin_copy(id).then([this, alive, filling](std::optional<ObjectHost::Region> place) {
                 auto at = alive.expired() ? passing_.end() : passing_.find(filling.get());
                 if (!alive.expired() && at != passing_.end() && place) at->second.pin = std::move(place->pin);
               }));

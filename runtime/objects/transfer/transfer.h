@@ -53,7 +53,7 @@ class Transfer final : public ObjectPuller {
     int tries = 0;
     std::uint64_t kept = 0;  // at the last try
     ObjectSource source;
-    std::optional<ObjectHost::Place> place;
+    std::optional<ObjectHost::Region> place;
     std::shared_ptr<Filling> filling = std::make_shared<Filling>();
     std::uint64_t job = 0;
     std::vector<std::pair<UniqueFd, PullRequest>> early;  // who receive it from here, once it has a place
@@ -74,7 +74,7 @@ class Transfer final : public ObjectPuller {
   void serve(kj::Own<SocketStream> stream);
   void serve(UniqueFd socket, const PullRequest& request);
   void serve_early(Pull& pull);
-  void serve(UniqueFd socket, std::uint64_t from, ObjectHost::Place place, std::shared_ptr<Filling> filling);
+  void serve(UniqueFd socket, std::uint64_t from, ObjectHost::Region place, std::shared_ptr<Filling> filling);
   PullPlan& plan();
   void carry_out(PullPlan::Assignments assignments);
   void sweep();

@@ -98,17 +98,18 @@ void Transfer::serve(UniqueFd socket, const PullRequest& request) {
   }
   auto held = std::make_shared<UniqueFd>(std::move(socket));
   std::weak_ptr<int> alive = alive_;
-  loop_.spawn("looking for an object",
-              host_.pin_copy(id)
-                  .then([this, alive, held, id, from = request.from](std::optional<ObjectHost::Place> place) {
-                    if (alive.expired()) return;
-                    if (!place) {
-                      refuse_pull(held->get(), Error(ErrorKind::unavailable, "no copy of it is here"));
-                    } else {
-                      serve(std::move(*held), from, std::move(*place), nullptr);
-                    }
-                  })
-                  .catch_([held](kj::Exception&& failure) { refuse_pull(held->get(), error_of(failure)); }));
+  loop_.spawn(
+      "looking for an object",
+      host_.pin_copy(id)
+          .then([this, alive, held, id, from = request.from](std::optional<ObjectHost::Region> place) {
+            if (alive.expired()) return;
+            if (!place) {
+              refuse_pull(held->get(), Error(ErrorKind::unavailable, "no copy of it is here"));
+            } else {
+              serve(std::move(*held), from, std::move(*place), nullptr);
+            }
+          })
+          .catch_([held](kj::Exception&& failure) { refuse_pull(held->get(), error_of(failure)); }));
 }
 
 void Transfer::serve_early(Pull& pull) {
@@ -116,7 +117,7 @@ void Transfer::serve_early(Pull& pull) {
     serve(std::move(socket), request.from, *pull.place, pull.filling);
 }
 
-void Transfer::serve(UniqueFd socket, std::uint64_t from, ObjectHost::Place place,
+void Transfer::serve(UniqueFd socket, std::uint64_t from, ObjectHost::Region place,
                      std::shared_ptr<Filling> filling) {
   if (threads_.full())
     return refuse_pull(socket.get(), Error(ErrorKind::unavailable, "too many objects are under way there"));

@@ -83,7 +83,7 @@ TEST_F(HeadOnRedis, KeepsEveryAcknowledgedActorThroughKillsAndARestart) {
   RedisStore store(loop.io(), redis_->address(), patient());
   HeadServer head(loop.timer(), store, {});
   head.start().wait(loop.scope());
-  EXPECT_EQ(head.core().count(Phase::pending), acknowledged);
+  EXPECT_EQ(head.core().count(ActorPhase::pending), acknowledged);
   auto open = head.bootstrap().openJobRequest();
   fill(open.initInfo(), job);
   open.setClient(kj::heap<Silent>());

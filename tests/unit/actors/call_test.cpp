@@ -61,7 +61,7 @@ TEST_P(CallTest, OneHandlesCallsRunInOrder) {
   Caller<Zoo> zoo(world.driver(), id);
   std::vector<Future<void>> futures;
   for (int i = 0; i < 3000; ++i) {
-    if (i == 1000) world.tell(world.news_of(id, 1, Phase::alive, "Zoo", 0));
+    if (i == 1000) world.tell(world.news_of(id, 1, ActorPhase::alive, "Zoo", 0));
     futures.push_back(zoo.call<&Zoo::note>(i));
   }
   when_all(std::move(futures)).get();

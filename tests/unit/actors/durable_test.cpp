@@ -156,7 +156,7 @@ TEST_P(DurableTest, AnAnswerDoesNotWaitForACallThatBlocks) {
   world.forget(id);  // both wait for the directory, and leave together
   auto first = ledger.call<&Ledger::add>(1);
   auto second = ledger.call<&Ledger::add_when_let>(2, blocker.value);
-  ActorNews news = world.news_of(id, 1, Phase::alive, "Ledger", 0);
+  ActorNews news = world.news_of(id, 1, ActorPhase::alive, "Ledger", 0);
   news.durable = true;
   world.tell(std::move(news));
   EXPECT_EQ(first.get(), 1);

@@ -110,7 +110,7 @@ TEST_P(RestartTest, OneThatGoesOnAfterItsDeathWasToldHoldsUpNobody) {
   auto call = zoo.call<&Zoo::ask_for_ever>(other.value);
   await_busy(world, id);
   auto behind = zoo.call_with<&Zoo::legs>(retries(1));
-  world.tell(world.news_of(id, 1, Phase::dead, kZoo.name, 0));
+  world.tell(world.news_of(id, 1, ActorPhase::dead, kZoo.name, 0));
   World::on(world.driver(), [&] { world.driver().routes().gone(id, 1, Ref<CallState>(), Error()); });
   EXPECT_EQ(failure(std::move(behind)).kind, ErrorKind::actor_died);
   world.end(id, false);
@@ -239,7 +239,7 @@ TEST_P(RestartTest, AKilledActorDoesNotAnswer) {
   ActorId id = world.spawn<Zoo>(0);
   Caller<Zoo> zoo(world.driver(), id);
   EXPECT_EQ(zoo.call<&Zoo::add>(1).get(), 1);
-  ActorNews news = world.news_of(id, 1, Phase::dead, kZoo.name, 0);
+  ActorNews news = world.news_of(id, 1, ActorPhase::dead, kZoo.name, 0);
   world.tell(news);
   World::on(world.driver(),
             [&] { world.driver().routes().incarnation_over(id, kAllIncarnations, nullptr, true); });

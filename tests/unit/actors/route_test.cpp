@@ -138,7 +138,7 @@ TEST_P(RouteTest, ADeathIsObservedByCallersThatStillWait) {
       running.cancel();
       EXPECT_EQ(failure(std::move(running)).kind, ErrorKind::cancelled);
     }
-    ActorNews news = world.news_of(id, 1, Phase::dead, kZoo.name, 0);
+    ActorNews news = world.news_of(id, 1, ActorPhase::dead, kZoo.name, 0);
     news.failure = std::make_shared<const Error>(Error(ErrorKind::actor_died, "it crashed"));
     world.tell(std::move(news));
     if (!given_up) {
@@ -171,7 +171,7 @@ TEST_P(RouteTest, ADeathThatIsToldBeforeTheAnswerIsObservedToo) {
       world.driver().routes().incarnation_over(
           id, 1, std::make_shared<const Error>(ErrorKind::actor_died, "signal 9"), true);
     });
-    ActorNews news = world.news_of(id, 1, Phase::dead, kZoo.name, 0);
+    ActorNews news = world.news_of(id, 1, ActorPhase::dead, kZoo.name, 0);
     news.failure = std::make_shared<const Error>(Error(ErrorKind::actor_died, "signal 9"));
     world.tell(std::move(news));
     if (!one_way) {
@@ -321,7 +321,7 @@ TEST_P(RouteTest, ALinkToAnOldPlaceIsNotUsedForTheNextIncarnation) {
       world.place(id, 2, kZoo, 1);
       world.driver().post_function([&world, id] {
         world.driver().routes().incarnation_over(id, 1);
-        world.driver().routes().learn(world.news_of(id, 2, Phase::alive, kZoo.name, 1));
+        world.driver().routes().learn(world.news_of(id, 2, ActorPhase::alive, kZoo.name, 1));
       });
       if (!works) return Error(ErrorKind::unavailable, "refused");
       return {};
@@ -487,14 +487,14 @@ TEST(LocalRouteTest, GoneWhileItsHandleIsDropped) {
     for (int i = 0; i < 10; ++i) futures.push_back(zoo.call<&Zoo::legs>());
   }
   World::on(world.driver(), [&] { world.driver().routes().drop_handle(id); });
-  ActorNews news = world.news_of(id, 1, Phase::alive, "Zoo", 0);
-  auto nowhere = std::make_shared<Place>(*news.place);
+  ActorNews news = world.news_of(id, 1, ActorPhase::alive, "Zoo", 0);
+  auto nowhere = std::make_shared<Endpoint>(*news.place);
   nowhere->lane = 0;  // the caller's own: what is not there is told at once
   news.place = nowhere;
   world.tell(news);
   // The first finds it gone; the others then wait for news, which is its death.
   EXPECT_EQ(failure(std::move(futures[0])).kind, ErrorKind::actor_died);
-  news.phase = Phase::dead;
+  news.phase = ActorPhase::dead;
   world.tell(news);
   for (std::size_t i = 1; i < futures.size(); ++i) {
     EXPECT_EQ(failure(std::move(futures[i])).kind, ErrorKind::actor_died);

@@ -59,14 +59,14 @@ void World::register_class(const ClassTable& table) {
   (void)register_classes(tables);
 }
 
-ActorNews World::news_of(ActorId id, std::uint32_t incarnation, Phase phase, const std::string& class_name,
-                         int worker) {
+ActorNews World::news_of(ActorId id, std::uint32_t incarnation, ActorPhase phase,
+                         const std::string& class_name, int worker) {
   ActorNews news;
   news.actor = id;
   news.incarnation = incarnation;
   news.phase = phase;
   news.class_name = class_name;
-  auto where = std::make_shared<Place>();
+  auto where = std::make_shared<Endpoint>();
   where->process =
       options_.join == Join::local ? self() : ProcessId{static_cast<std::uint64_t>(100 + worker)};
   where->lane = static_cast<std::uint16_t>(worker + 1);
@@ -91,7 +91,7 @@ void World::place(ActorId id, std::uint32_t incarnation, const ClassTable& table
     else
       cell->release();
   });
-  tell(news_of(id, incarnation, Phase::alive, table.name, worker));
+  tell(news_of(id, incarnation, ActorPhase::alive, table.name, worker));
 }
 
 Result<void> World::place_durable(ActorId id, std::uint32_t incarnation, const ClassTable& table, int worker,
@@ -123,7 +123,7 @@ Result<void> World::place_durable(ActorId id, std::uint32_t incarnation, const C
       cell->release();
   });
   if (!made) return made;
-  ActorNews news = news_of(id, incarnation, Phase::alive, table.name, worker);
+  ActorNews news = news_of(id, incarnation, ActorPhase::alive, table.name, worker);
   news.durable = true;
   tell(std::move(news));
   return {};
@@ -148,15 +148,15 @@ void World::end(ActorId id, bool told) {
     std::lock_guard lock(mutex_);
     news = known_[id.value].news;
   }
-  news.phase = Phase::dead;
+  news.phase = ActorPhase::dead;
   news.failure = std::make_shared<const Error>(Error(ErrorKind::cancelled, "it was killed"));
   tell(std::move(news));
 }
 
 bool World::answers(const Known& known, std::uint32_t after) const {
   if (!known.told) return false;
-  if (known.news.phase == Phase::alive) return known.news.incarnation > after;
-  return known.news.phase == Phase::dead || known.news.infeasible;
+  if (known.news.phase == ActorPhase::alive) return known.news.incarnation > after;
+  return known.news.phase == ActorPhase::dead || known.news.infeasible;
 }
 
 void World::tell(ActorNews news) {
@@ -194,7 +194,7 @@ void World::resolve(ActorId actor, std::uint32_t after, Lane& lane) {
 void World::verdict() {
   std::lock_guard lock(mutex_);
   for (auto& [actor, known] : known_) {
-    if (!known.told || known.news.phase != Phase::alive) continue;
+    if (!known.told || known.news.phase != ActorPhase::alive) continue;
     for (auto& [lane, after] : std::exchange(known.asking, {})) {
       lane->post_function([lane = lane, actor = ActorId{actor}] {
         lane->routes().learn_failed(actor,
@@ -216,7 +216,7 @@ World::Loss World::lost_of(ActorId sender, ActorId target) {
   return losses_[{sender, target}];
 }
 
-void World::connect(std::shared_ptr<const Place> place, Lane& lane) {
+void World::connect(std::shared_ptr<const Endpoint> place, Lane& lane) {
   ++connects;
   if (refuse_connect) {
     if (auto refused = refuse_connect(); !refused) {

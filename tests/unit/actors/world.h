@@ -62,7 +62,7 @@ class World final : public Directory {
   void forget(ActorId id);                       // who asks waits
   // To all who ask for the end of an incarnation that lives: the head knows of none, only their link broke.
   void verdict();
-  ActorNews news_of(ActorId id, std::uint32_t incarnation, Phase phase, const std::string& class_name,
+  ActorNews news_of(ActorId id, std::uint32_t incarnation, ActorPhase phase, const std::string& class_name,
                     int worker);
   // Cuts all links between the driver and a worker, as the death of its process would.
   void cut(int worker = 0);
@@ -75,7 +75,7 @@ class World final : public Directory {
   std::function<Result<void>()> refuse_connect;  // set before use
 
   void resolve(ActorId actor, std::uint32_t after, Lane& lane) override;
-  void connect(std::shared_ptr<const Place> place, Lane& lane) override;
+  void connect(std::shared_ptr<const Endpoint> place, Lane& lane) override;
   void observed(ActorId, std::uint32_t) override { ++observations; }
   void lost(ActorId sender, ActorId target, std::uint64_t count, const Error& why) override;
   struct Loss {

@@ -28,7 +28,7 @@ kj::Promise<std::uint64_t> vacate(ControlLoop& loop, const Token& token, const g
   address.host = node.address;
   address.port = node.objects_port;
   auto count = rpc_connect(loop, address, token).then([](kj::Own<RpcConnection> connection) {
-    auto request = connection->bootstrap().castAs<wire::ObjectPeer>().vacateRequest();
+    auto request = connection->bootstrap().castAs<wire::OtherStore>().vacateRequest();
     return request.send().then([](auto&& answer) { return answer.getLeft(); }).attach(kj::mv(connection));
   });
   auto late = loop.timer().afterDelay(kPatience).then([]() -> std::uint64_t {

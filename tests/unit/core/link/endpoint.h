@@ -28,7 +28,7 @@ inline int check(int result, const char* what) {
   std::abort();
 }
 
-struct Endpoint {
+struct LinkEnd {
   std::unique_ptr<Link> link;
   UniqueFd doorbell{check(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "eventfd")};
   UniqueFd epoll{check(::epoll_create1(EPOLL_CLOEXEC), "epoll_create1")};
@@ -73,7 +73,7 @@ struct Endpoint {
   }
 };
 
-using Ends = std::pair<Endpoint, Endpoint>;
+using Ends = std::pair<LinkEnd, LinkEnd>;
 
 template <class T>
 T must(Result<T> result) {

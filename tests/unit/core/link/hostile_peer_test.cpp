@@ -171,7 +171,7 @@ TEST(HostileTcpTest, FalseHeaders) {
   const FrameHeader headers[] = {{12, 0}, {0xffffffff, 0}, {kMaxFrame + 8, 0}, {8, 1}, {8, 0x80000000u}};
   for (FrameHeader header : headers) {
     auto [near, far] = connected_sockets();
-    Endpoint end;
+    LinkEnd end;
     end.attach(must(TcpLink::open(std::move(near))));
     std::byte bytes[32] = {};
     store_header(bytes, {8, 0});
@@ -194,7 +194,7 @@ TEST(HostileTcpTest, FalseHeaders) {
 
 TEST(HostileTcpTest, TruncatedFrameAndBytesReadByTheHandshake) {
   auto [near, far] = connected_sockets();
-  Endpoint end;
+  LinkEnd end;
   alignas(8) std::byte bytes[24] = {};
   store_header(bytes, {16, 0});
   fill(bytes + 8, 16, 0);

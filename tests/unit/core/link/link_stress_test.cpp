@@ -30,7 +30,7 @@ void spin(std::mt19937_64& random) {
 }
 
 // `bulk`: large frames and bursts, so that the ring is mostly full; otherwise it is mostly empty.
-void run(Endpoint& end, std::uint64_t seed, bool bulk, std::uint64_t frames, bool& woken, Checker& checker) {
+void run(LinkEnd& end, std::uint64_t seed, bool bulk, std::uint64_t frames, bool& woken, Checker& checker) {
   std::mt19937_64 random(seed);
   std::uint64_t sent = 0;
   while (sent < frames || checker.next < frames || end.link->backlog() != 0) {
@@ -78,7 +78,7 @@ TYPED_TEST(LinkStressTest, FullLink) { both(TypeParam::make(1u << 20), true, kFr
 TYPED_TEST(LinkStressTest, EveryMessageWakes) {
   Ends ends = TypeParam::make();
   constexpr std::uint64_t kRounds = kFrames / 2;
-  auto play = [](Endpoint& end, bool first, bool& woken) {
+  auto play = [](LinkEnd& end, bool first, bool& woken) {
     std::mt19937_64 random(first ? 3 : 4);
     Checker checker;
     for (std::uint64_t n = 0; n < kRounds; ++n) {

@@ -17,7 +17,7 @@ using Kinds = ::testing::Types<RingKind, TcpKind>;
 TYPED_TEST_SUITE(LinkTest, Kinds);
 
 // Both ends in one thread: moves the sender's backlog on and receives, until `count` frames are there.
-void pump_until(Endpoint& from, Endpoint& to, Checker& checker, std::uint64_t count) {
+void pump_until(LinkEnd& from, LinkEnd& to, Checker& checker, std::uint64_t count) {
   Checker nothing;
   while (checker.next < count) {
     from.link->receive(nothing, 1);
@@ -135,7 +135,7 @@ TYPED_TEST(LinkTest, ReceiveMayNestInsideAFrame) {
   for (std::uint64_t n = 0; n < kFrames; ++n) ASSERT_TRUE(send(*a.link, 8 * (1 + n % 300), n));
   a.link->flush();
   struct Nested final : Link::Sink {
-    Endpoint* from;
+    LinkEnd* from;
     Link* link;
     Checker checker;
     Checker nothing;

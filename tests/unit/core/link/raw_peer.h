@@ -20,7 +20,7 @@ class RawRing {
     peer_doorbell = std::move(ends.second.doorbell);
   }
 
-  Endpoint victim;
+  LinkEnd victim;
   UniqueFd peer_doorbell;  // which the victim rings
 
   // Where it stands in the stream of bytes; not yet visible.
@@ -58,7 +58,7 @@ class RawTcp {
     socket_ = std::move(far);
   }
 
-  Endpoint victim;
+  LinkEnd victim;
 
   void write(std::span<const std::byte> bytes) { unsent_.insert(unsent_.end(), bytes.begin(), bytes.end()); }
   void publish() {

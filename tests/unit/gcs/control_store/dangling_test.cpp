@@ -53,7 +53,7 @@ class DanglingRecords : public ::testing::Test {
     return told;
   }
   const ActorRecord* actor(const char* id) const { return core_.actor(parse_actor_id(id)); }
-  Phase phase(const char* id) const { return actor(id)->phase; }
+  ActorPhase phase(const char* id) const { return actor(id)->phase; }
   std::string cause(const char* id) const { return actor(id)->failure->message; }
 
   Disk disk_;
@@ -64,7 +64,7 @@ class DanglingRecords : public ::testing::Test {
 
 TEST_F(DanglingRecords, OfASoundStoreNothingIsTold) {
   EXPECT_EQ(restart(), "");
-  EXPECT_EQ(phase("1.1"), Phase::starting);
+  EXPECT_EQ(phase("1.1"), ActorPhase::starting);
 }
 
 TEST_F(DanglingRecords, ALivingActorOfAnUnknownJobIsSetAside) {
@@ -72,7 +72,7 @@ TEST_F(DanglingRecords, ALivingActorOfAnUnknownJobIsSetAside) {
   EXPECT_EQ(restart(), "1.1: its job 9 is not known; its record was moved to the quarantine\n");
   EXPECT_EQ(set_aside_, std::vector{parse_actor_id("1.1")});
   EXPECT_EQ(actor("1.1"), nullptr);
-  EXPECT_EQ(phase("1.2"), Phase::starting);
+  EXPECT_EQ(phase("1.2"), ActorPhase::starting);
   // What it held is free, and no process of it may stay.
   std::string back = R"(> join n1 cpu=2 pid=7 was=1
   reply 1 node 1 n1
@@ -105,12 +105,12 @@ TEST_F(DanglingRecords, AnAgentEndsTheWorkersOfAnUnknownJob) {
 
 // Records of jobs may be dropped before those of their dead actors.
 TEST_F(DanglingRecords, ADeadActorOfAForgottenJobIsNothingToTell) {
-  stored("1.1").phase = Phase::dead;
+  stored("1.1").phase = ActorPhase::dead;
   stored("1.1").node = {};
   stored("1.1").process = {};
   stored("1.1").job = {9};
   EXPECT_EQ(restart(), "");
-  EXPECT_EQ(phase("1.1"), Phase::dead);
+  EXPECT_EQ(phase("1.1"), ActorPhase::dead);
 }
 
 TEST_F(DanglingRecords, ALeaseOnAnUnknownNodeIsALostProcess) {
@@ -118,9 +118,9 @@ TEST_F(DanglingRecords, ALeaseOnAnUnknownNodeIsALostProcess) {
   EXPECT_EQ(restart(),
             "1.1: its node 1 is not known; its process counts as lost, it is restarted\n"
             "1.2: its node 1 is not known; its process counts as lost, it has ended\n");
-  EXPECT_EQ(phase("1.1"), Phase::restarting);
+  EXPECT_EQ(phase("1.1"), ActorPhase::restarting);
   EXPECT_EQ(cause("1.1"), "its process was lost with the head's restart: its node 1 is not known");
-  EXPECT_EQ(phase("1.2"), Phase::dead);
+  EXPECT_EQ(phase("1.2"), ActorPhase::dead);
   EXPECT_EQ(cause("1.2"), cause("1.1"));
   EXPECT_EQ(actor("1.1")->restarts, 1u);
   // A node that joins does not get the number of the one that is not known.
@@ -142,10 +142,10 @@ TEST_F(DanglingRecords, ALeaseOnAnUnknownNodeIsALostProcess) {
 
 // It holds nothing there any more, or would for ever wait for its end.
 TEST_F(DanglingRecords, AnActorThatWaitsForItsOldProcessOnAnUnknownNodeGoesOn) {
-  stored("1.1").phase = Phase::restarting;
+  stored("1.1").phase = ActorPhase::restarting;
   forget_node(1);
   EXPECT_NE(restart().find("1.1: its node 1 is not known; its lease was dropped\n"), std::string::npos);
-  EXPECT_EQ(phase("1.1"), Phase::restarting);
+  EXPECT_EQ(phase("1.1"), ActorPhase::restarting);
   EXPECT_TRUE(core_.placement().waits(parse_actor_id("1.1")));
 }
 
@@ -163,16 +163,16 @@ TEST_F(DanglingRecords, AProcessOfAnotherActorIsALostProcess) {
 TEST_F(DanglingRecords, AnUnknownOwnerEndsTheActor) {
   change_spec("1.2", [](ActorSpec& spec) { spec.owner = parse_actor_id("5.9"); });
   EXPECT_EQ(restart(), "1.2: its owner 5.9 is not known; it has ended\n");
-  EXPECT_EQ(phase("1.2"), Phase::dead);
+  EXPECT_EQ(phase("1.2"), ActorPhase::dead);
   EXPECT_EQ(cause("1.2"), "its owner 5.9 is not known since the head's restart");
-  EXPECT_EQ(phase("1.1"), Phase::starting);
+  EXPECT_EQ(phase("1.1"), ActorPhase::starting);
 }
 
 TEST_F(DanglingRecords, AnOwnerThatDoesNotRunEndsTheActor) {
   change_spec("1.2", [](ActorSpec& spec) { spec.owner = parse_actor_id("1.1"); });
-  stored("1.1").phase = Phase::restarting;
+  stored("1.1").phase = ActorPhase::restarting;
   EXPECT_EQ(restart(), "1.2: its owner 1.1 does not run; it has ended\n");
-  EXPECT_EQ(phase("1.2"), Phase::dead);
+  EXPECT_EQ(phase("1.2"), ActorPhase::dead);
 }
 
 TEST_F(DanglingRecords, ALeaseOnADeadNodeIsALostProcess) {
@@ -188,7 +188,7 @@ TEST_F(DanglingRecords, WhatALostProcessOwnedEnds) {
   });
   forget_node(1);
   restart();
-  EXPECT_EQ(phase("1.3"), Phase::dead);
+  EXPECT_EQ(phase("1.3"), ActorPhase::dead);
   EXPECT_EQ(cause("1.3"), "its owner 1.1 ended");
 }
 
@@ -196,7 +196,7 @@ TEST_F(DanglingRecords, WhatALostProcessOwnedEnds) {
 TEST_F(DanglingRecords, AnUnknownSpawnerIsNothingToTell) {
   change_spec("1.2", [](ActorSpec& spec) { spec.actor = parse_actor_id("8.1"); });
   EXPECT_EQ(restart(), "");
-  EXPECT_EQ(phase("8.1"), Phase::dead);
+  EXPECT_EQ(phase("8.1"), ActorPhase::dead);
   EXPECT_EQ(cause("8.1"), "process 8, which had spawned it, is not known since the head's restart");
 }
 
@@ -204,7 +204,7 @@ TEST_F(DanglingRecords, OfTwoWithOneNameTheFirstKeepsIt) {
   change_spec("1.1", [](ActorSpec& spec) { spec.name = "x"; });
   EXPECT_EQ(restart(), "1.3: its name x belongs to actor 1.1; it has ended\n");
   EXPECT_EQ(core_.named("x"), parse_actor_id("1.1"));
-  EXPECT_EQ(phase("1.3"), Phase::dead);
+  EXPECT_EQ(phase("1.3"), ActorPhase::dead);
   EXPECT_EQ(cause("1.3"), "its name x belongs to actor 1.1 since the head's restart");
   // Its process ends, and its end does not free the name.
   std::string back = R"(> join n2 cpu=4 pid=8 was=2
@@ -223,9 +223,9 @@ TEST_F(DanglingRecords, ANameGoesToTheOneThatLives) {
   change_spec("1.2", [](ActorSpec& spec) { spec.name = "x"; });
   forget_node(1);
   restart();
-  EXPECT_EQ(phase("1.2"), Phase::dead);
+  EXPECT_EQ(phase("1.2"), ActorPhase::dead);
   EXPECT_EQ(core_.named("x"), parse_actor_id("1.3"));
-  EXPECT_EQ(phase("1.3"), Phase::starting);
+  EXPECT_EQ(phase("1.3"), ActorPhase::starting);
 }
 
 }  // namespace

@@ -81,17 +81,17 @@ TEST(ControlStoreTranscript, ADetachedDurableActorSleepsWithItsCluster) {
   Actions restored;
   EXPECT_TRUE(second.restore(disk.snapshot(), 100'000'000, restored).empty());
   ASSERT_NE(second.actor(parse_actor_id("1.1")), nullptr);
-  EXPECT_EQ(second.actor(parse_actor_id("1.1"))->phase, Phase::restarting);
+  EXPECT_EQ(second.actor(parse_actor_id("1.1"))->phase, ActorPhase::restarting);
   EXPECT_EQ(second.actor(parse_actor_id("1.1"))->restarts, 0u) << "to sleep is no failure";
   for (const char* ended : {"1.2", "1.3"}) {
     const ActorRecord* actor = second.actor(parse_actor_id(ended));
-    EXPECT_TRUE(actor == nullptr || actor->phase == Phase::dead) << ended;
+    EXPECT_TRUE(actor == nullptr || actor->phase == ActorPhase::dead) << ended;
   }
   second.begin_turn(100);
   Actions morning;
   second.apply(script::parse("join n1 cpu=4 pid=2", 100), 100'000'000, morning);
   EXPECT_TRUE(std::any_of(morning.begin(), morning.end(), [](const Action& action) {
-    const auto* place = std::get_if<Place>(&action.what);
+    const auto* place = std::get_if<PlaceActor>(&action.what);
     return place != nullptr && place->incarnation == 2;
   }));
   EXPECT_EQ(second.named("kept"), parse_actor_id("1.1"));

@@ -22,7 +22,7 @@ class LateCommands : public ::testing::Test {
     core_.apply(std::move(event), ++now_, out_);
     EXPECT_EQ(core_.check(), "");
   }
-  Place spawn(int restarts) {
+  PlaceActor spawn(int restarts) {
     auto spec = std::make_shared<ActorSpec>();
     spec->actor = actor_of({1}, ++spawned_);
     spec->class_name = "Counter";
@@ -31,7 +31,7 @@ class LateCommands : public ::testing::Test {
     spec->resources.set_units("cpu", 10'000);
     out_.clear();
     apply(Spawn{3, {1}, {spec}});
-    return last<Place>();
+    return last<PlaceActor>();
   }
   template <class T>
   T last() const {
@@ -51,15 +51,15 @@ class LateCommands : public ::testing::Test {
 
 // The command waits for its batch while its process ends: it must not be given any more.
 TEST_F(LateCommands, APlacementOfAProcessThatEndedIsNotWanted) {
-  Place place = spawn(1);
+  PlaceActor place = spawn(1);
   EXPECT_TRUE(core_.wants(place));
   apply(ProcessEnded{{1}, place.process, nullptr});
   EXPECT_FALSE(core_.wants(place));
-  EXPECT_TRUE(core_.wants(last<Place>()));
+  EXPECT_TRUE(core_.wants(last<PlaceActor>()));
 }
 
 TEST_F(LateCommands, APlacementOfAKilledActorIsNotWanted) {
-  Place place = spawn(0);
+  PlaceActor place = spawn(0);
   apply(Kill{4, place.spec->actor, true});
   EXPECT_FALSE(core_.wants(place));
 }
@@ -67,9 +67,9 @@ TEST_F(LateCommands, APlacementOfAKilledActorIsNotWanted) {
 // The answer to a placement was lost: the actor may run, so its resources are not free before it was
 // destroyed.
 TEST_F(LateCommands, AnActorThatMayRunKeepsItsResources) {
-  Place place = spawn(0);
+  PlaceActor place = spawn(0);
   apply(ActorFailed{{1}, place.spec->actor, 1, nullptr, true});
-  EXPECT_EQ(core_.actor(place.spec->actor)->phase, Phase::dead);
+  EXPECT_EQ(core_.actor(place.spec->actor)->phase, ActorPhase::dead);
   EXPECT_EQ(free_cpu(), 30'000);
   EXPECT_EQ(last<Destroy>().actor, place.spec->actor);
   apply(ActorDestroyed{{1}, place.spec->actor, 1});
@@ -77,7 +77,7 @@ TEST_F(LateCommands, AnActorThatMayRunKeepsItsResources) {
 }
 
 TEST_F(LateCommands, ALightActorThatFailedIsGone) {
-  Place place = spawn(0);
+  PlaceActor place = spawn(0);
   apply(ActorFailed{{1}, place.spec->actor, 1, nullptr});
   EXPECT_EQ(free_cpu(), 40'000);
 }
@@ -93,7 +93,7 @@ TEST(Restore, WritesWhatItDrops) {
   snapshot.jobs.push_back({job, {1}, false, 0, 0, ""});
   auto spec = std::make_shared<ActorSpec>();
   spec->actor = actor_of({1}, 1);
-  StoredActor actor{spec, {1}, 1, Phase::dead, {1}, {2}, {}, 0, nullptr};
+  StoredActor actor{spec, {1}, 1, ActorPhase::dead, {1}, {2}, {}, 0, nullptr};
   snapshot.actors.push_back(actor);
   ControlStore core;
   Actions out;
@@ -122,13 +122,13 @@ TEST(RestartedHead, ClaimsNoLeaseThatWasGivenBack) {
     disk.write(core, out);
   }
   const ActorId second = actor_of({1}, 2);
-  ASSERT_EQ(core.actor(second)->phase, Phase::starting);
+  ASSERT_EQ(core.actor(second)->phase, ActorPhase::starting);
   ControlStore next;
   Actions out;
   next.begin_turn(1);
   EXPECT_TRUE(next.restore(disk.snapshot(), 0, out).empty());
   EXPECT_EQ(next.check(), "");
-  EXPECT_EQ(next.actor(second)->phase, Phase::starting);
+  EXPECT_EQ(next.actor(second)->phase, ActorPhase::starting);
   EXPECT_EQ(next.actor(second)->node, NodeId{1});
 }
 

@@ -52,8 +52,8 @@ class History {
     for (int node = 1; node <= 400; ++node) apply(NodeLost{{static_cast<std::uint64_t>(node)}, "end"});
     now_ += 1'000'000;
     apply(Tick{});
-    ASSERT_EQ(core_->count(Phase::pending) + core_->count(Phase::starting) + core_->count(Phase::alive) +
-                  core_->count(Phase::restarting),
+    ASSERT_EQ(core_->count(ActorPhase::pending) + core_->count(ActorPhase::starting) +
+                  core_->count(ActorPhase::alive) + core_->count(ActorPhase::restarting),
               0u);
     ASSERT_LE(core_->actors().size(), 20u);
     ASSERT_LE(core_->jobs().size(), 3u);
@@ -87,7 +87,7 @@ class History {
         ++reached_.warned;
         warned_.push_back(warn->process);
       }
-      if (const auto* place = std::get_if<Place>(&action.what)) {
+      if (const auto* place = std::get_if<PlaceActor>(&action.what)) {
         reached_.seated += place->spec->seat.gang && !place->spec->seat.elsewhere;
         ASSERT_TRUE(damaging_ || place->incarnation >= newest_[place->spec->actor])
             << "an incarnation came twice";
@@ -95,9 +95,9 @@ class History {
         places_.push_back(*place);
       }
       if (const auto* notify = std::get_if<Notify>(&action.what)) {
-        reached_.alive += notify->state.phase == Phase::alive;
-        reached_.restarting += notify->state.phase == Phase::restarting;
-        reached_.dead += notify->state.phase == Phase::dead;
+        reached_.alive += notify->state.phase == ActorPhase::alive;
+        reached_.restarting += notify->state.phase == ActorPhase::restarting;
+        reached_.dead += notify->state.phase == ActorPhase::dead;
         reached_.infeasible += notify->state.infeasible;
       }
       if (const auto* destroy = std::get_if<Destroy>(&action.what)) {
@@ -192,19 +192,19 @@ class History {
 
   ProcessId some_session() {
     if (!places_.empty() && pick(2)) {
-      const Place& place = places_[pick(places_.size())];
+      const PlaceActor& place = places_[pick(places_.size())];
       return place.process;
     }
     return sessions_.empty() ? ProcessId{1} : sessions_[pick(sessions_.size())];
   }
 
   Event draw() {
-    Place none{{1}, std::make_shared<ActorSpec>(), 1, {1}, {1}, {}};
+    PlaceActor none{{1}, std::make_shared<ActorSpec>(), 1, {1}, {1}, {}};
     bool old = pick(8) == 0;
     auto recent = [&](const auto& all) {
       return all[old ? pick(all.size()) : all.size() - 1 - pick(std::min<std::size_t>(all.size(), 12))];
     };
-    Place place = places_.empty() ? none : recent(places_);
+    PlaceActor place = places_.empty() ? none : recent(places_);
     ActorId actor = place.spec->actor;
     switch (pick(27)) {
       case 0:
@@ -300,7 +300,7 @@ class History {
   std::map<GangId, std::uint32_t> epochs_;
   std::map<ProcessId, std::uint64_t> next_;
   std::map<ActorId, std::uint32_t> newest_;
-  std::vector<Place> places_;
+  std::vector<PlaceActor> places_;
   std::vector<Destroy> destroys_;
   std::vector<EndJob> ends_;
 };

@@ -35,7 +35,7 @@ class RestartHistories : public ::testing::Test {
     apply(alive_at, "tick");
     std::string node = std::to_string(actor().node.value);
     std::string incarnation = "1.1#" + std::to_string(actor().incarnation);
-    ASSERT_EQ(actor().phase, Phase::starting) << "at " << alive_at;
+    ASSERT_EQ(actor().phase, ActorPhase::starting) << "at " << alive_at;
     apply(alive_at, "alive " + node + " " + incarnation + " " + std::to_string(actor().process.value));
     apply(failed_at, "failed " + node + " " + incarnation);
   }
@@ -53,7 +53,7 @@ TEST_F(RestartHistories, AThirdFailureWithinTheWindowIsTheLast) {
   fail(3'000, 4'000);
   restart_head(20'000);
   fail(21'000, 61'999);
-  EXPECT_EQ(actor().phase, Phase::dead);
+  EXPECT_EQ(actor().phase, ActorPhase::dead);
 }
 
 TEST_F(RestartHistories, AThirdFailureAfterTheWindowIsNot) {
@@ -62,10 +62,10 @@ TEST_F(RestartHistories, AThirdFailureAfterTheWindowIsNot) {
   fail(3'000, 4'000);
   restart_head(20'000);
   fail(21'000, 62'000);
-  EXPECT_NE(actor().phase, Phase::dead);
+  EXPECT_NE(actor().phase, ActorPhase::dead);
   // The second and the third fill it.
   fail(63'000, 63'500);
-  EXPECT_EQ(actor().phase, Phase::dead);
+  EXPECT_EQ(actor().phase, ActorPhase::dead);
 }
 
 // What seems to lie ahead counts as if it were now: neither forgotten, nor held against it for ever.
@@ -82,7 +82,7 @@ TEST_F(RestartHistories, AClockThatWentBackKeepsTheWindow) {
     fail(ahead + 3'000, ahead + 4'000);
     restart_head(5'000);
     fail(6'000, last);
-    EXPECT_EQ(actor().phase == Phase::dead, last == 64'999);
+    EXPECT_EQ(actor().phase == ActorPhase::dead, last == 64'999);
   }
 }
 
@@ -93,12 +93,12 @@ TEST_F(RestartHistories, TheBackOffGoesOnDoubling) {
   fail(1'100, 1'100);  // at 1'300
   fail(1'300, 1'300);  // at 1'700
   restart_head(1'500);
-  EXPECT_EQ(actor().phase, Phase::restarting);  // not at once
+  EXPECT_EQ(actor().phase, ActorPhase::restarting);  // not at once
   EXPECT_EQ(core_->wake_at(), Time{1'700});
   fail(1'700, 1'700);
   EXPECT_EQ(actor().wake_at, Time{2'500});
   restart_head(3'000);  // long past
-  EXPECT_EQ(actor().phase, Phase::starting);
+  EXPECT_EQ(actor().phase, ActorPhase::starting);
 }
 
 // When an actor came alive is not written; that it has not failed for long is.
@@ -108,11 +108,11 @@ TEST_F(RestartHistories, OneThatWasSteadyBeginsAnew) {
   fail(1'000, 1'000);
   fail(1'100, 1'100);
   apply(1'300, "tick");
-  ASSERT_EQ(actor().phase, Phase::starting);
+  ASSERT_EQ(actor().phase, ActorPhase::starting);
   restart_head(40'000);
   fail(41'000, 42'000);
   EXPECT_EQ(actor().history.strikes, 1u);
-  EXPECT_EQ(actor().phase, Phase::starting);
+  EXPECT_EQ(actor().phase, ActorPhase::starting);
 }
 
 TEST_F(RestartHistories, TheNodeWhereItFailedTwiceIsAvoided) {
@@ -120,10 +120,10 @@ TEST_F(RestartHistories, TheNodeWhereItFailedTwiceIsAvoided) {
   fail(1'000, 1'000);
   fail(1'000, 1'000);
   restart_head(1'050);
-  EXPECT_EQ(actor().phase, Phase::restarting);
+  EXPECT_EQ(actor().phase, ActorPhase::restarting);
   apply(1'060, "join n2 cpu=1 pid=8");
   apply(1'100, "tick");
-  ASSERT_EQ(actor().phase, Phase::starting);
+  ASSERT_EQ(actor().phase, ActorPhase::starting);
   EXPECT_EQ(core_->node(actor().node)->info.name, "n2");
 }
 

@@ -66,7 +66,7 @@ TEST(TakeOver, AProgramThatHasEndedMeanwhileIsStillTheHeir) {
 )");
   EXPECT_EQ(text.find("BROKEN"), text.npos) << text;
   EXPECT_EQ(core.actor(parse_actor_id("1.1"))->job.value, 2u) << text;
-  EXPECT_EQ(core.actor(parse_actor_id("1.1"))->phase, Phase::alive) << text;
+  EXPECT_EQ(core.actor(parse_actor_id("1.1"))->phase, ActorPhase::alive) << text;
 }
 
 // A function waits for an actor that needs the only CPU.
@@ -83,13 +83,14 @@ TEST(Lending, WhoWaitsLeavesItsCpuToOthers) {
 > spawn 1: 1.2 cpu=1
 )");
   EXPECT_EQ(text.find("BROKEN"), text.npos) << text;
-  EXPECT_EQ(core.actor(parse_actor_id("2.1"))->phase, Phase::alive) << "it runs on the lent one";
-  EXPECT_EQ(core.actor(parse_actor_id("1.2"))->phase, Phase::pending) << "the node is short of one";
+  EXPECT_EQ(core.actor(parse_actor_id("2.1"))->phase, ActorPhase::alive) << "it runs on the lent one";
+  EXPECT_EQ(core.actor(parse_actor_id("1.2"))->phase, ActorPhase::pending) << "the node is short of one";
   text = script::run(core, R"(> failed 1 2.1#1
 > destroyed 1 2.1#1
 )");
   EXPECT_EQ(text.find("BROKEN"), text.npos) << text;
-  EXPECT_EQ(core.actor(parse_actor_id("1.2"))->phase, Phase::pending) << "the first one has its own back";
+  EXPECT_EQ(core.actor(parse_actor_id("1.2"))->phase, ActorPhase::pending)
+      << "the first one has its own back";
 }
 
 TEST(Turns, AreGivenToWhoHasLess) {
@@ -109,7 +110,7 @@ TEST(Turns, AreGivenToWhoHasLess) {
 > destroyed 1 1.4#1
 > spawn 5: 5.2 cpu=1
 )");
-  EXPECT_EQ(core.actor(parse_actor_id("5.1"))->phase, Phase::starting);
+  EXPECT_EQ(core.actor(parse_actor_id("5.1"))->phase, ActorPhase::starting);
   EXPECT_FALSE(core.should_give_way({1})) << "two and one is fair";
 }
 

@@ -150,7 +150,7 @@ TEST_F(HeadServerTest, AJobEndsWithItsDriversConnection) {
   EXPECT_EQ(node->log.calls.back(), "endJob 1");
   settle();
   EXPECT_EQ(head_->core().placement().live(node->id), 0u);
-  EXPECT_EQ(head_->core().count(Phase::dead), 2u);
+  EXPECT_EQ(head_->core().count(ActorPhase::dead), 2u);
 }
 
 // Its nodes and programs then look whether another one has taken over.
@@ -400,7 +400,7 @@ TEST_F(HeadServerTest, AdminSeesKillsAndEndsEverything) {
   console.shutdownRequest().send().wait(scope_);
   end.wait(scope_);
   EXPECT_EQ(node->log.calls.back(), "shutdown");
-  EXPECT_EQ(head_->core().count(Phase::dead), 3u);
+  EXPECT_EQ(head_->core().count(ActorPhase::dead), 3u);
 }
 
 TEST_F(HeadServerTest, EndsEverythingWhenTheStoreIsBack) {

@@ -29,7 +29,7 @@ class JobBeginsAnewTest : public ClusterTest {
     ASSERT_EQ(node_->log.calls.back(), "endJob " + to_string(job_));
     calls_ = node_->log.calls.size();
     kill(actor_of(other_->process, 1));
-    ASSERT_EQ(head_->core().actor(detached_)->phase, Phase::starting);
+    ASSERT_EQ(head_->core().actor(detached_)->phase, ActorPhase::starting);
   }
   void kill(ActorId actor) {
     auto kill = other_->hold().killRequest();
@@ -59,7 +59,7 @@ TEST_F(JobBeginsAnewTest, WhenItHasEndedThere) {
   ASSERT_EQ(node_->log.calls.size(), calls_ + 3);  // the other job's actor was destroyed
   EXPECT_EQ(node_->log.calls[calls_ + 1], "startJob " + to_string(job_));
   EXPECT_EQ(node_->log.calls[calls_ + 2], "place " + to_string(detached_));
-  EXPECT_EQ(head_->core().actor(detached_)->phase, Phase::starting);
+  EXPECT_EQ(head_->core().actor(detached_)->phase, ActorPhase::starting);
   EXPECT_EQ(head_->core().check(), "");
 }
 

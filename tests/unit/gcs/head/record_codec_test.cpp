@@ -74,7 +74,7 @@ TEST(RecordCodec, TheHistoryGoesWithTheActorsLife) {
   ControlStore core;
   script::run(core, kFailedTwice);
   script::run(core, "> at 1700000001000\n> kill 1.1\n");
-  ASSERT_EQ(core.actor(kActor)->phase, Phase::dead);
+  ASSERT_EQ(core.actor(kActor)->phase, ActorPhase::dead);
   EXPECT_EQ(reread(core).history, RestartHistory());
 }
 

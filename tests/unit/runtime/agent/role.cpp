@@ -44,7 +44,7 @@ class FakeClient final : public wire::JobClient::Server {};
 [[noreturn]] void serve(const WorkerStart& start) {
   ControlLoop loop;
   RpcConnection agent(kj::heap<SocketStream>(loop, UniqueFd(start.channel_fd)));
-  auto host = agent.bootstrap().castAs<wire::WorkerHost>();
+  auto host = agent.bootstrap().castAs<wire::WorkersAgent>();
   auto placed = [&](wire::Placement::Reader one) {
     auto request = host.reportRequest();
     auto event = request.initEvents(1)[0];

@@ -9,14 +9,14 @@
 
 #include "core/base/clock.h"
 #include "core/os/fd.h"
-#include "runtime/group/peer_sockets.h"
+#include "runtime/group/rank_dialer.h"
 #include "tests/unit/runtime/group/world.h"
 
 namespace troupe::test {
 namespace {
 
 TEST(Descriptors, AWokenRankLooksOnceAndSleepsAgain) {
-  PeerSockets sockets(0, 2, "127.0.0.1", test_token());
+  RankDialer sockets(0, 2, "127.0.0.1", test_token());
   ASSERT_TRUE(sockets.listen());
   UniqueFd wake(::eventfd(1, EFD_NONBLOCK | EFD_CLOEXEC));
   std::int64_t until = steady_ns() + 200'000'000;

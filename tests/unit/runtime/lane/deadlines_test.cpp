@@ -19,7 +19,7 @@ namespace {
 class NoDirectory final : public Directory {
  public:
   void resolve(ActorId, std::uint32_t, Lane&) override {}
-  void connect(std::shared_ptr<const Place>, Lane&) override {}
+  void connect(std::shared_ptr<const Endpoint>, Lane&) override {}
   ProcessId self() const override { return {1}; }
   Lane* lane_at(std::uint16_t) override { return nullptr; }
 };

@@ -172,7 +172,7 @@ class Nodes {
   }
   Words& way(NodeId from, NodeId to) { return between_[{from, to}]; }
 
-  // As PeerServant: a question about what may still come waits; others pass it.
+  // As OtherStoreServant: a question about what may still come waits; others pass it.
   void borrow(NodeId from, ObjectId id, Transit transit) {
     if (core(id.node).may_come(id))
       return way(from, id.node).push_back([this, from, id, transit] { borrow(from, id, transit); });

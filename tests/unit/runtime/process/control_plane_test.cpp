@@ -72,7 +72,7 @@ class ControlPlaneTest : public ::testing::Test {
     LinkIdentity self;
     self.process = {7};
     Participant::Outside outside;
-    outside.connect = [this](const Place& place, const LinkIdentity&,
+    outside.connect = [this](const Endpoint& place, const LinkIdentity&,
                              Lane&) -> kj::Promise<kj::Own<OpenedLink>> {
       connects_.push_back(place.process);
       return kj::NEVER_DONE;
@@ -104,9 +104,9 @@ class ControlPlaneTest : public ::testing::Test {
     state.setActor(actor.value);
     state.setIncarnation(1);
     state.setPhase(wire::ActorPhase::ALIVE);
-    Place place;
+    Endpoint place;
     place.process = {9};
-    write_place(state.initEndpoint(), place);
+    write_endpoint(state.initEndpoint(), place);
     loop_.spawn("news", request.send().ignoreResult());
     loop_.settle();
   }

@@ -24,8 +24,8 @@ struct Host final : ObjectHost {
         static_cast<std::byte*>(::mmap(nullptr, kSize, PROT_READ | PROT_WRITE, MAP_SHARED, arena.get(), 0));
   }
   ~Host() { ::munmap(bytes, kSize); }
-  Place place() {
-    Place made;
+  Region place() {
+    Region made;
     made.bytes = bytes;
     made.size = kSize;
     made.arena = arena.get();
@@ -33,19 +33,19 @@ struct Host final : ObjectHost {
   }
 
   NodeId node() const override { return id; }
-  kj::Promise<Place> reserve(const ObjectId&, std::uint64_t size) override {
+  kj::Promise<Region> reserve(const ObjectId&, std::uint64_t size) override {
     EXPECT_EQ(size, kSize);
     ++reserved;
     return place();
   }
   void sealed(const ObjectId&) override { whole = true; }
   void aborted(const ObjectId&, const Error& why) override { failure = why; }
-  kj::Promise<std::optional<Place>> pin_copy(const ObjectId&) override {
-    if (!whole) return std::optional<Place>();
-    Place pinned = place();
+  kj::Promise<std::optional<Region>> pin_copy(const ObjectId&) override {
+    if (!whole) return std::optional<Region>();
+    Region pinned = place();
     ++pins;
     pinned.pin = std::shared_ptr<void>(nullptr, [this](void*) { --pins; });
-    return std::optional<Place>(std::move(pinned));
+    return std::optional<Region>(std::move(pinned));
   }
   std::optional<std::uint64_t> size_of(const ObjectId& object) const override {
     if (object == kObject && id == kObject.node && whole) return kSize;

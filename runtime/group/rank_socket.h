@@ -1,4 +1,4 @@
-// SocketPeer: one connection of a SocketMesh, and the messages that are under way on it.
+// RankSocket: one connection of a SocketMesh, and the messages that are under way on it.
 //
 // A message is a header (tag, size) and bytes, from the sender's memory and into the receiver's. Those of one
 // connection arrive in the order in which both sides name them; what nobody waits for yet stays in the
@@ -19,7 +19,7 @@
 
 namespace troupe {
 
-class SocketPeer {
+class RankSocket {
  public:
   using Transfers = OpenMesh::Transfers;
   struct Header {
@@ -38,7 +38,7 @@ class SocketPeer {
     std::size_t room;
   };
 
-  SocketPeer();
+  RankSocket();
 
   // Whether anything moved.
   bool write();

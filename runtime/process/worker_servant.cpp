@@ -1,4 +1,4 @@
-#include "runtime/process/worker_host.h"
+#include "runtime/process/worker_servant.h"
 
 #include <cstdio>
 #include <iostream>
@@ -14,7 +14,7 @@
 namespace troupe {
 
 // An actor on its way to its lane.
-struct WorkerHost::Making {
+struct WorkerServant::Making {
   std::uint16_t lane;
   const ClassTable& table;
   ActorIdentity identity;
@@ -39,9 +39,9 @@ struct WorkerHost::Making {
   }
 };
 
-class WorkerHost::Server final : public wire::Worker::Server {
+class WorkerServant::Server final : public wire::Worker::Server {
  public:
-  explicit Server(WorkerHost& host) : host_(host) {}
+  explicit Server(WorkerServant& host) : host_(host) {}
   kj::Promise<void> place(PlaceContext context) override {
     for (auto placement : context.getParams().getPlacements()) host_.place(placement);
     return kj::READY_NOW;
@@ -66,10 +66,10 @@ class WorkerHost::Server final : public wire::Worker::Server {
   }
 
  private:
-  WorkerHost& host_;
+  WorkerServant& host_;
 };
 
-WorkerHost::WorkerHost(Executor& loop, Participant& participant, const WorkerStart& start)
+WorkerServant::WorkerServant(Executor& loop, Participant& participant, const WorkerStart& start)
     : loop_(loop),
       plane_(participant.plane()),
       supervisor_(participant.supervisor()),
@@ -79,16 +79,16 @@ WorkerHost::WorkerHost(Executor& loop, Participant& participant, const WorkerSta
   participant.host_on(this);
 }
 
-WorkerHost::~WorkerHost() noexcept(false) = default;
+WorkerServant::~WorkerServant() noexcept(false) = default;
 
-void WorkerHost::start(Place place, wire::WorkerHost::Client agent,
-                       std::function<void(const std::string& why)> give_up) {
+void WorkerServant::start(Endpoint place, wire::WorkersAgent::Client agent,
+                          std::function<void(const std::string& why)> give_up) {
   place_ = std::move(place);
   give_up_ = std::move(give_up);
   auto request = agent.registerRequest();
   request.setWorker(kj::heap<Server>(*this));
   request.setClient(plane_.client());
-  write_place(request.initEndpoint(), place_);
+  write_endpoint(request.initEndpoint(), place_);
   request.setFingerprint(plane_.self().fingerprint);
   plane_.session_lost();  // until the node gives one
   loop_.spawn("registering",
@@ -98,14 +98,14 @@ void WorkerHost::start(Place place, wire::WorkerHost::Client agent,
   host_ = kj::mv(agent);
 }
 
-void WorkerHost::node_lost(NodeId lost) {
+void WorkerServant::node_lost(NodeId lost) {
   if (lost.value != start_.node) return;
   give_up_("the head has declared node " + start_.node_name + " lost, on which this worker runs");
 }
 
 // ---- actors ----
 
-void WorkerHost::place(wire::Placement::Reader placement) {
+void WorkerServant::place(wire::Placement::Reader placement) {
   auto spec = placement.getSpec();
   ActorIdentity identity;
   identity.id = {spec.getActor()};
@@ -155,10 +155,11 @@ void WorkerHost::place(wire::Placement::Reader placement) {
 }
 
 // Constructors are user code and may block: they run in their turn on the lane, not among the tasks.
-void WorkerHost::make(std::shared_ptr<Making> making) {
+void WorkerServant::make(std::shared_ptr<Making> making) {
   class Construct final : public Runnable {
    public:
-    Construct(WorkerHost& host, std::shared_ptr<Making> making) : host_(host), making_(std::move(making)) {}
+    Construct(WorkerServant& host, std::shared_ptr<Making> making)
+        : host_(host), making_(std::move(making)) {}
     void run() override {
       Lane& here = *Lane::current();
       ActorId id = making_->identity.id;
@@ -189,25 +190,25 @@ void WorkerHost::make(std::shared_ptr<Making> making) {
       });
     }
 
-    WorkerHost& host_;
+    WorkerServant& host_;
     std::shared_ptr<Making> making_;
   };
   Lane& lane = *lanes_[making->lane];
   lane.post_function([this, &lane, making] { lane.schedule(new Construct(*this, making)); });
 }
 
-void WorkerHost::lose(ActorId actor, std::uint32_t incarnation, const Error& why) {
+void WorkerServant::lose(ActorId actor, std::uint32_t incarnation, const Error& why) {
   if (!hosts(actor, incarnation)) return;
   destroy(actor, incarnation);
   report_failed(actor, incarnation, why);
 }
 
-bool WorkerHost::hosts(ActorId actor, std::uint32_t incarnation) const {
+bool WorkerServant::hosts(ActorId actor, std::uint32_t incarnation) const {
   auto at = hosted_.find(actor);
   return at != hosted_.end() && at->second.incarnation == incarnation;
 }
 
-void WorkerHost::destroy(ActorId actor, std::uint32_t incarnation, std::shared_ptr<Farewell::Part> part) {
+void WorkerServant::destroy(ActorId actor, std::uint32_t incarnation, std::shared_ptr<Farewell::Part> part) {
   opening_.erase({actor, incarnation});
   if (!hosts(actor, incarnation)) return;
   auto at = hosted_.find(actor);
@@ -245,7 +246,7 @@ void WorkerHost::destroy(ActorId actor, std::uint32_t incarnation, std::shared_p
 }
 
 // The process is killed next: what its actors have written must not lie in its buffers then.
-kj::Promise<void> WorkerHost::end_all() {
+kj::Promise<void> WorkerServant::end_all() {
   auto farewell = std::make_shared<Farewell>(loop_);
   std::vector<std::pair<ActorId, std::uint32_t>> all;
   for (auto& [actor, hosted] : hosted_) all.emplace_back(actor, hosted.incarnation);
@@ -258,12 +259,12 @@ kj::Promise<void> WorkerHost::end_all() {
   });
 }
 
-Lane* WorkerHost::lane_of(ActorId actor) const {
+Lane* WorkerServant::lane_of(ActorId actor) const {
   auto at = hosted_.find(actor);
   return at == hosted_.end() ? nullptr : lanes_[at->second.lane].get();
 }
 
-void WorkerHost::fail(ActorId actor, const Error& why) {
+void WorkerServant::fail(ActorId actor, const Error& why) {
   auto at = hosted_.find(actor);
   if (at == hosted_.end()) return;
   std::uint32_t incarnation = at->second.incarnation;
@@ -273,13 +274,13 @@ void WorkerHost::fail(ActorId actor, const Error& why) {
 
 // ---- reports ----
 
-void WorkerHost::report_alive(ActorId actor, std::uint32_t incarnation, std::uint16_t lane) {
+void WorkerServant::report_alive(ActorId actor, std::uint32_t incarnation, std::uint16_t lane) {
   if (!hosts(actor, incarnation)) return;
   reports_.push_back({actor, incarnation, lane, nullptr});
   report_later();
 }
 
-void WorkerHost::report_failed(ActorId actor, std::uint32_t incarnation, const Error& error) {
+void WorkerServant::report_failed(ActorId actor, std::uint32_t incarnation, const Error& error) {
   if (hosts(actor, incarnation)) {
     hosted_.erase(actor);
     supervisor_.owner_ended(actor);
@@ -288,7 +289,7 @@ void WorkerHost::report_failed(ActorId actor, std::uint32_t incarnation, const E
   report_later();
 }
 
-void WorkerHost::report_later() {
+void WorkerServant::report_later() {
   if (report_posted_) return;
   report_posted_ = true;
   loop_.post([this] {
@@ -297,7 +298,7 @@ void WorkerHost::report_later() {
   });
 }
 
-void WorkerHost::send_reports() {
+void WorkerServant::send_reports() {
   auto reports = std::move(reports_);
   reports_.clear();
   KJ_IF_MAYBE (host, host_) {
@@ -315,14 +316,14 @@ void WorkerHost::send_reports() {
         alive.initOf().setActor(report.actor.value);
         alive.getOf().setIncarnation(report.incarnation);
         place_.lane = report.lane;
-        write_place(alive.initEndpoint(), place_);
+        write_endpoint(alive.initEndpoint(), place_);
       }
     }
     loop_.spawn("report to the node", call.send().ignoreResult());
   }
 }
 
-void WorkerHost::take_link(std::uint16_t lane, std::unique_ptr<Link> link) {
+void WorkerServant::take_link(std::uint16_t lane, std::unique_ptr<Link> link) {
   auto shared = std::make_shared<std::unique_ptr<Link>>(std::move(link));
   Lane& target = *lanes_[lane];
   target.post_function([&target, shared] { target.add_peer(Peer::serving(target, std::move(*shared))); });

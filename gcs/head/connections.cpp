@@ -1,4 +1,4 @@
-#include "gcs/head/peer_table.h"
+#include "gcs/head/connections.h"
 
 #include <utility>
 #include <vector>
@@ -10,7 +10,7 @@
 namespace troupe::gcs {
 
 // A node is dead when it was silent for too long. Time in which the head itself did not run does not count.
-kj::Promise<void> PeerTable::watch_nodes() {
+kj::Promise<void> Connections::watch_nodes() {
   kj::TimePoint before = head_.timer().now();
   kj::Duration step = head_.options().heartbeat_timeout / 10;
   return head_.timer().afterDelay(step).then([this, before, step]() -> kj::Promise<void> {
@@ -26,7 +26,7 @@ kj::Promise<void> PeerTable::watch_nodes() {
       return head_.turns().nothing_waits() && (record == nullptr || record->phase == NodePhase::dead);
     });
     for (NodeId id : silent) {
-      const NodePeer* peer = node(id);
+      const NodeOutbox* peer = node(id);
       if (peer == nullptr) continue;
       node_gone(id, peer,
                 "no heartbeat for " + std::to_string(peer->silence.patience() / kj::MILLISECONDS) + " ms");
@@ -35,26 +35,26 @@ kj::Promise<void> PeerTable::watch_nodes() {
   });
 }
 
-void PeerTable::flush() {
+void Connections::flush() {
   for (NodeId id : std::exchange(nodes_to_flush_, {})) {
-    if (NodePeer* peer = node(id)) peer->flush();
+    if (NodeOutbox* peer = node(id)) peer->flush();
   }
   for (NodeId id : std::exchange(nodes_to_drop_, {})) nodes_.erase(id);
   for (ProcessId id : std::exchange(clients_to_flush_, {})) {
-    if (ClientPeer* peer = client(id)) peer->flush();
+    if (ClientOutbox* peer = client(id)) peer->flush();
   }
 }
 
-void PeerTable::forget_all() {
+void Connections::forget_all() {
   nodes_.clear();
   clients_.clear();
 }
 
-void PeerTable::add_node(NodeId id, wire::Agent::Client agent) {
-  nodes_[id] = std::make_unique<NodePeer>(head_, id, kj::mv(agent));
+void Connections::add_node(NodeId id, wire::Agent::Client agent) {
+  nodes_[id] = std::make_unique<NodeOutbox>(head_, id, kj::mv(agent));
 }
 
-void PeerTable::node_gone(NodeId id, const NodePeer* peer, const std::string& reason) {
+void Connections::node_gone(NodeId id, const NodeOutbox* peer, const std::string& reason) {
   if (head_.closed() || peer == nullptr || node(id) != peer) return;
   nodes_to_drop_.insert(id);  // at the end of the turn: its own callbacks may be running
   head_.apply_later(NodeLost{id, reason});
@@ -63,10 +63,10 @@ void PeerTable::node_gone(NodeId id, const NodePeer* peer, const std::string& re
   if (head_.sure()) tell_loss(id);
 }
 
-void PeerTable::seen(NodeId id) {
+void Connections::seen(NodeId id) {
   // It is about to be told to end. Told that it is lost, it would join anew, and miss that.
   if (head_.core().ending()) return;
-  NodePeer* peer = node(id);
+  NodeOutbox* peer = node(id);
   const NodeRecord* record = head_.core().node(id);
   if (peer != nullptr && record != nullptr && record->phase == NodePhase::alive) {
     peer->silence.heard(head_.timer().now());
@@ -79,38 +79,38 @@ void PeerTable::seen(NodeId id) {
       ErrorKind::not_found, "node " + to_string(id) + " was declared lost; end its workers and join again")));
 }
 
-NodePeer* PeerTable::node(NodeId id) {
+NodeOutbox* Connections::node(NodeId id) {
   auto at = nodes_.find(id);
   return at == nodes_.end() ? nullptr : at->second.get();
 }
 
-NodePeer* PeerTable::command(NodeId id) {
-  NodePeer* peer = node(id);
+NodeOutbox* Connections::command(NodeId id) {
+  NodeOutbox* peer = node(id);
   if (peer != nullptr) nodes_to_flush_.insert(id);
   return peer;
 }
 
-void PeerTable::shut_down(NodeId id, const std::string& reason) {
+void Connections::shut_down(NodeId id, const std::string& reason) {
   nodes_to_drop_.insert(id);
-  if (NodePeer* peer = command(id)) farewells_.add(peer->shut_down(reason));
+  if (NodeOutbox* peer = command(id)) farewells_.add(peer->shut_down(reason));
 }
 
-void PeerTable::shut_down_all(const std::string& reason) {
+void Connections::shut_down_all(const std::string& reason) {
   for (auto& [id, peer] : nodes_) farewells_.add(peer->shut_down(reason));
 }
 
-kj::Promise<void> PeerTable::farewells() { return kj::joinPromises(farewells_.releaseAsArray()); }
+kj::Promise<void> Connections::farewells() { return kj::joinPromises(farewells_.releaseAsArray()); }
 
-std::uint64_t PeerTable::add_client(ProcessId process, wire::JobClient::Client client) {
+std::uint64_t Connections::add_client(ProcessId process, wire::JobClient::Client client) {
   std::uint64_t generation = ++last_generation_;
-  clients_[process] = std::make_unique<ClientPeer>(head_, process, generation, kj::mv(client));
+  clients_[process] = std::make_unique<ClientOutbox>(head_, process, generation, kj::mv(client));
   return generation;
 }
 
 // Called when a session's server is destroyed, so nothing may be torn down here.
-void PeerTable::client_gone(ProcessId process, std::uint64_t generation) {
+void Connections::client_gone(ProcessId process, std::uint64_t generation) {
   if (head_.closed()) return;
-  ClientPeer* peer = client(process);
+  ClientOutbox* peer = client(process);
   if (peer == nullptr || peer->generation() != generation) return;
   head_.apply_later(SessionClosed{process});
   bool is_in_order = head_.observer() == nullptr || head_.observer()->session_gone(process);
@@ -119,27 +119,27 @@ void PeerTable::client_gone(ProcessId process, std::uint64_t generation) {
       head_.apply_later(JobEnd{0, id, is_in_order ? kDriverEnded : kDriverCrashed});
   }
   head_.background(kj::evalLater([this, process, generation] {
-    ClientPeer* still = client(process);
+    ClientOutbox* still = client(process);
     if (still != nullptr && still->generation() == generation) clients_.erase(process);
   }));
 }
 
-ClientPeer* PeerTable::client(ProcessId process) {
+ClientOutbox* Connections::client(ProcessId process) {
   auto at = clients_.find(process);
   return at == clients_.end() ? nullptr : at->second.get();
 }
 
-void PeerTable::flush_client(ProcessId process) {
+void Connections::flush_client(ProcessId process) {
   clients_to_flush_.insert(process);
   head_.schedule();
 }
 
-void PeerTable::tell_loss(NodeId node) {
+void Connections::tell_loss(NodeId node) {
   for (auto& [process, peer] : clients_) peer->node_lost(node);
 }
 
-void PeerTable::tell(ProcessId process, ActorState state) {
-  ClientPeer* peer = client(process);
+void Connections::tell(ProcessId process, ActorState state) {
+  ClientOutbox* peer = client(process);
   if (peer == nullptr) return;
   peer->changed(std::move(state));
   clients_to_flush_.insert(process);

@@ -1,4 +1,4 @@
-#include "runtime/objects/object_peers.h"
+#include "runtime/objects/other_stores.h"
 
 #include "core/base/fault_point.h"
 #include "core/control/kj_error.h"
@@ -12,12 +12,12 @@ FaultPoint words_lost("objects.words.lose_request");
 
 }  // namespace
 
-ObjectPeers::~ObjectPeers() noexcept(false) {
+OtherStores::~OtherStores() noexcept(false) {
   alive_ = nullptr;
   forget();
 }
 
-void ObjectPeers::forget() {
+void OtherStores::forget() {
   for (auto& [node, way] : ways_) {
     way.peer = nullptr;
     // A turn later: this may run on behalf of that connection.
@@ -28,13 +28,13 @@ void ObjectPeers::forget() {
   ways_.clear();
 }
 
-void ObjectPeers::borrow(NodeId home, const ObjectId& id, const Transit& transit) {
+void OtherStores::borrow(NodeId home, const ObjectId& id, const Transit& transit) {
   say(home, {Word::borrow, id, transit});
 }
-void ObjectPeers::give_back(NodeId home, const ObjectId& id) { say(home, {Word::give, id, {}}); }
-void ObjectPeers::claimed(const Transit& transit) { say(transit.node, {Word::claimed, {}, transit}); }
+void OtherStores::give_back(NodeId home, const ObjectId& id) { say(home, {Word::give, id, {}}); }
+void OtherStores::claimed(const Transit& transit) { say(transit.node, {Word::claimed, {}, transit}); }
 
-void ObjectPeers::say(NodeId to, const Word& word) {
+void OtherStores::say(NodeId to, const Word& word) {
   Way& way = ways_[to];
   way.words.add(word);
   if (way.peer == nullptr) {
@@ -47,20 +47,20 @@ void ObjectPeers::say(NodeId to, const Word& word) {
   });
 }
 
-kj::Maybe<wire::ObjectPeer::Client> ObjectPeers::reach(NodeId home) {
+kj::Maybe<wire::OtherStore::Client> OtherStores::reach(NodeId home) {
   Way& way = ways_[home];
   if (way.peer == nullptr && !way.connecting) connect(home);
   return way.peer;
 }
 
-kj::Promise<wire::ObjectPeer::Client> ObjectPeers::when_reached(NodeId home) {
+kj::Promise<wire::OtherStore::Client> OtherStores::when_reached(NodeId home) {
   KJ_IF_MAYBE (peer, reach(home)) return *peer;
-  auto paf = kj::newPromiseAndFulfiller<wire::ObjectPeer::Client>();
+  auto paf = kj::newPromiseAndFulfiller<wire::OtherStore::Client>();
   ways_[home].wanted.push_back(kj::mv(paf.fulfiller));
   return kj::mv(paf.promise);
 }
 
-void ObjectPeers::connect(NodeId to) {
+void OtherStores::connect(NodeId to) {
   ways_[to].connecting = true;
   std::weak_ptr<int> alive = alive_;
   auto attempt = state_.find_node(to).then(
@@ -88,7 +88,7 @@ void ObjectPeers::connect(NodeId to) {
                   }));
 }
 
-void ObjectPeers::again(NodeId to) {
+void OtherStores::again(NodeId to) {
   if (auto at = ways_.find(to); at != ways_.end()) {
     Error why(ErrorKind::unavailable, "the object store of node " + to_string(to) + " cannot be reached");
     for (auto& one : std::exchange(at->second.wanted, {})) one->reject(kj_exception(why));
@@ -101,7 +101,7 @@ void ObjectPeers::again(NodeId to) {
               }));
 }
 
-void ObjectPeers::connected(NodeId to, kj::Own<RpcConnection> connection) {
+void OtherStores::connected(NodeId to, kj::Own<RpcConnection> connection) {
   auto at = ways_.find(to);
   if (at == ways_.end()) return;
   Way& way = at->second;
@@ -113,7 +113,7 @@ void ObjectPeers::connected(NodeId to, kj::Own<RpcConnection> connection) {
                 if (alive.expired() || ways_.count(to) == 0 || ways_.at(to).number != number) return;
                 broke(to);
               }));
-  way.peer = connection->bootstrap().castAs<wire::ObjectPeer>();
+  way.peer = connection->bootstrap().castAs<wire::OtherStore>();
   way.connection = kj::mv(connection);
   KJ_IF_MAYBE (peer, way.peer) {
     auto hello = peer->helloRequest();
@@ -125,7 +125,7 @@ void ObjectPeers::connected(NodeId to, kj::Own<RpcConnection> connection) {
   flush(to);
 }
 
-void ObjectPeers::broke(NodeId to) {
+void OtherStores::broke(NodeId to) {
   Way& way = ways_.at(to);
   way.peer = nullptr;
   ++way.number;
@@ -139,7 +139,7 @@ void ObjectPeers::broke(NodeId to) {
   connect(to);
 }
 
-void ObjectPeers::gone(NodeId node) {
+void OtherStores::gone(NodeId node) {
   if (auto at = ways_.find(node); at != ways_.end()) {
     at->second.peer = nullptr;
     loop_.spawn("leaving a node",
@@ -150,7 +150,7 @@ void ObjectPeers::gone(NodeId node) {
   state_.lost_node(node);
 }
 
-void ObjectPeers::flush(NodeId to) {
+void OtherStores::flush(NodeId to) {
   auto at = ways_.find(to);
   if (at == ways_.end()) return;
   Way& way = at->second;
@@ -167,7 +167,7 @@ void ObjectPeers::flush(NodeId to) {
   }
 }
 
-void ObjectPeers::send(NodeId to, wire::ObjectPeer::Client& peer, PeerWords::Batch batch) {
+void OtherStores::send(NodeId to, wire::OtherStore::Client& peer, StoreWords::Batch batch) {
   std::weak_ptr<int> alive = alive_;
   auto acknowledged = [this, alive, to, number = batch.number] {
     if (alive.expired()) return;
@@ -198,7 +198,7 @@ void ObjectPeers::send(NodeId to, wire::ObjectPeer::Client& peer, PeerWords::Bat
       write_transit(refs[i].initTransit(), batch.words[i].transit);
     }
     auto answered = [this, alive, acknowledged, words = std::move(batch.words)](
-                        capnp::Response<wire::ObjectPeer::BorrowResults> answer) {
+                        capnp::Response<wire::OtherStore::BorrowResults> answer) {
       acknowledged();
       if (alive.expired()) return;
       std::set<std::size_t> unknown;
@@ -212,15 +212,15 @@ void ObjectPeers::send(NodeId to, wire::ObjectPeer::Client& peer, PeerWords::Bat
 
 // ---- those who call ----
 
-void ObjectPeers::came(NodeId node) { ++callers_[node]; }
+void OtherStores::came(NodeId node) { ++callers_[node]; }
 
-void ObjectPeers::went(NodeId node) {
+void OtherStores::went(NodeId node) {
   auto at = callers_.find(node);
   if (at == callers_.end() || --at->second > 0) return;
   ask_about(node);
 }
 
-void ObjectPeers::ask_about(NodeId node) {
+void OtherStores::ask_about(NodeId node) {
   std::weak_ptr<int> alive = alive_;
   auto later = [this, node, alive] {
     return loop_.timer().afterDelay(kRetry).then([this, node, alive] {

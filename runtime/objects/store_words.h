@@ -1,7 +1,7 @@
 // What a node has to say to the home of objects: what it borrows, gives back, and which references have
 // arrived. In order, and until it is acknowledged: a connection may end with words on their way.
 //
-// A pure value. Owner: ObjectPeers, one for each home.
+// A pure value. Owner: OtherStores, one for each home.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 
 namespace troupe {
 
-class PeerWords {
+class StoreWords {
  public:
   static constexpr std::size_t kMostAtOnce = 4096;  // words in one message
 

@@ -1,4 +1,4 @@
-#include "gcs/head/peers.h"
+#include "gcs/head/outboxes.h"
 
 #include "core/control/call_faults.h"
 #include "core/control/kj_error.h"
@@ -19,14 +19,14 @@ FaultPoint place_twice("head.place.twice"), destroy_twice("head.destroy.twice");
 
 }  // namespace
 
-NodePeer::NodePeer(HeadState& head, NodeId id, wire::Agent::Client agent)
+NodeOutbox::NodeOutbox(HeadState& head, NodeId id, wire::Agent::Client agent)
     : silence(head.timer().now(), head.options().heartbeat_timeout),
       head_(head),
       id_(id),
       agent_(kj::mv(agent)),
       tasks_(head) {}
 
-void NodePeer::start_job(const JobInfo& info) {
+void NodeOutbox::start_job(const JobInfo& info) {
   if (auto ending = endings_.find(info.job); ending != endings_.end()) {
     ending->second.start = info;
     return;
@@ -37,7 +37,7 @@ void NodePeer::start_job(const JobInfo& info) {
   tasks_.add(request.send().ignoreResult());
 }
 
-void NodePeer::place(Place place) {
+void NodeOutbox::place(PlaceActor place) {
   if (auto ending = endings_.find(place.job); ending != endings_.end()) {
     give_up_later(place);
     ending->second.places.push_back(std::move(place));
@@ -50,13 +50,13 @@ void NodePeer::place(Place place) {
 }
 
 // A process that hangs in the kernel cannot be killed, and its job may never end there.
-void NodePeer::give_up_later(const Place& place) {
+void NodeOutbox::give_up_later(const PlaceActor& place) {
   tasks_.add(head_.timer()
                  .afterDelay(kEndPatience)
                  .then([this, job = place.job, actor = place.spec->actor, incarnation = place.incarnation] {
                    auto ending = endings_.find(job);
                    if (ending == endings_.end()) return;
-                   auto given_up = std::erase_if(ending->second.places, [&](const Place& one) {
+                   auto given_up = std::erase_if(ending->second.places, [&](const PlaceActor& one) {
                      return one.spec->actor == actor && one.incarnation == incarnation;
                    });
                    if (given_up == 0) return;
@@ -67,9 +67,9 @@ void NodePeer::give_up_later(const Place& place) {
                  }));
 }
 
-void NodePeer::destroy(Destroy destroy) {
+void NodeOutbox::destroy(Destroy destroy) {
   for (auto& [job, ending] : endings_) {
-    std::erase_if(ending.places, [&](const Place& one) {
+    std::erase_if(ending.places, [&](const PlaceActor& one) {
       return one.spec->actor == destroy.actor && one.incarnation == destroy.incarnation;
     });
   }
@@ -78,17 +78,17 @@ void NodePeer::destroy(Destroy destroy) {
   if (destroys_.size() >= kMostActors) send_destroys();
 }
 
-void NodePeer::flush() {
+void NodeOutbox::flush() {
   if (!places_.empty()) send_places();
   if (!destroys_.empty()) send_destroys();
 }
 
-void NodePeer::send_places() {
+void NodeOutbox::send_places() {
   auto request = agent_.placeRequest();
   auto list = request.initPlacements(static_cast<unsigned>(places_.size()));
   std::vector<std::pair<ActorId, std::uint32_t>> sent;
   for (unsigned i = 0; i < list.size(); ++i) {
-    const Place& from = places_[i];
+    const PlaceActor& from = places_[i];
     write(list[i].initSpec(), *from.spec);
     list[i].setIncarnation(from.incarnation);
     list[i].setJob(from.job.value);
@@ -114,7 +114,7 @@ void NodePeer::send_places() {
   }));
 }
 
-void NodePeer::send_destroys() {
+void NodeOutbox::send_destroys() {
   auto request = agent_.destroyRequest();
   auto list = request.initActors(static_cast<unsigned>(destroys_.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
@@ -142,7 +142,7 @@ void NodePeer::send_destroys() {
       }));
 }
 
-void NodePeer::end_job(JobId job, std::uint64_t order) {
+void NodeOutbox::end_job(JobId job, std::uint64_t order) {
   auto [ending, fresh] = endings_.try_emplace(job);
   ending->second = {order, std::nullopt, {}};  // what waited has never begun
   if (!fresh) return;
@@ -150,7 +150,7 @@ void NodePeer::end_job(JobId job, std::uint64_t order) {
   send_end_job(job);
 }
 
-void NodePeer::send_end_job(JobId job) {
+void NodeOutbox::send_end_job(JobId job) {
   auto request = agent_.endJobRequest();
   request.setJob(job.value);
   tasks_.add(end_job_faults.send(request).then(
@@ -161,31 +161,31 @@ void NodePeer::send_end_job(JobId job) {
       }));
 }
 
-void NodePeer::job_ended(JobId job) {
+void NodeOutbox::job_ended(JobId job) {
   Ending ending = std::move(endings_.at(job));
   endings_.erase(job);
   head_.apply_later(JobEndedOn{id_, job, ending.order});
   if (ending.start) start_job(*ending.start);
-  for (Place& one : ending.places) {
+  for (PlaceActor& one : ending.places) {
     if (head_.core().wants(one)) place(std::move(one));
   }
   flush();
 }
 
-kj::Promise<void> NodePeer::shut_down(const std::string& reason) {
+kj::Promise<void> NodeOutbox::shut_down(const std::string& reason) {
   flush();
   auto request = agent_.shutdownRequest();
   request.setReason(text(reason));
   return request.send().ignoreResult().catch_([](kj::Exception&&) {});
 }
 
-ClientPeer::ClientPeer(HeadState& head, ProcessId process, std::uint64_t generation,
-                       wire::JobClient::Client client)
+ClientOutbox::ClientOutbox(HeadState& head, ProcessId process, std::uint64_t generation,
+                           wire::JobClient::Client client)
     : head_(head), process_(process), generation_(generation), client_(kj::mv(client)), tasks_(head) {}
 
-void ClientPeer::changed(ActorState state) { states_.add(std::move(state)); }
+void ClientOutbox::changed(ActorState state) { states_.add(std::move(state)); }
 
-void ClientPeer::output(Output output) {
+void ClientOutbox::output(Output output) {
   std::size_t most = head_.options().most_output;
   if (lines_ + output.lines.size() > most) {
     std::size_t keep = most - std::min(most, lines_);
@@ -203,20 +203,20 @@ void ClientPeer::output(Output output) {
   output_.push_back(std::move(output));
 }
 
-kj::Promise<void> ClientPeer::when_printed() {
+kj::Promise<void> ClientOutbox::when_printed() {
   if (output_.empty() && !printing_) return kj::READY_NOW;
   auto paf = kj::newPromiseAndFulfiller<void>();
   when_printed_.push_back(kj::mv(paf.fulfiller));
   return kj::mv(paf.promise);
 }
 
-void ClientPeer::node_lost(NodeId node) {
+void ClientOutbox::node_lost(NodeId node) {
   auto request = client_.nodeLostRequest();
   request.setNode(node.value);
   tasks_.add(request.send().ignoreResult().catch_([](kj::Exception&&) {}));
 }
 
-void ClientPeer::warn(const Warn& warning) {
+void ClientOutbox::warn(const Warn& warning) {
   auto request = client_.leaveSoonRequest();
   request.setNoticeMs(static_cast<std::uint32_t>(warning.notice));
   request.setWhy(text(warning.why));
@@ -225,7 +225,7 @@ void ClientPeer::warn(const Warn& warning) {
   tasks_.add(answered.then([this] { head_.apply_later(Ready{process_}); }));
 }
 
-void ClientPeer::group_broken(const GroupBroken& broken) {
+void ClientOutbox::group_broken(const GroupBroken& broken) {
   auto request = client_.groupBrokenRequest();
   request.setGroup(broken.group);
   request.setGeneration(broken.generation);
@@ -234,7 +234,7 @@ void ClientPeer::group_broken(const GroupBroken& broken) {
   tasks_.add(request.send().ignoreResult().catch_([](kj::Exception&&) {}));
 }
 
-void ClientPeer::flush() {
+void ClientOutbox::flush() {
   if (!states_.empty() && !changing_) {
     auto request = client_.changedRequest();
     std::size_t count = std::min(states_.size(), kMostActors);

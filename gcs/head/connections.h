@@ -15,30 +15,30 @@
 #include <string>
 #include <unordered_map>
 
-#include "gcs/head/peers.h"
+#include "gcs/head/outboxes.h"
 
 namespace troupe::gcs {
 
-class PeerTable {
+class Connections {
  public:
-  explicit PeerTable(HeadState& head) : head_(head) {}
+  explicit Connections(HeadState& head) : head_(head) {}
 
   kj::Promise<void> watch_nodes();  // for silence; until it is dropped
   void flush();                     // the end of a turn
   void forget_all();
 
   void add_node(NodeId id, wire::Agent::Client agent);
-  void node_gone(NodeId id, const NodePeer* peer, const std::string& reason);  // if `peer` is still the one
+  void node_gone(NodeId id, const NodeOutbox* peer, const std::string& reason);  // if `peer` is still the one
   void seen(NodeId id);  // throws if it was declared lost for good
-  NodePeer* node(NodeId id);
-  NodePeer* command(NodeId id);  // the same; what it is told leaves with the turn
+  NodeOutbox* node(NodeId id);
+  NodeOutbox* command(NodeId id);  // the same; what it is told leaves with the turn
   void shut_down(NodeId id, const std::string& reason);
   void shut_down_all(const std::string& reason);
   kj::Promise<void> farewells();  // those who were told to end have heard it
 
   std::uint64_t add_client(ProcessId process, wire::JobClient::Client client);
   void client_gone(ProcessId process, std::uint64_t generation);
-  ClientPeer* client(ProcessId process);
+  ClientOutbox* client(ProcessId process);
   void flush_client(ProcessId process);
   void tell_loss(NodeId node);  // to all clients
   void tell(ProcessId process, ActorState state);
@@ -46,8 +46,8 @@ class PeerTable {
  private:
   HeadState& head_;
   std::uint64_t last_generation_ = 0;
-  std::map<NodeId, std::unique_ptr<NodePeer>> nodes_;
-  std::unordered_map<ProcessId, std::unique_ptr<ClientPeer>> clients_;
+  std::map<NodeId, std::unique_ptr<NodeOutbox>> nodes_;
+  std::unordered_map<ProcessId, std::unique_ptr<ClientOutbox>> clients_;
   std::set<NodeId> nodes_to_flush_;
   std::set<NodeId> nodes_to_drop_;
   std::set<ProcessId> clients_to_flush_;

@@ -1,8 +1,8 @@
-#include "runtime/objects/peer_words.h"
+#include "runtime/objects/store_words.h"
 
 namespace troupe {
 
-std::optional<PeerWords::Batch> PeerWords::next() {
+std::optional<StoreWords::Batch> StoreWords::next() {
   if (waiting_.empty()) return {};
   std::size_t size = 1;
   while (size < waiting_.size() && size < kMostAtOnce && waiting_[size].what == waiting_[0].what) ++size;
@@ -15,7 +15,7 @@ std::optional<PeerWords::Batch> PeerWords::next() {
 
 // Gives come last, and once: an object that is borrowed, given and borrowed again must not be let go in
 // between, and of one that is not borrowed any more nothing else is to come.
-void PeerWords::say_again(const std::vector<ObjectId>& borrowed) {
+void StoreWords::say_again(const std::vector<ObjectId>& borrowed) {
   std::deque<Word> all;
   for (auto& [number, words] : sent_) all.insert(all.end(), words.begin(), words.end());
   all.insert(all.end(), waiting_.begin(), waiting_.end());

@@ -1,6 +1,6 @@
 // What the head sends to one agent or one client: gathered for a turn, sent as few messages.
 //
-// Owner: PeerTable. Thread: the control thread. Lifetime: until the node is lost, or the session is gone or
+// Owner: Connections. Thread: the control thread. Lifetime: until the node is lost, or the session is gone or
 // replaced.
 #pragma once
 
@@ -23,12 +23,12 @@ namespace troupe::gcs {
 
 class HeadState;
 
-class NodePeer {
+class NodeOutbox {
  public:
-  NodePeer(HeadState& head, NodeId id, wire::Agent::Client agent);
+  NodeOutbox(HeadState& head, NodeId id, wire::Agent::Client agent);
 
   void start_job(const JobInfo& info);
-  void place(Place place);
+  void place(PlaceActor place);
   void destroy(Destroy destroy);
   void end_job(JobId job, std::uint64_t order);
   kj::Promise<void> shut_down(const std::string& reason);  // may be awaited after the peer's end
@@ -42,9 +42,9 @@ class NodePeer {
   struct Ending {
     std::uint64_t order = 0;  // of the last EndJob
     std::optional<JobInfo> start;
-    std::vector<Place> places;
+    std::vector<PlaceActor> places;
   };
-  void give_up_later(const Place& place);  // one that waits for its job's end
+  void give_up_later(const PlaceActor& place);  // one that waits for its job's end
   void send_places();
   void send_destroys();
   void send_end_job(JobId job);
@@ -53,7 +53,7 @@ class NodePeer {
   HeadState& head_;
   NodeId id_;
   wire::Agent::Client agent_;
-  std::vector<Place> places_;
+  std::vector<PlaceActor> places_;
   std::size_t bytes_ = 0;
   std::vector<Destroy> destroys_;
   std::map<JobId, Ending> endings_;
@@ -61,9 +61,9 @@ class NodePeer {
   kj::TaskSet tasks_;
 };
 
-class ClientPeer {
+class ClientOutbox {
  public:
-  ClientPeer(HeadState& head, ProcessId process, std::uint64_t generation, wire::JobClient::Client client);
+  ClientOutbox(HeadState& head, ProcessId process, std::uint64_t generation, wire::JobClient::Client client);
 
   std::uint64_t generation() const { return generation_; }
   void changed(ActorState state);

@@ -1,4 +1,4 @@
-#include "runtime/process/worker_host.h"
+#include "runtime/process/worker_servant.h"
 
 #include <gtest/gtest.h>
 
@@ -22,7 +22,7 @@ struct Known {
 };
 
 // An agent that takes every worker.
-class Agent final : public wire::WorkerHost::Server {
+class Agent final : public wire::WorkersAgent::Server {
  public:
   explicit Agent(Known& known) : known_(known) {}
   kj::Promise<void> register_(RegisterContext context) override {
@@ -72,11 +72,11 @@ const ClassTable kSlow{"Slow",
                        {},
                        1};
 
-class Nobody final : public wire::WorkerHost::Server {};
+class Nobody final : public wire::WorkersAgent::Server {};
 
-class WorkerHostTest : public ::testing::Test {
+class WorkerServantTest : public ::testing::Test {
  public:
-  ~WorkerHostTest() noexcept override {}  // its members' may throw, gtest's must not
+  ~WorkerServantTest() noexcept override {}  // its members' may throw, gtest's must not
 
  protected:
   void SetUp() override {
@@ -86,15 +86,15 @@ class WorkerHostTest : public ::testing::Test {
     start_.process = 7;
     start_.node = 3;
     start_.node_name = "n3";
-    host_ = std::make_unique<WorkerHost>(loop_, participant_, start_);
+    host_ = std::make_unique<WorkerServant>(loop_, participant_, start_);
   }
   void TearDown() override {
     for (auto& lane : participant_.lanes()) lane->stop("the test ends");
     host_ = nullptr;
     participant_.stop();
   }
-  void start(wire::WorkerHost::Client agent) {
-    host_->start(Place(), kj::mv(agent), [this](const std::string& why) { gave_up_.push_back(why); });
+  void start(wire::WorkersAgent::Client agent) {
+    host_->start(Endpoint(), kj::mv(agent), [this](const std::string& why) { gave_up_.push_back(why); });
     settle();
   }
   void settle() {
@@ -166,18 +166,18 @@ class WorkerHostTest : public ::testing::Test {
   Participant participant_;
   WorkerStart start_;
   Known known_;
-  std::unique_ptr<WorkerHost> host_;
+  std::unique_ptr<WorkerServant> host_;
   std::vector<std::string> gave_up_;
 };
 
-TEST_F(WorkerHostTest, GivesUpWhenTheNodeRefusesIt) {
+TEST_F(WorkerServantTest, GivesUpWhenTheNodeRefusesIt) {
   start(kj::heap<Nobody>());
   ASSERT_EQ(gave_up_.size(), 1u);
   EXPECT_NE(gave_up_[0].find("refused this worker"), std::string::npos) << gave_up_[0];
 }
 
 // Its actors run elsewhere from then on. Its agent hears of it too, but perhaps later.
-TEST_F(WorkerHostTest, GivesUpWhenItsOwnNodeIsLost) {
+TEST_F(WorkerServantTest, GivesUpWhenItsOwnNodeIsLost) {
   start(kj::heap<Agent>(known_));
   ASSERT_TRUE(known_.client != nullptr);
   tell_lost(2);
@@ -188,7 +188,7 @@ TEST_F(WorkerHostTest, GivesUpWhenItsOwnNodeIsLost) {
 }
 
 // Its constructor waits, and its lane is lent to others meanwhile.
-TEST_F(WorkerHostTest, AnActorThatIsEndedInItsConstructorDoesNotStay) {
+TEST_F(WorkerServantTest, AnActorThatIsEndedInItsConstructorDoesNotStay) {
   start_slow();
   place(1);
   await([] { return held != nullptr; });
@@ -200,7 +200,7 @@ TEST_F(WorkerHostTest, AnActorThatIsEndedInItsConstructorDoesNotStay) {
   EXPECT_TRUE(known_.reports.empty()) << known_.reports.front();
 }
 
-TEST_F(WorkerHostTest, AnActorThatIsEndedInItsConstructorLeavesItsPlaceToTheNext) {
+TEST_F(WorkerServantTest, AnActorThatIsEndedInItsConstructorLeavesItsPlaceToTheNext) {
   start_slow();
   place(1);
   await([] { return held != nullptr; });

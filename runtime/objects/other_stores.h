@@ -1,5 +1,5 @@
 // The way to the stores of other nodes: what this node borrows from the homes of objects, gives back, and
-// tells of references that have arrived. Each home gets its words in order (PeerWords); a connection that
+// tells of references that have arrived. Each home gets its words in order (StoreWords); a connection that
 // broke is made again and told what may have been lost with it, until the head says that the node is lost.
 //
 // Owner: ObjectState. Thread: the control thread. Also serves those that borrow from here: a node whose
@@ -15,28 +15,28 @@
 #include "core/control/rpc.h"
 #include "core/protocol/objects.capnp.h"
 #include "runtime/objects/object_puller.h"
-#include "runtime/objects/peer_words.h"
 #include "runtime/objects/store_core.h"
+#include "runtime/objects/store_words.h"
 
 namespace troupe {
 
 class ObjectState;
 
-class ObjectPeers {
+class OtherStores {
  public:
   static constexpr auto kRetry = 300 * kj::MILLISECONDS;
 
-  ObjectPeers(ControlLoop& loop, ObjectState& state) : loop_(loop), state_(state) {}
-  ~ObjectPeers() noexcept(false);
+  OtherStores(ControlLoop& loop, ObjectState& state) : loop_(loop), state_(state) {}
+  ~OtherStores() noexcept(false);
 
   void borrow(NodeId home, const ObjectId& id, const Transit& transit);
   void give_back(NodeId home, const ObjectId& id);
   void claimed(const Transit& transit);
 
   // The home over the connection there is; without one it is made, for the next time.
-  kj::Maybe<wire::ObjectPeer::Client> reach(NodeId home);
+  kj::Maybe<wire::OtherStore::Client> reach(NodeId home);
   // Waits for the connection; rejected when this attempt to make it fails.
-  kj::Promise<wire::ObjectPeer::Client> when_reached(NodeId home);
+  kj::Promise<wire::OtherStore::Client> when_reached(NodeId home);
 
   // Of nodes that call us.
   void came(NodeId node);
@@ -45,13 +45,13 @@ class ObjectPeers {
   void forget();           // this node is another one now
 
  private:
-  using Word = PeerWords::Word;
+  using Word = StoreWords::Word;
   struct Way {
     kj::Own<RpcConnection> connection;
-    kj::Maybe<wire::ObjectPeer::Client> peer;
+    kj::Maybe<wire::OtherStore::Client> peer;
     bool connecting = false, posted = false;
-    std::vector<kj::Own<kj::PromiseFulfiller<wire::ObjectPeer::Client>>> wanted;
-    PeerWords words;
+    std::vector<kj::Own<kj::PromiseFulfiller<wire::OtherStore::Client>>> wanted;
+    StoreWords words;
     std::uint64_t number = 0;  // of the connection
   };
   void say(NodeId to, const Word& word);
@@ -60,7 +60,7 @@ class ObjectPeers {
   void connected(NodeId to, kj::Own<RpcConnection> connection);
   void broke(NodeId to);
   void again(NodeId to);
-  void send(NodeId to, wire::ObjectPeer::Client& peer, PeerWords::Batch batch);
+  void send(NodeId to, wire::OtherStore::Client& peer, StoreWords::Batch batch);
   void ask_about(NodeId node);
 
   ControlLoop& loop_;

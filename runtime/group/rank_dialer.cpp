@@ -1,4 +1,4 @@
-#include "runtime/group/peer_sockets.h"
+#include "runtime/group/rank_dialer.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -52,7 +52,7 @@ void tune_unix(int fd) {
 }  // namespace
 
 // A connection on its way. Reads no byte that belongs to what follows.
-struct PeerSockets::Peer {
+struct RankDialer::Attempt {
   UniqueFd socket;
   int rank = -1;  // whom it was dialled to; of those accepted: who they say they are
   bool connecting = false;
@@ -69,11 +69,11 @@ struct PeerSockets::Peer {
   bool dialled() const { return !server; }
 };
 
-PeerSockets::PeerSockets(int rank, int size, std::string host, std::optional<Token> token)
+RankDialer::RankDialer(int rank, int size, std::string host, std::optional<Token> token)
     : rank_(rank), size_(size), host_(std::move(host)), token_(std::move(token)) {}
-PeerSockets::~PeerSockets() = default;
+RankDialer::~RankDialer() = default;
 
-Result<std::string> PeerSockets::listen() {
+Result<std::string> RankDialer::listen() {
   if (!token_)
     return Error(ErrorKind::invalid_argument,
                  "a group of several ranks needs the cluster's token to connect");
@@ -110,38 +110,38 @@ Result<std::string> PeerSockets::listen() {
 }
 
 // Empty, or why it cannot be.
-std::string PeerSockets::dial(Peer& peer) {
+std::string RankDialer::dial(Attempt& attempt) {
   auto proof = ClientProof::create(*token_);
   if (!proof) return proof.error().message;
   sockaddr_un name;
-  socklen_t size = unix_name(peer.key, name);
+  socklen_t size = unix_name(attempt.key, name);
   UniqueFd near = unix_socket();
   if (::connect(near.get(), reinterpret_cast<sockaddr*>(&name), size) == 0) {
     tune_unix(near.get());
-    peer.socket = std::move(near);
-    peer.connecting = false;
+    attempt.socket = std::move(near);
+    attempt.connecting = false;
   } else {
     near.reset();
-    auto socket = start_connect(peer.address);
+    auto socket = start_connect(attempt.address);
     if (!socket) return socket.error().message;
-    peer.socket = std::move(*socket);
-    peer.connecting = true;
+    attempt.socket = std::move(*socket);
+    attempt.connecting = true;
   }
-  peer.client = std::move(*proof);
-  peer.proven = false;
-  peer.need = kProofGreetingBytes;
-  peer.out.clear();
+  attempt.client = std::move(*proof);
+  attempt.proven = false;
+  attempt.need = kProofGreetingBytes;
+  attempt.out.clear();
   return "";
 }
 
 // Empty, or why none can be accepted any more.
-std::string PeerSockets::accept_all(int listening) {
+std::string RankDialer::accept_all(int listening) {
   for (int i = 0; i < kMostSilent; ++i) {
     UniqueFd socket(::accept4(listening, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
     int error = errno;
     int guests = 0;
-    auto oldest = peers_.end();
-    for (auto it = peers_.begin(); it != peers_.end(); ++it) {
+    auto oldest = attempts_.end();
+    for (auto it = attempts_.begin(); it != attempts_.end(); ++it) {
       if (it->dialled()) continue;
       if (guests++ == 0) oldest = it;
     }
@@ -149,106 +149,106 @@ std::string PeerSockets::accept_all(int listening) {
       // Who cannot be accepted keeps the port readable.
       if (error != EMFILE && error != ENFILE && error != ENOBUFS && error != ENOMEM) return "";
       if (guests == 0) return std::string("this rank cannot accept connections: ") + std::strerror(error);
-      peers_.erase(oldest);
+      attempts_.erase(oldest);
       continue;
     }
     auto proof = ServerProof::create(*token_);
     if (!proof) return proof.error().message;
     listening == tcp_.get() ? tune_connection(socket.get()) : tune_unix(socket.get());
-    if (guests >= size_ + kMostSilent) peers_.erase(oldest);
-    Peer& peer = peers_.emplace_back();
-    peer.socket = std::move(socket);
-    peer.server = std::move(*proof);
-    peer.out = peer.server->greeting();
-    peer.need = kProofAnswerBytes;
-    peer.until = steady_ns() + kProofTime;
+    if (guests >= size_ + kMostSilent) attempts_.erase(oldest);
+    Attempt& attempt = attempts_.emplace_back();
+    attempt.socket = std::move(socket);
+    attempt.server = std::move(*proof);
+    attempt.out = attempt.server->greeting();
+    attempt.need = kProofAnswerBytes;
+    attempt.until = steady_ns() + kProofTime;
   }
   return "";
 }
 
-PeerSockets::Step PeerSockets::advance(Peer& peer) {
-  if (peer.connecting) {
-    pollfd ready{peer.socket.get(), POLLOUT, 0};
+RankDialer::Step RankDialer::advance(Attempt& attempt) {
+  if (attempt.connecting) {
+    pollfd ready{attempt.socket.get(), POLLOUT, 0};
     if (::poll(&ready, 1, 0) == 0) return Step::wait;
-    auto connected = connect_result(peer.socket.get(), peer.address);
+    auto connected = connect_result(attempt.socket.get(), attempt.address);
     if (!connected) {
-      peer.problem = connected.error().message;
+      attempt.problem = connected.error().message;
       return Step::ended;
     }
-    peer.connecting = false;
+    attempt.connecting = false;
   }
   for (;;) {
-    while (!peer.out.empty()) {
-      ssize_t n = ::send(peer.socket.get(), peer.out.data(), peer.out.size(), MSG_NOSIGNAL);
+    while (!attempt.out.empty()) {
+      ssize_t n = ::send(attempt.socket.get(), attempt.out.data(), attempt.out.size(), MSG_NOSIGNAL);
       if (n < 0 && errno == EINTR) continue;
       if (n < 0) return errno == EAGAIN ? Step::wait : Step::ended;
-      peer.out.erase(0, static_cast<std::size_t>(n));
+      attempt.out.erase(0, static_cast<std::size_t>(n));
     }
-    if (peer.need == 0) return Step::done;
-    Step step = read(peer);
+    if (attempt.need == 0) return Step::done;
+    Step step = read(attempt);
     if (step != Step::done) return step;
   }
 }
 
 // Done: there is something to send, or nothing left to do.
-PeerSockets::Step PeerSockets::read(Peer& peer) {
+RankDialer::Step RankDialer::read(Attempt& attempt) {
   char bytes[std::max({kProofGreetingBytes, kProofAnswerBytes, kProofVerdictBytes, kHelloBytes})];
-  ssize_t n = ::recv(peer.socket.get(), bytes, std::min(peer.need, sizeof bytes), 0);
+  ssize_t n = ::recv(attempt.socket.get(), bytes, std::min(attempt.need, sizeof bytes), 0);
   if (n < 0 && (errno == EAGAIN || errno == EINTR)) return Step::wait;
   if (n <= 0) return Step::ended;
-  peer.need -= static_cast<std::size_t>(n);
-  if (peer.proven) {
-    peer.hello.append(bytes, static_cast<std::size_t>(n));
-    if (peer.need != 0) return Step::wait;
-    return admit(peer) ? Step::done : Step::ended;
+  attempt.need -= static_cast<std::size_t>(n);
+  if (attempt.proven) {
+    attempt.hello.append(bytes, static_cast<std::size_t>(n));
+    if (attempt.need != 0) return Step::wait;
+    return admit(attempt) ? Step::done : Step::ended;
   }
   auto fed = std::as_bytes(std::span(bytes, static_cast<std::size_t>(n)));
-  ProofStep step = peer.client ? peer.client->feed(fed) : peer.server->feed(fed);
-  peer.out += step.send;
+  ProofStep step = attempt.client ? attempt.client->feed(fed) : attempt.server->feed(fed);
+  attempt.out += step.send;
   if (step.error) {
-    peer.problem = step.error->message;
+    attempt.problem = step.error->message;
     // Who is refused is told.
-    if (!peer.dialled())
-      static_cast<void>(::send(peer.socket.get(), peer.out.data(), peer.out.size(), MSG_NOSIGNAL));
+    if (!attempt.dialled())
+      static_cast<void>(::send(attempt.socket.get(), attempt.out.data(), attempt.out.size(), MSG_NOSIGNAL));
     return Step::ended;
   }
-  if (peer.need == 0) {
+  if (attempt.need == 0) {
     if (!step.done) {
-      peer.need = kProofVerdictBytes;
-    } else if (peer.dialled()) {
+      attempt.need = kProofVerdictBytes;
+    } else if (attempt.dialled()) {
       std::uint32_t rank = static_cast<std::uint32_t>(rank_);
-      peer.proven = true;
-      peer.out = peer.key + std::string(reinterpret_cast<const char*>(&rank), sizeof rank);
+      attempt.proven = true;
+      attempt.out = attempt.key + std::string(reinterpret_cast<const char*>(&rank), sizeof rank);
     } else {
-      peer.proven = true;
-      peer.need = kHelloBytes;
+      attempt.proven = true;
+      attempt.need = kHelloBytes;
     }
   }
   return Step::done;
 }
 
 // Whether it is one of those who should come.
-bool PeerSockets::admit(Peer& peer) {
+bool RankDialer::admit(Attempt& attempt) {
   std::uint32_t rank = 0;
-  std::memcpy(&rank, peer.hello.data() + kKeyBytes, sizeof rank);
-  if (peer.hello.compare(0, kKeyBytes, key_) != 0 || rank >= static_cast<std::uint32_t>(size_) ||
+  std::memcpy(&rank, attempt.hello.data() + kKeyBytes, sizeof rank);
+  if (attempt.hello.compare(0, kKeyBytes, key_) != 0 || rank >= static_cast<std::uint32_t>(size_) ||
       rank <= static_cast<std::uint32_t>(rank_) || sockets_[rank])
     return false;
-  peer.rank = static_cast<int>(rank);
+  attempt.rank = static_cast<int>(rank);
   return true;
 }
 
-PeerSockets::Connected PeerSockets::connect(const std::vector<std::string>& addresses, int wake,
-                                            const std::function<std::int64_t()>& deadline,
-                                            const std::function<bool()>& stop) {
+RankDialer::Connected RankDialer::connect(const std::vector<std::string>& addresses, int wake,
+                                          const std::function<std::int64_t()>& deadline,
+                                          const std::function<bool()>& stop) {
   Connected result;
   reserved_.clear();
   sockets_.clear();
   sockets_.resize(static_cast<std::size_t>(size_));
   int left = size_ - 1;
   for (int to = 0; to < rank_ && result.problem.empty(); ++to) {
-    Peer& peer = peers_.emplace_back();
-    peer.rank = to;
+    Attempt& attempt = attempts_.emplace_back();
+    attempt.rank = to;
     try {
       std::pair<std::string, std::string> theirs;
       const std::string& blob = addresses[static_cast<std::size_t>(to)];
@@ -256,9 +256,9 @@ PeerSockets::Connected PeerSockets::connect(const std::vector<std::string>& addr
       decode(from, theirs);
       auto address = parse_address(theirs.second);
       if (theirs.first.size() != kKeyBytes || !address) throw DecodeError("it is no address of a rank");
-      peer.key = theirs.first;
-      peer.address = *address;
-      result.problem = dial(peer);
+      attempt.key = theirs.first;
+      attempt.address = *address;
+      result.problem = dial(attempt);
     } catch (const std::exception& error) {
       result.problem = error.what();
     }
@@ -269,10 +269,11 @@ PeerSockets::Connected PeerSockets::connect(const std::vector<std::string>& addr
     std::int64_t now = steady_ns(), until = deadline();
     if (now >= until) break;
     ready.assign({{wake, POLLIN, 0}, {tcp_.get(), POLLIN, 0}, {unix_.get(), POLLIN, 0}});
-    for (Peer& peer : peers_) {
-      until = std::min(until, peer.socket ? peer.until : peer.again);
-      bool writes = peer.connecting || !peer.out.empty();
-      if (peer.socket) ready.push_back({peer.socket.get(), static_cast<short>(writes ? POLLOUT : POLLIN), 0});
+    for (Attempt& attempt : attempts_) {
+      until = std::min(until, attempt.socket ? attempt.until : attempt.again);
+      bool writes = attempt.connecting || !attempt.out.empty();
+      if (attempt.socket)
+        ready.push_back({attempt.socket.get(), static_cast<short>(writes ? POLLOUT : POLLIN), 0});
     }
     auto pause = std::clamp<std::int64_t>((until - now) / kMs + 1, 0, 60'000);
     if (::poll(ready.data(), ready.size(), static_cast<int>(pause)) < 0 && errno != EINTR) {
@@ -287,32 +288,32 @@ PeerSockets::Connected PeerSockets::connect(const std::vector<std::string>& addr
     }
     if (!result.problem.empty()) break;
     now = steady_ns();
-    for (auto it = peers_.begin(); it != peers_.end();) {
-      Peer& peer = *it;
-      if (!peer.socket && now >= peer.again) {
-        if (std::string problem = dial(peer); !problem.empty()) {
+    for (auto it = attempts_.begin(); it != attempts_.end();) {
+      Attempt& attempt = *it;
+      if (!attempt.socket && now >= attempt.again) {
+        if (std::string problem = dial(attempt); !problem.empty()) {
           result.problem = problem;
-          result.missing = {peer.rank};
+          result.missing = {attempt.rank};
           break;
         }
       }
-      Step step = peer.socket ? advance(peer) : Step::wait;
-      bool guest = !peer.dialled();
+      Step step = attempt.socket ? advance(attempt) : Step::wait;
+      bool guest = !attempt.dialled();
       if (step == Step::done) {
-        sockets_[static_cast<std::size_t>(peer.rank)] = std::move(peer.socket);
+        sockets_[static_cast<std::size_t>(attempt.rank)] = std::move(attempt.socket);
         --left;
-        it = peers_.erase(it);
-      } else if (guest && (step == Step::ended || now >= peer.until)) {
-        it = peers_.erase(it);  // its own affair
-      } else if (step == Step::ended && !peer.problem.empty()) {
-        result.problem = peer.problem;
-        result.missing = {peer.rank};
+        it = attempts_.erase(it);
+      } else if (guest && (step == Step::ended || now >= attempt.until)) {
+        it = attempts_.erase(it);  // its own affair
+      } else if (step == Step::ended && !attempt.problem.empty()) {
+        result.problem = attempt.problem;
+        result.missing = {attempt.rank};
         break;
       } else {
         // It may have dropped this connection to make room for others: who is dead refuses the next.
         if (step == Step::ended) {
-          peer.socket.reset();
-          peer.again = now + kPause;
+          attempt.socket.reset();
+          attempt.again = now + kPause;
         }
         ++it;
       }
@@ -320,7 +321,7 @@ PeerSockets::Connected PeerSockets::connect(const std::vector<std::string>& addr
   }
   tcp_.reset();
   unix_.reset();
-  peers_.clear();
+  attempts_.clear();
   if (left > 0 && result.missing.empty()) {
     for (int i = 0; i < size_; ++i)
       if (i != rank_ && !sockets_[static_cast<std::size_t>(i)]) result.missing.push_back(i);

@@ -18,14 +18,14 @@ namespace troupe {
 
 class ActorCell;
 
-class WorkerHost {
+class WorkerServant {
  public:
-  WorkerHost(Executor& loop, Participant& participant, const WorkerStart& start);
-  ~WorkerHost() noexcept(false);
+  WorkerServant(Executor& loop, Participant& participant, const WorkerStart& start);
+  ~WorkerServant() noexcept(false);
 
   // Registers with the agent and serves it. `place`: where callers connect to. `give_up`: this process must
   // end, since the node would not have it or is itself lost.
-  void start(Place place, wire::WorkerHost::Client agent,
+  void start(Endpoint place, wire::WorkersAgent::Client agent,
              std::function<void(const std::string& why)> give_up);
   void take_link(std::uint16_t lane, std::unique_ptr<Link> link);
 
@@ -62,8 +62,8 @@ class WorkerHost {
   Supervisor& supervisor_;
   std::vector<std::unique_ptr<Lane>>& lanes_;
   WorkerStart start_;
-  Place place_;
-  kj::Maybe<wire::WorkerHost::Client> host_;
+  Endpoint place_;
+  kj::Maybe<wire::WorkersAgent::Client> host_;
   std::function<void(const std::string& why)> give_up_;
   std::vector<Report> reports_;
   bool report_posted_ = false;

@@ -1,4 +1,4 @@
-#include "runtime/group/socket_peer.h"
+#include "runtime/group/rank_socket.h"
 
 #include <sys/socket.h>
 
@@ -14,10 +14,10 @@ constexpr std::size_t kAtOnce = 1 << 20;  // of one call: directions and peers t
 
 }  // namespace
 
-SocketPeer::SocketPeer() : ahead_(std::make_unique_for_overwrite<std::byte[]>(kAhead)) {}
+RankSocket::RankSocket() : ahead_(std::make_unique_for_overwrite<std::byte[]>(kAhead)) {}
 
 // Several small messages leave with one system call.
-bool SocketPeer::write() {
+bool RankSocket::write() {
   constexpr std::size_t kParts = 32;
   std::size_t total = 0;
   while (writable && !out.empty() && total < kAtOnce) {
@@ -61,7 +61,7 @@ bool SocketPeer::write() {
   return total != 0;
 }
 
-bool SocketPeer::read(std::deque<OpenMesh::Note>& notes) {
+bool RankSocket::read(std::deque<OpenMesh::Note>& notes) {
   bool moved = false;
   while (!in.empty() || listened || in_note()) {
     if (!in_message_) {
@@ -91,7 +91,7 @@ bool SocketPeer::read(std::deque<OpenMesh::Note>& notes) {
 }
 
 // How many bytes there were; 0: none now, or no more for ever.
-std::size_t SocketPeer::receive(std::byte* to, std::size_t room) {
+std::size_t RankSocket::receive(std::byte* to, std::size_t room) {
   if (!readable) return 0;
   ssize_t n = 0;
   do {
@@ -106,7 +106,7 @@ std::size_t SocketPeer::receive(std::byte* to, std::size_t room) {
 }
 
 // More of what may be small messages.
-bool SocketPeer::read_ahead() {
+bool RankSocket::read_ahead() {
   std::memmove(ahead_.get(), ahead_.get() + begin_, end_ - begin_);
   end_ -= std::exchange(begin_, 0);
   std::size_t room = kAhead - end_, got = receive(ahead_.get() + end_, room);
@@ -116,7 +116,7 @@ bool SocketPeer::read_ahead() {
   return got != 0;
 }
 
-bool SocketPeer::read_payload() {
+bool RankSocket::read_payload() {
   std::size_t got = receive(place() + got_, std::min<std::size_t>(header_.bytes - got_, kAtOnce));
   got_ += got;
   return got != 0;
@@ -124,7 +124,7 @@ bool SocketPeer::read_payload() {
 
 // Messages of one connection arrive in the order in which both sides name them; what nobody waits for yet
 // stays where it is, and holds its sender back.
-bool SocketPeer::begin_message() {
+bool RankSocket::begin_message() {
   std::memcpy(&header_, ahead_.get() + begin_, sizeof(Header));
   bool note = header_.tag == OpenMesh::kNote;
   auto place = std::find_if(in.begin(), in.end(), [&](auto& one) { return one.tag == header_.tag; });
@@ -144,7 +144,7 @@ bool SocketPeer::begin_message() {
   return true;
 }
 
-void SocketPeer::end_message(std::deque<OpenMesh::Note>& notes) {
+void RankSocket::end_message(std::deque<OpenMesh::Note>& notes) {
   if (in_note()) {
     notes.push_back({rank, std::exchange(note_, {})});
   } else {

@@ -1,15 +1,15 @@
-#include "runtime/objects/peer_words.h"
+#include "runtime/objects/store_words.h"
 
 #include <gtest/gtest.h>
 
 namespace troupe {
 namespace {
 
-using Word = PeerWords::Word;
+using Word = StoreWords::Word;
 const ObjectId x{9, {2}, 1}, y{9, {2}, 2};
 const Transit t{{3}, 8, 1, 1};
 
-std::string said(PeerWords& words) {
+std::string said(StoreWords& words) {
   std::string out;
   while (auto batch = words.next()) {
     for (const Word& word : batch->words) {
@@ -22,8 +22,8 @@ std::string said(PeerWords& words) {
   return out;
 }
 
-TEST(PeerWords, OneMessageForWordsOfAKindInARow) {
-  PeerWords words;
+TEST(StoreWords, OneMessageForWordsOfAKindInARow) {
+  StoreWords words;
   words.add({Word::borrow, x, t});
   words.add({Word::borrow, y, {}});
   words.add({Word::claimed, {}, t});
@@ -31,8 +31,8 @@ TEST(PeerWords, OneMessageForWordsOfAKindInARow) {
   EXPECT_EQ(said(words), "borrow x t borrow y / claimed t / give x / ");
 }
 
-TEST(PeerWords, WhatIsNotAcknowledgedIsSaidAgain) {
-  PeerWords words;
+TEST(StoreWords, WhatIsNotAcknowledgedIsSaidAgain) {
+  StoreWords words;
   words.add({Word::give, x, {}});
   auto batch = words.next();
   words.add({Word::claimed, {}, t});
@@ -45,8 +45,8 @@ TEST(PeerWords, WhatIsNotAcknowledgedIsSaidAgain) {
   EXPECT_TRUE(words.empty());
 }
 
-TEST(PeerWords, AGiveIsSaidAgainUnlessTheObjectIsBorrowedAnew) {
-  PeerWords words;
+TEST(StoreWords, AGiveIsSaidAgainUnlessTheObjectIsBorrowedAnew) {
+  StoreWords words;
   words.add({Word::give, x, {}});
   words.add({Word::give, y, {}});
   (void)said(words);
@@ -55,8 +55,8 @@ TEST(PeerWords, AGiveIsSaidAgainUnlessTheObjectIsBorrowedAnew) {
   EXPECT_EQ(said(words), "borrow x t borrow x / give y / ");
 }
 
-TEST(PeerWords, WhatIsBorrowedNoMoreIsGivenLast) {
-  PeerWords words;
+TEST(StoreWords, WhatIsBorrowedNoMoreIsGivenLast) {
+  StoreWords words;
   words.add({Word::borrow, x, t});
   words.add({Word::give, x, {}});
   words.add({Word::borrow, x, {}});

@@ -1,4 +1,4 @@
-// PeerSockets: how a rank gets one connection to each other rank of its generation.
+// RankDialer: how a rank gets one connection to each other rank of its generation.
 //
 // It listens on one port, and on a Unix socket for ranks of the same machine, which is about twice as quick.
 // Each rank dials those below it; both sides prove that they hold the cluster's token (core/auth/proof.h)
@@ -22,11 +22,11 @@
 
 namespace troupe {
 
-class PeerSockets {
+class RankDialer {
  public:
   // Without a token nothing listens: listen() fails.
-  PeerSockets(int rank, int size, std::string host, std::optional<Token> token);
-  ~PeerSockets();
+  RankDialer(int rank, int size, std::string host, std::optional<Token> token);
+  ~RankDialer();
 
   // What the other ranks need to reach this one. Fails when there are no descriptors for all connections, as
   // the others would wait for what cannot come.
@@ -44,14 +44,14 @@ class PeerSockets {
                     const std::function<std::int64_t()>& deadline, const std::function<bool()>& stop);
 
  private:
-  struct Peer;
+  struct Attempt;
 
-  std::string dial(Peer& peer);
+  std::string dial(Attempt& attempt);
   std::string accept_all(int listening);
   enum class Step { wait, done, ended };
-  Step advance(Peer& peer);
-  Step read(Peer& peer);
-  bool admit(Peer& peer);
+  Step advance(Attempt& attempt);
+  Step read(Attempt& attempt);
+  bool admit(Attempt& attempt);
 
   const int rank_, size_;
   const std::string host_;
@@ -60,7 +60,7 @@ class PeerSockets {
   UniqueFd tcp_, unix_;
   std::vector<UniqueFd> reserved_;  // until they are needed
   std::vector<UniqueFd> sockets_;
-  std::list<Peer> peers_;  // connections that are not proven yet
+  std::list<Attempt> attempts_;  // connections that are not proven yet
 };
 
 }  // namespace troupe

@@ -1,0 +1,51 @@
+#include "core/cluster/wire.h"
+
+namespace troupe {
+
+void write_endpoint(wire::Endpoint::Builder to, const Endpoint& from) {
+  to.setProcess(from.process.value);
+  to.setNode(from.node.value);
+  to.setHostId(from.host_id.c_str());
+  to.setUnixPath(from.unix_path.c_str());
+  to.setTcpHost(from.tcp_host.c_str());
+  to.setTcpPort(from.tcp_port);
+  to.setLane(from.lane);
+  to.setPid(from.pid);
+}
+
+Endpoint read_endpoint(wire::Endpoint::Reader from) {
+  Endpoint out;
+  out.process = {from.getProcess()};
+  out.lane = from.getLane();
+  out.node = {from.getNode()};
+  out.host_id = from.getHostId().cStr();
+  out.unix_path = from.getUnixPath().cStr();
+  out.tcp_host = from.getTcpHost().cStr();
+  out.tcp_port = from.getTcpPort();
+  out.pid = from.getPid();
+  return out;
+}
+
+void write_durability(wire::Durability::Builder to, const Durability& from) {
+  to.setPlace(static_cast<wire::JournalPlace>(from.place));
+  if (!from.path.empty()) to.setPath(from.path.c_str());
+  to.setKey(from.key);
+  to.setSnapshotCalls(from.snapshot_calls);
+  to.setSnapshotMs(from.snapshot_ms);
+  to.setSnapshotBytes(from.snapshot_bytes);
+  to.setJournalLimit(from.journal_limit);
+}
+
+Durability read_durability(wire::Durability::Reader from) {
+  Durability out;
+  out.place = static_cast<Durability::Place>(from.getPlace());
+  out.path = from.getPath().cStr();
+  out.key = from.getKey();
+  out.snapshot_calls = from.getSnapshotCalls();
+  out.snapshot_ms = from.getSnapshotMs();
+  out.snapshot_bytes = from.getSnapshotBytes();
+  out.journal_limit = from.getJournalLimit();
+  return out;
+}
+
+}  // namespace troupe

@@ -1,0 +1,15 @@
+// The records of this folder as messages, and back. Any thread.
+#pragma once
+
+#include "core/cluster/durability.h"
+#include "core/cluster/records.h"
+#include "core/protocol/cluster.capnp.h"
+
+namespace troupe {
+
+void write_endpoint(wire::Endpoint::Builder to, const Endpoint& from);
+Endpoint read_endpoint(wire::Endpoint::Reader from);
+void write_durability(wire::Durability::Builder to, const Durability& from);
+Durability read_durability(wire::Durability::Reader from);
+
+}  // namespace troupe
