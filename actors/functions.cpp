@@ -253,8 +253,8 @@ const ClassTable& function_table() {
       methods.push_back({entry->decode_, true});
       names().push_back(entry->name_);
     }
-    methods.push_back({&Vigil::decode, false});
-    methods.push_back({&Ping::decode, false});
+    methods.push_back({&decode_vigil, false});
+    methods.push_back({&decode_ping, false});
     return ClassTable{"functions", &make_runner, [](void* runner) { delete static_cast<Runner*>(runner); },
                       methods, std::numeric_limits<int>::max()};
   }();

@@ -169,4 +169,22 @@ void grant_credit(CallState& state, std::uint32_t items) {
   });
 }
 
+void Readers::add(std::function<void()> reader) {
+  {
+    std::lock_guard lock(mutex_);
+    if (!done_) return waiting_.push_back(std::move(reader));
+  }
+  reader();
+}
+
+void Readers::tell() {
+  std::vector<std::function<void()>> all;
+  {
+    std::lock_guard lock(mutex_);
+    done_ = true;
+    all.swap(waiting_);
+  }
+  for (auto& reader : all) reader();
+}
+
 }  // namespace troupe::detail

@@ -3,7 +3,9 @@
 #include <limits>
 
 #include "actors/answered.h"
+#include "actors/built_in.h"
 #include "runtime/call/actor_cell.h"
+#include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
 #include "runtime/lane/outside.h"
 #include "runtime/process/process.h"
@@ -99,6 +101,14 @@ struct EmptySource final : CallSource {
 };
 
 }  // namespace
+
+Invocation* decode_ping(Reader&) { return new Ping; }
+Invocation* decode_vigil(Reader&) { return new Vigil; }
+
+void no_such_constructor(const char* class_name, const std::string& structure) {
+  throw DecodeError(std::string(class_name) + " has no constructor that takes " +
+                    (structure.empty() ? "what it was made with" : "(" + structure + ")"));
+}
 
 Future<void> ping(const std::shared_ptr<ActorRef>& actor) {
   Lane& lane = calling_lane();

@@ -4,6 +4,7 @@
 
 #include "core/tensor/tensor_error.h"
 #include "runtime/lane/lane.h"
+#include "runtime/objects/object_client.h"
 
 namespace troupe::detail {
 namespace {
@@ -20,21 +21,21 @@ constexpr std::size_t round_up(std::size_t size) { return (size + 7) / 8 * 8; }
 
 }  // namespace
 
-ObjectClient::Space object_space(std::uint64_t size, std::chrono::milliseconds patience) {
+ObjectSpace object_space(std::uint64_t size, std::chrono::milliseconds patience) {
   ObjectClient& client = ObjectClient::get();
   if (auto space = client.try_reserve(size)) return space;
   if (auto there = client.attach(); !there) throw_failure(there.error());
   if (auto space = client.try_reserve(size)) return space;
-  using State = FutureState<std::shared_ptr<ObjectClient::Space>>;
+  using State = FutureState<std::shared_ptr<ObjectSpace>>;
   auto state = Ref<State>::adopt(new State(default_lane()));
-  client.reserve(size, patience.count(), [state](Result<std::shared_ptr<ObjectClient::Space>> space) {
+  client.reserve(size, patience.count(), [state](Result<std::shared_ptr<ObjectSpace>> space) {
     run_on(state->lane(), [state, space = std::move(space)]() mutable {
       if (!space) return state->fail(space.error());
       state->value.emplace(std::move(*space));
       state->finish_value();
     });
   });
-  return std::move(*Future<std::shared_ptr<ObjectClient::Space>>(state).get());
+  return std::move(*Future<std::shared_ptr<ObjectSpace>>(state).get());
 }
 
 void check_storable(const Writer& encoded) {
@@ -77,8 +78,8 @@ ObjectBytes open_object_now(const Ref<ObjectHandle>& object, std::chrono::millis
   return open_object(object, patience).get();
 }
 
-ObjectClient::Space ObjectFormat<std::string>::write(std::string_view value, std::uint64_t& size,
-                                                     std::chrono::milliseconds patience) {
+ObjectSpace ObjectFormat<std::string>::write(std::string_view value, std::uint64_t& size,
+                                             std::chrono::milliseconds patience) {
   size = value.size();
   auto space = object_space(size, patience);
   space.write(0, std::as_bytes(std::span(value)));
@@ -90,8 +91,8 @@ std::shared_ptr<const std::string_view> ObjectFormat<std::string>::open(const Ob
                                                   from.bytes.size());
 }
 
-ObjectClient::Space ObjectFormat<Tensor>::write(const Tensor& value, std::uint64_t& size,
-                                                std::chrono::milliseconds patience) {
+ObjectSpace ObjectFormat<Tensor>::write(const Tensor& value, std::uint64_t& size,
+                                        std::chrono::milliseconds patience) {
   TensorTrailer trailer;
   Tensor packed;
   std::size_t bytes = 0;

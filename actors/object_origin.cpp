@@ -4,6 +4,7 @@
 
 #include "core/base/clock.h"
 #include "runtime/lane/lane.h"
+#include "runtime/objects/object_client.h"
 
 namespace troupe::detail {
 namespace {
@@ -30,6 +31,21 @@ void finish(const Ref<FutureState<ObjectBytes>>& state, Result<ObjectBytes> byte
 }
 
 }  // namespace
+
+ObjectOrigin::ObjectOrigin(Handle made, int times, Sources sources, Again again)
+    : sources_(std::move(sources)),
+      again_(std::move(again)),
+      times_(times),
+      depth_(depth_over(sources_)),
+      current_(std::move(made)),
+      left_(times) {}
+
+ObjectOrigin::~ObjectOrigin() = default;
+
+ObjectBytes ObjectOrigin::open_now(std::chrono::milliseconds patience) {
+  if (auto bytes = ObjectClient::get().try_open(*current())) return *bytes;
+  return open(patience).get();
+}
 
 int ObjectOrigin::depth_over(const Sources& sources) {
   int most = 0;

@@ -17,4 +17,18 @@ ActorOptions& ActorOptions::resource(const std::string& name, double amount) {
   return *this;
 }
 
+// Not in the header, where every program would compile them.
+ActorOptions::ActorOptions() = default;
+ActorOptions::ActorOptions(const ActorOptions&) = default;
+ActorOptions::ActorOptions(ActorOptions&&) noexcept = default;
+ActorOptions& ActorOptions::operator=(const ActorOptions&) = default;
+ActorOptions& ActorOptions::operator=(ActorOptions&&) noexcept = default;
+ActorOptions::~ActorOptions() = default;
+
+DurableActorOptions ActorOptions::durable(Durable value) const {
+  DurableActorOptions out(*this);
+  out.durability_ = value.plan();
+  return out;
+}
+
 }  // namespace troupe

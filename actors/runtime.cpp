@@ -10,6 +10,7 @@
 #include "actors/reservation.h"
 #include "core/auth/random.h"
 #include "runtime/call/actor_cell.h"
+#include "runtime/objects/object_client.h"
 #include "runtime/process/process.h"
 #include "runtime/worker/worker_start.h"
 #include "troupe/detail/function_list.h"
@@ -235,4 +236,12 @@ ActorId find(const char* class_name, const std::string& name) {
 }
 
 }  // namespace detail
+// Not in the header, where every program would compile them.
+RuntimeOptions::RuntimeOptions() = default;
+RuntimeOptions::RuntimeOptions(const RuntimeOptions&) = default;
+RuntimeOptions::RuntimeOptions(RuntimeOptions&&) noexcept = default;
+RuntimeOptions& RuntimeOptions::operator=(const RuntimeOptions&) = default;
+RuntimeOptions& RuntimeOptions::operator=(RuntimeOptions&&) noexcept = default;
+RuntimeOptions::~RuntimeOptions() = default;
+
 }  // namespace troupe

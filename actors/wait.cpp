@@ -19,6 +19,8 @@ class Endings::Wait final : public FutureState<void> {
   Endings& of_;  // it waits, so it is there
 };
 
+Endings::Endings() = default;
+
 Endings::~Endings() {
   std::unordered_map<std::size_t, CallState*> left;
   {

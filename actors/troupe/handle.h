@@ -10,7 +10,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "runtime/call/route.h"
+#include "runtime/call/call_request.h"
 #include "troupe/detail/arguments.h"
 #include "troupe/detail/method.h"
 #include "troupe/detail/object_origin.h"

@@ -30,7 +30,7 @@
 
 #include "core/codec/structure.h"
 #include "core/tensor/tensor.h"
-#include "runtime/objects/object_client.h"
+#include "runtime/objects/object_handle.h"
 #include "troupe/detail/object_origin.h"
 #include "troupe/errors.h"
 #include "troupe/future.h"
@@ -52,7 +52,7 @@ template <class U>
 inline constexpr bool lies_flat =
     std::is_trivially_copyable_v<U> && !std::is_same_v<U, bool> && !std::is_pointer_v<U>;
 
-ObjectClient::Space object_space(std::uint64_t size, std::chrono::milliseconds patience);
+ObjectSpace object_space(std::uint64_t size, std::chrono::milliseconds patience);
 void check_storable(const Writer& encoded);  // throws InvalidArgument
 Error not_decodable(const std::exception& why);
 
@@ -60,7 +60,7 @@ Error not_decodable(const std::exception& why);
 template <class T>
 struct ObjectFormat {
   using View = T;
-  static ObjectClient::Space write(const T& value, std::uint64_t& size, std::chrono::milliseconds patience) {
+  static ObjectSpace write(const T& value, std::uint64_t& size, std::chrono::milliseconds patience) {
     Writer encoded;
     encode(encoded, value);
     check_storable(encoded);
@@ -81,8 +81,8 @@ template <class U>
 requires lies_flat<U>
 struct ObjectFormat<std::vector<U>> {
   using View = std::span<const U>;
-  static ObjectClient::Space write(std::span<const U> value, std::uint64_t& size,
-                                   std::chrono::milliseconds patience) {
+  static ObjectSpace write(std::span<const U> value, std::uint64_t& size,
+                           std::chrono::milliseconds patience) {
     size = value.size_bytes();
     auto space = object_space(size, patience);
     space.write(0, std::as_bytes(value));
@@ -97,8 +97,7 @@ struct ObjectFormat<std::vector<U>> {
 template <>
 struct ObjectFormat<std::string> {
   using View = std::string_view;
-  static ObjectClient::Space write(std::string_view value, std::uint64_t& size,
-                                   std::chrono::milliseconds patience);
+  static ObjectSpace write(std::string_view value, std::uint64_t& size, std::chrono::milliseconds patience);
   static std::shared_ptr<const View> open(const ObjectBytes& from);
 };
 
@@ -106,8 +105,7 @@ struct ObjectFormat<std::string> {
 template <>
 struct ObjectFormat<Tensor> {
   using View = Tensor;
-  static ObjectClient::Space write(const Tensor& value, std::uint64_t& size,
-                                   std::chrono::milliseconds patience);
+  static ObjectSpace write(const Tensor& value, std::uint64_t& size, std::chrono::milliseconds patience);
   static std::shared_ptr<const View> open(const ObjectBytes& from);
 };
 
@@ -196,9 +194,7 @@ class ObjectRef {
   Ref<ObjectHandle> handle() const { return origin_ ? origin_->current() : object_; }
   Ref<Attachment> attachment() const { return Ref<Attachment>::share(handle().get()); }
   ObjectBytes open_now(std::chrono::milliseconds patience) const {
-    if (!origin_) return detail::open_object_now(checked(), patience);
-    if (auto bytes = ObjectClient::get().try_open(*origin_->current())) return *bytes;
-    return origin_->open(patience).get();
+    return origin_ ? origin_->open_now(patience) : detail::open_object_now(checked(), patience);
   }
   const Ref<ObjectHandle>& checked() const {
     if (!object_) detail::no_object();

@@ -28,6 +28,13 @@ class DurableActorOptions;
 
 class ActorOptions {
  public:
+  ActorOptions();
+  ActorOptions(const ActorOptions& other);
+  ActorOptions(ActorOptions&& other) noexcept;
+  ActorOptions& operator=(const ActorOptions& other);
+  ActorOptions& operator=(ActorOptions&& other) noexcept;
+  ~ActorOptions();
+
   // A cluster-wide name; AlreadyExists when it is taken by a live actor. Default: none.
   ActorOptions& name(std::string value) { return name_ = std::move(value), *this; }
   // Returns the actor of that name if there is one. Needs a name.
@@ -122,12 +129,6 @@ class DurableActorOptions : public ActorOptions {
   friend class ActorOptions;
   explicit DurableActorOptions(const ActorOptions& from) : ActorOptions(from) {}
 };
-
-inline DurableActorOptions ActorOptions::durable(Durable value) const {
-  DurableActorOptions out(*this);
-  out.durability_ = value.plan();
-  return out;
-}
 
 class CallOptions {
  public:

@@ -27,6 +27,13 @@ class Process;
 
 class RuntimeOptions {
  public:
+  RuntimeOptions();
+  RuntimeOptions(const RuntimeOptions& other);
+  RuntimeOptions(RuntimeOptions&& other) noexcept;
+  RuntimeOptions& operator=(const RuntimeOptions& other);
+  RuntimeOptions& operator=(RuntimeOptions&& other) noexcept;
+  ~RuntimeOptions();
+
   // How long a thread that waits for a call polls before it sleeps; 0: never. Default: 50 µs, or
   // TROUPE_POLL_US.
   RuntimeOptions& poll(std::chrono::microseconds value) { return poll_ = value, *this; }

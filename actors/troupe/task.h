@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-#include "runtime/call/actor_cell.h"
+#include "runtime/call/current.h"
 #include "troupe/future.h"
 
 namespace troupe {

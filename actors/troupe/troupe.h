@@ -1,6 +1,11 @@
 // All of the actor API.
 #pragma once
 
+// Programs count on these coming along.
+#include <unistd.h>
+
+#include <condition_variable>
+
 #include "troupe/actor.h"
 #include "troupe/callback.h"
 #include "troupe/context.h"

@@ -28,7 +28,7 @@ namespace detail {
 // Tells which of several calls have ended, in that order. Owner: whoever waits, who keeps the calls as well.
 class Endings final : public Watcher {
  public:
-  Endings() = default;
+  Endings();
   ~Endings();
   Endings(const Endings&) = delete;
   Endings& operator=(const Endings&) = delete;

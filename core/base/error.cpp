@@ -49,6 +49,15 @@ const char* to_string(ErrorKind kind) {
   return "unknown error";
 }
 
+Error::Error(ErrorKind k, std::string m) : kind(k), message(std::move(m)) {}
+
+Result<void>::Result(Error error) : error_(std::make_unique<Error>(std::move(error))) {}
+
+Error& Error::because(Error inner) {
+  cause = std::make_shared<const Error>(std::move(inner));
+  return *this;
+}
+
 std::string Error::describe() const {
   std::string text = to_string(kind);
   text += ": ";
@@ -93,5 +102,12 @@ Error system_error(int number, const std::string& what) {
   }
   return Error(kind, what + ": " + std::strerror(number));
 }
+
+// Not in the header, where every program would compile them.
+Error::Error(const Error&) = default;
+Error::Error(Error&&) noexcept = default;
+Error& Error::operator=(const Error&) = default;
+Error& Error::operator=(Error&&) noexcept = default;
+Error::~Error() = default;
 
 }  // namespace troupe

@@ -51,12 +51,14 @@ struct Error {
   std::shared_ptr<const Error> cause;
 
   Error() = default;
-  Error(ErrorKind k, std::string m) : kind(k), message(std::move(m)) {}
+  Error(ErrorKind k, std::string m);
+  Error(const Error& other);
+  Error(Error&& other) noexcept;
+  Error& operator=(const Error& other);
+  Error& operator=(Error&& other) noexcept;
+  ~Error();
 
-  Error& because(Error inner) {
-    cause = std::make_shared<const Error>(std::move(inner));
-    return *this;
-  }
+  Error& because(Error inner);
   // "kind: message", then the causes, one a line.
   std::string describe() const;
 };
@@ -84,7 +86,7 @@ template <>
 class [[nodiscard]] Result<void> {
  public:
   Result() = default;
-  Result(Error error) : error_(std::make_unique<Error>(std::move(error))) {}
+  Result(Error error);
   explicit operator bool() const { return !error_; }
   const Error& error() const { return *error_; }
   Error& error() { return *error_; }

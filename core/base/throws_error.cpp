@@ -2,6 +2,10 @@
 
 namespace troupe {
 
+ThrowsError::ThrowsError(Error error)
+    : error_(std::make_shared<const Error>(std::move(error))),
+      text_(std::make_shared<const std::string>(error_->describe())) {}
+
 std::string exception_text() {
   try {
     throw;

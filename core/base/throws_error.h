@@ -11,9 +11,7 @@ namespace troupe {
 
 class ThrowsError : public std::exception {
  public:
-  explicit ThrowsError(Error error)
-      : error_(std::make_shared<const Error>(std::move(error))),
-        text_(std::make_shared<const std::string>(error_->describe())) {}
+  explicit ThrowsError(Error error);
   const Error& error() const { return *error_; }
   ErrorKind kind() const { return error_->kind; }
   const char* what() const noexcept override { return text_->c_str(); }

@@ -33,7 +33,8 @@ namespace troupe {
 
 class OutArchive : public cereal::OutputArchive<OutArchive, cereal::AllowEmptyClassElision> {
  public:
-  explicit OutArchive(Writer& to) : OutputArchive(this), to_(to) {}
+  explicit OutArchive(Writer& to);
+  ~OutArchive() noexcept override;
   void bytes(const void* data, std::size_t size) { to_.append(data, size); }
   Writer& writer() { return to_; }
   // cereal asks here for the number of what a shared_ptr holds.
@@ -52,7 +53,8 @@ void decode(Reader& from, T& value);
 
 class InArchive : public cereal::InputArchive<InArchive, cereal::AllowEmptyClassElision> {
  public:
-  explicit InArchive(Reader& from) : InputArchive(this), from_(from) {}
+  explicit InArchive(Reader& from);
+  ~InArchive() noexcept override;
   void bytes(void* data, std::size_t size) { from_.read(data, size); }
   template <class T>
   void number(T& value) {
@@ -68,7 +70,7 @@ class InArchive : public cereal::InputArchive<InArchive, cereal::AllowEmptyClass
 // An archive that nobody writes serialization for: tells what a type brings along by itself.
 class ProbeArchive : public cereal::OutputArchive<ProbeArchive, cereal::AllowEmptyClassElision> {
  public:
-  ProbeArchive() : OutputArchive(this) {}
+  ProbeArchive() = delete;
 };
 
 template <class T>
@@ -88,10 +90,28 @@ template <class Archive, class T>
 concept PlainAggregate = is_our_archive<Archive> && std::is_aggregate_v<T> && !std::is_array_v<T> &&
                          !std::is_empty_v<T> && !std::is_union_v<T> && !brings_serialization<T>;
 
+// Throws InvalidArgument when a value is nested so deeply that the thread's stack is about to end.
+void expect_stack();
+
+// cereal calls it before each value. An archive lies on the stack, so its distance tells how deep this is.
+template <class Archive, class T>
+requires is_our_archive<Archive> && std::is_class_v<T>
+void prologue(Archive& archive, const T&) {
+  constexpr std::uintptr_t kHarmless = 4096;
+  auto here = reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0));
+  if (reinterpret_cast<std::uintptr_t>(&archive) + kHarmless - here > 2 * kHarmless) expect_stack();
+}
+
+// As cereal writes it, without the cost of making an archive.
+void encode_text(Writer& to, const std::string& text);
+void decode_text(Reader& from, std::string& text);
+
 template <class T>
 void encode(Writer& to, const T& value) {
   if constexpr (std::is_arithmetic_v<T> || std::is_enum_v<T>) {
     to.append(&value, sizeof value);
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    encode_text(to, value);
   } else {
     OutArchive archive(to);
     archive(value);
@@ -112,6 +132,8 @@ void decode(Reader& from, T& value) {
     read_bool(from, value);
   } else if constexpr (std::is_arithmetic_v<T> || std::is_enum_v<T>) {
     from.read(&value, sizeof value);
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    decode_text(from, value);
   } else {
     InArchive archive(from);
     archive(value);

@@ -4,6 +4,19 @@
 
 namespace troupe {
 
+Writer::Writer() = default;
+Writer::Writer(Writer&&) noexcept = default;
+Writer& Writer::operator=(Writer&&) noexcept = default;
+Writer::~Writer() = default;
+
+std::size_t Writer::attach(Ref<Attachment> what) {
+  if (!attachments_) attachments_ = std::make_unique<Attachments>();
+  attachments_->push_back(std::move(what));
+  return attachments_->size() - 1;
+}
+
+void Writer::drop_attachments() { attachments_.reset(); }
+
 bool Writer::grow(std::size_t size) {
   if (surveys_) return false;
   std::size_t wanted = std::max({size_ + size, capacity_ * 2, std::size_t{256}});
@@ -12,6 +25,12 @@ bool Writer::grow(std::size_t size) {
   data_ = std::move(bigger);
   capacity_ = wanted;
   return true;
+}
+
+Attachment& Reader::attachment(std::size_t index, Attachment::Kind kind) const {
+  if (attachments_ == nullptr || index >= attachments_->size() || (*attachments_)[index]->kind() != kind)
+    no_attachment();
+  return *(*attachments_)[index];
 }
 
 void Reader::fail() { throw DecodeError("a message is shorter than its type needs"); }

@@ -21,6 +21,11 @@ class DecodeError : public std::runtime_error {
 
 class Writer {
  public:
+  Writer();
+  Writer(Writer&& other) noexcept;
+  Writer& operator=(Writer&& other) noexcept;
+  ~Writer();
+
   void append(const void* data, std::size_t size) {
     if (size > capacity_ - size_ && !grow(size)) return;
     if (size != 0) std::memcpy(data_.get() + size_, data, size);
@@ -30,7 +35,7 @@ class Writer {
   std::size_t size() const { return size_; }
   void clear() {
     size_ = 0;
-    if (attachments_) attachments_.reset();
+    if (attachments_) drop_attachments();
   }
   // Gives big memory back, so that one large message does not stay paid for.
   void trim(std::size_t keep = 64 << 10) {
@@ -40,11 +45,7 @@ class Writer {
 
   // What the message refers to besides its bytes; returns its place among them. Who sends the message sends
   // them along; who only keeps the bytes must refuse messages with attachments.
-  std::size_t attach(Ref<Attachment> what) {
-    if (!attachments_) attachments_ = std::make_unique<Attachments>();
-    attachments_->push_back(std::move(what));
-    return attachments_->size() - 1;
-  }
+  std::size_t attach(Ref<Attachment> what);
   bool has_attachments() const { return attachments_ != nullptr; }
   std::unique_ptr<Attachments> take_attachments() { return std::move(attachments_); }
 
@@ -63,6 +64,7 @@ class Writer {
   bool sharing() const { return sharing_; }
 
  private:
+  void drop_attachments();
   bool grow(std::size_t size);  // false: nothing is to be written
 
   std::unique_ptr<std::byte[]> data_;
@@ -83,11 +85,7 @@ class Reader {
   }
   std::size_t remaining() const { return static_cast<std::size_t>(end_ - at_); }
   // What the message has attached at that place; throws DecodeError when there is nothing of that kind.
-  Attachment& attachment(std::size_t index, Attachment::Kind kind = Attachment::Kind::object) const {
-    if (attachments_ == nullptr || index >= attachments_->size() || (*attachments_)[index]->kind() != kind)
-      no_attachment();
-    return *(*attachments_)[index];
-  }
+  Attachment& attachment(std::size_t index, Attachment::Kind kind = Attachment::Kind::object) const;
 
  private:
   [[noreturn]] static void fail();

@@ -8,22 +8,29 @@
 namespace troupe {
 namespace {
 
-// The address below which a quarter is left; stacks grow downwards. 0 when the system does not tell.
-std::uintptr_t low_mark() {
+struct Stack {
+  std::uintptr_t end = 0;  // it grows downwards
+  std::size_t size = 0;    // 0: the system does not tell
+};
+
+Stack own_stack() {
   pthread_attr_t attributes;
-  if (::pthread_getattr_np(::pthread_self(), &attributes) != 0) return 0;
+  if (::pthread_getattr_np(::pthread_self(), &attributes) != 0) return {};
   void* end = nullptr;
   std::size_t size = 0;
-  bool known = ::pthread_attr_getstack(&attributes, &end, &size) == 0;
+  ::pthread_attr_getstack(&attributes, &end, &size);
   ::pthread_attr_destroy(&attributes);
-  return known ? reinterpret_cast<std::uintptr_t>(end) + size / 4 : 0;
+  return {reinterpret_cast<std::uintptr_t>(end), size};
+}
+
+bool less_is_left_than_one_in(std::size_t parts) {
+  thread_local const Stack stack = own_stack();
+  return reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0)) - stack.end < stack.size / parts;
 }
 
 }  // namespace
 
-bool stack_is_low() {
-  thread_local const std::uintptr_t mark = low_mark();
-  return reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0)) < mark;
-}
+bool stack_is_low() { return less_is_left_than_one_in(4); }
+bool stack_is_nearly_full() { return less_is_left_than_one_in(16); }
 
 }  // namespace troupe

@@ -18,6 +18,9 @@ Current& current() {
   return now;
 }
 
+void enter_actor(ActorCell& cell) { cell.enter(); }
+void leave_actor(ActorCell& cell) { cell.leave(); }
+
 ActorCell::ActorCell(Lane& lane, const ClassTable& table, ActorIdentity identity)
     : lane_(lane), table_(table), identity_(std::make_unique<ActorIdentity>(std::move(identity))) {}
 

@@ -13,6 +13,7 @@
 #include "core/base/ids.h"
 #include "runtime/call/callers.h"
 #include "runtime/call/class_table.h"
+#include "runtime/call/current.h"
 #include "runtime/lane/runnable.h"
 
 namespace troupe {
@@ -151,13 +152,5 @@ class ActorCell final : public Runnable {
   std::shared_ptr<DurableActor> durable_;  // null: it is not
   Callers callers_;
 };
-
-// The actor, call and lane on whose behalf this thread runs; saved and restored around user code.
-struct Current {
-  ActorCell* cell = nullptr;
-  Invocation* call = nullptr;
-  CallState* result = nullptr;  // of the continuation that runs, if one does
-};
-Current& current();
 
 }  // namespace troupe

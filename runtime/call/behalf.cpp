@@ -1,5 +1,6 @@
 #include "runtime/call/behalf.h"
 
+#include "runtime/call/actor_cell.h"
 #include "runtime/call/invocation.h"
 #include "runtime/lane/outside.h"
 

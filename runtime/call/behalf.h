@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "runtime/call/actor_cell.h"
+#include "runtime/call/current.h"
 
 namespace troupe {
 

@@ -60,6 +60,10 @@ bool CallState::sleep_until_done(std::int64_t nanoseconds) {
   }
 }
 
+void CallState::add_needed(std::vector<CallState*>& calls) {
+  if (in_flight.call != 0) calls.push_back(this);
+}
+
 bool CallState::mark_watched() {
   std::uint32_t word = word_.load(std::memory_order_acquire);
   while ((word & kStatusMask) == kPending) {

@@ -9,7 +9,11 @@
 
 namespace troupe {
 
+Invocation::Invocation() = default;
 Invocation::~Invocation() = default;
+
+void Invocation::pause() { cell->paused(this); }
+void Invocation::resume() { cell->resumed(this); }
 
 void Invocation::finished() { cell->done(this); }
 

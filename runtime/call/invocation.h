@@ -13,8 +13,7 @@
 #include "core/base/ref.h"
 #include "core/codec/buffer.h"
 #include "runtime/call/call_state.h"
-#include "runtime/call/frame.h"
-#include "runtime/call/once_call.h"
+#include "runtime/call/hops.h"
 #include "runtime/lane/task.h"
 
 namespace troupe {
@@ -22,9 +21,11 @@ namespace troupe {
 class ActorCell;
 class Lane;
 class Peer;
+struct OnceCall;
 
 class Invocation : public LaneTask, public Pooled {
  public:
+  Invocation();
   virtual ~Invocation();
 
   // Runs the method on `actor`; ends in finished(), at once or later (futures, coroutines, streams).
@@ -47,6 +48,9 @@ class Invocation : public LaneTask, public Pooled {
   void not_here();  // the target's incarnation is not on this lane
   // The actor has ended and this may go on for long: who waits hears of the end now, and of nothing else.
   void cut_off();
+  // A stream waits for its reader, and other calls run meanwhile; it goes on.
+  void pause();
+  void resume();
   // A stream's next item.
   void send_item(Writer& item);
 

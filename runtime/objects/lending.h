@@ -36,7 +36,7 @@ class LentMemory {
   std::size_t size() const { return lent_.size(); }
 
  private:
-  std::vector<ObjectClient::Space> lent_;
+  std::vector<ObjectSpace> lent_;
 };
 
 }  // namespace troupe

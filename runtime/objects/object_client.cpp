@@ -162,17 +162,26 @@ void ObjectClient::tell_now() {
 
 // ---- writing ----
 
-ObjectClient::Space::~Space() {
-  if (session_) get().push(*session_, {Op::discard, {}, {}, blank_.slot});
+ObjectSpace::ObjectSpace() = default;
+ObjectSpace::ObjectSpace(ObjectSpace&& other) noexcept = default;
+
+ObjectSpace& ObjectSpace::operator=(ObjectSpace&& other) noexcept {
+  std::swap(session_, other.session_);
+  std::swap(blank_, other.blank_);
+  return *this;
 }
 
-std::byte* ObjectClient::Space::bytes() const { return session_->table->writable(nullptr) + blank_.offset; }
+ObjectSpace::~ObjectSpace() {
+  if (session_) ObjectClient::get().push(*session_, {ObjectClient::Op::discard, {}, {}, blank_.slot});
+}
 
-void ObjectClient::Space::write(std::uint64_t at, std::span<const std::byte> from) {
+std::byte* ObjectSpace::bytes() const { return session_->table->writable(nullptr) + blank_.offset; }
+
+void ObjectSpace::write(std::uint64_t at, std::span<const std::byte> from) {
   session_->copy->copy(session_->table->writable(nullptr), blank_.offset + at, from);
 }
 
-Ref<ObjectHandle> ObjectClient::Space::leave_unsealed(std::uint64_t size) {
+Ref<ObjectHandle> ObjectSpace::leave_unsealed(std::uint64_t size) {
   auto session = std::move(session_);
   ObjectId id{session->cluster, session->node,
               object_number(session->process, session->objects.fetch_add(1, std::memory_order_relaxed) + 1)};
@@ -182,9 +191,9 @@ Ref<ObjectHandle> ObjectClient::Space::leave_unsealed(std::uint64_t size) {
   return Ref<ObjectHandle>::adopt(made);
 }
 
-Ref<ObjectHandle> ObjectClient::Space::seal(std::uint64_t size, std::shared_ptr<const void> keep) {
+Ref<ObjectHandle> ObjectSpace::seal(std::uint64_t size, std::shared_ptr<const void> keep) {
   auto made = leave_unsealed(size);
-  get().seal(*made, std::move(keep));
+  ObjectClient::get().seal(*made, std::move(keep));
   return made;
 }
 
@@ -222,8 +231,8 @@ std::size_t ObjectClient::watched() const {
   return session->kept.size();
 }
 
-ObjectClient::Space ObjectClient::try_reserve(std::uint64_t size) {
-  Space out;
+ObjectSpace ObjectClient::try_reserve(std::uint64_t size) {
+  ObjectSpace out;
   auto session = this->session();
   if (!session) {
     want();
@@ -250,7 +259,7 @@ ObjectClient::Space ObjectClient::try_reserve(std::uint64_t size) {
 }
 
 std::uint64_t ObjectClient::reserve(std::uint64_t size, std::int64_t patience_ms,
-                                    Answer<std::shared_ptr<Space>> answer) {
+                                    Answer<std::shared_ptr<ObjectSpace>> answer) {
   std::uint64_t ticket = ++tickets_;
   auto ask = [this, ticket, size, patience_ms, answer] {
     when_attached([this, ticket, size, patience_ms, answer](Result<std::shared_ptr<ObjectSession>> session) {
@@ -263,12 +272,12 @@ std::uint64_t ObjectClient::reserve(std::uint64_t size, std::int64_t patience_ms
   return ticket;
 }
 
-Result<ObjectClient::Space> ObjectClient::reserve_now(std::uint64_t size, std::int64_t patience_ms) {
-  if (Space space = try_reserve(size)) return space;
-  auto answered = std::make_shared<std::promise<Result<std::shared_ptr<Space>>>>();
+Result<ObjectSpace> ObjectClient::reserve_now(std::uint64_t size, std::int64_t patience_ms) {
+  if (ObjectSpace space = try_reserve(size)) return space;
+  auto answered = std::make_shared<std::promise<Result<std::shared_ptr<ObjectSpace>>>>();
   auto result = answered->get_future();
   reserve(size, patience_ms,
-          [answered](Result<std::shared_ptr<Space>> space) { answered->set_value(std::move(space)); });
+          [answered](Result<std::shared_ptr<ObjectSpace>> space) { answered->set_value(std::move(space)); });
   auto space = result.get();
   if (!space) return space.error();
   return std::move(**space);
@@ -392,12 +401,12 @@ Ref<ObjectHandle> ObjectClient::receive(const Traveller& from) {
   return Ref<ObjectHandle>::adopt(found);
 }
 
-ObjectClient::Space ObjectClient::lend(ObjectHandle& object, Traveller& out) {
+ObjectSpace ObjectClient::lend(ObjectHandle& object, Traveller& out) {
   ObjectSession& session = *object.session_;
   session.table->seal(object.slot_, object.id_, object.size_);
   object.holding_ = ObjectHandle::Holding::lent;
   out = {object.id_, {}, object.slot_, object.size_};
-  Space space;
+  ObjectSpace space;
   space.session_ = object.session_;
   space.blank_ = object.blank_;
   return space;
@@ -413,7 +422,7 @@ Ref<ObjectHandle> ObjectClient::borrow(const Traveller& from, std::shared_ptr<Le
   return Ref<ObjectHandle>::adopt(made);
 }
 
-void ObjectClient::put_back(Space space) {
+void ObjectClient::put_back(ObjectSpace space) {
   auto session = space.session_;
   if (session->dead) return;
   bool watch = false;

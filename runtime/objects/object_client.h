@@ -24,6 +24,7 @@
 
 #include "core/auth/token.h"
 #include "core/codec/attachment.h"
+#include "runtime/objects/object_handle.h"
 #include "runtime/objects/object_table.h"
 #include "runtime/objects/store_core.h"
 
@@ -35,51 +36,6 @@ class Promise;
 namespace troupe {
 
 class ControlLoop;
-class Lender;
-class ObjectClient;
-struct ObjectSession;  // object_session.h: one attachment to a store
-
-// An object as this process holds it: one for all its references. Its count is the process's count.
-class ObjectHandle final : public Attachment {
- public:
-  const ObjectId& id() const { return id_; }
-  std::uint64_t size() const { return size_; }
-  std::shared_ptr<const Error> lost() const;  // why it cannot be read any more; null: it can
-  Kind kind() const override { return Kind::object; }
-  // Written, and nobody knows of it yet: it is sealed when it is sent.
-  bool unsealed() const { return holding_ == Holding::unsealed; }
-  void retain() override { count_.fetch_add(1, std::memory_order_relaxed); }
-  void release() override;
-
- private:
-  friend class ObjectClient;
-  ObjectHandle(std::shared_ptr<ObjectSession> session, const ObjectId& id, std::uint32_t slot,
-               std::uint64_t size)
-      : id_(id), size_(size), session_(std::move(session)), slot_(slot) {}
-  bool try_retain();
-  // Whose the memory is: the store's, which counts references; a blank of this process; lent by it; borrowed
-  // from another (lending.h).
-  enum class Holding : std::uint8_t { counted, unsealed, lent, borrowed };
-
-  std::atomic<std::uint32_t> count_{1};
-  Holding holding_ = Holding::counted;  // changes while the sender's lane is its only holder
-  std::shared_ptr<Lender> lender_;      // borrowed: who gets it back
-  StoreCore::Blank blank_;              // unsealed
-  const ObjectId id_;
-  const std::uint64_t size_;
-  std::shared_ptr<ObjectSession> session_;
-  mutable std::mutex mutex_;  // guards what follows
-  std::uint32_t slot_, pins_ = 0;
-  bool claimed_ = false;  // the store counts a hold for it
-  const std::byte* bytes_ = nullptr;
-  std::shared_ptr<const Error> lost_;
-};
-
-// An object's bytes, which stay while a copy of `owner` lives.
-struct ObjectBytes {
-  std::span<const std::byte> bytes;
-  std::shared_ptr<const void> owner;
-};
 
 class ObjectClient {
  public:
@@ -102,39 +58,13 @@ class ObjectClient {
   static void leave_to_parent();
 
   // ---- writing ----
-  // Memory for an object of `size` bytes at most; sealed, or given back when it is dropped.
-  class Space {
-   public:
-    Space() = default;
-    Space(Space&& other) noexcept : session_(std::move(other.session_)), blank_(other.blank_) {}
-    Space& operator=(Space&& other) noexcept {
-      std::swap(session_, other.session_);
-      std::swap(blank_, other.blank_);
-      return *this;
-    }
-    ~Space();
-    std::uint32_t slot() const { return blank_.slot; }
-    explicit operator bool() const { return session_ != nullptr; }
-    std::byte* bytes() const;
-    // Copies `from` to `at`, making memory that is new ready piece by piece.
-    void write(std::uint64_t at, std::span<const std::byte> from);
-    // With `keep`, the object is watched: `keep` is dropped, on the control thread, when no process holds the
-    // object any more, or when the store has ended.
-    Ref<ObjectHandle> seal(std::uint64_t size, std::shared_ptr<const void> keep = nullptr);
-    // For a message: sealed when that is sent.
-    Ref<ObjectHandle> leave_unsealed(std::uint64_t size);
-
-   private:
-    friend class ObjectClient;
-    std::shared_ptr<ObjectSession> session_;
-    StoreCore::Blank blank_;
-  };
   // From the reserve, at once; empty when there is none: reserve() waits for it. Attaches in the background.
-  Space try_reserve(std::uint64_t size);
+  ObjectSpace try_reserve(std::uint64_t size);
   // The answer comes on the control thread. Returns a ticket for give_up.
-  std::uint64_t reserve(std::uint64_t size, std::int64_t patience_ms, Answer<std::shared_ptr<Space>> answer);
-  Result<Space> reserve_now(std::uint64_t size,
-                            std::int64_t patience_ms);  // waits; not on the control thread
+  std::uint64_t reserve(std::uint64_t size, std::int64_t patience_ms,
+                        Answer<std::shared_ptr<ObjectSpace>> answer);
+  Result<ObjectSpace> reserve_now(std::uint64_t size,
+                                  std::int64_t patience_ms);  // waits; not on the control thread
 
   // ---- reading ----
   // At once, when it is in memory where it was last.
@@ -162,9 +92,9 @@ class ObjectClient {
   void tell_now();  // the store, of what was sent: other nodes will ask it
   Ref<ObjectHandle> receive(const Traveller& from);
   // Memory that is lent with a message, instead (lending.h).
-  Space lend(ObjectHandle& unsealed, Traveller& out);
+  ObjectSpace lend(ObjectHandle& unsealed, Traveller& out);
   Ref<ObjectHandle> borrow(const Traveller& from, std::shared_ptr<Lender> lender);
-  void put_back(Space space);  // into the reserve
+  void put_back(ObjectSpace space);  // into the reserve
   // What was sent there and has not arrived will not.
   void expire(std::uint64_t channel);
 
@@ -176,6 +106,7 @@ class ObjectClient {
 
  private:
   friend class ObjectHandle;
+  friend class ObjectSpace;
   friend struct ObjectSession;
   class Told;
   struct Op {
@@ -207,7 +138,7 @@ class ObjectClient {
   void give_back(ObjectSession& session, bool wanted = false);  // wanted: the store asked
   kj::Promise<void> watch_idle(std::weak_ptr<ObjectSession> session);
   void ask_for_space(std::shared_ptr<ObjectSession> session, std::uint64_t ticket, std::uint64_t size,
-                     std::int64_t patience_ms, Answer<std::shared_ptr<Space>> answer);
+                     std::int64_t patience_ms, Answer<std::shared_ptr<ObjectSpace>> answer);
   void ask_for_bytes(std::uint64_t ticket, Ref<ObjectHandle> object, std::int64_t patience_ms,
                      Answer<ObjectBytes> answer);
   void when_attached(std::function<void(Result<std::shared_ptr<ObjectSession>>)> then);

@@ -367,7 +367,7 @@ void ObjectClient::refill(const std::shared_ptr<ObjectSession>& session, std::ui
 
 void ObjectClient::ask_for_space(std::shared_ptr<ObjectSession> session, std::uint64_t ticket,
                                  std::uint64_t size, std::int64_t patience_ms,
-                                 Answer<std::shared_ptr<Space>> answer) {
+                                 Answer<std::shared_ptr<ObjectSpace>> answer) {
   Error error(ErrorKind::unavailable, "the node's object store has ended");
   answer = in_time(std::move(answer), patience_ms);
   KJ_IF_MAYBE (store, session->store) {
@@ -382,7 +382,7 @@ void ObjectClient::ask_for_space(std::shared_ptr<ObjectSession> session, std::ui
     outside_.loop->spawn("asking for object memory",
                          call.send()
                              .then([session, answer](capnp::Response<wire::ObjectStore::CreateResults> got) {
-                               auto space = std::make_shared<Space>();
+                               auto space = std::make_shared<ObjectSpace>();
                                space->session_ = session;
                                space->blank_ = read_blank(got.getBlank());
                                answer(std::move(space));

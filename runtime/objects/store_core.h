@@ -35,6 +35,7 @@
 #include <vector>
 
 #include "core/base/error.h"
+#include "runtime/objects/blank.h"
 #include "runtime/objects/extents.h"
 #include "runtime/objects/object_id.h"
 #include "runtime/objects/slot_table.h"
@@ -62,11 +63,7 @@ class StoreCore {
     std::uint64_t capacity = 0, disk = 0;
     std::uint32_t slots = 0;
   };
-  struct Blank {
-    std::uint32_t slot = 0;
-    std::uint64_t offset = 0, size = 0;
-    bool touched = false;
-  };
+  using Blank = BlankMemory;
 
   // ---- what is to be done ----
   struct Made {

@@ -104,7 +104,7 @@ Result<std::unique_ptr<OwnCluster>> OwnCluster::start() {
   if (!pid) return pid.error();
   out_end.reset();
   std::unique_ptr<OwnCluster> made(new OwnCluster(*pid, std::move(lifeline), std::move(output)));
-  if (auto read = made->read_endpoint(); !read) return read.error();
+  if (auto read = made->read_place(); !read) return read.error();
   std::fprintf(
       stderr,
       "troupe: there is no cluster, so this program has one of its own on this machine while it runs\n");
@@ -112,7 +112,7 @@ Result<std::unique_ptr<OwnCluster>> OwnCluster::start() {
 }
 
 // Two lines, NAME=VALUE. What went wrong it has said on standard error.
-Result<void> OwnCluster::read_endpoint() {
+Result<void> OwnCluster::read_place() {
   std::string text;
   auto end = Clock::now() + kStart;
   while (text.empty() || text.find('\n', text.find('\n') + 1) == text.npos) {

@@ -31,7 +31,7 @@ class OwnCluster {
 
  private:
   OwnCluster(pid_t pid, UniqueFd lifeline, UniqueFd output);
-  Result<void> read_endpoint();
+  Result<void> read_place();
 
   pid_t pid_;
   UniqueFd lifeline_, output_;

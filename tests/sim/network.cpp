@@ -43,7 +43,7 @@ class Network::Connection : public std::enable_shared_from_this<Connection> {
     Bytes bytes;
   };
   struct Side {
-    SocketEnd at;
+    StreamEnd at;
     Bytes outgoing;                // of this moment
     bool finished = false;         // its end was sent
     bool mute = false;             // its process is dead, or it was reset
@@ -57,7 +57,7 @@ class Network::Connection : public std::enable_shared_from_this<Connection> {
     std::function<void()> on_event;  // of a wire
   };
 
-  Connection(Network& network, std::uint64_t number, SocketEnd first, SocketEnd second)
+  Connection(Network& network, std::uint64_t number, StreamEnd first, StreamEnd second)
       : network_(network), number_(number) {
     sides_[0].at = std::move(first);
     sides_[1].at = std::move(second);
@@ -314,7 +314,7 @@ void Network::Wire::on_event(std::function<void()> what) {
   connection_->sides_[side_].on_event = std::move(what);
 }
 
-Network::Wires Network::connect_wires(SocketEnd first, SocketEnd second) {
+Network::Wires Network::connect_wires(StreamEnd first, StreamEnd second) {
   auto connection = make(std::move(first), std::move(second));
   return {std::make_unique<Wire>(connection, 0), std::make_unique<Wire>(connection, 1)};
 }
@@ -337,13 +337,13 @@ Network::~Network() noexcept(false) {
   }
 }
 
-std::shared_ptr<Network::Connection> Network::make(SocketEnd first, SocketEnd second) {
+std::shared_ptr<Network::Connection> Network::make(StreamEnd first, StreamEnd second) {
   auto connection = std::make_shared<Connection>(*this, ++last_, std::move(first), std::move(second));
   connections_.emplace(last_, connection);
   return connection;
 }
 
-Network::Ends Network::connect(SocketEnd first, SocketEnd second) {
+Network::Ends Network::connect(StreamEnd first, StreamEnd second) {
   auto connection = make(std::move(first), std::move(second));
   return {kj::heap<SimStream>(connection, 0), kj::heap<SimStream>(connection, 1)};
 }

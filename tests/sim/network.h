@@ -22,7 +22,7 @@
 namespace troupe::sim {
 
 // Where a stream ends: a process on a host. A frozen one takes nothing; a dead one sends nothing.
-struct SocketEnd {
+struct StreamEnd {
   std::string host;
   SimProcess* process = nullptr;  // null: never frozen
 };
@@ -62,8 +62,8 @@ class Network {
   Network(VirtualTime& time, Random& random, Trace& trace, Options options);
   ~Network() noexcept(false);
 
-  Ends connect(SocketEnd first, SocketEnd second);
-  Wires connect_wires(SocketEnd first, SocketEnd second);
+  Ends connect(StreamEnd first, StreamEnd second);
+  Wires connect_wires(StreamEnd first, StreamEnd second);
 
   // Between two hosts, both ways; bytes wait and arrive after heal().
   void partition(const std::string& a, const std::string& b);
@@ -83,7 +83,7 @@ class Network {
 
  private:
   friend class Connection;
-  std::shared_ptr<Connection> make(SocketEnd first, SocketEnd second);
+  std::shared_ptr<Connection> make(StreamEnd first, StreamEnd second);
   Micros delay();
   void release_stalled();
 

@@ -9,6 +9,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "runtime/call/class_table.h"
 #include "runtime/call/invocation.h"
 #include "runtime/lane/outside.h"
 #include "troupe/detail/own.h"
@@ -318,7 +319,7 @@ class TypedInvocation<T, M, Task<R>> final : public MethodInvocation<T, M> {
   void on_hook() {
     std::exchange(hook_, nullptr)->drop();
     ActorCell* cell = this->cell;
-    cell->enter();  // what the frame holds may wait as it is destroyed, and the actor end meanwhile
+    enter_actor(*cell);  // what the frame holds may wait as it is destroyed, and the actor end meanwhile
     std::optional<Error> error;
     try {
       if constexpr (std::is_void_v<R>) {
@@ -332,7 +333,7 @@ class TypedInvocation<T, M, Task<R>> final : public MethodInvocation<T, M> {
     }
     task_.reset();
     error ? this->failed(std::move(*error)) : this->finished();
-    cell->leave();
+    leave_actor(*cell);
   }
   void encode_result(Writer& to) override {
     if constexpr (!std::is_void_v<R>) encode(to, *result_);
@@ -372,7 +373,7 @@ class TypedInvocation<T, M, Generator<V>> final : public MethodInvocation<T, M> 
     this->credit += more;
     if (!waiting_ || this->credit == 0) return;
     waiting_ = false;
-    this->cell->resumed(this);
+    this->resume();
     FinalAwaiter::schedule_here(hook_);
   }
   // After a yield, at the end, and when credit has come.
@@ -419,26 +420,26 @@ class TypedInvocation<T, M, Generator<V>> final : public MethodInvocation<T, M> 
   void advance() {
     if (this->credit == 0) {
       waiting_ = true;
-      this->cell->paused(this);
+      this->pause();
       return;
     }
     sent_ = false;
     Current before = std::exchange(current(), Current{this->cell, this});
     ActorCell* cell = this->cell;
-    cell->enter();
+    enter_actor(*cell);
     Running().code([this] { generator_->resume(hook_); });
     current() = before;
-    cell->leave();
+    leave_actor(*cell);
   }
   template <class F>
   void finish(F f) {
     std::exchange(hook_, nullptr)->drop();
     ActorCell* cell = this->cell;
-    cell->enter();       // what the frame holds may wait as it is destroyed, and the actor end meanwhile
-    cell->paused(this);  // or serve others
+    enter_actor(*cell);  // what the frame holds may wait as it is destroyed, and the actor end meanwhile
+    this->pause();       // or serve others
     generator_.reset();
     f();
-    cell->leave();
+    leave_actor(*cell);
   }
 
   std::optional<Generator<V>> generator_;

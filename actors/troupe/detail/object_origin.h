@@ -13,7 +13,7 @@
 #include <mutex>
 #include <vector>
 
-#include "runtime/objects/object_client.h"
+#include "runtime/objects/object_handle.h"
 #include "troupe/future.h"
 
 namespace troupe::detail {
@@ -27,19 +27,15 @@ class ObjectOrigin : public std::enable_shared_from_this<ObjectOrigin> {
   static constexpr std::chrono::milliseconds kAttempt{60'000};
   static constexpr int kMostDepth = 256;
 
-  ObjectOrigin(Handle made, int times, Sources sources, Again again)
-      : sources_(std::move(sources)),
-        again_(std::move(again)),
-        times_(times),
-        depth_(depth_over(sources_)),
-        current_(std::move(made)),
-        left_(times) {}
+  ObjectOrigin(Handle made, int times, Sources sources, Again again);
+  ~ObjectOrigin();
 
   // Of an origin over these: 1 without any.
   static int depth_over(const Sources& sources);
   Handle current() const;
   // Opens the object; makes it again when it turns out to be lost.
   Future<ObjectBytes> open(std::chrono::milliseconds patience);
+  ObjectBytes open_now(std::chrono::milliseconds patience);  // and waits
 
  private:
   using Clock = std::chrono::steady_clock;

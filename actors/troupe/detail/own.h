@@ -102,6 +102,7 @@ void own(T& value) {
   } else if constexpr (requires { own_parts(value); }) {
     own_parts(value);
   } else if constexpr (PlainAggregate<OutArchive, T>) {
+    expect_stack();
     for_each_field(value, [](auto& field) { own(field); });
   } else {
     own_by_copy(value);

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "runtime/call/route.h"
+#include "runtime/call/call_request.h"
 #include "runtime/lane/runnable.h"
 #include "troupe/detail/method.h"
 

@@ -18,22 +18,8 @@ namespace detail {
 class Readers {
  public:
   // At once when it is there.
-  void add(std::function<void()> reader) {
-    {
-      std::lock_guard lock(mutex_);
-      if (!done_) return waiting_.push_back(std::move(reader));
-    }
-    reader();
-  }
-  void tell() {
-    std::vector<std::function<void()>> all;
-    {
-      std::lock_guard lock(mutex_);
-      done_ = true;
-      all.swap(waiting_);
-    }
-    for (auto& reader : all) reader();
-  }
+  void add(std::function<void()> reader);
+  void tell();
 
  private:
   std::mutex mutex_;

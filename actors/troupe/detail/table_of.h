@@ -42,32 +42,11 @@ constexpr bool listed_once(MethodList<Listed...> list) {
   return once;
 }
 
-// A built-in method, the last in each table: answers in its turn. Handle::ready() calls it.
-class Ping final : public Invocation {
- public:
-  static Invocation* decode(Reader&) { return new Ping; }
-  void start(void*) override { finished(); }
-  void abandon() override {}
-  void encode_result(Writer&) override {}
-  void part_with_result() override {}
-  void deliver(CallState& state) override { static_cast<FutureState<void>&>(state).value.emplace(); }
-};
+// The methods that every class has (actors/built_in.h).
+Invocation* decode_ping(Reader& args);
+Invocation* decode_vigil(Reader& args);
 
-// Another one: never answers, and holds nobody up. Who calls it hears of the actor's end.
-class Vigil final : public Invocation {
- public:
-  static Invocation* decode(Reader&) { return new Vigil; }
-  bool pausable() const override { return true; }
-  void start(void*) override { cell->paused(this); }
-  void abandon() override {}
-  void grant(std::uint32_t) override {  // the caller has lost interest
-    cell->resumed(this);
-    failed(Error(ErrorKind::cancelled, "nobody waits for the actor's end any more"));
-  }
-  void encode_result(Writer&) override {}
-  void part_with_result() override {}
-  void deliver(CallState&) override {}
-};
+[[noreturn]] void no_such_constructor(const char* class_name, const std::string& structure);
 
 // ---- what other builds must know ----
 
@@ -150,10 +129,7 @@ void* construct_nth(Reader& args) {
   [&]<class... C>(std::tuple<C...>*) {
     (consider(C{}), ...);
   }(static_cast<typename DescriptionOf<T>::ConstructorList*>(nullptr));
-  if (made == nullptr) {
-    throw DecodeError(std::string(actor<T>.name) + " has no constructor that takes " +
-                      (structure.empty() ? "what it was made with" : "(" + structure + ")"));
-  }
+  if (made == nullptr) no_such_constructor(actor<T>.name, structure);
   return made;
 }
 
@@ -183,8 +159,8 @@ struct TableOf {
   template <auto... M>
   static constexpr std::array<MethodEntry, sizeof...(M) + 2> entries_of(MethodList<M...> list) {
     static_assert(listed_once(decltype(list){}), "a method is listed twice");
-    return {MethodEntry{&decode_invocation<T, M>, writes<decltype(M)>}..., MethodEntry{&Vigil::decode, false},
-            MethodEntry{&Ping::decode, false}};
+    return {MethodEntry{&decode_invocation<T, M>, writes<decltype(M)>}..., MethodEntry{&decode_vigil, false},
+            MethodEntry{&decode_ping, false}};
   }
   static constexpr ClassTable make_table() {
     ClassTable made{actor<T>.name, nullptr, nullptr, entries, actor<T>.concurrency};

@@ -1,0 +1,36 @@
+// The methods that every class has. Owner and thread: as of any Invocation.
+#pragma once
+
+#include <cstdint>
+
+#include "runtime/call/invocation.h"
+#include "troupe/future.h"
+
+namespace troupe::detail {
+
+// The last in each table: answers in its turn. Handle::ready() calls it.
+class Ping final : public Invocation {
+ public:
+  void start(void*) override { finished(); }
+  void abandon() override {}
+  void encode_result(Writer&) override {}
+  void part_with_result() override {}
+  void deliver(CallState& state) override { static_cast<FutureState<void>&>(state).value.emplace(); }
+};
+
+// Another one: never answers, and holds nobody up. Who calls it hears of the actor's end.
+class Vigil final : public Invocation {
+ public:
+  bool pausable() const override { return true; }
+  void start(void*) override { pause(); }
+  void abandon() override {}
+  void grant(std::uint32_t) override {  // the caller has lost interest
+    resume();
+    failed(Error(ErrorKind::cancelled, "nobody waits for the actor's end any more"));
+  }
+  void encode_result(Writer&) override {}
+  void part_with_result() override {}
+  void deliver(CallState&) override {}
+};
+
+}  // namespace troupe::detail

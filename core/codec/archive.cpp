@@ -1,0 +1,34 @@
+#include "core/codec/archive.h"
+
+#include "core/base/throws_error.h"
+#include "core/os/stack.h"
+
+namespace troupe {
+
+OutArchive::OutArchive(Writer& to) : OutputArchive(this), to_(to) {}
+OutArchive::~OutArchive() noexcept = default;
+
+InArchive::InArchive(Reader& from) : InputArchive(this), from_(from) {}
+InArchive::~InArchive() noexcept = default;
+
+void expect_stack() {
+  if (!stack_is_nearly_full()) return;
+  throw ThrowsError(
+      Error(ErrorKind::invalid_argument,
+            "a value is nested too deeply for the stack of a thread: pass its parts in a flat container"));
+}
+
+void encode_text(Writer& to, const std::string& text) {
+  encode(to, cereal::size_type{text.size()});
+  to.append(text.data(), text.size());
+}
+
+void decode_text(Reader& from, std::string& text) {
+  cereal::size_type size = 0;
+  decode(from, size);
+  if (size > from.remaining()) throw DecodeError("a container claims more elements than bytes");
+  text.resize(size);
+  from.read(text.data(), size);
+}
+
+}  // namespace troupe

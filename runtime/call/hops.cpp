@@ -1,0 +1,14 @@
+#include "runtime/call/hops.h"
+
+#include <algorithm>
+
+namespace troupe {
+
+void HopList::grow() {
+  auto* larger = new Hop[std::size_t{room_} * 2];
+  std::copy(begin(), end(), larger);
+  delete[] std::exchange(more_, larger);
+  room_ *= 2;
+}
+
+}  // namespace troupe

@@ -1,0 +1,14 @@
+// Memory of the arena that a process may write an object into. A plain value.
+#pragma once
+
+#include <cstdint>
+
+namespace troupe {
+
+struct BlankMemory {
+  std::uint32_t slot = 0;
+  std::uint64_t offset = 0, size = 0;
+  bool touched = false;
+};
+
+}  // namespace troupe
