@@ -147,6 +147,8 @@ void submit_encoded(const std::shared_ptr<ActorRef>& actor, const CallRequest& r
   call->args.assign(args.begin(), args.end());
   if (attachments != nullptr) call->attachments = std::make_unique<Attachments>(*attachments);
   call->state = Ref<CallState>::share(state);
+  // A callback of its own is a message to itself too.
+  if (state == nullptr && running_actor() == actor->id()) call->chain.push_back({actor->id()});
   Lane& lane = calling_lane();
   run_on(lane, [&lane, actor, queued = call.release()] {
     Route& route = actor->route(lane);

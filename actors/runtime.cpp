@@ -67,6 +67,7 @@ Runtime::Runtime(int argc, char** argv, std::span<const ClassTable* const> class
   if (auto worker = enter_worker_role()) Process::run_worker(*worker, process);
   std::vector<std::string> arguments(argv + std::min(argc, 1), argv + argc);
   auto started = Process::start_driver(options.head(), argc > 0 ? argv[0] : "driver", arguments, process);
+  if (!started && started.error().kind == ErrorKind::not_found) started.error().kind = ErrorKind::unavailable;
   if (!started) throw_failure(started.error());
   process_ = std::move(*started);
 }

@@ -60,6 +60,8 @@ add_executable(probe integration/probe/main.cpp integration/probe/actors.cpp int
                      integration/probe/surroundings.cpp)
 target_link_libraries(probe PRIVATE troupe_actors fake_device)
 target_precompile_headers(probe PRIVATE <troupe/troupe.h>)
+add_executable(odd integration/odd/main.cpp integration/odd/odd.cpp)
+target_link_libraries(odd PRIVATE troupe_actors)
 # Two builds of one service.
 foreach(build 1 2)
   add_executable(ledger_${build} integration/ledger/main.cpp)
@@ -72,7 +74,7 @@ target_compile_options(slow_sync PRIVATE -fno-sanitize=all)  # redis-server has 
 target_link_options(slow_sync PRIVATE -fno-sanitize=all)
 target_compile_definitions(test_integration_cluster PRIVATE TROUPE_BIN_DIR="${troupe_BINARY_DIR}/bin"
                            TROUPE_SLOW_SYNC="$<TARGET_FILE:slow_sync>")
-add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-bench probe ledger_1 ledger_2 hello digits
+add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-bench probe odd ledger_1 ledger_2 hello digits
                  halo_exchange monte_carlo order publish_subscribe tree_reduction warehouse word_count)
 
 # With libtorch and CUDA, where they are.

@@ -17,6 +17,7 @@
 #pragma once
 
 #include <chrono>
+#include <limits>
 #include <optional>
 #include <string>
 #include <type_traits>
@@ -41,8 +42,8 @@ class FunctionOptions {
   FunctionOptions& resource(const std::string& name, double amount);
   // Only on the node of this name. Default: any node.
   FunctionOptions& node(std::string name) { return node_ = std::move(name), *this; }
-  // How often it runs again when its process or node died. 0: at most once. Default: 3.
-  FunctionOptions& retries(int n) { return retries_ = n, *this; }
+  // How often it runs again when its process or node died. 0: at most once, -1: without limit. Default: 3.
+  FunctionOptions& retries(int n) { return retries_ = n < 0 ? std::numeric_limits<int>::max() : n, *this; }
   // Also when it has thrown. Default: an exception is its result.
   FunctionOptions& after_exceptions(bool value = true) { return after_exceptions_ = value, *this; }
   // Fails with DeadlineExceeded this long after it was submitted. Default: none.

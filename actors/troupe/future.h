@@ -8,8 +8,8 @@
 //   cancel()    ends the wait with Cancelled and tells the actor (context().cancelled()); what its method waits
 //               for is cancelled too, and so are the calls that a combined future is made of
 //
-// A future that is dropped lets its call go on and ignores the result. One whose result was taken, or that
-// never had one, is empty: all but valid() throw InvalidArgument.
+// A future that is dropped lets its call go on and ignores the result; an exception is logged. One whose
+// result was taken, or that never had one, is empty: all but valid() throw InvalidArgument.
 #pragma once
 
 #include <chrono>

@@ -113,6 +113,12 @@ Future<ObjectBytes> open_object(const Ref<ObjectHandle>& object, std::chrono::mi
 ObjectBytes open_object_now(const Ref<ObjectHandle>& object, std::chrono::milliseconds patience);
 [[noreturn]] void no_object();
 
+// A view that keeps its memory.
+template <class View>
+struct KeptView : View {
+  std::shared_ptr<const void> owner;
+};
+
 }  // namespace detail
 
 // What was read: a view into shared memory, which stays as long as a copy of this does.
@@ -122,19 +128,34 @@ class Object {
   using View = typename detail::ObjectFormat<T>::View;
 
   Object() = default;
-  explicit Object(ObjectBytes bytes) try : owner_(bytes.owner), view_(detail::ObjectFormat<T>::open(bytes)) {
+  explicit Object(ObjectBytes bytes) try : bytes_(bytes), view_(detail::ObjectFormat<T>::open(bytes)) {
   } catch (const DecodeError& e) {
     throw_failure(detail::not_decodable(e));
   }
 
-  const View& operator*() const { return *view_; }
+  const View& operator*() const& { return *view_; }
+  // Of a temporary, a value that outlives it: for (auto& item : *ref.get()).
+  auto operator*() && requires std::is_move_constructible_v<View> {
+    if constexpr (!std::is_same_v<View, T>) {
+      return detail::KeptView<View>{*view_, owner()};
+    } else if constexpr (std::is_same_v<T, Tensor>) {
+      return *view_;
+    } else {
+      auto own = view_.use_count() == 1 ? std::move(view_) : detail::ObjectFormat<T>::open(bytes_);
+      return T(std::move(const_cast<T&>(*own)));
+    }
+  }
+  auto begin() const requires requires(const View& view) { view.begin(); }
+  { return view_->begin(); }
+  auto end() const requires requires(const View& view) { view.end(); }
+  { return view_->end(); }
   const View* operator->() const { return view_.get(); }
   explicit operator bool() const { return view_ != nullptr; }
   // Keeps the memory readable.
-  const std::shared_ptr<const void>& owner() const { return owner_; }
+  const std::shared_ptr<const void>& owner() const { return bytes_.owner; }
 
  private:
-  std::shared_ptr<const void> owner_;
+  ObjectBytes bytes_;
   std::shared_ptr<const View> view_;
 };
 

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <limits>
 #include <optional>
 #include <string>
 
@@ -138,8 +139,8 @@ class CallOptions {
     return deadline_ = std::max(value, std::chrono::nanoseconds(1)), *this;
   }
   // Sent again up to n times when the actor died before it answered: the method may then run more than once.
-  // Default: 0, at most once.
-  CallOptions& retries(int n) { return retries_ = n, *this; }
+  // -1: without limit. Default: 0, at most once.
+  CallOptions& retries(int n) { return retries_ = n < 0 ? std::numeric_limits<int>::max() : n, *this; }
 
   // Also when the method has thrown. Default: an exception is the call's result.
   CallOptions& after_exceptions(bool value = true) { return after_exceptions_ = value, *this; }
@@ -147,7 +148,7 @@ class CallOptions {
   // Of a method that returns an ObjectRef: when the object is lost with its node, the call is made again, up
   // to n times, as soon as somebody in this process wants to read it. The arguments are kept meanwhile; those
   // that are themselves references that can be recomputed are, first. Default: 0, ObjectLost.
-  CallOptions& recompute(int n) { return recompute_ = n, *this; }
+  CallOptions& recompute(int n) { return recompute_ = n < 0 ? std::numeric_limits<int>::max() : n, *this; }
 
   std::chrono::nanoseconds deadline() const { return deadline_; }
   int retries() const { return retries_; }

@@ -63,14 +63,24 @@ std::string Error::describe() const {
   text += ": ";
   if (!type.empty()) text += type + ": ";
   text += message;
-  for (const Error* inner = cause.get(); inner != nullptr; inner = inner->cause.get()) {
+  for (const Error *outer = this, *inner = cause.get(); inner != nullptr;
+       outer = inner, inner = inner->cause.get()) {
+    bool said = outer->message.ends_with(inner->message);
+    if (said && inner->kind == outer->kind && inner->type.empty()) continue;
     text += "\n  because of ";
     text += to_string(inner->kind);
-    text += ": ";
-    if (!inner->type.empty()) text += inner->type + ": ";
-    text += inner->message;
+    if (!inner->type.empty()) text += ": " + inner->type;
+    if (!said) text += ": " + inner->message;
   }
   return text;
+}
+
+std::string shortened_message(std::string_view text) {
+  constexpr std::size_t kLongest = 1 << 20, kRemark = 64;
+  if (text.size() <= kLongest) return std::string(text);
+  std::size_t kept = kLongest - kRemark;
+  for (int i = 0; i < 3 && (text[kept] & 0xc0) == 0x80; ++i) --kept;  // not inside of a character
+  return std::string(text.substr(0, kept)) + "… (" + std::to_string(text.size() - kept) + " more bytes)";
 }
 
 Error system_error(int number, const std::string& what) {

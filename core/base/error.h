@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -94,6 +95,9 @@ class [[nodiscard]] Result<void> {
  private:
   std::unique_ptr<Error> error_;
 };
+
+// The first MiB of it, and how much more there was: a failure must always fit into a message.
+std::string shortened_message(std::string_view text);
 
 // "what: strerror(number)" with a kind that fits the number (ENOSPC, EMFILE, EAGAIN … are
 // resource_exhausted).

@@ -6,15 +6,24 @@ ThrowsError::ThrowsError(Error error)
     : error_(std::make_shared<const Error>(std::move(error))),
       text_(std::make_shared<const std::string>(error_->describe())) {}
 
+namespace {
+
+std::string bounded_text(const char* text) {
+  if (text == nullptr) return "an exception without a text";
+  return shortened_message(text);
+}
+
+}  // namespace
+
 std::string exception_text() {
   try {
     throw;
   } catch (const std::exception& e) {
-    return e.what();
+    return bounded_text(e.what());
   } catch (const std::string& text) {
-    return text;
+    return shortened_message(text);
   } catch (const char* text) {
-    return text;
+    return bounded_text(text);
   } catch (...) {
     return "an exception of unknown type";
   }

@@ -7,6 +7,7 @@
 #include "core/config/head_connection.h"
 #include "core/control/kj_error.h"
 #include "core/control/loop.h"
+#include "core/os/signals.h"
 #include "core/protocol/blobs.capnp.h"
 
 namespace troupe {
@@ -18,7 +19,7 @@ using Work = std::function<Result<void>(wire::Door::Client&, ControlLoop&)>;
 // On a thread of its own, since the caller's may have an event loop already.
 Result<void> with_head(const Work& work) {
   Result<void> out;
-  std::thread([&] {
+  thread_without_signals([&] {
     try {
       ControlLoop loop;
       auto head = find_head(loop, {}).wait(loop.scope());

@@ -51,13 +51,16 @@ bool connection_lost(const kj::Exception& exception) {
 }
 
 void write_failure(wire::Failure::Builder to, const Error& error) {
+  constexpr std::size_t kMostHeld = 24 << 20;
+  std::size_t held = 0;
   auto at = to;
   const Error* from = &error;
   for (int depth = 0;; ++depth) {
     at.setKind(static_cast<std::uint16_t>(from->kind));
     at.setType(from->type.c_str());
-    at.setMessage(from->message.c_str());
-    if (!from->exception.empty())
+    at.setMessage(shortened_message(from->message).c_str());
+    // One that holds more arrives as an ActorError.
+    if (!from->exception.empty() && (held += from->exception.size()) <= kMostHeld)
       at.setException({reinterpret_cast<const kj::byte*>(from->exception.data()), from->exception.size()});
     auto lines = at.initBacktrace(static_cast<unsigned>(from->backtrace.size()));
     for (unsigned i = 0; i < lines.size(); ++i) lines.set(i, from->backtrace[i].c_str());

@@ -32,6 +32,7 @@ struct RingControl {
   alignas(128) std::atomic<std::uint64_t> head;           // written by the writer: end of what is published
   alignas(128) std::atomic<std::uint64_t> tail;           // written by the reader: end of what is free again
   alignas(128) std::atomic<std::uint32_t> reader_sleeps;  // set by the reader, taken back by who rings
+  std::atomic<std::int32_t> writers_cpu;                  // + 1, when it last rang or went to sleep; a hint
   alignas(128) std::atomic<std::uint32_t> writer_waits;   // set by the writer: wants space
 };
 static_assert(std::atomic<std::uint64_t>::is_always_lock_free);

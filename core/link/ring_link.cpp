@@ -1,10 +1,13 @@
 #include "core/link/ring_link.h"
 
+#include <sched.h>
 #include <sys/socket.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+
+#include "core/os/apart.h"
 
 namespace troupe {
 
@@ -17,6 +20,7 @@ constexpr std::size_t kKeepAssembly = 1u << 20;  // a larger buffer is not kept 
 RingLink::RingLink(RingMemory memory, int out, UniqueFd liveness, UniqueFd doorbell,
                    std::size_t backlog_limit)
     : memory_(std::move(memory)),
+      out_(out),
       piece_(max_piece(memory_.capacity)),
       writer_(memory_.control(out), memory_.data(out), memory_.capacity),
       reader_(memory_.control(1 - out), memory_.data(1 - out), memory_.capacity),
@@ -35,7 +39,15 @@ Result<std::unique_ptr<RingLink>> RingLink::open(RingParts parts, std::size_t ba
                                                 std::move(parts.peer_doorbell), backlog_limit));
 }
 
+void RingLink::note_cpu() {
+  int here = ::sched_getcpu() + 1;
+  memory_.control(out_)->writers_cpu.store(here, std::memory_order_relaxed);
+  bool shared = memory_.control(1 - out_)->writers_cpu.load(std::memory_order_relaxed) == here;
+  waits_on_one_cpu = shared ? std::min(waits_on_one_cpu + 1, kWaitsBeforeStepping) : 0;
+}
+
 void RingLink::ring() {
+  note_cpu();
   std::uint64_t one = 1;
   while (::write(doorbell_.get(), &one, sizeof one) < 0 && errno == EINTR) {
   }
@@ -60,6 +72,7 @@ std::byte* RingLink::begin_frame(std::size_t size) {
 void RingLink::end_frame() {
   if (in_ring_) writer_.commit();
   in_ring_ = false;
+  was_used_ = true;
 }
 
 std::size_t RingLink::next_piece() const {
@@ -136,6 +149,7 @@ std::size_t RingLink::receive(Sink& sink, std::size_t max_frames) {
 
 bool RingLink::prepare_sleep() {
   if (closed_) return true;
+  if (std::exchange(was_used_, false)) note_cpu();  // an idle link tells nothing
   bool waited = !queue_.empty();
   flush();
   if (waited && queue_.empty() && !closed_ && !peer_died_) return false;

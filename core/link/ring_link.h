@@ -55,12 +55,14 @@ class RingLink final : public Link {
 
  private:
   RingLink(RingMemory memory, int out, UniqueFd liveness, UniqueFd doorbell, std::size_t backlog_limit);
+  void note_cpu();
   void ring();
   void move_backlog();
   std::size_t next_piece() const;  // size of the backlog's next piece
   void deliver(Sink& sink);
 
   RingMemory memory_;
+  int out_;  // the ring that this end writes
   std::size_t piece_;
   RingWriter writer_;
   RingReader reader_;
@@ -69,6 +71,7 @@ class RingLink final : public Link {
   OutQueue queue_;
   std::size_t backlog_limit_;
   std::size_t front_left_ = 0;  // payload of the backlog's first frame not yet moved, when some of it was
+  bool was_used_ = false;       // since the last sleep
   bool in_ring_ = false;        // the frame begun lies in the ring
   FrameBuffer assembly_;
   bool peer_died_ = false;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/base/fault_point.h"
+#include "runtime/worker/heritage.h"
 #include "runtime/worker/other_folder.h"
 
 namespace troupe {
@@ -44,6 +45,8 @@ void Job::start_launcher() {
   options.executable = executes_ ? hooks_.launcher : description_.executable;
   options.arguments = {executes_ ? hooks_.launcher : description_.executable};
   if (executes_) options.arguments.push_back(description_.executable);
+  for (const std::string& entry : description_.environment)
+    if (entry.starts_with(kCalledAs)) options.arguments.back() = entry.substr(entry.find('=') + 1);
   for (const auto& argument : description_.arguments) options.arguments.push_back(argument);
   options.environment = overlay_environment(
       description_.environment,

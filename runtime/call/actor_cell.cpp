@@ -106,6 +106,8 @@ void ActorCell::run() {
   scheduled_ = false;
   for (int runs = 0; head_ != nullptr && active_ < table_.concurrency && !ended_; ++runs) {
     if (runs == kRunsInARow) {
+      // Beyond that a caller is to fill its link, which holds more than the mailbox.
+      if (waiting_ < kMailboxLimit / 4) lane_.read_on();
       wake();
       break;
     }

@@ -1,7 +1,9 @@
 #include "runtime/call/call_state.h"
 
 #include <chrono>
+#include <exception>
 
+#include "core/base/log.h"
 #include "core/base/throws_error.h"
 #include "core/os/futex.h"
 #include "runtime/call/route.h"
@@ -18,16 +20,30 @@ class Done final : public Runnable {
   void discard() override {}
 } done_mark;
 
+void tell_of_unheeded(const Error& error) {
+  // Futures that another exception takes along are not the news.
+  if (error.kind != ErrorKind::actor_error || std::uncaught_exceptions() > 0) return;
+  static thread_local RateLimit limit(5);
+  std::uint64_t more = 0;
+  if (!limit.pass(std::chrono::steady_clock::now(), more)) return;
+  log(Level::warning, "a call whose future was dropped has failed" +
+                          (error.actor ? " in actor " + to_string(error.actor) : "") +
+                          (more > 0 ? ", as " + std::to_string(more) + " before it: " : ": ") +
+                          error.describe());
+}
+
 }  // namespace
 
 CallState::CallState(Lane& lane) : lane_(&lane) {}
 
 CallState::~CallState() {
+  if (error_ && !heeded_.load(std::memory_order_relaxed)) tell_of_unheeded(*error_);
   Runnable* next = continuation_.load(std::memory_order_acquire);
   if (next != nullptr && next != &done_mark) next->discard();
 }
 
 void CallState::set_continuation(Runnable* next) {
+  heeded_.store(true, std::memory_order_relaxed);
   Runnable* none = nullptr;
   if (continuation_.compare_exchange_strong(none, next, std::memory_order_acq_rel)) return;
   lane_->schedule_from_anywhere(next);

@@ -38,7 +38,11 @@ class CallState : public Pooled {
   Lane& lane() const { return *lane_; }
   Status status() const { return static_cast<Status>(word_.load(std::memory_order_acquire) & kStatusMask); }
   bool done() const { return status() != kPending; }
-  const Error& error() const { return *error_; }  // when failed
+  // When failed. A method's exception that nobody has asked for is logged when this ends.
+  const Error& error() const {
+    heeded_.store(true, std::memory_order_relaxed);
+    return *error_;
+  }
 
   // Runs `next` on the state's lane once it is done; at most one. Any thread.
   void set_continuation(Runnable* next);
@@ -97,6 +101,7 @@ class CallState : public Pooled {
   std::atomic<std::uint32_t> count_{1};
   std::atomic<std::uint32_t> word_{kPending};
   std::atomic<Runnable*> continuation_{nullptr};
+  mutable std::atomic<bool> heeded_{false};
   Lane* lane_;
   std::unique_ptr<Error> error_;
 };

@@ -30,7 +30,7 @@ thread_local ThrowSite last_throw;
 }  // namespace
 
 Error current_error() {
-  Error error(ErrorKind::actor_error, "an exception of unknown type");
+  Error error(ErrorKind::actor_error, "");
   if (const std::type_info* type = abi::__cxa_current_exception_type())
     error.type = readable_type(type->name());
   try {
@@ -38,13 +38,8 @@ Error current_error() {
   } catch (const ThrowsError& e) {
     error.message = e.error().message;
     error.cause = std::make_shared<const Error>(e.error());
-  } catch (const std::exception& e) {
-    error.message = e.what();
-  } catch (const char* text) {
-    error.message = text;
-  } catch (const std::string& text) {
-    error.message = text;
   } catch (...) {
+    error.message = exception_text();
   }
   save_exception(error);
   error.backtrace = describe_frames({last_throw.frames, static_cast<std::size_t>(last_throw.count)});

@@ -90,7 +90,8 @@ std::byte* Peer::begin(std::size_t size, const char* what, Error* error) {
     if (error != nullptr) {
       *error = Error(ErrorKind::invalid_argument,
                      std::string(what) + " of " + std::to_string(size) + " bytes exceeds the limit of " +
-                         std::to_string(kMaxFrame) + " bytes for one message: pass it in pieces");
+                         std::to_string(kMaxFrame) +
+                         " bytes for one message: pass a reference from troupe::put, or pass it in pieces");
     }
     return nullptr;
   }

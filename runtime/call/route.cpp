@@ -19,6 +19,16 @@ namespace {
 // Of calls to durable actors: nobody dies that often.
 constexpr int kEndless = std::numeric_limits<int>::max();
 
+// A call whose time has run out is not sent: its answer might be quicker than the timer.
+bool in_time(Lane& lane, CallState& state, std::int64_t deadline) {
+  bool is = steady_ns() < deadline;
+  if (is)
+    lane.set_deadline(state, deadline);
+  else
+    state.fail(Error(ErrorKind::deadline_exceeded, "the deadline had passed before the call was sent"));
+  return is;
+}
+
 }  // namespace
 
 void make_chain(HopList& out, std::uint64_t call_number) {
@@ -122,7 +132,7 @@ void RouteTable::submit(Route& route, CallSource& source, const CallRequest& req
   if (state != nullptr) {
     state->in_flight.call = number;
     state->in_flight.target = route.actor;
-    if (request.deadline != 0) lane_.set_deadline(*state, request.deadline);
+    if (request.deadline != 0 && !in_time(lane_, *state, request.deadline)) return;
   }
   try {
     if (std::uint64_t arrow = arrow_to(route.actor)) [[unlikely]] {
@@ -228,7 +238,7 @@ void RouteTable::submit_encoded(Route& route, std::unique_ptr<QueuedCall> call) 
   if (state != nullptr) {
     state->in_flight.call = call->number;
     state->in_flight.target = route.actor;
-    if (call->request.deadline != 0) lane_.set_deadline(*state, call->request.deadline);
+    if (call->request.deadline != 0 && !in_time(lane_, *state, call->request.deadline)) return;
   }
   if (route.state == Route::dead) {
     if (state != nullptr) {
@@ -249,11 +259,13 @@ void RouteTable::enqueue(Route& route, std::unique_ptr<QueuedCall> call) {
                                                       to_string(route.actor) + " already"));
   }
   std::uint64_t number = call->number;
+  bool to_itself = sender_of(call->chain) == route.actor;
   route.waiting.emplace(number, std::move(call));
   if (route.state == Route::unknown)
     ask(route);
   else if (route.state == Route::open)
     lane_.peer_busy(*route.peer);  // closed: the next turn takes it out
+  if (to_itself) send_to_itself(route.actor);
 }
 
 void RouteTable::fail_call(Route& route, QueuedCall& call, Error why) {

@@ -121,6 +121,12 @@ class RouteTable {
   // Asks the callee whether it waits, in the end, for the last of `path`, which waits for `state`.
   void probe(const CallState& state, HopList path);
 
+  // What an actor of this lane has sent to itself does not wait for the head's word, which others' calls
+  // would overtake.
+  void send_to_itself(ActorId actor);
+  // The actors for which one-way messages have not left this process yet.
+  std::vector<ActorId> untold() const;
+
   // From the directory.
   void learn(const ActorNews& news);
   void learn_failed(ActorId actor, const Error& why);
@@ -219,6 +225,10 @@ class RouteTable {
   std::pair<ActorId, std::uint32_t> heard_;  // the incarnation of whose end a callee has told last
   Writer scratch_;
 };
+
+inline ActorId sender_of(std::span<const Hop> chain) {
+  return chain.empty() ? ActorId{} : chain.back().actor;
+}
 
 // The chain a call made now must carry: the hops of the running call and this one.
 void make_chain(HopList& out, std::uint64_t call_number);

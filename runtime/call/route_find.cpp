@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "core/base/clock.h"
+#include "runtime/call/actor_cell.h"
 #include "runtime/call/class_table.h"
 #include "runtime/call/peer.h"
 #include "runtime/call/route.h"
@@ -15,6 +16,24 @@ void RouteTable::ask(Route& route) {
   route.peer = nullptr;
   route.local_lane = nullptr;
   lane_.directory().resolve(route.actor, route.ended, lane_);
+}
+
+void RouteTable::send_to_itself(ActorId actor) {
+  auto route = routes_.find(actor);
+  auto cell = lane_.actors().find(actor);
+  if (route == routes_.end() || cell == lane_.actors().end() || cell->second->ended()) return;
+  const auto& waiting = route->second->waiting;
+  auto is_own = [actor](const auto& entry) { return sender_of(entry.second->chain) == actor; };
+  const ActorIdentity& self = cell->second->identity();
+  if (self.incarnation <= route->second->ended || std::none_of(waiting.rbegin(), waiting.rend(), is_own))
+    return;
+  ActorNews news{actor, self.incarnation, ActorPhase::alive};
+  news.durable = cell->second->durable() != nullptr;
+  news.class_name = cell->second->table().name;
+  news.place = std::make_shared<const Endpoint>(Endpoint{.process = lane_.directory().self(),
+                                                         .node = self.node,
+                                                         .lane = static_cast<std::uint16_t>(lane_.index())});
+  learn(news);
 }
 
 void RouteTable::learn(const ActorNews& news) {

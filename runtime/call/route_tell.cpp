@@ -34,8 +34,6 @@ class PingEnded final : public Runnable {
 
 constexpr std::int64_t kPingAgainNs = 1'000'000'000;  // after one was refused
 
-ActorId sender_of(std::span<const Hop> chain) { return chain.empty() ? ActorId{} : chain.back().actor; }
-
 // 0: the driver, or none of it is on this lane.
 std::uint32_t incarnation_here(Lane& lane, ActorId actor) {
   if (!actor) return 0;
@@ -158,6 +156,18 @@ void RouteTable::tell_came_back(ActorId actor, std::uint32_t incarnation, std::s
     if (route.state == Route::unknown) ask(route);
   }
   forget_if_unused(route);
+}
+
+std::vector<ActorId> RouteTable::untold() const {
+  std::vector<ActorId> out;
+  for (const auto& [actor, route] : routes_) {
+    bool waits = std::any_of(route->waiting.begin(), route->waiting.end(),
+                             [](const auto& entry) { return !entry.second->state; });
+    bool may_have_told = route->durable || (route->tells && route->tells->ping);
+    if (waits || (may_have_told && route->state == Route::open && route->peer->backlog() > 0))
+      out.push_back(actor);
+  }
+  return out;
 }
 
 }  // namespace troupe

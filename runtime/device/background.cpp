@@ -6,6 +6,8 @@
 #include <thread>
 #include <utility>
 
+#include "core/os/signals.h"
+
 namespace troupe {
 namespace {
 
@@ -18,7 +20,7 @@ class Background {
     work_.emplace(at, std::move(work));
     more_.notify_one();
     if (std::exchange(started_, true)) return;
-    std::thread([this] { run(); }).detach();
+    thread_without_signals([this] { run(); }).detach();
   }
 
  private:

@@ -1,8 +1,10 @@
 #include "runtime/durable/journal_thread.h"
 
+#include "core/os/signals.h"
+
 namespace troupe {
 
-JournalThread::JournalThread() : thread_([this] { loop(); }) {}
+JournalThread::JournalThread() : thread_(thread_without_signals([this] { loop(); })) {}
 
 JournalThread::~JournalThread() {
   {

@@ -6,6 +6,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/throws_error.h"
+#include "core/os/signals.h"
 #include "runtime/group/gloo_mesh.h"
 #include "runtime/group/socket_mesh.h"
 
@@ -46,7 +47,7 @@ Communicator::Communicator(CommunicatorOptions options, std::shared_ptr<Exchange
         Error(ErrorKind::invalid_argument,
               "rank " + std::to_string(options_.rank) + " of a group of " + std::to_string(options_.size) +
                   ": ranks are 0 to size - 1, of at most " + std::to_string(Mesh::kMostRanks));
-  thread_ = std::thread([this] { loop(); });
+  thread_ = thread_without_signals([this] { loop(); });
 }
 
 Communicator::~Communicator() {

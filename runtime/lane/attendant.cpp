@@ -7,6 +7,7 @@
 #include "core/base/clock.h"
 #include "core/os/futex.h"
 #include "core/os/heavy_fence.h"
+#include "core/os/signals.h"
 
 namespace troupe {
 namespace {
@@ -38,7 +39,7 @@ void Attendant::expect(Lane& lane, bool hurry) {
     lanes_.emplace(&lane, 0);
     if (!started_) {
       try {
-        std::thread([this] { run(); }).detach();
+        thread_without_signals([this] { run(); }).detach();
         started_ = true;
       } catch (const std::system_error&) {
         return;  // no room for another thread: the next one tries again, and methods look by themselves

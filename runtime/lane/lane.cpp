@@ -12,6 +12,7 @@
 #include "core/base/log.h"
 #include "core/os/cpu.h"
 #include "core/os/futex.h"
+#include "core/os/signals.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/call_state.h"
 #include "runtime/call/callers.h"
@@ -91,7 +92,10 @@ Lane::~Lane() {
 void Lane::start() {
   std::lock_guard lock(baton_);
   runners_ = 1;
-  threads_.emplace_back([this] { options_.drivable ? background() : loop(); });
+  if (options_.drivable)
+    threads_.push_back(thread_without_signals([this] { background(); }));
+  else
+    threads_.emplace_back([this] { loop(); });
   started_.store(true, std::memory_order_release);
 }
 
@@ -269,9 +273,10 @@ void Lane::watch() {
 bool Lane::receive() {
   bool progress = false;
   backlogged_ = false;
+  std::size_t frames = Peer::kFramesPerRead * (std::exchange(reads_on_, false) ? 8 : 1);
   for (std::size_t i = 0; i < busy_.size(); ++i) {
     Peer* peer = busy_[i];
-    progress |= peer->receive(Peer::kFramesPerRead) > 0;
+    progress |= peer->receive(frames) > 0;
     if (peer->backlog() > 0) backlogged_ = true;
     if (peer->closed()) {
       closing_ = true;
@@ -289,7 +294,7 @@ bool Lane::receive() {
 
 bool Lane::run_ready() {
   int runs = 0;
-  while (runs < kRunsPerTurn) {
+  while (runs < kRunsPerTurn && !reads_on_) {
     Runnable* item = ready_.pop();
     if (item == nullptr) break;
     publish();

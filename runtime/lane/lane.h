@@ -153,6 +153,9 @@ class Lane {
   void lend_when_blocked() { options_.hand_off = true; }
   std::unique_ptr<LaneGuest> guest;
   void call_came(std::size_t bytes) { read_ahead_ += bytes; }
+  // An actor has more mail than it can run now: calls to its neighbours may lie behind yet more of it in a
+  // link.
+  void read_on() { reads_on_ = actors_.size() > 1; }
   void hurry() { hurried_ = true; }  // a call waits for its actor to be found
   void look();                       // reads what has arrived, without running any of it; now and then
   // Whoever runs has kept the lane for a millisecond or more. Then catch_up() takes the news that were
@@ -235,8 +238,9 @@ class Lane {
   std::uint64_t peer_serial_ = 0;
   std::vector<Peer*> busy_, dirty_;
   std::uint64_t looked_ = 0, turned_ = 0, watched_ = 0;  // time stamp counter
-  std::size_t read_ahead_ = 0;                           // bytes of calls since the last turn
-  bool closing_ = false;                                 // some peer is closed: reap
+  bool reads_on_ = false;
+  std::size_t read_ahead_ = 0;  // bytes of calls since the last turn
+  bool closing_ = false;        // some peer is closed: reap
   std::unordered_map<ActorId, ActorCell*> actors_;
   std::uint64_t call_number_ = 0;
   bool armed_ = false;

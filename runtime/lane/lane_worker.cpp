@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <system_error>
 
+#include "core/os/apart.h"
 #include "core/os/stack.h"
 #include "runtime/call/call_state.h"
 #include "runtime/call/route.h"
@@ -24,6 +25,8 @@ void Lane::loop() {
       if (arm()) park();
       continue;
     }
+    if (waits_on_one_cpu == kWaitsBeforeStepping && options_.poll.count() > 0 && step_aside())
+      polling_.polled(true);
     if (progress || poll(nullptr)) continue;
     bool quiet = arm();
     if (quiet && !stopping_) {

@@ -8,6 +8,8 @@
 #include <thread>
 #include <utility>
 
+#include "core/os/signals.h"
+
 #ifndef MADV_POPULATE_READ
 #define MADV_POPULATE_READ 22
 #endif
@@ -40,7 +42,7 @@ void ArenaCopy::copy(std::byte* base, std::uint64_t begin, std::span<const std::
       }
     };
     try {
-      helper = std::thread(help);
+      helper = thread_without_signals(help);
     } catch (const std::system_error&) {  // no thread to be had: the copy maps it all
     }
   }

@@ -15,6 +15,7 @@
 #include <cerrno>
 
 #include "core/base/log.h"
+#include "core/os/apart.h"
 #include "runtime/agent/memory_use.h"
 
 namespace troupe {
@@ -103,6 +104,17 @@ bool Populate::start(int arena, int talk, std::uint64_t bytes) {
   return true;
 }
 
+// Whatever its priority, the child takes a CPU that the kernel would else give to one who is woken: a caller
+// and its actor then share another, and a call takes eight times as long.
+bool Populate::give_way() {
+  constexpr auto kLook = std::chrono::milliseconds(10), kSettle = std::chrono::milliseconds(1);
+  constexpr int kMostLooks = 20;
+  std::unique_lock lock(mutex_);
+  for (int look = 0; look < kMostLooks && !stopping_ && spare_cpus() < 1; ++look)
+    told_.wait_for(lock, look == 0 ? kSettle : kLook);
+  return !stopping_;
+}
+
 void Populate::run(int arena, std::uint64_t bytes, std::chrono::milliseconds after) {
   int ends[2];
   UniqueFd mine, theirs;
@@ -123,7 +135,7 @@ void Populate::run(int arena, std::uint64_t bytes, std::chrono::milliseconds aft
   theirs.reset();
   char byte = 0;
   std::uint64_t ready = 0;
-  while (ready < bytes && enough_()) {
+  while (ready < bytes && give_way() && enough_()) {
     if (again([&] { return ::send(mine.get(), &byte, 1, MSG_NOSIGNAL); }) != 1) break;
     if (again([&] { return ::recv(mine.get(), &byte, 1, 0); }) != 1) break;
     ready = std::min(ready + kStep, bytes);

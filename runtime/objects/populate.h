@@ -33,6 +33,7 @@ class Populate {
 
  private:
   void run(int arena, std::uint64_t bytes, std::chrono::milliseconds after);
+  bool give_way();  // to other work, for a while; false: this ends
   bool start(int arena, int talk, std::uint64_t bytes);
 
   std::function<void(std::uint64_t)> made_;

@@ -24,10 +24,6 @@ Error StoreCore::full(std::uint64_t size, const std::string& why) const {
 void StoreCore::create(Process process, Ticket ticket, std::uint64_t size, Now until, Now now, Actions& out) {
   auto at = processes_.find(process);
   if (at == processes_.end() || at->second.dead) return;
-  if (size > limits_.capacity || Extents::rounded(size) > limits_.capacity) {
-    out.push_back(Failed{process, ticket, full(size, "it is larger than the node's object memory")});
-    return;
-  }
   enqueue({Want::create, process, ticket, {}, size, until}, now, out);
 }
 
@@ -37,6 +33,8 @@ void StoreCore::want_back(Object& object, Now until, Now now, Actions& out) {
 }
 
 void StoreCore::enqueue(Waiter waiter, Now now, Actions& out) {
+  if (waiter.size > limits_.capacity || Extents::rounded(waiter.size) > limits_.capacity)
+    return refuse(waiter, full(waiter.size, "it is larger than the node's object memory"), out);
   if (waiters_.size() >= kMostWaiting) {
     return refuse(waiter,
                   Error(ErrorKind::overloaded,

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "core/config/host_id.h"
+#include "core/os/signals.h"
 #include "runtime/process/head_exchange.h"
 #include "runtime/process/process.h"
 
@@ -40,7 +41,7 @@ class Reaper {
 
  private:
   Reaper() {
-    std::thread([this] {
+    thread_without_signals([this] {
       for (;;) {
         std::unique_lock lock(mutex_);
         more_.wait(lock, [this] { return !dead_.empty(); });

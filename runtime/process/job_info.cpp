@@ -8,6 +8,7 @@
 
 #include "runtime/process/fingerprint.h"
 #include "runtime/process/workers_folder.h"
+#include "runtime/worker/heritage.h"
 #include "runtime/worker/other_folder.h"
 
 extern char** environ;
@@ -19,7 +20,7 @@ namespace {
 bool is_passed_on(std::string_view entry) {
   return entry.rfind("TROUPE_HEAD=", 0) != 0 && entry.rfind("TROUPE_TOKEN=", 0) != 0 &&
          entry.rfind("TROUPE_ROLE=", 0) != 0 && entry.rfind("TROUPE_WORKER=", 0) != 0 &&
-         !entry.starts_with(kOtherFolder);
+         !entry.starts_with(kOtherFolder) && !entry.starts_with(kCalledAs);
 }
 
 std::string user_at_host() {
@@ -50,6 +51,9 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   std::error_code gone;
   std::string now = std::filesystem::current_path(gone), other = kOtherFolder + now;
   if (now != workers_folder()) passed.push_back(other.c_str());
+  std::string heritage = kHeritageVariable + ("=" + own_heritage()), called = kCalledAs + program;
+  if (std::getenv(kHeritageVariable) == nullptr) passed.push_back(heritage.c_str());
+  passed.push_back(called.c_str());
   auto environment = to.initEnvironment(static_cast<unsigned>(passed.size()));
   for (unsigned i = 0; i < environment.size(); ++i) environment.set(i, passed[i]);
   to.setDirectory(workers_folder().c_str());

@@ -22,6 +22,7 @@
 #include "core/control/loop.h"
 #include "core/os/affinity.h"
 #include "core/os/forked.h"
+#include "core/os/signals.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/device/devices.h"
 #include "runtime/objects/object_client.h"
@@ -30,6 +31,7 @@
 #include "runtime/process/fingerprint.h"
 #include "runtime/process/inner_cluster.h"
 #include "runtime/process/job_info.h"
+#include "runtime/process/last_messages.h"
 #include "runtime/process/link_listener.h"
 #include "runtime/process/object_store.h"
 #include "runtime/process/own_cluster.h"
@@ -49,6 +51,11 @@ constexpr int kMostLanes = 64;  // handles keep a bit for each
 
 [[noreturn]] void end_group() {
   ::kill(0, SIGKILL);
+  ::_exit(1);
+}
+
+[[noreturn]] void end_as_failed() {
+  std::fflush(nullptr);
   ::_exit(1);
 }
 
@@ -89,6 +96,7 @@ class Process::Impl {
   std::unique_ptr<OwnCluster> own_cluster;  // ends when all else here has
   // Lives on the control thread.
   std::unique_ptr<ControlLoop> loop;
+  LastMessages last_messages;
   Participant participant;
   std::unique_ptr<telemetry::Reporter> reporter;
   std::unique_ptr<DriverSession> session;
@@ -113,6 +121,7 @@ class Process::Impl {
   // The driver's control thread.
   void run_driver(const Token& token, bool in_process, std::promise<Result<void>>& ready);
   void end_inner_actors();
+  bool see_messages_off() { return inner || failed || last_messages.see_off(*participant.lanes().front()); }
   void leave();  // in order, while their lanes run
   DriverSession::Hooks way_to_head();
 };
@@ -163,10 +172,7 @@ Participant::Outside Process::Impl::outside(const Token& token) {
     std::fflush(nullptr);
     if (host || failed.exchange(true)) return;
     // What its actors wrote last may tell why.
-    auto end = [] {
-      std::fflush(nullptr);
-      ::_exit(1);
-    };
+    auto end = [] { end_as_failed(); };
     participant.plane().flush_output(end);
     loop->spawn("ending this program", loop->timer().afterDelay(1 * kj::SECONDS).then(end));
   };
@@ -272,8 +278,8 @@ Result<std::unique_ptr<Process>> Process::start_driver(const std::string& head, 
   lane.drivable = true;
   lane.poll = options.poll;
   impl->participant.lanes().push_back(std::make_unique<Lane>(lane, impl->participant));
-  impl->control =
-      std::thread([&impl = *impl, &ready, token = *token] { impl.run_driver(token, false, ready); });
+  impl->control = thread_without_signals(
+      [&impl = *impl, &ready, token = *token] { impl.run_driver(token, false, ready); });
   auto result = started.get();
   if (!result) {
     impl->control.join();
@@ -313,8 +319,8 @@ Result<std::unique_ptr<Process>> Process::start_in_process(const ProcessOptions&
   }
   std::promise<Result<void>> ready;
   auto started = ready.get_future();
-  impl->control =
-      std::thread([&impl = *impl, &ready, token = *token] { impl.run_driver(token, true, ready); });
+  impl->control = thread_without_signals(
+      [&impl = *impl, &ready, token = *token] { impl.run_driver(token, true, ready); });
   if (auto result = started.get(); !result) {
     impl->control.join();
     return result.error();
@@ -332,7 +338,9 @@ void Process::leave_at_exit() {
   Impl& impl = *process->impl_;
   if (impl.host || impl.control.get_id() == std::this_thread::get_id()) return;
   impl.leaving = true;
+  bool told = impl.see_messages_off();
   impl.leave();
+  if (!told) end_as_failed();
 }
 
 Process::~Process() {
@@ -342,6 +350,7 @@ Process::~Process() {
   }
   auto& lanes = impl_->participant.lanes();
   impl_->leaving = true;
+  bool told = impl_->see_messages_off();
   if (impl_->inner) impl_->end_inner_actors();
   for (auto& lane : lanes) lane->stop("the program leaves the cluster");
   impl_->leave();
@@ -349,7 +358,7 @@ Process::~Process() {
     impl_->loop->stop();
     impl_->control.join();
   }
-  if (impl_->failed) ::_exit(1);
+  if (impl_->failed || !told) end_as_failed();
   the_process = nullptr;
   lanes.clear();
 }
@@ -362,6 +371,7 @@ void Process::run_worker(const WorkerStart& start, const ProcessOptions& options
   } catch (...) {
     could_not_start(start_error());
   }
+  SignalsBlocked for_the_actors;
   get().impl_->loop->run();
   ::_exit(0);  // not reached: the agent's end kills the process group
 }
@@ -441,9 +451,20 @@ Lane& Process::default_lane() {
   return lane;
 }
 
-ActorId Process::spawn(SpawnRequest request) { return impl_->participant.spawn(std::move(request)); }
+ActorId Process::spawn(SpawnRequest request) {
+  bool detached = request.detached;
+  ActorId actor = impl_->participant.spawn(std::move(request));
+  if (detached) impl_->last_messages.spawned_detached(actor);
+  return actor;
+}
 
 void Process::spawn_named(SpawnRequest request, Answer<ActorId> answer) {
+  if (request.detached) {
+    answer = [this, answer](Result<ActorId> actor) {
+      if (actor) impl_->last_messages.spawned_detached(*actor);
+      answer(std::move(actor));
+    };
+  }
   impl_->participant.spawn_named(std::move(request), std::move(answer));
 }
 

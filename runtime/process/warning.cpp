@@ -15,6 +15,7 @@
 
 #include "core/base/log.h"
 #include "core/control/executor.h"
+#include "core/os/signals.h"
 
 namespace troupe {
 namespace {
@@ -35,6 +36,7 @@ Handlers& handlers() {
 }
 
 void run_all(std::chrono::milliseconds left) {
+  take_signals();
   std::lock_guard lock(handlers().mutex);
   for (const WarningHandler& handler : handlers().all) {
     try {
@@ -79,7 +81,7 @@ void add_warning_handler(WarningHandler handler, bool is_program) {
     log(Level::warning, "on_preempt cannot heed SIGTERM: there is no pipe to be had");
     return;
   }
-  std::thread(heed_signals).detach();
+  thread_without_signals(heed_signals).detach();
   struct sigaction action {};
   action.sa_handler = on_signal;
   action.sa_flags = SA_RESTART;

@@ -6,6 +6,7 @@
 #include "core/control/kj_error.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/peer.h"
+#include "runtime/call/route.h"
 #include "runtime/durable/durable_actor.h"
 #include "runtime/lane/lane.h"
 #include "runtime/process/supervisor.h"
@@ -175,6 +176,7 @@ void WorkerServant::make(std::shared_ptr<Making> making) {
       else
         cell->release();
       if (wanted) report(made, id, incarnation);
+      if (made && wanted) here.routes().send_to_itself(id);
       delete this;
     }
     void discard() override { delete this; }

@@ -7,6 +7,7 @@
 #include <cstdlib>
 
 #include "core/os/process.h"
+#include "runtime/worker/heritage.h"
 #include "runtime/worker/zygote.h"
 
 namespace troupe {
@@ -102,6 +103,7 @@ std::optional<WorkerStart> enter_worker_role() {
   std::string role = role_text, worker = variable(kWorkerVariable), zygote = variable(kZygoteVariable);
   std::string program = variable(kLauncherVariable);
   for (auto name : {kRoleVariable, kWorkerVariable, kZygoteVariable, kLauncherVariable}) ::unsetenv(name);
+  take_heritage();
   if (role == "zygote") {
     std::fflush(nullptr);  // or every child would print what is pending
     auto start = run_zygote(std::atoi(zygote.c_str()), program);

@@ -12,4 +12,6 @@ add_custom_command(TARGET troupe-bench POST_BUILD COMMAND ${CMAKE_COMMAND} -E co
   ${CMAKE_CURRENT_SOURCE_DIR}/hosts ${troupe_BINARY_DIR}/bin/hosts)
 add_executable(link_bench link_bench.cpp)
 target_link_libraries(link_bench PRIVATE troupe_core)
+add_executable(first_calls first_calls.cpp)
+target_link_libraries(first_calls PRIVATE troupe_actors)
 add_subdirectory(sweeps)

@@ -27,7 +27,11 @@ struct OwnExceptionOf {
         encode(to, exception);
         held.assign(reinterpret_cast<const char*>(to.bytes().data()), to.size());
       } else {
-        held = exception.what();
+        const auto& text = exception.what();
+        if constexpr (std::is_pointer_v<std::decay_t<decltype(text)>>)
+          held = text != nullptr ? text : "";
+        else
+          held = text;
       }
     }
     return held;

@@ -4,10 +4,12 @@
 #include <charconv>
 #include <chrono>
 #include <cstdio>
+#include <cstdlib>
 #include <ctime>
 #include <thread>
 
 #include "actors/jobs/job_keeper.h"
+#include "runtime/worker/heritage.h"
 #include "tools/troupe/fleet/view.h"
 #include "troupe/errors.h"
 
@@ -84,6 +86,12 @@ int JobVisit::wait_for(std::uint64_t number) const {
                  job.note.empty() ? "" : ": ", job.note.c_str());
     return job.phase == JobPhase::succeeded ? kOk : std::max(job.status, 1);
   }
+}
+
+RuntimeOptions JobVisit::options() {
+  // The keeper that this command may start runs everybody's jobs: not at this one's nice level.
+  ::setenv(kHeritageVariable, "", 1);
+  return RuntimeOptions().own_cluster(false);
 }
 
 }  // namespace troupe::tools

@@ -18,9 +18,7 @@ std::uint64_t job_number(const std::string& word);
 
 class JobVisit {
  public:
-  JobVisit()
-      : runtime_(program_arguments().count, program_arguments().values, {},
-                 RuntimeOptions().own_cluster(false)) {}
+  JobVisit() : runtime_(program_arguments().count, program_arguments().values, {}, options()) {}
 
   std::uint64_t number() const { return runtime_.job().value; }  // of this command's own job
   std::map<std::uint64_t, jobs::JobState> jobs() const;
@@ -30,6 +28,8 @@ class JobVisit {
   int wait_for(std::uint64_t number) const;
 
  private:
+  static RuntimeOptions options();
+
   Runtime runtime_;
 };
 

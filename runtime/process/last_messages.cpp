@@ -1,0 +1,49 @@
+#include "runtime/process/last_messages.h"
+
+#include <future>
+#include <thread>
+#include <vector>
+
+#include "core/base/log.h"
+#include "runtime/call/route.h"
+#include "runtime/lane/lane.h"
+
+namespace troupe {
+
+void LastMessages::spawned_detached(ActorId actor) {
+  std::lock_guard lock(mutex_);
+  detached_.insert(actor);
+}
+
+bool LastMessages::is_detached(ActorId actor) {
+  std::lock_guard lock(mutex_);
+  return detached_.contains(actor);
+}
+
+bool LastMessages::see_off(Lane& lane) {
+  auto limit = std::chrono::steady_clock::now() + kPatience;
+  auto ends_with_us = [&](ActorId actor) {
+    return actor.value >> kActorCounterBits == lane.directory().self().value && !is_detached(actor);
+  };
+  std::vector<ActorId> left;
+  while (std::chrono::steady_clock::now() < limit) {
+    auto found = std::make_shared<std::promise<std::vector<ActorId>>>();
+    auto answer = found->get_future();
+    lane.post_function([&lane, found] { found->set_value(lane.routes().untold()); });
+    if (answer.wait_until(limit) != std::future_status::ready) break;
+    left = answer.get();
+    std::erase_if(left, ends_with_us);
+    if (left.empty()) break;
+    std::this_thread::sleep_for(std::chrono::milliseconds(2));
+  }
+  bool is_well = true;
+  for (ActorId actor : left) {
+    log(Level::error, "one-way messages to actor " + to_string(actor) + " are lost: it has not taken them " +
+                          std::to_string(kPatience.count()) +
+                          " s after the program's end; wait for ready() of its handle before");
+    is_well = is_well && !is_detached(actor);
+  }
+  return is_well;
+}
+
+}  // namespace troupe

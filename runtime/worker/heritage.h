@@ -1,0 +1,18 @@
+// What a process hands down to its children besides environment and folder. Workers are children of their
+// node, and take it from their program instead: umask, nice level, the limits of stack and core files, and
+// which signals are not ignored. It travels in the job's environment. What the node's own limits forbid is
+// left as it is.
+#pragma once
+
+#include <string>
+
+namespace troupe {
+
+// A program in whose environment it is empty hands nothing down.
+inline constexpr const char* kHeritageVariable = "TROUPE_HERITAGE";
+inline constexpr const char* kCalledAs = "TROUPE_CALLED_AS=";  // the program's argv[0], for the agent
+
+std::string own_heritage();  // any thread
+void take_heritage();        // out of the environment; before threads are started
+
+}  // namespace troupe
