@@ -162,6 +162,7 @@ add_test(NAME Diagnostics.ClassesOfEveryPublicName
           ${PFR_INCLUDE})
 set_tests_properties(Diagnostics.ClassesOfEveryPublicName PROPERTIES TIMEOUT ${short_limit})
 add_test(NAME House.Layers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/house/check_layers.py)
+add_test(NAME House.Docs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/house/check_docs.py)
 
 # Serving, as its clients see it, and what the guides tell their readers to do.
 foreach(test Clients Doors Everyday Folders Formats Life Machines Plain Replicas)
