@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include "actors/built_in.h"
 #include "core/base/clock.h"
 #include "core/base/log.h"
 #include "core/base/throws_error.h"
+#include "runtime/call/route.h"
 #include "runtime/process/process.h"
 #include "troupe/timer.h"
 

@@ -151,7 +151,7 @@ void AgentState::start_job(JobDescription description) {
   Job::Hooks hooks;
   hooks.parameters = [this](const WorkerProcess& worker) { return parameters_of(worker); };
   hooks.host = [weak](const WorkerProcess& worker) -> wire::WorkersAgent::Client {
-    return kj::heap<WorkerHostServant>(weak, worker.process);
+    return kj::heap<WorkersAgentServant>(weak, worker.process);
   };
   hooks.output = [this](Job& job, std::string_view line, bool is_error) { zygote_line(job, line, is_error); };
   hooks.start = options_.starter;

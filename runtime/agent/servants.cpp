@@ -71,7 +71,7 @@ kj::Promise<void> AgentServant::flushOutput(FlushOutputContext context) {
   return locked(state_)->flush_output(context.getParams().getJob());
 }
 
-kj::Promise<void> WorkerHostServant::register_(RegisterContext context) {
+kj::Promise<void> WorkersAgentServant::register_(RegisterContext context) {
   auto params = context.getParams();
   std::uint64_t job = 0;
   locked(state_)->register_worker(process_, params.getWorker(), params.getClient(), params.getFingerprint(),
@@ -80,7 +80,7 @@ kj::Promise<void> WorkerHostServant::register_(RegisterContext context) {
   return kj::READY_NOW;
 }
 
-kj::Promise<void> WorkerHostServant::report(ReportContext context) {
+kj::Promise<void> WorkersAgentServant::report(ReportContext context) {
   locked(state_)->worker_report(process_, context.getParams().getEvents());
   return kj::READY_NOW;
 }

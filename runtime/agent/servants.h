@@ -34,9 +34,9 @@ class AgentServant final : public wire::Agent::Server {
   Shutdown shutdown_;
 };
 
-class WorkerHostServant final : public wire::WorkersAgent::Server {
+class WorkersAgentServant final : public wire::WorkersAgent::Server {
  public:
-  WorkerHostServant(std::weak_ptr<AgentState> state, std::uint64_t process)
+  WorkersAgentServant(std::weak_ptr<AgentState> state, std::uint64_t process)
       : state_(std::move(state)), process_(process) {}
   kj::Promise<void> register_(RegisterContext context) override;
   kj::Promise<void> report(ReportContext context) override;

@@ -109,8 +109,9 @@ bool Populate::start(int arena, int talk, std::uint64_t bytes) {
 bool Populate::give_way() {
   constexpr auto kLook = std::chrono::milliseconds(10), kSettle = std::chrono::milliseconds(1);
   constexpr int kMostLooks = 20;
+  static const int wanted = std::thread::hardware_concurrency() > 1 ? 1 : 0;
   std::unique_lock lock(mutex_);
-  for (int look = 0; look < kMostLooks && !stopping_ && spare_cpus() < 1; ++look)
+  for (int look = 0; look < kMostLooks && !stopping_ && spare_cpus() < wanted; ++look)
     told_.wait_for(lock, look == 0 ? kSettle : kLook);
   return !stopping_;
 }

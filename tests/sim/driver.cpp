@@ -1,6 +1,7 @@
 #include "tests/sim/driver.h"
 
 #include "core/control/kj_error.h"
+#include "runtime/call/route.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/news.h"
 

@@ -5,6 +5,7 @@
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/invocation.h"
 #include "runtime/call/peer.h"
+#include "runtime/call/route.h"
 
 namespace troupe::sim {
 namespace {

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "runtime/call/one_ways.h"
+#include "runtime/call/route.h"
 #include "tests/unit/actors/zoo.h"
 
 namespace troupe::test {

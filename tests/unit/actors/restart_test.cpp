@@ -2,6 +2,7 @@
 // actor shares its process with others.
 #include <gtest/gtest.h>
 
+#include "runtime/call/route.h"
 #include "tests/unit/actors/zoo.h"
 
 namespace troupe::test {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <thread>
 
+#include "runtime/call/route.h"
 #include "tests/unit/actors/zoo.h"
 
 namespace troupe::test {

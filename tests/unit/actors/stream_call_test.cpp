@@ -1,6 +1,7 @@
 // Streams of values from an actor to its caller.
 #include <gtest/gtest.h>
 
+#include "runtime/call/route.h"
 #include "tests/unit/actors/zoo.h"
 
 namespace troupe::test {

@@ -6,6 +6,9 @@
 #include <future>
 #include <thread>
 
+#include "runtime/call/actor_cell.h"
+#include "runtime/call/route.h"
+
 namespace troupe::test {
 
 World::World(Options options) : options_(std::move(options)) {
