@@ -36,7 +36,20 @@ RedisCondition read_condition(std::string_view info) {
     out.evicts = "it drops records when its memory is full: set its maxmemory-policy, which is " + policy +
                  ", to noeviction";
   }
+  if (number(field(info, "cluster_enabled")) != 0) {
+    out.other_mode =
+        "it is part of a Redis Cluster, which cannot write the head's records in one step: name a server "
+        "with `cluster-enabled no`; for failover use sentinels";
+  } else if (!field(info, "sentinel_masters").empty()) {
+    out.other_mode = "it is a sentinel, which keeps no records: write redis+sentinel://host:port/master-name";
+  }
   return out;
+}
+
+bool is_passing(std::string_view error) {
+  for (const char* begin : {"ERR max number of clients", "LOADING", "BUSY", "MASTERDOWN", "TRYAGAIN"})
+    if (error.starts_with(begin)) return true;
+  return false;
 }
 
 }  // namespace troupe::gcs

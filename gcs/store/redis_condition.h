@@ -14,10 +14,15 @@ struct RedisCondition {
   std::string percent;       // "43.2", for people
   // It may drop records when its memory is full: the setting at fault and its cure; empty: it will not.
   std::string evicts;
+  // It is no plain server: what it is, and what to name instead; empty: it is one.
+  std::string other_mode;
 
   std::string progress() const { return "it reads its data, " + percent + " % so far"; }
 };
 
 RedisCondition read_condition(std::string_view info);
+
+// Whether an error reply is about the server's state of the moment, whatever was asked.
+bool is_passing(std::string_view error);
 
 }  // namespace troupe::gcs

@@ -4,6 +4,8 @@
 
 #include <charconv>
 
+#include "gcs/store/redis_condition.h"
+
 namespace troupe::gcs {
 namespace {
 
@@ -16,14 +18,20 @@ bool is_array(const redisReply& reply, std::size_t least) {
 }  // namespace
 
 RedisDialer::RedisDialer(asio::io_context& io, RedisAddress address, std::chrono::milliseconds patience)
-    : io_(io), address_(std::move(address)), patience_(patience), timer_(io) {}
+    : io_(io),
+      address_(std::move(address)),
+      patience_(patience),
+      sentinels_(io, address_, patience),
+      timer_(io) {}
 
 void RedisDialer::dial(Events events) {
   drop();
   events_ = std::make_shared<Events>(std::move(events));
   if (!address_.sentinels.empty()) {
-    asked_ = 0;
-    ask();
+    sentinels_.find_master([this](const Result<Sentinels::Master>& master) {
+      if (!master) return fail(master.error().message);
+      try_master(master->first, master->second);
+    });
     return;
   }
   auto connection = std::make_unique<RedisConnection>(
@@ -33,6 +41,7 @@ void RedisDialer::dial(Events events) {
 }
 
 void RedisDialer::drop() {
+  sentinels_.drop();
   trying_.reset();
   timer_.cancel();
 }
@@ -41,6 +50,7 @@ void RedisDialer::greet(RedisConnection& connection) {
   auto accepted = [events = events_](const char* step) {
     return [events, step](const redisReply& reply) {
       if (reply.type != REDIS_REPLY_ERROR) return;
+      if (is_passing(text_of(reply))) return events->ended(text_of(reply));
       events->refused(std::string(step) + " was refused: " + text_of(reply));
     };
   };
@@ -48,35 +58,8 @@ void RedisDialer::greet(RedisConnection& connection) {
   if (address_.db != 0) connection.command({"SELECT", std::to_string(address_.db)}, accepted("the database"));
 }
 
-void RedisDialer::ask() {
-  const auto& sentinel = address_.sentinels[(first_ + asked_) % address_.sentinels.size()];
-  RedisAddress at;
-  at.host = sentinel.host;
-  at.port = sentinel.port;
-  at.password = address_.sentinel_password;
-  std::string name = "sentinel " + sentinel.host + ":" + std::to_string(sentinel.port);
-  trying_ = std::make_unique<RedisConnection>(
-      io_, at, [this, name](const std::string& why) { next(name + ": " + why); });
-  if (!at.password.empty())
-    trying_->command(at.greeting(), [](const redisReply&) {});  // told by what follows
-  trying_->command(
-      {"SENTINEL", "get-master-addr-by-name", address_.master}, [this, name](const redisReply& reply) {
-        if (is_array(reply, 2)) return try_master(text_of(*reply.element[0]), text_of(*reply.element[1]));
-        next(name + (reply.type == REDIS_REPLY_ERROR ? ": " + text_of(reply)
-                                                     : " does not know a master " + address_.master));
-      });
-  arm([this, name] { next(name + " does not answer"); });
-}
-
-void RedisDialer::next(const std::string& why) {
-  if (++asked_ >= address_.sentinels.size()) return fail("no sentinel names a master; " + why);
-  ask();
-}
-
 void RedisDialer::fail(const std::string& why) {
   drop();
-  // The next attempt begins with another sentinel: this one may be cut off from the others.
-  first_ = (first_ + 1) % address_.sentinels.size();
   auto events = events_;
   events->ended(why);
 }
@@ -102,6 +85,7 @@ void RedisDialer::try_master(const std::string& host, const std::string& port) {
     timer_.cancel();
     *connected = true;
     auto events = events_;
+    sentinels_.check_priorities(events->warned);
     events->connected(std::move(trying_));
   });
 }

@@ -2,7 +2,7 @@
 // and that itself says that it is one.
 //
 // Owner: RedisStore, RedisLease. Thread: that of the io_context. Lifetime: outlives the connections it has
-// made; dropping it ends the attempt. One attempt at a time, of one sentinel after the other; whoever dials
+// made; dropping it ends the attempt. One attempt at a time; whoever dials
 // again after a failure pauses in between.
 #pragma once
 
@@ -12,6 +12,7 @@
 #include <string>
 
 #include "gcs/store/redis_connection.h"
+#include "gcs/store/sentinels.h"
 
 #include <asio/steady_timer.hpp>
 
@@ -24,6 +25,7 @@ class RedisDialer {
     std::function<void(std::unique_ptr<RedisConnection>)> connected;
     std::function<void(const std::string& why)> ended;    // the attempt, or later the connection
     std::function<void(const std::string& why)> refused;  // the password or the database
+    std::function<void(const std::string& risk)> warned;  // of what a failover may lose; may be empty
   };
   static constexpr std::chrono::milliseconds kPatience{1000};  // for a sentinel's or a master's answer
 
@@ -34,8 +36,6 @@ class RedisDialer {
   void drop();  // the attempt
 
  private:
-  void ask();
-  void next(const std::string& why);
   void fail(const std::string& why);
   void try_master(const std::string& host, const std::string& port);
   void greet(RedisConnection& connection);
@@ -45,8 +45,7 @@ class RedisDialer {
   RedisAddress address_;
   std::chrono::milliseconds patience_;
   std::shared_ptr<Events> events_;
-  std::size_t first_ = 0;  // the sentinel that is asked first
-  std::size_t asked_ = 0;
+  Sentinels sentinels_;
   std::unique_ptr<RedisConnection> trying_;
   asio::steady_timer timer_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for timers

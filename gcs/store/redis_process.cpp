@@ -86,6 +86,22 @@ std::string last_lines(const std::string& path) {
   return all;
 }
 
+std::string why_it_ended(const std::string& directory) {
+  std::ifstream in(directory + "/redis.log");
+  for (std::string line; std::getline(in, line);) {
+    std::size_t mark = line.find(" # ");  // of a warning
+    auto has = [&](const char* words) { return line.find(words) != line.npos; };
+    if (!has("FATAL AOF") && (mark == line.npos || !(has("append only file") || has("AOF") || has("RDB"))))
+      continue;
+    return "it cannot read the head's records (see " + directory +
+           "/redis.log). Restore that folder from a backup; or copy it, and cut off all from the damage on "
+           "with `redis-check-aof --fix " +
+           directory + "/appendonlydir/appendonly.aof.manifest`; or remove it, for an empty cluster";
+  }
+  return last_lines(directory + "/redis.log") +
+         "; name another in TROUPE_REDIS_SERVER, or give the head one that runs: --redis redis://host:port";
+}
+
 }  // namespace
 
 Result<std::unique_ptr<RedisProcess>> RedisProcess::start(Options options) {
@@ -106,9 +122,12 @@ Result<void> RedisProcess::launch() {
   if (chmod(directory.c_str(), 0700) != 0) return system_error(errno, directory);
   if (auto locked = lock_directory(); !locked) return locked;
   address_.unix_path = directory + "/redis.sock";
-  if (address_.unix_path.size() > 107) {
-    return Error(ErrorKind::invalid_argument,
-                 "the state directory's path is too long for a socket: " + directory);
+  std::string socket = address_.unix_path;
+  if (socket.size() > 107) {
+    if (!folder_) folder_.reset(::open(directory.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+    if (!folder_) return system_error(errno, directory);
+    socket = "redis.sock";  // the server works in that folder
+    address_.unix_path = "/proc/self/fd/" + std::to_string(folder_.get()) + "/" + socket;
   }
   if (address_.password.empty()) address_.password = random_password();
   if (address_.password.empty()) return system_error(errno, "random numbers");
@@ -121,11 +140,11 @@ Result<void> RedisProcess::launch() {
   std::string config = directory + "/redis.conf";
   std::string log = directory + "/redis.log";
   ::unlink(log.c_str());
-  auto ok = write_private(
-      config, "port 0\nunixsocket " + quoted(address_.unix_path) + "\nunixsocketperm 700\ndir " +
-                  quoted(directory) + "\nrequirepass " + address_.password +
-                  "\nappendonly yes\nappendfsync always\nsave \"\"\ndaemonize no\nlogfile " + quoted(log) +
-                  "\nstop-writes-on-bgsave-error no\n");
+  auto ok =
+      write_private(config, "port 0\nunixsocket " + quoted(socket) + "\nunixsocketperm 700\ndir " +
+                                quoted(directory) + "\nrequirepass " + address_.password +
+                                "\nappendonly yes\nappendfsync always\nsave \"\"\ndaemonize no\nlogfile " +
+                                quoted(log) + "\nstop-writes-on-bgsave-error no\n");
   if (!ok) return ok;
   // Newer servers end when the locale of the head's user is not installed.
   std::vector<std::string> variables = overlay_environment({"LC_ALL=C"}, {});
@@ -190,9 +209,7 @@ Result<void> RedisProcess::wait_until_it_answers() {
         return Error(ErrorKind::resource_exhausted,
                      "redis-server ended at once: " + disk + ", or use another --state");
       }
-      return Error(
-          ErrorKind::unavailable,
-          "redis-server ended at once: " + last_lines(options_.directory + "/redis.log") + "; " + kInstall);
+      return Error(ErrorKind::unavailable, "redis-server ended at once: " + why_it_ended(options_.directory));
     }
     timeval limit{1, 0};
     redisContext* context = redisConnectUnixWithTimeout(address_.unix_path.c_str(), limit);

@@ -49,7 +49,8 @@ class RedisProcess {
 
   Options options_;
   RedisAddress address_;
-  UniqueFd lock_;  // shared with the server
+  UniqueFd lock_;    // shared with the server
+  UniqueFd folder_;  // where its path is too long for a socket's, this is the way there
   pid_t pid_ = 0;
 };
 

@@ -96,13 +96,15 @@ void RedisStore::connect() {
                 [this](const std::string& why) {
                   if (loading_) finish_load(Error(ErrorKind::unauthenticated, address_.shown() + ": " + why));
                   lost(why);
-                }});
+                },
+                [this](const std::string& risk) { log(Level::warning, address_.shown() + ": " + risk); }});
 }
 
 void RedisStore::inspect(std::function<void()> sound) {
   expect_answer();
   connection_->command({"INFO"}, [this, sound = std::move(sound)](const redisReply& reply) {
     if (!in_flight_) silence_timer_.cancel();
+    if (is_passing(text_of(reply))) return lost(text_of(reply));
     RedisCondition found = read_condition(text_of(reply));  // one that may not be asked says nothing
     if (found.loading) {
       if (found.loaded != std::exchange(loaded_bytes_, found.loaded) && loading_) {
@@ -112,10 +114,11 @@ void RedisStore::inspect(std::function<void()> sound) {
       }
       return lost(found.progress());
     }
-    if (!found.evicts.empty()) {
-      if (loading_) finish_load(Error(ErrorKind::invalid_argument, address_.shown() + ": " + found.evicts));
-      log(Level::error, "Redis at " + address_.shown() + " is not used: " + found.evicts);
-      return lost(found.evicts);
+    if (const std::string& unfit = found.other_mode.empty() ? found.evicts : found.other_mode;
+        !unfit.empty()) {
+      if (loading_) finish_load(Error(ErrorKind::invalid_argument, address_.shown() + ": " + unfit));
+      log(Level::error, "Redis at " + address_.shown() + " is not used: " + unfit);
+      return lost(unfit);
     }
     sound();
   });

@@ -20,6 +20,20 @@ bool number(const std::string& text, int least, int most, int& out) {
   return bad == std::errc{} && end == text.data() + text.size() && out >= least && out <= most;
 }
 
+// A % without two hexadecimal digits stands for itself, as with other clients.
+std::string percent_decoded(const std::string& text) {
+  std::string out;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    unsigned char byte = 0;
+    const char* digits = text.data() + at + 1;
+    bool is_code = text[at] == '%' && at + 2 < text.size() &&
+                   std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2;
+    out += is_code ? static_cast<char>(byte) : text[at];
+    if (is_code) at += 2;
+  }
+  return out;
+}
+
 std::string host_and_port(const std::string& host, std::uint16_t port) {
   bool v6 = host.find(':') != std::string::npos;
   return (v6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
@@ -67,11 +81,15 @@ Result<void> read_options(const std::string& query, RedisAddress& address) {
     if (name == "replicas") {
       if (!number(value, 0, 100, address.replicas)) return wrong("has a bad number of replicas");
     } else if (name == "sentinel_password" && !address.sentinels.empty()) {
-      address.sentinel_password = value;
+      address.sentinel_password = percent_decoded(value);
+    } else if (name == "sentinel_user" && !address.sentinels.empty()) {
+      address.sentinel_user = percent_decoded(value);
     } else {
       return wrong("has an unknown option " + name);
     }
   }
+  if (!address.sentinel_user.empty() && address.sentinel_password.empty())
+    return wrong("has a sentinel_user without a sentinel_password");
   return {};
 }
 
@@ -90,7 +108,7 @@ Result<void> read_sentinels(const std::string& hosts, std::string path, RedisAdd
   if (address.sentinels.empty()) return wrong("names no sentinel");
   if (address.sentinels.size() > kMostSentinels) return wrong("names too many sentinels");
   std::size_t slash = path.find('/');
-  address.master = path.substr(0, slash);
+  address.master = percent_decoded(path.substr(0, slash));
   if (address.master.empty()) return wrong("does not name the master, as sentinel.conf does");
   address.replicas = 1;
   return read_db(slash == path.npos ? "" : path.substr(slash + 1), address);
@@ -132,8 +150,8 @@ Result<RedisAddress> parse_redis_url(const std::string& url) {
     rest = rest.substr(at + 1);
     std::size_t colon = who.find(':');
     if (colon == std::string::npos || colon + 1 == who.size()) return wrong("names no password before the @");
-    address.user = who.substr(0, colon);
-    address.password = who.substr(colon + 1);
+    address.user = percent_decoded(who.substr(0, colon));
+    address.password = percent_decoded(who.substr(colon + 1));
   }
   if (rest.find('?') != std::string::npos) options = cut_after(rest, '?');
   if (local) {

@@ -2,7 +2,8 @@
 //   redis://[[user]:password@]host[:port][/db]
 //   unix:///path
 //   redis+sentinel://[[user]:password@]host[:port][,host[:port]…]/master-name[/db]
-// each with ?replicas=N, the last one also with ?sentinel_password=…
+// each with ?replicas=N, the last one also with ?sentinel_user=…&sentinel_password=…
+// In names and passwords %40 stands for @, and so on.
 #pragma once
 
 #include <string>
@@ -27,7 +28,7 @@ struct RedisAddress {
 
   // Set: they say where it is, and host and port stand for nothing.
   std::vector<Sentinel> sentinels;
-  std::string master, sentinel_password;
+  std::string master, sentinel_password, sentinel_user;
 
   std::string shown() const;                  // without passwords
   std::vector<std::string> greeting() const;  // the AUTH command; empty without a password

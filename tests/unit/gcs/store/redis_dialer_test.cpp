@@ -94,7 +94,7 @@ class RedisDialerTest : public ::testing::Test {
   std::unique_ptr<RedisConnection> connection_;
 };
 
-TEST_F(RedisDialerTest, AsksOneSentinelAfterTheOther) {
+TEST_F(RedisDialerTest, OneSentinelThatKnowsIsEnough) {
   FakeServer master(io_, kMaster);
   FakeServer silent(io_, ""), ignorant(io_, "*-1\r\n"), refusing(io_, "-NOAUTH no\r\n"),
       good(io_, names(master.port()));
@@ -110,6 +110,16 @@ TEST_F(RedisDialerTest, AsksOneSentinelAfterTheOther) {
   EXPECT_EQ(master.heard.find("of-the-sentinels"), std::string::npos);
 }
 
+TEST_F(RedisDialerTest, WaitsForNoSilentSentinelAndBelievesTheMajority) {
+  FakeServer master(io_, kMaster), old(io_, kMaster);
+  FakeServer silent(io_, ""), stale(io_, names(old.port())), good(io_, names(master.port()));
+  RedisDialer dialer(
+      io_, address({silent.sentinel(), stale.sentinel(), good.sentinel(), good.sentinel(), good.sentinel()}),
+      std::chrono::hours(1));
+  EXPECT_EQ(dial(dialer), "connected");
+  EXPECT_EQ(old.connections(), 0);
+}
+
 TEST_F(RedisDialerTest, ReportsThatNoSentinelNamesAMaster) {
   FakeServer ignorant(io_, "*-1\r\n"), other(io_, "*-1\r\n");
   RedisDialer dialer(io_, address({ignorant.sentinel(), other.sentinel()}), kLong);
@@ -119,7 +129,7 @@ TEST_F(RedisDialerTest, ReportsThatNoSentinelNamesAMaster) {
   EXPECT_EQ(ignorant.connections() + other.connections(), 2);
 }
 
-// A sentinel that is cut off from the others names the old one, and is not asked first again.
+// A sentinel that is cut off from the others names the old one, and is not believed again.
 TEST_F(RedisDialerTest, TakesNoneThatSaysItIsAReplica) {
   FakeServer master(io_, kMaster), replica(io_, kReplica);
   FakeServer stale(io_, names(replica.port())), good(io_, names(master.port()));
