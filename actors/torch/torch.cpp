@@ -58,10 +58,13 @@ Tensor from_torch(const at::Tensor& tensor) {
                       ": copy it to the CPU or a GPU of CUDA");
   for (auto [dtype, type] : kTypes) {
     if (type != tensor.scalar_type()) continue;
-    auto sizes = tensor.sizes(), steps = tensor.strides();
+    // libtorch may only have noted that the elements are negated, or zero: the memory does not show it.
+    auto owner = std::make_shared<at::Tensor>(tensor._is_zerotensor()
+                                                  ? at::empty(tensor.sizes(), tensor.options()).zero_()
+                                                  : tensor.detach().resolve_neg());
+    auto sizes = owner->sizes(), steps = owner->strides();
     Dims shape(std::span(sizes.data(), sizes.size())), strides(std::span(steps.data(), steps.size()));
     Device device = tensor.device().is_cpu() ? Device::cpu() : Device::cuda(tensor.device().index());
-    auto owner = std::make_shared<at::Tensor>(tensor.detach());
     return Tensor::over(owner->data_ptr(), dtype, shape, strides, device, owner);
   }
   throw WrongDType(std::string("a tensor of libtorch has the type ") + at::toString(tensor.scalar_type()) +

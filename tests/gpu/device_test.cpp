@@ -182,7 +182,7 @@ TEST(Gpu, AKilledExporter) {
 
 TEST(Gpu, DISABLED_Exporter) {
   NEEDS_GPU();
-  Tensor tensor = up(counting({1000}));
+  Tensor tensor = up(counting({1 << 20}));
   auto memory = devices()->driver().export_memory(0, tensor.data());
   ASSERT_TRUE(memory);
   std::printf("memory %d %s\n", ::getpid(), text_of(*memory).c_str());

@@ -17,6 +17,6 @@
 namespace troupe {
 
 at::Tensor to_torch(const Tensor& tensor);
-Tensor from_torch(const at::Tensor& tensor);
+Tensor from_torch(const at::Tensor& tensor);  // of a lazily negated one, imag(x.conj()), a copy
 
 }  // namespace troupe

@@ -10,6 +10,11 @@ namespace {
 
 static_assert(sizeof(cudaIpcMemHandle_t) == sizeof(DeviceDriver::Handle));
 
+// cudaMalloc serves small requests from common blocks of this size, and an IPC handle opens the whole block.
+// So large tensors get whole blocks, and only those are shared; a block for each small one would fill the
+// card.
+constexpr std::size_t kBlock = std::size_t{2} << 20;
+
 class CudaDriver final : public DeviceDriver {
  public:
   CudaDriver(const CudaLibrary& library, int count) : cuda_(library), count_(count) {}
@@ -39,6 +44,7 @@ class CudaDriver final : public DeviceDriver {
   }
 
   Result<void*> allocate(int device, std::size_t bytes) override {
+    if (bytes >= kBlock / 2) bytes = (bytes + kBlock - 1) / kBlock * kBlock;
     void* memory = nullptr;
     return on_device<void*>(device, "cudaMalloc", memory, [&] { return cuda_.allocate(&memory, bytes); });
   }
@@ -97,6 +103,10 @@ class CudaDriver final : public DeviceDriver {
     if (auto bad = cuda_.address_range(&begin, &size, at); bad != CUDA_SUCCESS)
       return Error(ErrorKind::unavailable, "cuMemGetAddressRange on cuda:" + std::to_string(device) +
                                                ": error " + std::to_string(static_cast<int>(bad)));
+    if (begin % kBlock != 0 || size % kBlock != 0)
+      return Error(ErrorKind::invalid_argument,
+                   "memory of cuda:" + std::to_string(device) +
+                       " shares its block of 2 MiB with other allocations: pass a copy");
     cudaIpcMemHandle_t handle;
     auto made = nothing(device, "cudaIpcGetMemHandle",
                         [&] { return cuda_.ipc_handle(&handle, reinterpret_cast<void*>(begin)); });

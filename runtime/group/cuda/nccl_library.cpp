@@ -12,6 +12,8 @@ Result<NcclLibrary> load() {
   load.find(nccl, "ncclGetVersion", l.nccl_version);
   load.find(nccl, "ncclGetUniqueId", l.unique_id);
   load.find(nccl, "ncclCommInitRankConfig", l.init_rank);
+  load.find(nccl, "ncclCommFinalize", l.finalize);
+  load.find(nccl, "ncclCommDestroy", l.destroy);
   load.find(nccl, "ncclCommAbort", l.abort);
   load.find(nccl, "ncclCommGetAsyncError", l.async_error);
   load.find(nccl, "ncclGetErrorString", l.error_text);

@@ -12,6 +12,8 @@ struct NcclLibrary {
   decltype(&ncclGetVersion) nccl_version;
   decltype(&ncclGetUniqueId) unique_id;
   decltype(&ncclCommInitRankConfig) init_rank;
+  decltype(&ncclCommFinalize) finalize;
+  decltype(&ncclCommDestroy) destroy;
   decltype(&ncclCommAbort) abort;
   decltype(&ncclCommGetAsyncError) async_error;
   decltype(&ncclGetErrorString) error_text;

@@ -13,6 +13,7 @@
 
 #include "core/base/clock.h"
 #include "runtime/device/cuda/cuda_library.h"
+#include "runtime/group/cuda/nccl_end.h"
 #include "runtime/group/cuda/nccl_library.h"
 #include "runtime/group/ring.h"
 
@@ -20,6 +21,7 @@ namespace troupe {
 namespace {
 
 constexpr auto kFirstPause = std::chrono::microseconds(5), kLongestPause = std::chrono::microseconds(500);
+constexpr std::int64_t kKernelsEndNs = 2'000'000'000;
 
 ncclDataType_t type_of(DType dtype) {
   switch (dtype) {
@@ -56,12 +58,7 @@ class NcclPath final : public DataPath {
   NcclPath(const CudaLibrary& library, const NcclLibrary& nccl, int rank, int size, Device device, Mesh& mesh)
       : library_(library), nccl_(nccl), rank_(rank), size_(size), device_(device), mesh_(mesh) {}
 
-  ~NcclPath() override {
-    library_.set_device(device_.index);
-    // A communicator with work under way cannot be destroyed without waiting for it.
-    if (communicator_ != nullptr) nccl_.abort(communicator_);
-    if (stream_ != nullptr) library_.stream_destroy(stream_);
-  }
+  ~NcclPath() override { end(failure_.message.empty() && !aborted_.load(std::memory_order_acquire)); }
 
   Device device() const override { return device_; }
 
@@ -69,6 +66,7 @@ class NcclPath final : public DataPath {
     if (!cuda(library_.set_device(device_.index), "cudaSetDevice") ||
         !cuda(library_.stream_create(&stream_, cudaStreamNonBlocking), "cudaStreamCreate"))
       return failure_;
+    stream_owner_.reset(stream_, library_.stream_destroy);
     if (rank_ != 0) return std::string();
     ncclUniqueId id;
     if (!nccl(nccl_.unique_id(&id), "ncclGetUniqueId")) return failure_;
@@ -123,7 +121,10 @@ class NcclPath final : public DataPath {
 
   bool run(const Plan& plan) override {
     if (!cuda(library_.set_device(device_.index), "cudaSetDevice")) return false;
-    return submit(plan) && settled() && wait_for_stream();
+    if (communicator_ == nullptr) return fail("the communicator of NCCL is gone");
+    if (submit(plan) && settled() && wait_for_stream()) return true;
+    give_up();
+    return false;
   }
   Error failure() const override { return failure_; }
   void abort() override { aborted_.store(true, std::memory_order_release); }
@@ -145,6 +146,20 @@ class NcclPath final : public DataPath {
     return false;
   }
 
+  void end(bool is_healthy) {
+    if (communicator_ == nullptr) return;
+    end_in_background(
+        {library_, nccl_, device_.index, std::exchange(communicator_, nullptr), stream_owner_, is_healthy});
+  }
+  // An abort ends the kernels first. That much is waited for: they write into the caller's tensors.
+  void give_up() {
+    if (communicator_ == nullptr) return;
+    end(false);
+    std::int64_t limit = steady_ns() + kKernelsEndNs;
+    while (library_.stream_query(stream_) == cudaErrorNotReady && steady_ns() < limit)
+      std::this_thread::sleep_for(kLongestPause);
+  }
+
   // False when waiting has to end: an abort, or the deadline, which the mesh keeps. The communicator of NCCL
   // is aborted then, which also ends its kernels.
   bool may_wait() {
@@ -152,7 +167,7 @@ class NcclPath final : public DataPath {
       mesh_.abort(Error(ErrorKind::deadline_exceeded,
                         "the deadline of an operation passed on " + to_string(device_)));
     if (!mesh_.failed() && !aborted_.load(std::memory_order_acquire)) return true;
-    if (communicator_ != nullptr) nccl_.abort(std::exchange(communicator_, nullptr));
+    give_up();
     return fail("aborted");
   }
 
@@ -331,6 +346,7 @@ class NcclPath final : public DataPath {
   Mesh& mesh_;
   ncclComm_t communicator_ = nullptr;
   cudaStream_t stream_ = nullptr;
+  std::shared_ptr<void> stream_owner_;
   std::atomic<bool> aborted_{false};
   Error failure_;
 };

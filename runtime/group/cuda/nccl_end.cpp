@@ -1,0 +1,57 @@
+#include "runtime/group/cuda/nccl_end.h"
+
+#include <atomic>
+#include <chrono>
+#include <cstdlib>
+#include <system_error>
+#include <thread>
+
+namespace troupe {
+namespace {
+
+constexpr std::chrono::seconds kForPeers{30}, kAtExit{1};
+
+std::atomic<int> under_way{0};
+
+template <class Done>
+void wait_until(std::chrono::seconds most, Done done) {
+  auto limit = std::chrono::steady_clock::now() + most;
+  while (!done() && std::chrono::steady_clock::now() < limit)
+    std::this_thread::sleep_for(std::chrono::milliseconds(2));
+}
+
+bool finalize(const NcclEnd& end) {
+  ncclResult_t state = end.nccl.finalize(end.communicator);
+  if (state != ncclSuccess && state != ncclInProgress) return false;
+  wait_until(kForPeers, [&] {
+    if (end.nccl.async_error(end.communicator, &state) != ncclSuccess) state = ncclInternalError;
+    return state != ncclInProgress;
+  });
+  return state == ncclSuccess;
+}
+
+void finish(NcclEnd end) {
+  end.cuda.set_device(end.device);
+  if (end.is_healthy && finalize(end))
+    end.nccl.destroy(end.communicator);
+  else
+    end.nccl.abort(end.communicator);
+  end.stream.reset();
+  --under_way;
+}
+
+}  // namespace
+
+void end_in_background(const NcclEnd& end) {
+  // CUDA's own handler, which runs after this one, takes away what these threads use.
+  [[maybe_unused]] static const int once =
+      std::atexit([] { wait_until(kAtExit, [] { return under_way == 0; }); });
+  ++under_way;
+  try {
+    std::thread(finish, end).detach();
+  } catch (const std::system_error&) {
+    finish(end);  // better late than with kernels that never end
+  }
+}
+
+}  // namespace troupe

@@ -1,0 +1,23 @@
+// The end of a communicator of NCCL. A healthy one waits for its peers, and ncclCommAbort for sockets and the
+// GPU, so each ends on a thread of its own. Any thread.
+#pragma once
+
+#include <memory>
+
+#include "runtime/device/cuda/cuda_library.h"
+#include "runtime/group/cuda/nccl_library.h"
+
+namespace troupe {
+
+struct NcclEnd {
+  const CudaLibrary& cuda;
+  const NcclLibrary& nccl;
+  int device;
+  ncclComm_t communicator;
+  std::shared_ptr<void> stream;  // that it has worked on: kept until it is gone
+  bool is_healthy;               // then what its peers still need of it is flushed; else it is aborted
+};
+
+void end_in_background(const NcclEnd& end);
+
+}  // namespace troupe
