@@ -29,8 +29,10 @@ bool ClusterFile::head_may_run() const {
 }
 
 Result<void> write_cluster_file(const std::string& home, const ClusterFile& file) {
+  std::string former;
+  for (const std::string& address : file.former) former += "former " + address + "\n";
   return replace_file(path_in(home), "address " + file.address + "\npid " + std::to_string(file.head_pid) +
-                                         "\nhost " + file.host_id + "\nstate " + file.state + "\n");
+                                         "\nhost " + file.host_id + "\nstate " + file.state + "\n" + former);
 }
 
 Result<ClusterFile> read_cluster_file(const std::string& home) {
@@ -45,6 +47,7 @@ Result<ClusterFile> read_cluster_file(const std::string& home) {
     if (key == "address") file.address = value;
     if (key == "host") file.host_id = value;
     if (key == "state") file.state = value;
+    if (key == "former") file.former.push_back(value);
     if (key == "pid") std::from_chars(value.data(), value.data() + value.size(), file.head_pid);
   }
   if (file.address.empty() || file.head_pid <= 0) {

@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 #include <string>
+#include <vector>
 
 #include "core/base/error.h"
 
@@ -15,6 +16,8 @@ struct ClusterFile {
   pid_t head_pid = 0;
   std::string host_id;  // of the head; the pid means nothing elsewhere
   std::string state;    // the head's state folder
+  // Where the heads listened whose cluster this one carries on, oldest first.
+  std::vector<std::string> former;
 
   // False only when it is certain that the head has ended.
   bool head_may_run() const;

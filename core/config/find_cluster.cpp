@@ -1,5 +1,6 @@
 #include "core/config/find_cluster.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <sstream>
 
@@ -35,6 +36,20 @@ Result<Named> named_cluster(const std::optional<std::string>& head) {
                                              ") has ended; " + kStart);
   }
   return Named{file->address, *folder + "/cluster"};
+}
+
+// Who was given the address of a head means its cluster, also when the next head listens elsewhere.
+void add_successor(std::vector<Address>& addresses) {
+  auto folder = home();
+  if (!folder) return;
+  auto file = read_cluster_file(*folder);
+  auto is_named = [&](const std::string& text) {
+    return std::any_of(addresses.begin(), addresses.end(),
+                       [&](const Address& one) { return one.text() == text; });
+  };
+  if (!file || is_named(file->address) || std::none_of(file->former.begin(), file->former.end(), is_named))
+    return;
+  if (auto now = parse_address(file->address)) addresses.push_back(std::move(*now));
 }
 
 }  // namespace
@@ -81,6 +96,7 @@ Result<ClusterLocation> find_cluster(const std::optional<std::string>& head) {
     }
     addresses.push_back(std::move(*address));
   }
+  add_successor(addresses);
   auto token = cluster_token(false);
   if (!token) return token.error();
   return ClusterLocation{std::move(addresses), std::move(*token), std::move(named->source)};

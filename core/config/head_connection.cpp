@@ -1,7 +1,10 @@
 #include "core/config/head_connection.h"
 
-#include <memory>
+#include <string>
+#include <tuple>
+#include <vector>
 
+#include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "core/protocol/cluster.capnp.h"
 
@@ -9,51 +12,107 @@ namespace troupe {
 namespace {
 
 constexpr auto kAnswer = 1 * kj::SECONDS;
+// How long the other addresses are waited for: the better an answer, the less a better one is to be expected.
+constexpr auto kAfterNodes = 100 * kj::MILLISECONDS;
+constexpr auto kAfterSure = 500 * kj::MILLISECONDS;
+constexpr auto kAfterAny = 2 * kj::SECONDS;
 
-struct Search {
-  ControlLoop& loop;
-  ClusterLocation cluster;
-  kj::Own<RpcConnection> unsure;  // the first that can be reached, but may have been replaced
+struct Candidate {
+  Address address;
+  kj::Own<RpcConnection> head;
+  bool sure = false;         // that it is the head; one that hangs is not
+  std::uint64_t number = 0;  // two addresses may lead to one head
+  std::size_t nodes = 0;
+  Error failure{ErrorKind::unavailable, "no answer"};
+
+  auto worth() const {
+    return std::tuple(sure, nodes, head.get() != nullptr, failure.kind != ErrorKind::unavailable);
+  }
 };
 
-// Whether it knows that it is the head. One that hangs does not.
-kj::Promise<bool> is_sure(ControlLoop& loop, RpcConnection& head) {
-  auto asked = head.bootstrap().castAs<wire::Head>().aliveRequest().send().then(
-      [](capnp::Response<wire::Head::AliveResults> result) { return result.getSure(); },
-      [](kj::Exception&&) { return false; });
-  return asked.exclusiveJoin(loop.timer().afterDelay(kAnswer).then([] { return false; }));
-}
+class Search {
+ public:
+  Search(ControlLoop& loop, ClusterLocation cluster)
+      : loop_(loop), token_(std::move(cluster.token)), all_(cluster.addresses.size()) {
+    for (std::size_t i = 0; i < all_.size(); ++i) all_[i].address = cluster.addresses[i];
+  }
 
-kj::Promise<kj::Own<RpcConnection>> try_from(std::shared_ptr<Search> search, std::size_t index) {
-  std::size_t count = search->cluster.addresses.size();
-  auto attempt = rpc_connect(search->loop, search->cluster.addresses[index], search->cluster.token);
-  if (count == 1) return attempt;
-  auto next = [search, index,
-               count](kj::Maybe<kj::Exception> failure) -> kj::Promise<kj::Own<RpcConnection>> {
-    if (index + 1 < count) return try_from(search, index + 1);
-    if (search->unsure.get() != nullptr) return kj::mv(search->unsure);
-    return kj::mv(KJ_ASSERT_NONNULL(failure));
-  };
-  return attempt.then(
-      [search, next](kj::Own<RpcConnection> head) -> kj::Promise<kj::Own<RpcConnection>> {
-        auto sure = is_sure(search->loop, *head);
-        return sure.then(
-            [search, next, head = kj::mv(head)](bool sure) mutable -> kj::Promise<kj::Own<RpcConnection>> {
-              if (sure) return kj::mv(head);
-              if (search->unsure.get() == nullptr) search->unsure = kj::mv(head);
-              return next(nullptr);
-            });
-      },
-      [next](kj::Exception&& failure) -> kj::Promise<kj::Own<RpcConnection>> {
-        if (error_of(failure).kind != ErrorKind::unavailable) return kj::mv(failure);
-        return next(kj::mv(failure));
-      });
-}
+  kj::Promise<kj::Own<RpcConnection>> run() {
+    kj::Promise<void> enough = kj::NEVER_DONE;
+    for (Candidate& one : all_)
+      enough = enough.exclusiveJoin(reach(one).then([this, &one] { return wait_after(one); }));
+    return enough.then([this] { return choose(); });
+  }
+
+ private:
+  kj::Promise<void> reach(Candidate& one) {
+    return rpc_connect(loop_, one.address, token_)
+        .then([this, &one](kj::Own<RpcConnection> head) {
+          one.head = kj::mv(head);
+          return question(one).exclusiveJoin(loop_.timer().afterDelay(kAnswer));
+        })
+        .catch_([this, &one](kj::Exception&& failure) {
+          one.failure = error_of(failure);
+          ++failed_;
+        });
+  }
+
+  // A head on an old copy of the state is as sure as the one that has replaced it, but nodes have left it.
+  kj::Promise<void> question(Candidate& one) {
+    auto head = one.head->bootstrap().castAs<wire::Head>();
+    return head.aliveRequest().send().then(
+        [this, &one, head](capnp::Response<wire::Head::AliveResults>&& result) mutable -> kj::Promise<void> {
+          one.sure = result.getSure();
+          one.number = result.getHead();
+          if (!one.sure || failed_ + 1 == all_.size()) return kj::READY_NOW;
+          return head.adminRequest().send().getAdmin().nodesRequest().send().then(
+              [&one](capnp::Response<wire::Admin::NodesResults>&& list) {
+                for (auto node : list.getNodes()) one.nodes += node.getAlive();
+              });
+        });
+  }
+
+  kj::Promise<void> wait_after(const Candidate& one) {
+    if (++done_ == all_.size()) return kj::READY_NOW;
+    if (one.worth() == Candidate().worth()) return kj::NEVER_DONE;
+    return loop_.timer().afterDelay(one.nodes > 0 ? kAfterNodes : one.sure ? kAfterSure : kAfterAny);
+  }
+
+  kj::Promise<kj::Own<RpcConnection>> choose() {
+    Candidate* best = &all_.front();
+    std::string troubles;
+    for (Candidate& one : all_) {
+      if (one.worth() > best->worth()) best = &one;
+      troubles += (troubles.empty() ? "" : "; ") + one.failure.message;
+    }
+    if (best->head.get() == nullptr) {
+      if (best->failure.kind == ErrorKind::unavailable) best->failure.message = troubles;
+      return kj_exception(best->failure);
+    }
+    for (const Candidate& one : all_) {
+      if (!one.sure || one.number == best->number) continue;
+      log(Level::warning, "two heads answer: " + best->address.text() + " with " +
+                              std::to_string(best->nodes) + " nodes is used, " + one.address.text() +
+                              " with " + std::to_string(one.nodes) +
+                              " is not; end the one that was replaced (`troupe down --head-only --head "
+                              "ADDRESS`) and remove its state");
+    }
+    return kj::mv(best->head);
+  }
+
+  ControlLoop& loop_;
+  Token token_;
+  std::vector<Candidate> all_;
+  std::size_t done_ = 0, failed_ = 0;
+};
 
 }  // namespace
 
 kj::Promise<kj::Own<RpcConnection>> connect_to_head(ControlLoop& loop, ClusterLocation cluster) {
-  return try_from(std::make_shared<Search>(Search{loop, std::move(cluster), {}}), 0);
+  if (cluster.addresses.size() == 1) return rpc_connect(loop, cluster.addresses.front(), cluster.token);
+  auto search = kj::heap<Search>(loop, std::move(cluster));
+  auto found = search->run();
+  return found.attach(kj::mv(search));
 }
 
 kj::Promise<kj::Own<RpcConnection>> find_head(ControlLoop& loop, const std::optional<std::string>& head) {

@@ -1,5 +1,6 @@
 // The life of actors: from spawn to burial.
 #include <algorithm>
+#include <utility>
 
 #include "gcs/control_store/control_store.h"
 
@@ -12,6 +13,21 @@ Cause ControlStore::failure(ErrorKind kind, std::string message, const ActorReco
   error->node = record.node;
   return error;
 }
+
+namespace {
+
+// One failure may be chance. Once a node is avoided each of the others gets one try, so that few restarts
+// reach the one that has what the actor needs.
+void note_where_it_failed(ActorRecord& record) {
+  constexpr std::size_t kMostAvoided = 64;
+  if (record.history.strikes == 1) record.avoided.clear();
+  if (record.avoided.empty()) return;
+  std::erase(record.avoided, record.node);
+  if (record.avoided.size() == kMostAvoided) record.avoided.erase(record.avoided.begin());
+  record.avoided.push_back(record.node);
+}
+
+}  // namespace
 
 // The one place where an actor's phase changes.
 bool ControlStore::advance(ActorRecord& record, Trigger trigger, Actions& out) {
@@ -80,6 +96,7 @@ void ControlStore::incarnation_over(ActorRecord& record, Cause why, Lease lease,
     ++history.strikes;
     history.suspect_failures = history.suspect == record.node ? history.suspect_failures + 1 : 1;
     history.suspect = record.node;
+    note_where_it_failed(record);
     history.failed_at = now_;
     record.alive_since = 0;
   }
@@ -141,8 +158,8 @@ void ControlStore::release_lease(ActorRecord& record, Actions& out) {
   record.bundle = kAnyBundle;
   ProcessRecord& process = processes_.at(process_id);
   process.hosted.remove(record);
-  record.node = {};
-  record.process = {};
+  record.last_node = std::exchange(record.node, {});
+  record.last_process = std::exchange(record.process, {});
   record.gpus = {};
   record.ending = false;
   persist(record, out);  // or a head that starts anew would hold what others have been given by then
@@ -179,12 +196,13 @@ void ControlStore::requeue(ActorRecord& record, Time failed_at) {
 
 void ControlStore::enqueue(ActorRecord& record) {
   record.wake_at = 0;
-  NodeId avoid = record.history.suspect_failures >= 2 ? record.history.suspect : NodeId{};
+  if (record.avoided.empty() && record.history.suspect_failures >= 2)
+    record.avoided = {record.history.suspect};
   const std::string& node = record.home.empty() ? record.spec->node : record.home;
   Seat seat = record.spec->seat;
   const GangRecord* gang = this->gang(seat.gang);
   seat.queued = seat.elsewhere && gang != nullptr && node.empty() && !record.spec->resources.empty();
-  placement_.wait(record.spec->actor, record.spec->resources, node, avoid, seat);
+  placement_.wait(record.spec->actor, record.spec->resources, node, record.avoided, seat);
   if (seat.queued) beyond_.push_back(record.spec->actor);
 }
 

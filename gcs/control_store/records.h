@@ -76,6 +76,10 @@ struct ActorRecord {
   std::uint32_t incarnation = 0;
   std::uint32_t restarts = 0;
   RestartHistory history;
+  // These are not stored: the next head begins with what `history` says.
+  std::vector<NodeId> avoided;  // where it has failed in short succession, the latest last
+  NodeId last_node;             // of the lease before, whose output is still there
+  ProcessId last_process;
   Phase phase = Phase::pending;
   bool infeasible = false;
   bool ending = false;                // Destroy or EndJob is under way

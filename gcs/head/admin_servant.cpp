@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <charconv>
+#include <utility>
 
 #include "core/control/kj_error.h"
 #include "gcs/head/servants.h"
@@ -24,9 +25,24 @@ JobId job_target(const std::string& target) {
   return id;
 }
 
-ActorId actor_target(const ControlStore& core, const std::string& target) {
+// The last that had this name; null: none is remembered.
+const ActorRecord* last_named(const ControlStore& core, const std::string& name) {
+  const ActorRecord* last = nullptr;
+  for (const auto& [id, record] : core.actors()) {
+    if (name.empty() || record.spec->name != name) continue;
+    if (last == nullptr || std::pair(record.written, id) > std::pair(last->written, last->spec->actor))
+      last = &record;
+  }
+  return last;
+}
+
+ActorId actor_target(const ControlStore& core, const std::string& target, bool may_have_ended = false) {
   if (ActorId named = core.named(target)) return named;
   if (ActorId id = parse_actor_id(target)) return id;
+  if (const ActorRecord* ended = last_named(core, target)) {
+    if (may_have_ended) return ended->spec->actor;
+    fail(ErrorKind::not_found, "no actor " + target + " lives; `troupe events` tells how the last one ended");
+  }
   fail(ErrorKind::not_found, "no actor " + target + "; `troupe list actors` shows their ids and names");
 }
 
@@ -98,16 +114,17 @@ kj::Promise<void> AdminServant::logs(LogsContext context) {
     job = job_target(target);
     for (const auto& [id, node] : core.nodes()) nodes.push_back(id);
   } else {
-    ActorId id = actor_target(core, target);
+    ActorId id = actor_target(core, target, true);
     const ActorRecord* record = core.actor(id);
     if (record == nullptr) fail(ErrorKind::not_found, "no actor " + target);
-    if (!record->node) {
+    NodeId node = record->node ? record->node : record->last_node;
+    if (!record->node && head().node(node) == nullptr) {
       fail(ErrorKind::not_found,
            "actor " + target + " runs nowhere now; see the logs of job:" + to_string(record->job));
     }
     job = record->job;
-    process = record->process;
-    nodes.push_back(record->node);
+    process = record->node ? record->process : record->last_process;
+    nodes.push_back(node);
   }
   auto answers = kj::heapArrayBuilder<kj::Promise<std::string>>(nodes.size());
   for (NodeId id : nodes) {

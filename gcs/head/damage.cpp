@@ -1,5 +1,7 @@
 #include "gcs/head/damage.h"
 
+#include <algorithm>
+#include <cstdlib>
 #include <unordered_map>
 
 #include "core/base/log.h"
@@ -10,11 +12,21 @@ namespace {
 
 constexpr std::size_t kMostLines = 20;  // a lost record of a job may take thousands of actors along
 
+// The key may be what is damaged; that of an actor is not the id that people know.
+std::string shown_field(const std::string& field) {
+  std::string text = field.substr(0, 60);
+  std::replace_if(
+      text.begin(), text.end(), [](char c) { return c < ' ' || c > '~'; }, '?');
+  ActorId actor{text.starts_with("actors/") ? std::strtoull(text.c_str() + 7, nullptr, 10) : 0};
+  return actor ? text + " (actor " + to_string(actor) + ")" : text;
+}
+
 }  // namespace
 
-void Damage::unreadable(std::size_t records, std::size_t left) {
-  unreadable_ = records;
-  left_ = left;
+void Damage::unreadable(const Batch& repairs, const std::vector<Entry>& left) {
+  for (const Write& write : repairs)
+    if (write.table == StoreTable::quarantine) quarantined_.insert(write.key);
+  for (const Entry& entry : left) quarantined_.insert(entry.key);
 }
 
 void Damage::dangling(const std::vector<Dangling>& all, const Tables& tables, Batch& repairs) {
@@ -27,7 +39,7 @@ void Damage::dangling(const std::vector<Dangling>& all, const Tables& tables, Ba
       lines_.push_back("actor " + to_string(one.actor) + ": " + one.wrong + "; " + one.outcome);
     }
     if (!one.set_aside) continue;
-    ++set_aside_;
+    quarantined_.insert("actors/" + std::to_string(one.actor.value));
     quarantine(StoreTable::actors, *records.at(std::to_string(one.actor.value)), repairs);
   }
 }
@@ -38,8 +50,13 @@ void Damage::write_to_log() const {
 
 std::vector<std::string> Damage::warnings() const {
   std::vector<std::string> all;
-  if (std::size_t kept = unreadable_ + set_aside_ + left_; kept != 0) {
-    all.push_back(std::to_string(kept) + " records could not be used; they lie in troupe:quarantine");
+  if (!quarantined_.empty()) {
+    std::string line =
+        std::to_string(quarantined_.size()) + " records could not be used; they lie in troupe:quarantine";
+    auto field = quarantined_.begin();
+    for (std::size_t i = 0; i < kMostLines && field != quarantined_.end(); ++i)
+      line += (i == 0 ? ": " : ", ") + shown_field(*field++);
+    all.push_back(field == quarantined_.end() ? line : line + " and others");
   }
   all.insert(all.end(), lines_.begin(), lines_.end());
   if (dangling_ > lines_.size()) {

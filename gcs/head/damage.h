@@ -4,6 +4,7 @@
 // Owner: HeadState. Thread: the control thread.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -14,8 +15,8 @@ namespace troupe::gcs {
 
 class Damage {
  public:
-  // `unreadable` records, and those that a head before this one had left in the quarantine.
-  void unreadable(std::size_t records, std::size_t left);
+  // The records that `repairs` move away, and those that a head before this one had left in the quarantine.
+  void unreadable(const Batch& repairs, const std::vector<Entry>& left);
   // Moves the records that are in no table any more to the quarantine, with writes to `repairs`.
   void dangling(const std::vector<Dangling>& all, const Tables& tables, Batch& repairs);
 
@@ -23,7 +24,7 @@ class Damage {
   std::vector<std::string> warnings() const;
 
  private:
-  std::size_t unreadable_ = 0, set_aside_ = 0, left_ = 0;
+  std::set<std::string> quarantined_;  // their fields there
   std::size_t dangling_ = 0;
   std::vector<std::string> lines_;  // of the first dangling ones
 };

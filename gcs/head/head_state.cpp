@@ -43,7 +43,7 @@ void HeadState::restore(Result<Tables> loaded, kj::PromiseFulfiller<void>& done)
   }
   Batch repairs;
   Snapshot snapshot = decode(*loaded, repairs);
-  damage_.unreadable(repairs.size() / 2, (*loaded)[static_cast<std::size_t>(StoreTable::quarantine)].size());
+  damage_.unreadable(repairs, (*loaded)[static_cast<std::size_t>(StoreTable::quarantine)]);
   Actions out;
   damage_.dangling(core_.restore(std::move(snapshot), now(), out), *loaded, repairs);
   damage_.write_to_log();

@@ -46,8 +46,8 @@ bool Placement::is_open(NodeId id) const {
   return at != nodes_.end() && at->second.open;
 }
 
-void Placement::wait(ActorId actor, const Resources& wanted, const std::string& affinity, NodeId avoid,
-                     const Seat& seat) {
+void Placement::wait(ActorId actor, const Resources& wanted, const std::string& affinity,
+                     const std::vector<NodeId>& avoid, const Seat& seat) {
   cancel(actor);
   Shape& shape = shapes_[Key{wanted.all(), affinity, avoid, seat}];
   bool fresh = shape.queue.empty();
@@ -171,13 +171,14 @@ NodeId Placement::choose(const Shape& shape) const {
     bool ok = named != by_name_.end() && nodes_.at(named->second).open && usable(named->second);
     return ok ? named->second : NodeId{};
   }
-  NodeId fallback;
+  auto fallback = shape.avoid.end();
   for (const Order& order : spread_) {
     if (!usable(order.id)) continue;
-    if (order.id != shape.avoid) return order.id;
-    fallback = order.id;
+    auto avoided = std::find(shape.avoid.begin(), shape.avoid.end(), order.id);
+    if (avoided == shape.avoid.end()) return order.id;
+    fallback = std::min(fallback, avoided);
   }
-  return fallback;
+  return fallback == shape.avoid.end() ? NodeId{} : *fallback;
 }
 
 // Without any node nothing is judged: the cluster is still starting.

@@ -1,6 +1,6 @@
 // Which node gets which waiting actor. Pure: no clock, no randomness; the same calls give the same grants.
 //
-// Actors wait in queues by shape (resources, node affinity, avoided node). Within a shape the order is first
+// Actors wait in queues by shape (resources, node affinity, avoided nodes). Within a shape the order is first
 // come, first served. Across shapes the oldest goes first; one that does not fit yet may be passed by others,
 // at most kMostPasses times: then one node is reserved for it, and requests that want what it wants keep off
 // that node. A shape that no node could ever hold is infeasible: it waits and reserves nothing.
@@ -50,9 +50,9 @@ class Placement {
   void expect(const std::vector<Resources>& nodes);
   bool is_open(NodeId id) const;
 
-  // `avoid` is a wish: another node is taken when one fits now.
-  void wait(ActorId actor, const Resources& wanted, const std::string& affinity, NodeId avoid,
-            const Seat& seat = {});
+  // `avoid` is a wish: another node is taken when one fits now, else the first of these that does.
+  void wait(ActorId actor, const Resources& wanted, const std::string& affinity,
+            const std::vector<NodeId>& avoid, const Seat& seat = {});
   void cancel(ActorId actor);  // no effect if it does not wait
   void give_back(NodeId node, const Resources& wanted, const GpuSlots& gpus);
   bool claim(NodeId node, const Resources& wanted, const GpuSlots& gpus);
@@ -105,14 +105,14 @@ class Placement {
   struct Key {
     std::vector<std::pair<std::string, std::int64_t>> amounts;
     std::string affinity;
-    NodeId avoid;
+    std::vector<NodeId> avoid;
     Seat seat;
     auto operator<=>(const Key&) const = default;
   };
   struct Shape {
     Resources wanted;
     std::string affinity;
-    NodeId avoid;
+    std::vector<NodeId> avoid;
     Seat seat;
     std::map<std::uint64_t, ActorId> queue;  // by order of arrival
     bool blocked = false;                    // did not fit when it was last tried

@@ -1,24 +1,12 @@
 #include "runtime/agent/gpu_use.h"
 
-#include <dlfcn.h>
-
 #include <cctype>
 #include <cstdlib>
 
 #include "runtime/agent/machine.h"
+#include "runtime/agent/nvml.h"
 
 namespace troupe {
-namespace {
-
-// Its header comes with the CUDA toolkit only. Each function returns 0 when it has succeeded.
-template <class... Arguments>
-bool nvml(const char* name, Arguments... arguments) {
-  static void* const library = ::dlopen("libnvidia-ml.so.1", RTLD_NOW);
-  void* function = library != nullptr ? ::dlsym(library, name) : nullptr;
-  return function != nullptr && reinterpret_cast<int (*)(Arguments...)>(function)(arguments...) == 0;
-}
-
-}  // namespace
 
 std::optional<GpuUse> gpu_use(unsigned slot) {
   static const bool is_there = nvml("nvmlInit_v2");

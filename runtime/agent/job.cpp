@@ -138,7 +138,15 @@ void Job::launch(std::shared_ptr<WorkerProcess> worker) {
     Error error(ErrorKind::resource_exhausted, "a fault point kept it from starting");
     return not_started(std::move(worker), error);
   }
-  auto ends = launcher_->launch(worker->process, hooks_.parameters(*worker));
+  WorkerStart start = hooks_.parameters(*worker);
+  if (worker->gpus.size() > 1 && start.devices.find("MIG-") != std::string::npos) {
+    hooks_.output(*this,
+                  "an actor holds several GPUs of node " + start.node_name +
+                      " with a MIG instance among them, and CUDA may show its process that one only: ask for "
+                      "one GPU each",
+                  true);
+  }
+  auto ends = launcher_->launch(worker->process, start);
   if (!ends) return not_started(std::move(worker), ends.error());
   launched_[worker->process] = worker;
   worker->kill_group = [this, alive = std::weak_ptr<int>(alive_)](pid_t pid) {
@@ -229,7 +237,12 @@ void Job::launcher_gone(int wait_status) {
 void Job::fail_waiting(const Error& why) {
   auto waiting = std::move(waiting_);
   waiting_.clear();
-  for (auto& worker : waiting) worker->could_not_start(why);
+  for (auto& worker : waiting) {
+    Error here = why;  // other nodes may have the program and its libraries
+    if (std::string node = hooks_.parameters(*worker).node_name; !node.empty() && !ended_)
+      here.message = "on node " + node + ": " + why.message;
+    worker->could_not_start(std::move(here));
+  }
 }
 
 Error Job::no_launcher(int wait_status) const {

@@ -3,24 +3,27 @@
 #include <sched.h>
 
 #include <algorithm>
-#include <cctype>
 #include <cmath>
 #include <cstdlib>
-#include <filesystem>
+#include <optional>
 #include <sstream>
 #include <thread>
 
 #include "runtime/agent/control_group.h"
 #include "runtime/agent/memory_use.h"
+#include "runtime/agent/visible_gpus.h"
 
 namespace troupe {
 namespace {
 
-std::vector<std::string> entries(const std::string& visible) {
+std::optional<std::vector<std::string>> entries(const char* visible) {
+  if (visible == nullptr) return {};
   std::vector<std::string> out;
   std::istringstream in(visible);
   for (std::string entry; std::getline(in, entry, ',');) {
-    if (!entry.empty()) out.push_back(entry);
+    std::erase(entry, ' ');
+    if (entry.empty()) break;
+    out.push_back(entry);
   }
   return out;
 }
@@ -35,30 +38,21 @@ double cpus() {
   return count;
 }
 
-std::size_t gpus() {
-  std::size_t count = 0;
-  std::error_code bad;
-  for (std::filesystem::directory_iterator at("/dev", bad), end; !bad && at != end; at.increment(bad)) {
-    std::string name = at->path().filename().string();
-    if (name.rfind("nvidia", 0) != 0 || name.size() == 6) continue;
-    count += std::all_of(name.begin() + 6, name.end(), [](unsigned char c) { return std::isdigit(c); });
-  }
-  const char* visible = std::getenv("CUDA_VISIBLE_DEVICES");
-  return visible != nullptr ? std::min(count, entries(visible).size()) : count;
-}
-
 }  // namespace
 
 Resources detect_resources() {
   Resources out;
   (void)out.set("cpu", cpus());
   (void)out.set("memory", static_cast<double>(machine_memory().total));
-  (void)out.set("gpu", static_cast<double>(gpus()));
+  (void)out.set("gpu",
+                static_cast<double>(visible_gpus(entries(std::getenv("CUDA_VISIBLE_DEVICES"))).size()));
   return out;
 }
 
 std::string devices_of(const std::vector<unsigned>& slots, const char* visible) {
-  auto names = entries(visible != nullptr ? visible : "");
+  // Else as they were given: --gpus may say that there are more than were found.
+  auto names =
+      has_mig() ? visible_gpus(entries(visible)) : entries(visible).value_or(std::vector<std::string>());
   std::string out;
   for (unsigned slot : slots) {
     if (!out.empty()) out += ',';

@@ -49,10 +49,12 @@ kj::Promise<void> DriverSession::open(kj::Own<RpcConnection> head) {
   std::weak_ptr<int> alive = alive_;
   return request.send().then([this, alive, number](capnp::Response<wire::Head::OpenJobResults> answer) {
     if (alive.expired() || number != connection_) return;
+    told_of_loss_ = false;
     hooks_.opened({answer.getJob()}, {answer.getProcess()});
     plane_.use_session(answer.getSession());
     loop_.spawn("watching the head", head_->on_disconnect().then([this, alive, number] {
       if (alive.expired() || number != connection_) return;
+      lost_at_ = loop_.timer().now();
       leave();
       look_for_head();
     }));
@@ -84,6 +86,7 @@ kj::Promise<void> DriverSession::beat() {
 }
 
 void DriverSession::move_to(kj::Own<RpcConnection> head) {
+  lost_at_ = loop_.timer().now();
   leave();
   std::uint64_t search = ++search_;
   std::weak_ptr<int> alive = alive_;
@@ -116,6 +119,10 @@ void DriverSession::failed(const kj::Exception& failure, bool reached) {
     why.message = "the cluster has given this program up: " + why.message;
     return plane_.end_session(why);
   }
+  // Not at once: a restart of the head is nothing to tell a program's user.
+  if (loop_.timer().now() - lost_at_ >= kQuiet && !std::exchange(told_of_loss_, true))
+    log(Level::warning,
+        "the head is away (" + why.message + "); calls go on, spawns wait until it is started again");
   leave();  // what did not open the job is not asked whether it lives
   std::weak_ptr<int> alive = alive_;
   loop_.spawn("looking for the head again",

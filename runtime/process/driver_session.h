@@ -35,6 +35,7 @@ class DriverSession {
   kj::Promise<void> enter();
 
  private:
+  static constexpr auto kQuiet = 3 * kj::SECONDS;
   struct Attempt;
   kj::Promise<void> try_to_enter(std::shared_ptr<Attempt> attempt);
   kj::Promise<void> open(kj::Own<RpcConnection> head);
@@ -51,8 +52,10 @@ class DriverSession {
   kj::Own<RpcConnection> head_;
   // Of that connection, kept because one that has ended must not be asked for it again.
   kj::Maybe<wire::Head::Client> bootstrap_;
-  std::uint64_t connection_ = 0;                          // number of the current one
-  std::uint64_t search_ = 0;                              // number of the last search for a head
+  std::uint64_t connection_ = 0;  // number of the current one
+  std::uint64_t search_ = 0;      // number of the last search for a head
+  kj::TimePoint lost_at_ = kj::origin<kj::TimePoint>();
+  bool told_of_loss_ = false;
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for tasks on the loop
 };
 

@@ -22,6 +22,7 @@
 #include "core/control/loop.h"
 #include "core/os/affinity.h"
 #include "core/os/forked.h"
+#include "core/os/open_files.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/device/devices.h"
 #include "runtime/objects/object_client.h"
@@ -248,6 +249,7 @@ Result<std::unique_ptr<Process>> Process::start_driver(const std::string& head, 
   if (running()) return Error(ErrorKind::invalid_argument, "this process has a troupe::Runtime already");
   if (is_fork) return error_of_forks();
   if (options.in_process) return start_in_process(options);
+  allow_many_open_files();
   std::unique_ptr<OwnCluster> own;
   if (head.empty() && options.own_cluster && OwnCluster::is_needed()) {
     auto started = OwnCluster::start();

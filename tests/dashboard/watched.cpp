@@ -11,6 +11,7 @@ struct Model {
     memory.assign(static_cast<std::size_t>(mebibytes) << 20, 1);
     troupe::gauge("held_bytes", "What \"it\"\nholds.", {{"odd", "a\"\\\n\xff"}}).set(memory.size());
   }
+  void say(int number) { std::printf("said %d\n", number); }
   void crash() { std::_Exit(7); }
   void refuse() { throw std::runtime_error("no"); }
   std::size_t size(const troupe::ObjectRef<std::string>& text) { return text.get()->size(); }
@@ -21,7 +22,7 @@ struct Model {
 template <>
 inline constexpr auto troupe::actor<Model> =
     troupe::describe<Model>("Model")
-        .methods<&Model::take, &Model::crash, &Model::refuse, &Model::size, &Model::pass>();
+        .methods<&Model::take, &Model::crash, &Model::refuse, &Model::size, &Model::pass, &Model::say>();
 
 std::size_t Model::pass(const troupe::Handle<Model>& to) {
   return to.call<&Model::size>(troupe::put(std::string(1 << 20, 'x'))).get();
@@ -40,6 +41,7 @@ int main(int argc, char** argv) {
                                         .gpus(what == "gpu" ? 1 : 0)
                                         .max_restarts(-1)
                                         .node(what == "chain" ? "near" : ""));
+  if (what == "talker") model.call<&Model::say>(count).get();
   if (what == "chain")
     model.call<&Model::pass>(troupe::spawn<Model>(troupe::ActorOptions().node("far"))).get();
   for (int i = 0; i < count && (what == "loop" || what == "refuse"); ++i) {

@@ -35,6 +35,7 @@ namespace troupe::tools {
 namespace {
 
 constexpr int kLockTries = 100;
+constexpr std::size_t kMostFormer = 100;  // addresses in the cluster file
 constexpr auto kRedisCheck = 1 * kj::SECONDS;
 constexpr auto kOwnershipCheck = 500 * kj::MILLISECONDS;
 constexpr auto kLastPatience = 15 * kj::SECONDS;  // with a store that does not answer
@@ -81,7 +82,7 @@ bool may_answer(const std::string& text) {
   return ::poll(&ready, 1, 1000) == 0 || connect_result(socket->get(), *address);
 }
 
-void publish(const std::string& home, const ClusterFile& mine, bool took_over) {
+void publish(const std::string& home, ClusterFile mine, bool took_over) {
   auto other = read_cluster_file(home);
   // Whoever holds the lock of the state folder has taken it over from a head that is gone, wherever that ran:
   // in an earlier container, say, or before a restart of the machine, whose processes cannot be seen from
@@ -93,7 +94,15 @@ void publish(const std::string& home, const ClusterFile& mine, bool took_over) {
     std::fprintf(
         stderr, "head: %s/cluster names another head (process %d) and stays; reach this one with --head %s\n",
         home.c_str(), other->head_pid, mine.address.c_str());
+    // From now on who names this address means this cluster.
+    if (std::erase(other->former, mine.address) != 0) (void)write_cluster_file(home, *other);
     return;
+  }
+  if (took_over && other) {
+    mine.former = other->former;
+    mine.former.push_back(other->address);
+    std::erase(mine.former, mine.address);
+    if (mine.former.size() > kMostFormer) mine.former.erase(mine.former.begin());
   }
   if (auto written = write_cluster_file(home, mine); !written) throw Failed(written.error());
 }

@@ -40,8 +40,7 @@ Token users_token() {
 
 std::string temporary() {
   const char* given = std::getenv("TMPDIR");
-  std::string folder = given != nullptr && *given == '/' ? given : "/tmp";
-  return folder.size() < 40 ? folder : "/tmp";  // sockets lie below it, and their paths are short
+  return given != nullptr && *given == '/' ? given : "/tmp";
 }
 
 // Folders of runs that were killed before they could tidy up.

@@ -7,6 +7,7 @@
 
 #include <filesystem>
 #include "actors/settings/section.h"
+#include "core/os/open_files.h"
 #include "runtime/process/workers_folder.h"
 #include "runtime/worker/worker_start.h"
 #include "tools/troupe/command.h"
@@ -197,6 +198,7 @@ int main(int argc, char** argv) {
     troupe::Runtime(argc, argv);
   // The node agent starts workers of programs that cannot be forked through this executable.
   if (troupe::enter_worker_role()) return troupe::tools::kUsage;
+  if (command != "run") troupe::allow_many_open_files();  // whose program may be anything
   troupe::tools::let_workers_begin_anywhere();
   return troupe::tools::run_command(argc, argv);
 }

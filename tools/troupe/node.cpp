@@ -2,7 +2,6 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/file.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -107,14 +106,6 @@ std::string default_state(const std::string& name) {
   return all + "/" + (name.empty() ? "node" : name) + "." + std::to_string(::getpid());
 }
 
-// Each worker takes three descriptors of the agent.
-void raise_descriptor_limit() {
-  rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-  limit.rlim_cur = std::min<rlim_t>(limit.rlim_max, 1 << 16);
-  ::setrlimit(RLIMIT_NOFILE, &limit);
-}
-
 std::uint64_t bytes_of(const char* option, const std::optional<std::string>& text, std::uint64_t otherwise) {
   if (!text) return otherwise;
   auto bytes = parse_bytes(*text);
@@ -171,7 +162,6 @@ int node(const Options& options) {
   if (!lock)
     throw Failed("another node uses " + agent_options.state + ": choose another folder with --state");
   log_to(options.name.empty() ? "node" : "node " + options.name);
-  raise_descriptor_limit();
 
   ControlLoop loop;
   agent_options.head_patience = options.head_patience * kj::SECONDS;

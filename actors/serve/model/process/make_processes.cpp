@@ -1,5 +1,6 @@
 #include "actors/serve/model/process/make_processes.h"
 
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 
@@ -7,10 +8,25 @@
 #include "actors/serve/model/process/model_process.h"
 #include "actors/serve/model/process/runner.h"
 #include "actors/serve/registry/format.h"
+#include "troupe/program.h"
 
 namespace troupe::serve {
 
 namespace fs = std::filesystem;
+
+namespace {
+
+// Packages bring the backends without their large libraries. Asked so, the loader lists them and runs
+// nothing.
+bool has_its_libraries(const std::string& backend) {
+  ChildProgram loader({.command = {"/usr/bin/env", "LD_TRACE_LOADED_OBJECTS=1", backend}});
+  std::string list;
+  while (loader.runs(std::chrono::seconds(1), [&](std::string_view text) { list += text; })) {
+  }
+  return list.find("not found") == list.npos;
+}
+
+}  // namespace
 
 WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const ModelOptions& options) {
   // The files stay where they are; the folder names them.
@@ -30,7 +46,7 @@ WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const
     fs::copy_file(blobs.path(program_of(version.files).blob), program);
     fs::permissions(program, fs::perms::owner_all);
     how.command = {program};
-  } else if (options.python.empty() && fs::exists(backend, none)) {
+  } else if (options.python.empty() && fs::exists(backend, none) && has_its_libraries(backend)) {
     how.command = {backend};
   } else {
     std::ofstream(folder + "/.runner.py") << kPythonRunner;

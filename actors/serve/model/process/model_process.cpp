@@ -41,10 +41,10 @@ std::vector<Port> read_ports(const ordered_json& from) {
 
 struct ModelProcess::State {
   folders::TemporaryFolder folder;  // with the socket and the memory
-  const std::string& place = folder.path();
+  std::string place = folder.path();
   std::string title, line;  // what its output is called, and the last line so far
   bool has_begun = false;
-  int listener = -1, link = -1;
+  int listener = -1, link = -1, short_way = -1;
   std::unique_ptr<SharedMemory> memory;
   std::unique_ptr<ChildProgram> program;
   std::string said, seen;  // the end of what it wrote; words that have come
@@ -54,7 +54,7 @@ struct ModelProcess::State {
   bool has_ended = false;
 
   ~State() {
-    for (int one : {listener, link})
+    for (int one : {listener, link, short_way})
       if (one >= 0) ::close(one);
   }
 
@@ -62,7 +62,12 @@ struct ModelProcess::State {
     sockaddr_un at{};
     at.sun_family = AF_UNIX;
     std::string path = place + "/socket";
-    if (path.size() >= sizeof at.sun_path) fail("the path of temporary files is too long: " + place);
+    if (path.size() >= sizeof at.sun_path) {
+      short_way = ::open(place.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
+      if (short_way < 0) throw_failure(system_error(errno, "cannot open " + place));
+      place = "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(short_way);
+      path = place + "/socket";
+    }
     std::memcpy(at.sun_path, path.c_str(), path.size() + 1);
     listener = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (::bind(listener, reinterpret_cast<sockaddr*>(&at), sizeof at) != 0 || ::listen(listener, 1) != 0)

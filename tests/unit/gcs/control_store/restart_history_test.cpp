@@ -127,5 +127,17 @@ TEST_F(RestartHistories, TheNodeWhereItFailedTwiceIsAvoided) {
   EXPECT_EQ(core_->node(actor().node)->info.name, "n2");
 }
 
+TEST_F(RestartHistories, EveryNodeGetsItsTurn) {
+  spawn("restarts=-1 cpu=1");
+  for (const char* node : {"n2", "n3", "n4"}) apply(1'000, std::string("join ") + node + " cpu=1 pid=8");
+  std::string tried;
+  for (Time now = 100'000; now <= 700'000; now += 100'000) {
+    apply(now, "tick");
+    tried += core_->node(actor().node)->info.name + " ";
+    fail(now, now);
+  }
+  EXPECT_EQ(tried, "n1 n1 n2 n3 n4 n1 n2 ");
+}
+
 }  // namespace
 }  // namespace troupe::gcs

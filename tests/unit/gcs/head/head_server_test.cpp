@@ -572,7 +572,8 @@ TEST_F(HeadServerTest, ADanglingRecordIsKeptAndReported) {
     auto status = admin(peer).statusRequest().send().wait(scope_);
     auto warnings = status.getCluster().getWarnings();
     ASSERT_EQ(warnings.size(), heads == 0 ? 2u : 1u);
-    EXPECT_STREQ(warnings[0].cStr(), "2 records could not be used; they lie in troupe:quarantine");
+    EXPECT_EQ(warnings[0].cStr(), "2 records could not be used; they lie in troupe:quarantine: actors/" +
+                                      key + " (actor " + to_string(lost) + "), jobs/" + job);
     if (heads == 1) break;
     std::string told = "actor " + to_string(lost) + ": its job " + job +
                        " is not known; its record was moved to the quarantine";

@@ -79,12 +79,12 @@ TEST_F(PlacementTest, AffinityAndAvoidance) {
   placement_.add_node({1}, "a", amounts(1), true);
   placement_.add_node({2}, "b", amounts(1), true);
   placement_.wait({1}, amounts(1), "b", {});
-  placement_.wait({2}, amounts(0.5), "", {1});
+  placement_.wait({2}, amounts(0.5), "", {NodeId{1}});
   placement_.wait({3}, {}, "nowhere", {});
   EXPECT_EQ(settle(), (Where{{1, 2}, {2, 1}}));  // b is full: the avoided node is better than none
   EXPECT_TRUE(placement_.infeasible({3}));
   EXPECT_NE(placement_.reason({3}).find("nowhere"), std::string::npos);
-  placement_.wait({4}, {}, "", {1});
+  placement_.wait({4}, {}, "", {NodeId{1}});
   EXPECT_EQ(settle(), (Where{{4, 2}}));
 }
 
@@ -224,7 +224,7 @@ TEST_F(PlacementTest, RandomHistoriesKeepTheInvariants) {
         case 3:
         case 4: {
           wanted[next] = amounts(double(pick(7)) / 2, pick(3) == 0 ? 0.4 : double(pick(3)));
-          placement.wait({next}, wanted[next], pick(6) == 0 ? "n1" : "", {pick(3)});
+          placement.wait({next}, wanted[next], pick(6) == 0 ? "n1" : "", {NodeId{pick(3)}});
           ++next;
           break;
         }

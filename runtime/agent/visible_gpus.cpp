@@ -1,0 +1,106 @@
+#include "runtime/agent/visible_gpus.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+
+#include "runtime/agent/nvml.h"
+
+namespace troupe {
+namespace {
+
+struct GpuCard {
+  std::string uuid;  // empty: not known
+  bool is_cut = false;
+  std::vector<std::string> instances;
+};
+
+bool is_index(const std::string& text) {
+  return !text.empty() && text.find_first_not_of("0123456789") == text.npos;
+}
+
+std::string uuid_of(void* device) {
+  char text[96] = "";
+  return nvml("nvmlDeviceGetUUID", device, text, unsigned{sizeof text}) ? text : "";
+}
+
+GpuCard card_at(unsigned index) {
+  void* device = nullptr;
+  if (!nvml("nvmlDeviceGetHandleByIndex_v2", index, &device)) return {};
+  GpuCard card{uuid_of(device)};
+  unsigned mode = 0, pending = 0, most = 0;
+  card.is_cut = nvml("nvmlDeviceGetMigMode", device, &mode, &pending) && mode == 1;
+  if (card.is_cut) nvml("nvmlDeviceGetMaxMigDeviceCount", device, &most);
+  for (unsigned i = 0; i < most; ++i) {  // there may be gaps
+    void* instance = nullptr;
+    if (nvml("nvmlDeviceGetMigDeviceHandleByIndex", device, i, &instance))
+      card.instances.push_back(uuid_of(instance));
+  }
+  return card;
+}
+
+std::vector<GpuCard> find_cards() {
+  std::vector<GpuCard> all;
+  if (nvml("nvmlInit_v2")) {
+    unsigned count = 0;
+    bool is_known = nvml("nvmlDeviceGetCount_v2", &count);
+    for (unsigned i = 0; i < count; ++i) all.push_back(card_at(i));
+    nvml("nvmlShutdown");
+    if (is_known) return all;
+  }
+  std::error_code bad;
+  for (std::filesystem::directory_iterator at("/dev", bad), end; !bad && at != end; at.increment(bad)) {
+    std::string name = at->path().filename().string();
+    if (name.starts_with("nvidia") && is_index(name.substr(6))) all.emplace_back();
+  }
+  return all;
+}
+
+const std::vector<GpuCard>& gpu_cards() {
+  static const std::vector<GpuCard> all = find_cards();
+  return all;
+}
+
+// Beside MIG instances CUDA does not number cards as NVML does.
+std::vector<std::string> gpus_of_card(std::size_t index) {
+  const GpuCard& card = gpu_cards()[index];
+  if (card.is_cut) return card.instances;
+  return {has_mig() ? card.uuid : std::to_string(index)};
+}
+
+// An index, or the beginning of a UUID.
+std::vector<std::string> gpus_named(const std::string& entry) {
+  if (is_index(entry)) {
+    std::size_t index = std::strtoul(entry.c_str(), nullptr, 10);
+    return index < gpu_cards().size() ? gpus_of_card(index) : std::vector<std::string>();
+  }
+  if (!entry.starts_with("GPU-") && !entry.starts_with("MIG-")) return {};
+  for (std::size_t i = 0; i < gpu_cards().size(); ++i) {
+    const GpuCard& card = gpu_cards()[i];
+    if (card.uuid.starts_with(entry)) return gpus_of_card(i);
+    for (const std::string& instance : card.instances)
+      if (instance.starts_with(entry)) return {instance};
+    // What cannot be checked is believed: without NVML, and the older form MIG-GPU-…/1/0.
+    if (card.uuid.empty() || entry.starts_with("MIG-" + card.uuid + "/")) return {entry};
+  }
+  return {};
+}
+
+}  // namespace
+
+bool has_mig() {
+  return std::any_of(gpu_cards().begin(), gpu_cards().end(), [](const GpuCard& card) { return card.is_cut; });
+}
+
+std::vector<std::string> visible_gpus(const std::optional<std::vector<std::string>>& listed) {
+  std::vector<std::string> all;
+  for (std::size_t i = 0; i < (listed ? listed->size() : gpu_cards().size()); ++i) {
+    auto more = listed ? gpus_named((*listed)[i]) : gpus_of_card(i);
+    bool is_twice = std::find_first_of(all.begin(), all.end(), more.begin(), more.end()) != all.end();
+    if (listed && (more.empty() || is_twice)) break;
+    all.insert(all.end(), more.begin(), more.end());
+  }
+  return all;
+}
+
+}  // namespace troupe

@@ -1,0 +1,80 @@
+"""Machines with long paths, low limits, cut GPUs, or without the program."""
+
+import os
+import resource
+import shutil
+import unittest
+from pathlib import Path
+
+from operating import Operating
+
+NVML = str(Path(shutil.which("troupe")).with_name("fake_nvml"))
+
+
+class Machines(Operating):
+    def test_folders_may_be_longer_than_a_sockets_path(self) -> None:
+        long = self.folder / ("x" * 120)
+        long.mkdir()
+        self.env |= {"TROUPE_HOME": str(long / "home"), "TMPDIR": str(long)}
+        self.assertIn("troupe-run-", self.done("troupe", "run", "--object-memory", "16MiB", "ls", long))
+        self.head()
+        self.node()
+        self.assertIn("42", self.done("hello"))
+        (self.folder / "echo").mkdir()
+        (self.folder / "echo/model.py").write_text("def handle(model, request): return 'here'")
+        self.done("troupe", "model", "push", "echo", "echo")
+        self.done("troupe", "serve", "deploy", "echo", "--port", "0", PATH=self.env["PATH"].replace(":", ":/usr/bin:", 1))
+
+    def test_all_processes_may_open_many_files(self) -> None:
+        hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        for command, ready in (("troupe head", "listening"), ("troupe node --object-memory 0", "joined"),
+                               ("watched talker", "ready"), ("troupe logs -f talker", "said")):
+            process = self.start("sh", "-c", f"ulimit -Sn 200; exec {command}")
+            self.says(process, ready)
+            self.assertEqual(resource.prlimit(process.pid, resource.RLIMIT_NOFILE)[0], min(hard, 65536), command)
+
+    @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "sanitizers need terabytes of addresses")
+    def test_too_few_addresses_name_the_option(self) -> None:
+        self.head()
+        said = self.done("sh", "-c", "ulimit -v 2000000; exec troupe node --object-memory 4GiB", status=1)
+        self.assertRegex(said, "ulimit -v.*--object-memory")
+
+    def test_gpus_are_counted_as_cuda_does(self) -> None:
+        self.head()
+        cases = [("whole", "-1", 0), ("whole", "", 0), ("whole", "NoDevFiles", 0), ("whole", "1,-1,0", 1), ("whole", "0,7", 1),
+                 ("whole", "GPU-85,0", 2), ("whole", "GPU-9,0", 0), ("whole", "1,GPU-85", 1), ("cut", "0,1", 3), ("cut", "MIG-102", 1)]
+        for cards, visible, count in cases:
+            self.node(LD_LIBRARY_PATH=NVML, FAKE_NVML_CARDS=cards, CUDA_VISIBLE_DEVICES=visible)
+            self.assertEqual(self.listed("nodes")[-1]["total"].get("gpu", 0), count, visible)
+
+    def test_mig_instances_are_handed_out_by_name(self) -> None:
+        self.head()
+        self.node(LD_LIBRARY_PATH=NVML, FAKE_NVML_CARDS="cut")
+        said = self.done("troupe", "job", "submit", "--wait", "--gpus", "3", "--", "printenv", "CUDA_VISIBLE_DEVICES")
+        self.assertIn("GPU-0-f,MIG-101-f,MIG-102-f", said)
+        self.assertIn("ask for one GPU each", "".join(log.read_text() for log in self.folder.glob("home/nodes/*/logs/*")))
+
+    def test_the_node_that_lacks_the_program_is_named(self) -> None:
+        self.head()
+        copy = shutil.copy(shutil.which("hello"), self.folder)
+        program = self.start("sh", "-c", f"ulimit -c 0; exec {copy}")
+        self.soon(lambda: self.listed("actors"))
+        os.remove(copy)
+        self.node("--name", "bare")
+        self.says(program, "on node bare: .*same path on every node")
+
+    def test_python_stands_in_for_a_backend_that_lacks_its_library(self) -> None:
+        command = shutil.copy(shutil.which("troupe"), self.folder)
+        backend = self.folder / "troupe-python"
+        backend.write_bytes(Path("/bin/false").read_bytes().replace(b"libc.so.6", b"libQ.so.6"))
+        backend.chmod(0o755)
+        (self.folder / "echo").mkdir()
+        (self.folder / "echo/model.py").write_text("def handle(model, request): return 'here'")
+        self.head()
+        self.node()
+        self.assertIn("python", self.done(command, "model", "push", "echo", "echo", "--json"))
+        self.done(command, "serve", "deploy", "echo", "--port", "0", PATH="/usr/bin")
+
+
+if __name__ == "__main__":
+    unittest.main()
