@@ -77,7 +77,7 @@ add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-b
 
 # With libtorch and CUDA, where they are.
 if(TROUPE_HAS_TORCH)
-  add_executable(test_torch torch/torch_test.cpp)
+  add_executable(test_torch torch/torch_test.cpp torch/lazy_test.cpp)
   target_link_libraries(test_torch PRIVATE troupe_torch troupe_train GTest::gtest GTest::gtest_main)
   gtest_discover_tests(test_torch DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${short_limit} LABELS torch)
   add_test(NAME Conv.ReachesItsAccuracy COMMAND troupe run --nodes 2 --cpus 4 $<TARGET_FILE:conv>)
@@ -150,6 +150,10 @@ foreach(way installed fetched vendored)
   add_test(NAME Package.${way} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/check ${way} ${troupe_BINARY_DIR})
   set_tests_properties(Package.${way} PROPERTIES TIMEOUT 3000 COST 1000 PROCESSORS 2 LABELS package)
 endforeach()
+if(TROUPE_INSTALL AND NOT TROUPE_SANITIZE)
+  add_test(NAME Package.contents COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/contents ${troupe_BINARY_DIR})
+  set_tests_properties(Package.contents PROPERTIES TIMEOUT ${long_limit} LABELS package)
+endif()
 add_test(NAME Diagnostics.NamesOfTroupesOwn
   COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I${troupe_SOURCE_DIR}/actors -I${troupe_SOURCE_DIR}
           -I${troupe_BINARY_DIR} -idirafter ${PFR_INCLUDE} ${CMAKE_CURRENT_SOURCE_DIR}/package/own_names.cpp)
@@ -221,6 +225,13 @@ foreach(engine local slurm)
 endforeach()
 add_test(NAME Examples.Autoscale COMMAND ${with_programs} ${troupe_SOURCE_DIR}/examples/autoscale/grow.py)
 set_tests_properties(Fleet.local Fleet.slurm Examples.Autoscale PROPERTIES TIMEOUT ${long_limit} LABELS fleet SKIP_RETURN_CODE 77)
+
+# What operators meet: heads that move, odd machines, other people's Redis.
+foreach(test heads machines redis)
+  add_test(NAME Operations.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/operations/${test}_test.py)
+  set_tests_properties(Operations.${test} PROPERTIES TIMEOUT ${long_limit} LABELS operations
+                       ENVIRONMENT TROUPE_SANITIZE=${TROUPE_SANITIZE})
+endforeach()
 
 add_test(NAME DoorbellModel COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/models/check_doorbell)
 set_tests_properties(DoorbellModel PROPERTIES TIMEOUT ${long_limit})

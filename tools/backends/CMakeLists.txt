@@ -3,7 +3,7 @@ function(troupe_backend format)
   add_executable(troupe-${format} ${format}.cpp)
   target_link_libraries(troupe-${format} PRIVATE troupe_serve ${ARGN})
   if(TROUPE_INSTALL)
-    install(TARGETS troupe-${format} RUNTIME OPTIONAL)
+    install(TARGETS troupe-${format} RUNTIME COMPONENT backends OPTIONAL)
   endif()
 endfunction()
 

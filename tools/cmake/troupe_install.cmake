@@ -2,6 +2,7 @@
 # reads. All headers lie in one folder of their own, since some have names like core/base/error.h.
 include(CMakePackageConfigHelpers)
 
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME library)
 set(folder ${CMAKE_INSTALL_LIBDIR}/cmake/Troupe)
 install(TARGETS troupe RUNTIME COMPONENT command)
 install(TARGETS troupe_protocol troupe_core troupe_runtime troupe_actors troupe_settings troupe_sweep troupe_serve troupe_train troupe_data EXPORT TroupeTargets ARCHIVE)
