@@ -45,7 +45,7 @@ Texts Texts::deduplicate(double similarity, std::uint32_t words) const {
     throw_failure(Error(ErrorKind::invalid_argument,
                         "a similarity is above 0 and at most 1, and a run has at least one word"));
   Bands bands = bands_for(similarity);
-  return with({detail::StepKind::near, 0, bands.count, bands.rows, words});
+  return with({detail::StepKind::near, 0, bands.count, bands.rows, words, bands.equal});
 }
 
 Report Texts::for_each(const std::function<void(std::string_view)>& use) const {

@@ -182,8 +182,8 @@ class Texts {
   Texts normalise() const { return with({detail::StepKind::tidy}); }
   // Leaves out texts that are equal, as they are here, to one before.
   Texts deduplicate() const { return with({detail::StepKind::deduplicate}); }
-  // Leaves out texts that are much like one before: most of those that have so much in common of their runs
-  // of some words (1: all of them), and a few that have less.
+  // Leaves out texts that are much like one before: those that have so much in common of their runs
+  // of some words (1: all of them), as far as 128 hashes can tell.
   Texts deduplicate(double similarity, std::uint32_t words = 3) const;
 
   Tokens tokenise(const Tokeniser& tokeniser) const { return {chain_, tokeniser}; }

@@ -34,8 +34,11 @@ class Tokeniser {
   // Any bytes: what is no UTF-8 comes back from decode() as it was.
   std::vector<Token> encode(std::string_view text) const;
   void encode(std::string_view text, std::vector<Token>& to) const;  // behind what is there
-  std::string decode(std::span<const Token> tokens) const;           // InvalidArgument: no such token
-  const std::string& bytes(Token token) const;                       // that it stands for
+  // Many texts that lie one after the other, which is faster for short ones. `ends` says where each ends: in
+  // `texts` before, in `to` afterwards.
+  void encode(std::string_view texts, std::span<std::uint64_t> ends, std::vector<Token>& to) const;
+  std::string decode(std::span<const Token> tokens) const;  // InvalidArgument: no such token
+  const std::string& bytes(Token token) const;              // that it stands for
 
   std::uint32_t size() const;                              // all tokens are below it
   std::optional<Token> find(std::string_view text) const;  // the token that is all of this text

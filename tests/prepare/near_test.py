@@ -68,9 +68,19 @@ class Near(unittest.TestCase):
             recall[name] = len(found & copies) / len(copies)
             precision[name] = len(found & copies) / len(found)
         print(f"{COUNT} texts: recall {recall}, precision {precision}", file=sys.stderr)
-        noise = 2 / len(copies) ** 0.5  # the two have other hash functions
-        self.assertGreaterEqual(recall["ours"], recall["datasketch"] - noise)
-        self.assertGreaterEqual(precision["ours"], precision["datasketch"] - noise)
+        self.assertGreaterEqual(recall["ours"], recall["datasketch"])
+        self.assertGreaterEqual(precision["ours"], precision["datasketch"])
+
+    def test_texts_that_are_less_alike_stay(self) -> None:
+        """Pairs with 0.71 of their runs in common: recall is not bought with them."""
+        texts = [" ".join(f"w{i // 2}.{at}.{i % 2 if at % 12 == 5 else 0}" for at in range(60)) for i in range(2000)]
+        with tempfile.TemporaryDirectory() as folder:
+            file = Path(folder) / "texts.txt"
+            file.write_text("\n".join(texts))
+            ours = len(texts) - len(records("--similar", str(SIMILARITY), str(file)).texts)
+        other = len(theirs(texts))
+        print(f"of 1000 that are less alike, {ours} are left out; by datasketch {other}", file=sys.stderr)
+        self.assertLessEqual(ours, other)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,4 @@
-// A set of digests, of more than fit into memory: a large one lies in a file without a name, which the kernel
-// writes out when memory is short.
+// A set of digests, of more than fit into memory.
 //
 // Owner: whoever fills it. Thread: one at a time. Errors: Failure (no memory, the disk is full).
 #pragma once
@@ -8,29 +7,26 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "actors/data/curate/room.h"
+
 namespace troupe::data {
 
 class DigestSet {
  public:
   using Digest = std::array<std::uint64_t, 2>;
 
-  DigestSet() = default;
-  ~DigestSet();
-  DigestSet(const DigestSet&) = delete;
-  DigestSet& operator=(const DigestSet&) = delete;
-  DigestSet(DigestSet&& other) noexcept;
-  DigestSet& operator=(DigestSet&& other) = delete;
-
   bool add(const Digest& digest);  // false: it was there
-  bool has(const Digest& digest) const;
+  std::uint64_t second_of(
+      std::uint64_t first) const;  // half of a digest with this first half; 0: there is none
   std::size_t size() const { return size_; }
 
  private:
   void grow();
-  Digest* place_of(const Digest& digest) const;
+  template <class F>
+  Digest& place_of(std::uint64_t first, F is_it) const;  // or a free one
 
-  Digest* places_ = nullptr;  // a power of two of them, at most half full; zeros: free, and no digest
-  std::size_t capacity_ = 0, size_ = 0;
+  Room room_;  // a power of two of places, at most half full; zeros: free, and no digest
+  std::size_t size_ = 0;
 };
 
 }  // namespace troupe::data

@@ -5,22 +5,12 @@
 
 #include <algorithm>
 #include <cmath>
-#include <limits>
+#include <cstring>
 
 #include "troupe/order.h"
 
 namespace troupe::data {
 namespace {
-
-constexpr double kStep = 0.001;  // of the integrals
-
-template <class F>
-double area(double from, double to, F height) {
-  double sum = 0;
-  auto steps = static_cast<int>(std::ceil((to - from) / kStep));
-  for (int i = 0; i < steps; ++i) sum += height(from + (i + 0.5) * kStep) * kStep;
-  return sum;
-}
 
 // Hash functions h -> (a h + b) / 2^32 (Dietzfelbinger 1996).
 struct Functions {
@@ -52,22 +42,28 @@ std::vector<std::uint64_t> words_of(std::string_view text) {
 }  // namespace
 
 Bands bands_for(double similarity) {
-  Bands best;
-  double least = std::numeric_limits<double>::infinity();
-  for (std::uint32_t count = 1; count <= kHashes; ++count) {
-    for (std::uint32_t rows = 1; rows <= kHashes / count; ++rows) {
-      auto chance = [&](double alike) { return 1 - std::pow(1 - std::pow(alike, rows), count); };
-      double wrong =
-          area(0, similarity, chance) + area(similarity, 1, [&](double x) { return 1 - chance(x); });
-      if (wrong >= least) continue;
-      least = wrong;
-      best = {count, rows};
-    }
-  }
-  return best;
+  auto with = [&](std::uint32_t rows) {
+    return Bands{kHashes / rows, rows, static_cast<std::uint32_t>(std::ceil(similarity * kHashes))};
+  };
+  Bands bands = with(kHashes);
+  while (bands.rows > 1 && std::pow(1 - std::pow(similarity, bands.rows), bands.count) > 1.0 / 3)
+    bands = with(bands.rows - 1);
+  return bands;
 }
 
-void add_bands(std::string_view text, const detail::Step& step, std::vector<Digest>& to) {
+std::uint32_t equal_hashes(const Sketch& a, const Sketch& b) {
+  std::uint32_t equal = 0;
+  for (std::uint32_t i = 0; i < kHashes; ++i) equal += a[i] == b[i] ? 1 : 0;
+  return equal;
+}
+
+Sketch sketch_in(std::span<const Digest> digests) {
+  Sketch out;
+  std::memcpy(out.data(), std::as_bytes(digests).last(kHashes).data(), kHashes);
+  return out;
+}
+
+void add_sketch(std::string_view text, const detail::Step& step, std::vector<Digest>& to) {
   std::vector<std::uint64_t> words = words_of(text);
   std::array<std::uint32_t, kHashes> least;
   least.fill(~std::uint32_t{0});
@@ -78,11 +74,13 @@ void add_bands(std::string_view text, const detail::Step& step, std::vector<Dige
     for (std::uint32_t f = 0; f < kHashes; ++f)
       least[f] = std::min(least[f], static_cast<std::uint32_t>((all.a[f] * run + all.b[f]) >> 32));
   }
-  for (std::uint32_t band = 0; band < step.bands; ++band) {
-    auto hash =
-        XXH3_128bits_withSeed(&least[std::size_t{band} * step.rows], step.rows * sizeof least[0], band);
-    to.push_back({hash.low64, hash.high64});
-  }
+  std::size_t first = to.size();
+  to.resize(first + digests_of_sketch(step.bands));
+  for (std::uint32_t band = 0; band < step.bands; ++band)
+    to[first + band / 2][band % 2] =
+        XXH3_64bits_withSeed(&least[std::size_t{band} * step.rows], step.rows * sizeof least[0], band);
+  auto sketch = std::as_writable_bytes(std::span(to)).last(kHashes);
+  for (std::uint32_t f = 0; f < kHashes; ++f) sketch[f] = static_cast<std::byte>(least[f] & 0xFF);
 }
 
 }  // namespace troupe::data

@@ -1,29 +1,56 @@
 #include "actors/data/curate/sieve.h"
 
 #include <algorithm>
+#include <utility>
+
+#include "actors/data/curate/near.h"
 
 namespace troupe::data {
 
 std::size_t digests_of(const detail::Step& step) {
   if (step.kind == detail::StepKind::deduplicate) return 1;
-  return step.kind == detail::StepKind::near ? step.bands : 0;
+  return step.kind == detail::StepKind::near ? digests_of_sketch(step.bands) : 0;
 }
 
 Sieve::Sieve(const std::vector<detail::Step>& steps) {
   for (const detail::Step& step : steps) {
     if (digests_of(step) == 0) continue;
-    steps_.push_back({digests_of(step), {}});
+    steps_.push_back({step, {}, {}});
     width_ += digests_of(step);
   }
 }
 
+bool Sieve::Step::is_new(std::span<const Digest> digests) {
+  if (rule.kind == detail::StepKind::deduplicate) return seen.add(digests[0]);
+  Sketch sketch = sketch_in(digests);
+  // Few texts for a band: what millions have in common, such as a licence, must not make each meet them all.
+  constexpr std::uint64_t kMostOfBand = 8;
+  std::uint64_t free[kHashes], *end = free;
+  for (std::uint32_t band = 0; band < rule.bands; ++band) {
+    for (std::uint64_t i = 0; i < kMostOfBand; ++i) {
+      std::uint64_t key = band_in(digests, band) + i, other = seen.second_of(key);
+      if (other == 0) {
+        *end++ = key;
+        break;
+      }
+      if (equal_hashes(sketch, sketches.as<Sketch>()[other]) >= rule.equal) return false;
+    }
+  }
+  if (++texts >= sketches.as<Sketch>().size()) {
+    Room old = std::exchange(sketches, Room(2 * texts * sizeof(Sketch)));
+    std::ranges::copy(old.as<Sketch>(), sketches.as<Sketch>().begin());
+  }
+  sketches.as<Sketch>()[texts] = sketch;
+  for (std::uint64_t key : std::span(free, end)) seen.add({key, texts});
+  return true;
+}
+
 bool Sieve::passes(std::span<const DigestSet::Digest> digests) {
   for (Step& step : steps_) {
-    auto own = digests.subspan(0, step.digests);
-    digests = digests.subspan(step.digests);
+    auto own = digests.subspan(0, digests_of(step.rule));
+    digests = digests.subspan(own.size());
     if (own[0] == DigestSet::Digest{}) return true;
-    if (std::any_of(own.begin(), own.end(), [&](auto& one) { return step.seen.has(one); })) return false;
-    for (const auto& one : own) step.seen.add(one);
+    if (!step.is_new(own)) return false;
   }
   return true;
 }

@@ -25,8 +25,12 @@ class Sieve {
 
  private:
   struct Step {
-    std::size_t digests;
-    DigestSet seen;
+    bool is_new(std::span<const DigestSet::Digest> digests);
+
+    detail::Step rule;
+    DigestSet seen;  // of near ones: a band, and the number of a text with it, from 1
+    Room sketches;   // by those numbers
+    std::uint64_t texts = 0;
   };
   std::vector<Step> steps_;
   std::size_t width_ = 0;

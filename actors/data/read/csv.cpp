@@ -62,10 +62,6 @@ bool is_named(std::string_view cell, const std::string& column) {
                     [](unsigned char a, unsigned char b) { return std::tolower(a) == std::tolower(b); });
 }
 
-std::uint64_t lines_in(std::string_view text) {
-  return static_cast<std::uint64_t>(std::count(text.begin(), text.end(), '\n'));
-}
-
 }  // namespace
 
 std::size_t read_header(std::string_view begin, Layout& layout) {

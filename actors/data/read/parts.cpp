@@ -71,7 +71,10 @@ std::string read_lines(const std::string& path, std::uint64_t begin, std::uint64
   std::ifstream in(path, std::ios::binary);
   // A line that begins right here has its predecessor's end before it.
   std::uint64_t from = begin == 0 ? 0 : begin - 1;
-  std::string text(end - from, 0);
+  char some[1 << 14];
+  std::string text;
+  text.reserve(end - from + sizeof some);  // for the rest of its last line
+  text.resize(end - from);
   in.seekg(static_cast<std::streamoff>(from));
   in.read(text.data(), static_cast<std::streamsize>(text.size()));
   if (in.bad() || !in.is_open()) throw_failure(system_error(errno, "cannot read " + path));
@@ -88,7 +91,6 @@ std::string read_lines(const std::string& path, std::uint64_t begin, std::uint64
     text.erase(0, first + 1);
   }
   std::size_t last = text.rfind('\n') + 1;
-  char some[1 << 14];
   while (!text.empty() && text.back() != '\n' && text.size() - last <= kMostRecord && in) {
     in.read(some, sizeof some);
     std::string_view more(some, static_cast<std::size_t>(in.gcount()));

@@ -12,11 +12,19 @@ bool has_end(std::string_view name, std::initializer_list<std::string_view> ends
   });
 }
 
-void each_line(std::string_view text, const OnRecord& on_record) {
+template <class F>
+void each_line(std::string_view text, F on_record) {
+  Record record;  // its memory serves the next one, unless it is taken
   std::uint64_t number = 0;
-  for (std::size_t at = 0; at < text.size(); ++number)
-    if (std::string_view line = next_line(text, at); !is_blank(line))
-      on_record({std::string(line), number, {}});
+  for (std::size_t at = 0; at < text.size(); ++number) {
+    std::string_view line = next_line(text, at);
+    if (is_blank(line)) continue;
+    record.text.clear();  // NOLINT(bugprone-use-after-move): all of it is set anew
+    record.text += line;
+    record.line = number;
+    record.problem.clear();
+    on_record(std::move(record));
+  }
 }
 
 void each_paragraph(std::string_view text, const OnRecord& on_record) {
@@ -55,10 +63,16 @@ std::string without_returns(std::string text) {
   return text;
 }
 
-// From the end: lines begin with spaces more often than they end so.
-bool is_blank(std::string_view text) {
-  return std::all_of(text.rbegin(), text.rend(),
-                     [](char one) { return one == ' ' || (one >= '\t' && one <= '\r'); });
+std::uint64_t lines_in(std::string_view text) {
+  constexpr std::size_t kAtOnce =
+      240;  // a fixed number whose sum fits a byte: compilers make vectors of that
+  std::uint64_t all = 0;
+  for (; text.size() >= kAtOnce; text.remove_prefix(kAtOnce)) {
+    std::uint8_t some = 0;
+    for (std::size_t i = 0; i < kAtOnce; ++i) some += static_cast<std::uint8_t>(text[i] == '\n');
+    all += some;
+  }
+  return all + static_cast<std::uint64_t>(std::count(text.begin(), text.end(), '\n'));
 }
 
 Layout layout_of(const std::string& path, const detail::Settings& settings) {

@@ -49,6 +49,13 @@ std::size_t end_of_rows(std::string_view text, const Layout& layout);
 // The next line, without its end; `at` is behind it then.
 std::string_view next_line(std::string_view text, std::size_t& at);
 std::string without_returns(std::string text);  // \n for \r\n
-bool is_blank(std::string_view text);
+std::uint64_t lines_in(std::string_view text);  // that end
+
+// From the end: lines begin with spaces more often than they end so.
+inline bool is_blank(std::string_view text) {
+  while (!text.empty() && (text.back() == ' ' || (text.back() >= '\t' && text.back() <= '\r')))
+    text.remove_suffix(1);
+  return text.empty();
+}
 
 }  // namespace troupe::data

@@ -24,7 +24,9 @@ TextFile::TextFile(const std::string& path, const std::string& encoding) : bytes
   if (found.mark == 0 && !encoding.empty()) found.name = encoding;
   if (!found.name.empty()) converter_.emplace(found.name);
   take(std::string_view(begin).substr(found.mark), begin_);
-  has_old_lines_ = begin_.find('\n') == begin_.npos && begin_.find('\r') != begin_.npos;
+  std::size_t first_return = begin_.find('\r');
+  has_old_lines_ = begin_.find('\n') == begin_.npos && first_return != begin_.npos &&
+                   (size < kSome || first_return + 1 < begin_.size());  // or its \n may be still to come
   if (has_old_lines_) std::replace(begin_.begin(), begin_.end(), '\r', '\n');
 }
 
@@ -42,7 +44,7 @@ bool TextFile::read(std::string& to) {
   char some[kSome];
   std::size_t size = bytes_->read(some, sizeof some);
   take({some, size}, to);
-  return size > 0;
+  return size > 0 || (converter_ && converter_->finish(to));
 }
 
 }  // namespace troupe::data

@@ -1,5 +1,6 @@
 // <troupe/data.h>: rows, kept or as they come, and batches of them.
 #include <algorithm>
+#include <cstring>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -19,11 +20,12 @@ Batch batch_of(const RowList& rows, std::size_t from, std::size_t count) {
   Batch out{Tensor::empty(DType::i32, shape), Tensor::empty(DType::boolean, shape)};
   auto tokens = out.tokens.span<std::int32_t>();
   auto mask = out.mask.span<bool>();
-  std::copy_n(rows.tokens.begin() + static_cast<std::ptrdiff_t>(from * rows.length), tokens.size(),
-              tokens.begin());
+  if (count > 0) std::memcpy(tokens.data(), &rows.tokens[from * rows.length], tokens.size_bytes());
   for (std::size_t row = 0; row < count; ++row) {
-    auto begin = mask.begin() + static_cast<std::ptrdiff_t>(row * rows.length);
-    std::fill_n(std::fill_n(begin, rows.used[from + row], true), rows.length - rows.used[from + row], false);
+    bool* begin = &mask[row * rows.length];
+    std::uint32_t used = std::min(rows.used[from + row], rows.length);
+    std::memset(begin, 1, used);
+    std::memset(begin + used, 0, rows.length - used);
   }
   return out;
 }

@@ -63,6 +63,7 @@ std::string key_of(const Wanted& wanted, const std::vector<File>& files) {
   for (const detail::Step& step : wanted.chain.steps) {
     hash.add(static_cast<int>(step.kind)).add(step.function).add(step.bands).add(step.rows).add(step.words);
     if (step.kind == detail::StepKind::function) hash.add(program());
+    if (step.kind == detail::StepKind::near) hash.add(step.equal);
   }
   for (const File& file : files) hash.add(file.path).add(file.size).add(file.changed);
   return hash.end();
@@ -91,11 +92,12 @@ void Shelf::bind(const std::string& key, const std::string& blob) {
   auto all = blobs_.list("data");
   blobs_.bind("data/" + (time + key), blob);
   blobs_.share("data/" + key, {blob});
-  std::size_t left = all.size() + 1;
+  auto is_its = [&](const auto& one) { return one.first.ends_with(key); };
+  std::size_t left = all.size() + 1 - static_cast<std::size_t>(std::count_if(all.begin(), all.end(), is_its));
   for (auto& [name, old] : all) {  // the oldest first
-    bool is_same = name.size() >= key.size() && name.substr(name.size() - key.size()) == key;
+    bool is_same = name.ends_with(key);
     if (!is_same && left <= kMost) continue;
-    --left;
+    if (!is_same) --left;
     try {
       blobs_.unbind(name);
       if (is_same) continue;

@@ -68,7 +68,7 @@ void Flow::leave_out_duplicates(Block& block) {
     } else if (is_new) {
       auto move = [&](auto& all) {
         auto at = [&](std::uint64_t place) { return all.begin() + static_cast<std::ptrdiff_t>(place); };
-        std::copy(at(begin), at(end), at(to));
+        if (to < begin) std::copy(at(begin), at(end), at(to));
       };
       plan_.tokeniser ? move(block.tokens) : move(block.text);
       block.ends[left++] = to += end - begin;

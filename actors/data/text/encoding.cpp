@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdint>
 #include <utility>
 
 #include "troupe/errors.h"
@@ -18,6 +19,21 @@ constexpr std::pair<std::string_view, const char*> kMarks[] = {{"\xEF\xBB\xBF", 
                                                                {"\xFE\xFF", "UTF-16BE"}};
 constexpr std::size_t kLook = 4096;
 
+// The bytes of a line's end; those of the second, as a mark may come with the first.
+std::size_t unit_of(const std::string& encoding) {
+  iconv_t back = ::iconv_open(encoding.c_str(), "UTF-8");
+  if (reinterpret_cast<std::intptr_t>(back) == -1) return 1;
+  std::size_t unit = 1;
+  for (char end : {'\n', '\n'}) {
+    char bytes[16], *from = &end, *to = bytes;
+    std::size_t left = 1, room = sizeof bytes;
+    ::iconv(back, &from, &left, &to, &room);
+    unit = std::max<std::size_t>(sizeof bytes - room, 1);
+  }
+  ::iconv_close(back);
+  return unit;
+}
+
 }  // namespace
 
 Encoding encoding_of(std::string_view begin) {
@@ -31,7 +47,8 @@ Encoding encoding_of(std::string_view begin) {
   return {};
 }
 
-Converter::Converter(const std::string& from) : state_(::iconv_open("UTF-8", from.c_str())) {
+Converter::Converter(const std::string& from)
+    : state_(::iconv_open("UTF-8", from.c_str())), unit_(unit_of(from)) {
   if (state_ == reinterpret_cast<iconv_t>(-1))  // NOLINT(performance-no-int-to-ptr): iconv's own way
     throw_failure(Error(ErrorKind::invalid_argument,
                         "no encoding is called " + from + ": `iconv --list` shows the names"));
@@ -52,10 +69,18 @@ void Converter::add(std::string_view bytes, std::string& to) {
     if (error == EINVAL) break;
     if (error != EILSEQ) continue;
     to += '\xFF';
-    ++from;
-    --left;
+    // Less than a whole unit would turn all that follows into other characters.
+    std::size_t wrong = std::min(unit_, left);
+    from += wrong;
+    left -= wrong;
   }
   rest_.erase(0, rest_.size() - left);
+}
+
+bool Converter::finish(std::string& to) {
+  if (std::exchange(rest_, {}).empty()) return false;
+  to += '\xFF';
+  return true;
 }
 
 }  // namespace troupe::data

@@ -22,9 +22,11 @@ class Converter {
   Converter(const Converter&) = delete;
   Converter& operator=(const Converter&) = delete;
   void add(std::string_view bytes, std::string& to);
+  bool finish(std::string& to);  // true: it ends within a character, which is marked as wrong too
 
  private:
   void* state_;
+  std::size_t unit_;  // bytes
   std::string rest_;  // a character that is yet to end
 };
 

@@ -1,67 +1,76 @@
-// The words of GPT-2's expression (kWords) where they are ASCII, several times as fast as PCRE2 finds them.
+// The words of GPT-2's expression (kWords) where they are ASCII, 64 bytes at a time with a bit for each.
 // Pure.
 #pragma once
 
-#include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
-#include <span>
+#include <cstring>
 #include <string_view>
 
 namespace troupe::data {
 
 namespace ascii {
 
-// Hard: beyond ASCII, or an apostrophe, which may begin an ending.
-enum Kind : std::uint8_t { sign, letter, digit, space, white, hard };
+inline constexpr std::size_t kWindow = 64;
+using Sixteen = signed char __attribute__((vector_size(16)));
 
-inline constexpr auto kKinds = [] {
-  std::array<Kind, 256> all{};
-  for (std::size_t i = 0; i < all.size(); ++i) {
-    if (i >= 0x80 || i == '\'') all[i] = hard;
-    if ((i | 0x20) >= 'a' && (i | 0x20) <= 'z') all[i] = letter;
-    if (i >= '0' && i <= '9') all[i] = digit;
-    if (i >= '\t' && i <= '\r') all[i] = white;
-  }
-  all[' '] = space;
-  return all;
-}();
+// The highest bit of each byte.
+inline std::uint64_t bits_of(Sixteen bytes) {
+#ifdef __SSE2__
+  using Chars = char __attribute__((vector_size(16)));
+  return static_cast<unsigned>(__builtin_ia32_pmovmskb128(reinterpret_cast<Chars>(bytes)));
+#else
+  std::uint64_t halves[2];
+  std::memcpy(halves, &bytes, sizeof bytes);
+  for (std::uint64_t& half : halves) half = (half & 0x8080808080808080U) * 0x0002040810204081U >> 56;
+  return halves[0] | halves[1] << 8;
+#endif
+}
 
-// Whether a word begins at a byte, by the kinds before it, of it and behind it, three bits each. The last of
-// several spaces is the next word's.
-inline constexpr auto kBegins = [] {
-  std::array<bool, 512> all{};
-  for (std::size_t i = 0; i < all.size(); ++i) {
-    std::size_t before = i >> 6, own = i >> 3 & 7, behind = i & 7;
-    all[i] = own < space ? before != space && before != own : before < space || behind < space;
+struct Kinds {
+  std::uint64_t letter = 0, digit = 0, space = 0, white = 0;
+  std::uint64_t hard = 0;  // beyond ASCII, or an apostrophe, which may begin an ending
+};
+
+inline Kinds kinds_of(const char* window) {
+  Kinds out;
+#pragma GCC unroll 4
+  for (std::size_t at = 0; at < kWindow; at += sizeof(Sixteen)) {
+    Sixteen bytes;
+    std::memcpy(&bytes, window + at, sizeof bytes);
+    Sixteen small = bytes | 0x20;
+    out.letter |= bits_of((small >= 'a') & (small <= 'z')) << at;
+    out.digit |= bits_of((bytes >= '0') & (bytes <= '9')) << at;
+    out.space |= bits_of(bytes == ' ') << at;
+    out.white |= bits_of((bytes == ' ') | ((bytes >= '\t') & (bytes <= '\r'))) << at;
+    out.hard |= bits_of(bytes | (bytes == '\'')) << at;
   }
-  return all;
-}();
+  return out;
+}
 
 }  // namespace ascii
 
-// Of the words from `begin` on, as far as no hard byte has a say and there is room; how many they are.
-// Without a branch for each word: its length cannot be guessed.
-inline std::size_t ends_of_ascii_words(std::string_view text, std::size_t begin,
-                                       std::span<std::size_t> ends) {
-  auto kind_at = [&](std::size_t at) -> std::size_t {
-    return ascii::kKinds[static_cast<unsigned char>(text[at])];
-  };
-  if (begin + 2 > text.size() || kind_at(begin) == ascii::hard || kind_at(begin + 1) == ascii::hard) return 0;
-  std::size_t kinds = kind_at(begin) << 3 | kind_at(begin + 1), count = 0;
-  auto look = [&](std::size_t at, std::size_t behind) {
-    kinds = kinds * 8 + behind;
-    ends[count] = at;
-    count += static_cast<std::size_t>(ascii::kBegins[kinds & 511]);
-  };
-  for (std::size_t at = begin + 1; at + 1 < text.size(); ++at) {
-    std::size_t behind = kind_at(at + 1);
-    if (behind == ascii::hard || count + 3 > ends.size()) return count;
-    look(at, behind);
+// A bit for each place where one of the text's first words ends, as far as no hard byte has a say. The text
+// is not empty, and memory may be read up to `limit`.
+inline std::uint64_t ends_of_ascii_words(std::string_view text, const char* limit) {
+  using ascii::kWindow;
+  const char* window = text.data();
+  char copy[kWindow];
+  if (static_cast<std::size_t>(limit - window) < kWindow) {
+    std::memset(copy, 0, kWindow);
+    text.copy(copy, kWindow);
+    window = copy;
   }
-  look(text.size() - 1, ascii::white);
-  ends[count] = text.size();
-  return count + 1;
+  ascii::Kinds is = ascii::kinds_of(window);
+  std::uint64_t end = text.size() < kWindow ? std::uint64_t{1} << text.size() : 0, inside = end - 1;
+  std::uint64_t white = is.white | ~inside, hard = is.hard & inside;
+  std::uint64_t changes = (is.letter ^ is.letter << 1) | (is.digit ^ is.digit << 1) | (white ^ white << 1);
+  // The last of several spaces is the next word's.
+  std::uint64_t begins = (changes & ~(is.space << 1)) | (white & ~white >> 1);
+  begins &= inside & ~std::uint64_t{1};
+  if (hard == 0) return begins | end;
+  return begins & ((std::uint64_t{1} << std::countr_zero(hard)) - 1) >> 1;
 }
 
 }  // namespace troupe::data

@@ -4,7 +4,8 @@
 // none, and where one takes too long.
 #pragma once
 
-#include <functional>
+#include <bit>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -30,11 +31,20 @@ class Pattern {
   // Each match, and each piece between two.
   template <class F>
   void cut(std::string_view text, F on_piece) const {
+    cut(text, text.data() + text.size(), on_piece);
+  }
+  // Memory may be read up to `limit`.
+  template <class F>
+  void cut(std::string_view text, const char* limit, F on_piece) const {
     for (std::size_t at = 0; at < text.size();) {
-      std::size_t ends[128], count = is_of_words_ ? ends_of_ascii_words(text, at, ends) : 0;
-      for (std::size_t i = 0; i < count; at = ends[i++])
-        on_piece(std::string_view(text.data() + at, ends[i] - at), true);
-      if (count > 0) continue;
+      if (std::uint64_t ends = is_of_words_ ? ends_of_ascii_words(text.substr(at), limit) : 0) {
+        for (const std::size_t first = at; ends != 0; ends &= ends - 1) {
+          std::size_t end = first + static_cast<std::size_t>(std::countr_zero(ends));
+          on_piece(std::string_view(text.data() + at, end - at), true);
+          at = end;
+        }
+        continue;
+      }
       Match match = next(text, at);
       if (match.begin > at) on_piece(text.substr(at, match.begin - at), false);
       if (match.end > match.begin) on_piece(text.substr(match.begin, match.end - match.begin), true);

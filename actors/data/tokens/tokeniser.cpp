@@ -30,7 +30,8 @@ struct Tokeniser::State {
 
   void cut(std::string_view text, std::size_t level, std::vector<Token>& to) const {
     if (level == patterns.size()) return merge(text, to);
-    if (level + 1 == patterns.size()) return words.encode(text, patterns.back(), to);
+    std::uint64_t end = text.size();
+    if (level + 1 == patterns.size()) return words.encode(text, {&end, 1}, patterns.back(), to);
     patterns[level].cut(text, [&](std::string_view piece, bool) { cut(piece, level + 1, to); });
   }
   void merge(std::string_view word, std::vector<Token>& to) const {
@@ -46,6 +47,9 @@ struct Tokeniser::State {
     added->cut(text, [&](std::string_view piece, bool is_added) {
       is_added ? to.push_back(numbers.at(piece)) : encode_between(piece, to);
     });
+  }
+  bool has_only_words() const {
+    return patterns.size() == 1 && !added && !form.begins_with_space && form.normal_forms.empty();
   }
 
   std::string json;
@@ -84,14 +88,31 @@ std::vector<Token> Tokeniser::encode(std::string_view text) const {
 }
 
 void Tokeniser::encode(std::string_view text, std::vector<Token>& to) const {
+  const bool is_whole = is_utf8(text);  // asked once: for each rest it would take quadratic time
   while (!text.empty()) {
-    std::size_t good = is_utf8(text) ? text.size() : utf8_until(text);
+    std::size_t good = is_whole ? text.size() : utf8_until(text);
     std::string_view piece = text.substr(0, good);
     std::string normal;
     for (const std::string& form : state_->form.normal_forms) piece = normal = normal_form(piece, form);
     if (!piece.empty()) state_->encode(piece, to);
     if (good < text.size()) state_->merger.encode(text.substr(good++, 1), to);
     text.remove_prefix(good);
+  }
+}
+
+void Tokeniser::encode(std::string_view texts, std::span<std::uint64_t> ends, std::vector<Token>& to) const {
+  if (!std::is_sorted(ends.begin(), ends.end()) || (!ends.empty() && ends.back() > texts.size()))
+    throw_failure(Error(ErrorKind::invalid_argument, "the ends of texts lie within them, in their order"));
+  auto splits_a_character = [&](std::uint64_t end) {
+    return end < texts.size() && (texts[end] & 0xC0) == 0x80;
+  };
+  if (state_->has_only_words() && is_utf8(texts) &&
+      std::none_of(ends.begin(), ends.end(), splits_a_character))
+    return state_->words.encode(texts, ends, state_->patterns[0], to);
+  std::uint64_t begin = 0;
+  for (std::uint64_t& end : ends) {
+    encode(texts.substr(begin, end - begin), to);
+    begin = std::exchange(end, to.size());
   }
 }
 

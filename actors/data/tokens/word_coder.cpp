@@ -3,6 +3,9 @@
 #include <sys/mman.h>
 
 #include <atomic>
+#include <cstring>
+#include <memory>
+#include <new>
 #include <utility>
 
 #include "actors/data/tokens/word_memory.h"
@@ -12,10 +15,10 @@ namespace {
 
 std::atomic<std::uint32_t> coders{0};
 
-constexpr std::size_t kWordsAtOnce = 32, kFewTokens = 11;
-using ShortWords = WordMemory<16, kFewTokens, 17>;
-using LongWords = WordMemory<32, 23, 14>;
-struct Memory {  // 10 MiB
+constexpr std::size_t kWordsAtOnce = 128;
+using ShortWords = WordMemory<16, 19>;
+using LongWords = WordMemory<48, 14>;
+struct Memory {  // 20 MiB
   ShortWords short_words;
   LongWords long_words;
 
@@ -33,7 +36,7 @@ struct Word {
   const char* begin;
   std::size_t size;
   ShortWords::Key key;  // of a long one: that of no word
-  const ShortWords::Slot* slot;
+  const ShortWords::Slot* home;
 };
 
 struct Call {
@@ -43,35 +46,43 @@ struct Call {
   Memory& memory;
   std::vector<Token>& to;
 
-  [[gnu::noinline]] void look_up(std::span<const Word> words) const {
-    Token found[kWordsAtOnce * kFewTokens], *end = found;
-    for (const Word& word : words) {
-      if (word.slot->has(word.key, number)) {
-        std::memcpy(end, word.slot->tokens.data(), sizeof word.slot->tokens);
-        end += word.slot->count;
+  // `ends` count these words before, and all tokens afterwards.
+  [[gnu::noinline]] void look_up(std::span<const Word> words, std::span<std::uint64_t> ends) const {
+    Token found[kWordsAtOnce * sizeof(ShortWords::Key)];  // each has a byte at least
+    std::size_t before[kWordsAtOnce + 1], given = to.size(), count = 0;
+    const ShortWords& known = memory.short_words;
+    const std::uint32_t own = number;
+    for (std::size_t i = 0; i < words.size(); ++i) {
+      before[i] = given + count;
+      const Word& word = words[i];
+      if (const auto* slot = known.find(word.home, word.key, own)) [[likely]] {
+        count += known.copy(*slot, found + count);
       } else {
-        to.insert(to.end(), found, std::exchange(end, found));
+        to.insert(to.end(), found, found + std::exchange(count, 0));
         encode_rare({word.begin, word.size});
+        given = to.size();
       }
     }
-    to.insert(to.end(), found, end);
+    to.insert(to.end(), found, found + count);
+    before[words.size()] = to.size();
+    for (std::uint64_t& end : ends) end = before[end];
   }
+
   [[gnu::noinline]] void encode_rare(std::string_view word) const {
-    if (!LongWords::takes(word)) return merge(word, to);
-    auto key = LongWords::key_of(word, limit);
-    auto& slot = memory.long_words.place_of(key);
-    if (word.size() > kFewTokens && slot.has(key, number)) {
-      to.insert(to.end(), slot.tokens.begin(), slot.tokens.begin() + slot.count);
+    if (ShortWords::takes(word)) return encode_with(memory.short_words, word);
+    LongWords::takes(word) ? encode_with(memory.long_words, word) : merge(word, to);
+  }
+  template <class Words>
+  void encode_with(Words& known, std::string_view word) const {
+    auto key = Words::key_of(word, limit);
+    if (const auto* slot = known.find(known.home_of(key), key, number)) {
+      Token found[sizeof key];
+      to.insert(to.end(), found, found + known.copy(*slot, found));
       return;
     }
     std::size_t begin = to.size();
     merge(word, to);
-    auto found = std::span(to).subspan(begin);
-    if (ShortWords::takes(word)) {
-      auto short_key = ShortWords::key_of(word, limit);
-      if (memory.short_words.place_of(short_key).keep(short_key, number, found)) return;
-    }
-    slot.keep(key, number, found);
+    known.keep(key, number, std::span(to).subspan(begin));
   }
 };
 
@@ -79,26 +90,27 @@ struct Call {
 
 WordCoder::WordCoder(Merge merge) : merge_(std::move(merge)), number_(++coders) {}
 
-[[gnu::flatten]] void WordCoder::encode(std::string_view text, const Pattern& pattern,
-                                        std::vector<Token>& to) const {
-  const char* limit = text.data() + text.size();
-  std::array<char, 128> line{};  // room behind a short text, whose last words are many of all
-  if (text.size() + sizeof(ShortWords::Key) <= line.size()) {
-    text = {line.data(), text.copy(line.data(), text.size())};
-    limit = line.data() + line.size();
-  }
-  thread_local const auto memory = std::make_unique<Memory>();
+[[gnu::flatten]] void WordCoder::encode(std::string_view texts, std::span<std::uint64_t> ends,
+                                        const Pattern& pattern, std::vector<Token>& to) const {
+  thread_local const std::unique_ptr<Memory> memory(new Memory);
+  const char* limit = texts.data() + texts.size();
   const Call call{merge_, number_, limit, *memory, to};
-  // Some words are found before any is looked up: their places are on their way from memory meanwhile.
+  const ShortWords& known = memory->short_words;
+  // Many words are found before any is looked up: their places are on their way from memory meanwhile.
   Word words[kWordsAtOnce];
-  std::size_t count = 0;
-  pattern.cut(text, [&](std::string_view word, bool) {
-    auto key = ShortWords::key_of(ShortWords::takes(word) ? word : word.substr(0, 0), limit);
-    words[count] = {word.data(), word.size(), key, &call.memory.short_words.place_of(key)};
-    __builtin_prefetch(words[count].slot);
-    if (++count == kWordsAtOnce) call.look_up({words, std::exchange(count, 0)});
-  });
-  call.look_up({words, count});
+  std::size_t count = 0, begin = 0, done = 0;
+  for (std::size_t text = 0; text < ends.size(); ++text) {
+    pattern.cut(texts.substr(begin, ends[text] - begin), limit, [&](std::string_view word, bool) {
+      auto key = ShortWords::key_of(ShortWords::takes(word) ? word : word.substr(0, 0), limit);
+      words[count] = {word.data(), word.size(), key, known.home_of(key)};
+      __builtin_prefetch(words[count].home);
+      if (++count < kWordsAtOnce) return;
+      call.look_up({words, std::exchange(count, 0)}, ends.subspan(done, text - done));
+      done = text;
+    });
+    begin = std::exchange(ends[text], count);
+  }
+  call.look_up({words, count}, ends.subspan(done));
 }
 
 }  // namespace troupe::data

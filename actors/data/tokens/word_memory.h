@@ -1,4 +1,5 @@
-// The tokens of words that have come before, as most have. A word takes the place of another with its hash.
+// The tokens of words that have come before, as most have. When it is full it forgets all: the frequent ones
+// are soon back, and get the best places.
 //
 // Owner and thread: one thread, for all its tokenisers. No errors.
 #pragma once
@@ -7,36 +8,23 @@
 #include <array>
 #include <cstdint>
 #include <cstring>
+#include <span>
 #include <string_view>
 
 #include "troupe/tokeniser.h"
 
 namespace troupe::data {
 
-// Of words below `Bytes` bytes with `Tokens` tokens at most, in 2^Bits places.
-template <std::size_t Bytes, std::size_t Tokens, unsigned Bits>
+// Of words below `Bytes` bytes, in 2^Bits places.
+template <std::size_t Bytes, unsigned Bits>
 class WordMemory {
  public:
   using Key = std::array<std::uint64_t, Bytes / 8>;  // the word, zeros, its size
   struct alignas(32) Slot {
     Key key{};
-    std::uint32_t owner : 27 = 0, count : 5 = 0;
-    std::array<Token, Tokens> tokens{};
-
-    bool has(const Key& word, std::uint32_t tokeniser) const {
-      std::uint64_t differs = owner ^ (tokeniser & kOwners);
-      for (std::size_t i = 0; i < key.size(); ++i) differs |= key[i] ^ word[i];
-      return differs == 0;
-    }
-    // False: they are too many.
-    bool keep(const Key& word, std::uint32_t tokeniser, std::span<const Token> found) {
-      if (found.size() > Tokens) return false;
-      key = word;
-      owner = tokeniser & kOwners;
-      count = found.size() & 31;
-      std::copy(found.begin(), found.end(), tokens.begin());
-      return true;
-    }
+    std::uint32_t count : 6 = 0, owner : 26 = 0;
+    std::array<Token, 3> tokens{};  // or where they are, if they are more
+    bool is_free() const { return key.back() == 0; }
   };
 
   static bool takes(std::string_view word) { return word.size() < Bytes; }
@@ -60,20 +48,58 @@ class WordMemory {
     return key;
   }
 
-  Slot& place_of(const Key& key) {
+  // Where the search for a word begins: the first of a line of the processor's cache.
+  const Slot* home_of(const Key& key) const {
     std::uint64_t hash = 0;
     for (std::uint64_t part : key) hash = (hash ^ (hash >> 32) ^ part) * 0x9E3779B97F4A7C15U;
-    return slots_[hash >> (64 - Bits)];
+    return &slots_[hash >> (64 - Bits) & ~(kLine / sizeof(Slot) - 1)];
+  }
+
+  const Slot* find(const Slot* home, const Key& key, std::uint32_t tokeniser) const {
+    for (const Slot* slot = home; slot != home + kReach && !slot->is_free(); ++slot) {
+      std::uint64_t differs = slot->owner ^ (tokeniser & kOwners);
+      for (std::size_t i = 0; i < key.size(); ++i) differs |= slot->key[i] ^ key[i];
+      if (differs == 0) [[likely]]
+        return slot;
+    }
+    return nullptr;
+  }
+
+  // Gives how many tokens it has. `to` has room for `Bytes`.
+  std::size_t copy(const Slot& slot, Token* to) const {
+    std::size_t count = slot.count;
+    if (count <= slot.tokens.size()) [[likely]]
+      std::memcpy(to, slot.tokens.data(), sizeof slot.tokens);
+    else
+      std::memcpy(to, &more_[slot.tokens[0]], Bytes * sizeof(Token));
+    return count;
+  }
+
+  void keep(const Key& key, std::uint32_t tokeniser, std::span<const Token> tokens) {
+    if (++words_ > kSlots / 4 * 3 || used_ + Bytes > more_.size()) {
+      slots_.fill({});
+      words_ = used_ = 0;
+    }
+    Slot* home = slots_.data() + (home_of(key) - slots_.data());
+    Slot& slot = *std::find_if(home, home + kReach - 1, [](const Slot& one) { return one.is_free(); });
+    slot = {key, static_cast<std::uint32_t>(tokens.size()) & 63, tokeniser & kOwners, {used_}};
+    bool are_few = tokens.size() <= slot.tokens.size();
+    std::copy(tokens.begin(), tokens.end(), are_few ? slot.tokens.data() : &more_[used_]);
+    if (!are_few) used_ += slot.count;
   }
 
  private:
-  static constexpr std::uint32_t kOwners = (1U << 27) - 1;
+  static constexpr std::size_t kSlots = std::size_t{1} << Bits, kLine = 64;
+  static constexpr std::size_t kReach = 16;  // of a search; the last word there gives way to a new one
+  static constexpr std::uint32_t kOwners = (1U << 26) - 1;
   static constexpr auto kMasks = [] {
     std::array<std::uint8_t, 2 * Bytes> all{};
     for (std::size_t i = 0; i < Bytes; ++i) all[i] = 0xFF;
     return all;
   }();
-  std::array<Slot, std::size_t{1} << Bits> slots_;
+  alignas(kLine) std::array<Slot, kSlots + kReach> slots_;
+  std::array<Token, 380'000> more_{};
+  std::uint32_t words_ = 0, used_ = 0;  // of these two
 };
 
 }  // namespace troupe::data

@@ -29,7 +29,7 @@ enum class StepKind : std::uint8_t { function, tidy, deduplicate, near };
 struct Step {
   StepKind kind = StepKind::function;
   std::uint16_t function = 0;
-  std::uint32_t bands = 0, rows = 0, words = 0;  // of `near`
+  std::uint32_t bands = 0, rows = 0, words = 0, equal = 0;  // of `near`
 };
 
 // False: the record is left out.
@@ -53,6 +53,8 @@ bool map_text(std::string& text) {
                 !std::is_convertible_v<decltype(made), std::string>) {
     if (!made) return false;
     text = std::move(*made);
+  } else if constexpr (std::is_same_v<decltype(made), std::string>) {
+    text = made;  // keeps its room, which the next record needs
   } else {
     text = std::move(made);
   }

@@ -25,6 +25,15 @@ std::vector<std::string> rows_of(const std::string& text, const std::string& col
 }
 using Texts = std::vector<std::string>;
 
+TEST(DataText, AWrongCharacterSpoilsNoOthersAndHalfOfOneIsSeen) {
+  Converter converter("UTF-16LE");
+  std::string text;
+  converter.add({"x\0\0\xDC\n\0y\0z", 9}, text);
+  EXPECT_TRUE(converter.finish(text));
+  EXPECT_FALSE(converter.finish(text));
+  EXPECT_EQ(text, "x\xFF\ny\xFF");
+}
+
 TEST(DataText, EncodingsAreSeenInTheFirstBytes) {
   EXPECT_EQ(encoding_of("\xEF\xBB\xBFtext").mark, 3U);
   EXPECT_EQ(encoding_of({"\xFF\xFEt\0", 4}).name, "UTF-16LE");

@@ -21,6 +21,27 @@ Tokeniser learnt(std::uint32_t size = 300) {
   return learner.learn(size);
 }
 
+TEST(DataTokens, ManyTextsAtOnceAreAsEachAlone) {
+  Tokeniser tokeniser = learnt();
+  std::mt19937 random(1);
+  for (const char* word : {" the", "\u00fc", "\xFF"}) {
+    std::string texts;  // with more tokens than are remembered
+    while (texts.size() < 800'000)
+      texts += word + std::to_string(random()) + std::string(random() % 400 < 8 ? random() % 70 : 0, 'e');
+    std::vector<std::uint64_t> ends, expected_ends;
+    std::vector<Token> found = {7}, expected = {7};
+    for (std::size_t at = 0; at < texts.size(); at = ends.back()) {
+      ends.push_back(std::min<std::size_t>(at + random() % 100, texts.size()));
+      tokeniser.encode(std::string_view(texts).substr(at, ends.back() - at), expected);
+      expected_ends.push_back(expected.size());
+    }
+    tokeniser.encode(texts, ends, found);
+    EXPECT_TRUE(found == expected && ends == expected_ends);
+    EXPECT_TRUE(tokeniser.decode(std::span(found).subspan(1)) == texts);
+    EXPECT_THROW(tokeniser.encode("short", ends, found), InvalidArgument);
+  }
+}
+
 TEST(DataTokens, WordsOfAsciiAreThoseOfTheExpression) {
   Pattern quick{std::string(kWords)}, plain("(?:" + std::string(kWords) + ")");
   const std::vector<std::string> often = {" ", " ", "\n",     "'",      "s",      "re",
@@ -28,8 +49,9 @@ TEST(DataTokens, WordsOfAsciiAreThoseOfTheExpression) {
   std::mt19937 random(1);
   for (int i = 0; i < 20'000; ++i) {
     std::string text;
-    while (random() % 10 > 0)
-      text += random() % 4 > 0 ? often[random() % often.size()]
+    bool is_long = i % 2 == 0;  // and has few hard bytes, so that words lie across windows
+    while (random() % (is_long ? 100 : 10) > 0)
+      text += random() % 4 > 0 ? often[random() % (is_long ? 3 : often.size())]
                                : std::string(1, static_cast<char>(random() % 128));
     std::vector<std::string_view> found, expected;
     quick.cut(text, [&](std::string_view word, bool) { found.push_back(word); });

@@ -1,0 +1,47 @@
+#include "actors/data/curate/room.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <filesystem>
+#include <string>
+
+#include "troupe/errors.h"
+
+namespace troupe::data {
+namespace {
+
+constexpr std::size_t kMostInMemory = std::size_t{64} << 20;  // bytes
+
+// Zeros.
+void* room_for(std::size_t bytes) {
+  int file = -1;
+  if (bytes > kMostInMemory) {
+    std::string path = (std::filesystem::temp_directory_path() / "troupe-digests-XXXXXX").string();
+    file = ::mkostemp(path.data(), O_CLOEXEC);
+    if (file < 0) throw_failure(system_error(errno, "cannot write " + path));
+    ::unlink(path.c_str());
+    // Its blocks are reserved: a disk that is full is told here, and not by a signal.
+    if (int error = ::posix_fallocate(file, 0, static_cast<off_t>(bytes)); error != 0) {
+      ::close(file);
+      throw_failure(system_error(error, "no room for " + std::to_string(bytes >> 20) + " MiB in " + path));
+    }
+  }
+  void* out = ::mmap(nullptr, bytes, PROT_READ | PROT_WRITE,
+                     file < 0 ? MAP_PRIVATE | MAP_ANONYMOUS : MAP_SHARED, file, 0);
+  int error = errno;
+  if (file >= 0) ::close(file);
+  if (out == MAP_FAILED) throw_failure(system_error(error, "no memory for the digests of texts"));
+  return out;
+}
+
+}  // namespace
+
+Room::Room(std::size_t bytes) : bytes_(room_for(bytes), Unmap{bytes}) {}
+
+void Room::Unmap::operator()(void* bytes) const { ::munmap(bytes, size); }
+
+}  // namespace troupe::data

@@ -1,0 +1,91 @@
+#include "actors/data/run/steps.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include <cstdio>
+#include <exception>
+#include <utility>
+
+#include "actors/data/curate/sieve.h"
+#include "actors/data/text/normalise.h"
+#include "actors/data/text/utf8.h"
+
+namespace troupe::data {
+namespace {
+
+std::string not_utf8(std::string_view text) {
+  std::size_t at = utf8_until(text);
+  char byte[8];
+  std::snprintf(byte, sizeof byte, "%02X", static_cast<unsigned>(static_cast<unsigned char>(text[at])));
+  return "it is no UTF-8: its byte " + std::to_string(at + 1) + " is " + byte +
+         ". If the file is in another encoding, name that: ReadOptions().encoding(\"windows-1252\")";
+}
+
+}  // namespace
+
+Steps::Steps(const std::vector<detail::Step>& steps, bool are_texts, const Tokeniser* tried)
+    : are_texts_(are_texts), tried_(tried) {
+  for (const detail::Step& step : steps) {
+    bool is_function = step.kind == detail::StepKind::function;
+    steps_.push_back({step, is_function ? detail::Function::find(step.function) : nullptr});
+    width_ += digests_of(step);
+  }
+}
+
+inline bool Steps::is_wanted(std::string& text) {
+  for (const Step& step : steps_) {
+    if (step.apply != nullptr) {
+      if (!step.apply(text)) return false;
+    } else if (step.kind == detail::StepKind::deduplicate) {
+      auto hash = XXH3_128bits(text.data(), text.size());
+      digests_.push_back({hash.low64, hash.high64});
+    } else if (step.kind == detail::StepKind::near) {
+      add_sketch(text, step, digests_);
+    } else {
+      text = tidy(text);
+    }
+  }
+  if (tried_ != nullptr) (void)tried_->encode(text);
+  return !is_blank(text);
+}
+
+inline void Steps::add(Block& out) {
+  out.ends.push_back(out.text.size());
+  if (width_ == 0) return;
+  digests_.resize(width_);  // zeros for steps that it did not come to
+  out.digests.insert(out.digests.end(), digests_.begin(), digests_.end());
+  digests_.clear();
+}
+
+void Steps::take(Record& record, Block& out) {
+  if (record.problem.empty() && is_blank(record.text)) return;
+  ++out.records;
+  if (record.problem.empty() && !are_texts_) {
+    if (!is_utf8(record.text))
+      record.problem = not_utf8(record.text);
+    else if (record.text.find('\0') != record.text.npos)
+      record.problem = "it has a byte 0, which no text has";
+  }
+  bool stays = false;
+  try {
+    stays = record.problem.empty() && is_wanted(record.text);
+  } catch (const std::exception& failure) {
+    record.problem = *failure.what() != 0 ? failure.what() : "a function has thrown, and not said why";
+  } catch (...) {
+    record.problem = "a function has thrown what is no std::exception";
+  }
+  if (stays) {
+    out.text += record.text;
+    return add(out);
+  }
+  if (record.problem.empty())
+    ++out.filtered;
+  else
+    out.broken.push_back({{}, record.line, std::move(record.problem), std::move(record.text)});
+  if (digests_.empty()) return;
+  out.left_out.push_back(static_cast<std::uint32_t>(out.ends.size()));
+  add(out);
+}
+
+}  // namespace troupe::data
