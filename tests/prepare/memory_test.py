@@ -36,7 +36,7 @@ class Memory(unittest.TestCase):
         with gzip.open("/usr/share/dictd/gcide.dict.dz") as file:
             text.write_bytes(file.read(size))
         probe("learn", "2000", tokeniser, str(text))
-        told = 0
+        told, held = 0, []
         with subprocess.Popen(["data_probe", "pass", tokeniser, *rows, *[str(text)] * copies], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program:
             assert program.stdout is not None
             for done in map(int, program.stdout):
@@ -44,12 +44,15 @@ class Memory(unittest.TestCase):
                     told, own, shared = tenths, held_by(program.pid), held_by(program.pid, "RssShmem")
                     other = max(map(held_by, workers("functions")), default=0)
                     print(f"{done / 1e9:.2f} GB: the program {own} MiB, a worker {other} MiB, shared {shared} MiB", file=sys.stderr)
+                    held.append(own + other + shared)
                     self.assertTrue(0 < own < PROGRAM and other < WORKER and shared < SHARED)
                     self.assertLess(held_by(program.pid, "VmHWM"), PROGRAM + SHARED)  # between two looks
                 if told == 10:
                     break
             program.communicate()
         self.assertEqual((program.returncode, told), (0, 10))
+        if size * copies >= 1e9:  # flat, but for a few blocks
+            self.assertLess(held[-1], max(held[:3]) + 32)
 
     def test_much_text(self) -> None:
         self.expect_bounds(SIZE, COPIES, "pack", "512")

@@ -2,12 +2,24 @@
 
 #include <algorithm>
 #include <bit>
+#include <cstring>
 
 namespace troupe::data {
 namespace {
 
 constexpr std::int32_t kNobody = -1;
 constexpr std::size_t kShortWord = 64;
+
+using Four = std::int32_t __attribute__((vector_size(16)));
+Four four_at(const std::uint32_t* numbers) {
+  Four out;
+  std::memcpy(&out, numbers, sizeof out);
+  return out;
+}
+Four lesser(Four a, Four b) { return a < b ? a : b; }
+std::uint32_t least_of(Four all) {
+  return static_cast<std::uint32_t>(std::min(std::min(all[0], all[1]), std::min(all[2], all[3])));
+}
 
 struct Part {
   Token token;
@@ -41,7 +53,7 @@ Merger::Merger(const TokeniserForm& form)
     slots_[place.at] = place.tag | rank++;
   }
   for (const auto& left : bytes_)
-    for (const auto& right : bytes_) of_bytes_.push_back(left && right ? merge_of(*left, *right) : kNone);
+    for (const auto& right : bytes_) of_bytes_.push_back(left && right ? rank_of(*left, *right) : kRanks);
 }
 
 std::uint64_t Merger::merge_of(Token left, Token right) const {
@@ -49,9 +61,13 @@ std::uint64_t Merger::merge_of(Token left, Token right) const {
   return slot == kFree ? kNone : pair_of(slot & kRanks, merges_[slot & kRanks].made);
 }
 
-Merger::Place Merger::place_of(Token left, Token right) const {
+inline Merger::Place Merger::home_of(Token left, Token right) const {
   std::uint64_t hash = pair_of(left, right) * 0x9E3779B97F4A7C15U;  // only its upper half depends on both
-  Place place{hash >> (std::countl_zero(slots_.size()) + 1), static_cast<std::uint32_t>(hash >> 8) & ~kRanks};
+  return {hash >> (std::countl_zero(slots_.size()) + 1), static_cast<std::uint32_t>(hash >> 8) & ~kRanks};
+}
+
+Merger::Place Merger::place_of(Token left, Token right) const {
+  Place place = home_of(left, right);
   for (; slots_[place.at] != kFree; place.at = (place.at + 1) & (slots_.size() - 1)) {
     std::uint32_t rank = slots_[place.at] ^ place.tag;
     if (rank <= kRanks && merges_[rank].left == left && merges_[rank].right == right) break;
@@ -59,33 +75,63 @@ Merger::Place Merger::place_of(Token left, Token right) const {
   return place;
 }
 
+std::uint32_t Merger::rank_of(Token left, Token right) const {
+  return slots_[place_of(left, right).at] & kRanks;
+}
+
+// By the tags of eight slots alone: without a branch that waits for memory.
+inline std::uint32_t Merger::least_rank_of(Token left, Token right) const {
+  Place home = home_of(left, right);
+  if (home.at + 8 > slots_.size()) return rank_of(left, right);
+  Four first = four_at(&slots_[home.at]), second = four_at(&slots_[home.at + 4]);
+  if (least_of((first == -1) | (second == -1)) == 0)
+    return rank_of(left, right);  // none is free: it may lie behind
+  auto ranks = [&](Four slots) {
+    return (slots | ((slots ^ static_cast<int>(home.tag)) >> 24 != 0)) & int{kRanks};
+  };
+  return least_of(lesser(ranks(first), ranks(second)));
+}
+
 // A look at all pairs costs less than a heap of them.
 void Merger::encode_short(std::string_view word, std::vector<Token>& to) const {
+  constexpr std::uint32_t kNoPair = kRanks * kShortWord;
   Token tokens[kShortWord];
-  std::uint64_t merges[kShortWord];  // of each with the next: rank and result, so that the least is due
+  std::uint32_t pairs[kShortWord];  // of each with the next: rank and place, so that the least is due
+  auto set = [&](std::size_t at, std::uint32_t rank) {
+    pairs[at] = static_cast<std::uint32_t>(rank * kShortWord + at);
+  };
   std::size_t size = 0, before = 0;
+  std::uint64_t left = 0;  // a bit for each token that is no part of another
   for (char one : word) {
     auto byte = static_cast<unsigned char>(one);
     if (!bytes_[byte]) continue;
-    if (size > 0) merges[size - 1] = of_bytes_[before << 8 | byte];
+    if (size > 0) set(size - 1, of_bytes_[before << 8 | byte]);
     before = byte;
-    merges[size] = kNone;
+    left = left << 1 | 1;
     tokens[size++] = *bytes_[byte];
   }
-  auto consider = [&](std::size_t at) {
-    merges[at] = at + 1 < size ? merge_of(tokens[at], tokens[at + 1]) : kNone;
+  auto behind = [&](std::size_t at) -> std::size_t {
+    return std::countr_zero(left & ~std::uint64_t{1} << at);
   };
-  while (size > 1) {
-    auto best = static_cast<std::size_t>(std::min_element(merges, merges + size) - merges);
-    if (merges[best] == kNone) break;
-    tokens[best] = static_cast<Token>(merges[best]);
-    std::copy(tokens + best + 2, tokens + size, tokens + best + 1);
-    std::copy(merges + best + 2, merges + size, merges + best + 1);
-    --size;
-    consider(best);
-    if (best > 0) consider(best - 1);
+  for (;;) {
+    std::uint32_t best = kNoPair;
+    for (std::size_t i = 0; i + 1 < size; ++i) best = std::min(best, pairs[i]);
+    if (best == kNoPair) break;
+    std::size_t at = best % kShortWord, gone = behind(at);
+    const Merge& merge = merges_[best / kShortWord];
+    if (merge.left != tokens[at] || merge.right != tokens[gone]) {
+      set(at, rank_of(tokens[at], tokens[gone]));
+      continue;
+    }
+    tokens[at] = merge.made;
+    left ^= std::uint64_t{1} << gone;
+    pairs[gone] = kNoPair;
+    set(at, behind(at) < size ? least_rank_of(merge.made, tokens[behind(at)]) : kRanks);
+    if (at == 0) continue;
+    std::size_t last = std::bit_width(left & ~(~std::uint64_t{0} << at)) - 1;
+    set(last, least_rank_of(tokens[last], merge.made));
   }
-  to.insert(to.end(), tokens, tokens + size);
+  for (; left != 0; left &= left - 1) to.push_back(tokens[std::countr_zero(left)]);
 }
 
 void Merger::encode(std::string_view word, std::vector<Token>& to) const {

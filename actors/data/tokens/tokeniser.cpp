@@ -83,6 +83,7 @@ std::uint32_t Tokeniser::size() const { return static_cast<std::uint32_t>(state_
 
 std::vector<Token> Tokeniser::encode(std::string_view text) const {
   std::vector<Token> out;
+  out.reserve(text.size() / 4);  // as English has
   encode(text, out);
   return out;
 }
