@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <asio/buffer.hpp>
-#include <asio/post.hpp>
 #include <charconv>
 #include <cstring>
 #include <random>
@@ -272,12 +271,6 @@ bool HttpConnection::write_stream(std::string_view part) {
 void HttpConnection::end_stream() {
   note(200, streamed_);
   send(is_chunked_ ? "0\r\n\r\n" : "", true);
-}
-
-void HttpConnection::send(std::string bytes, bool is_last) {
-  if (HttpLoop::current() == &loop_) return take(bytes, is_last);
-  asio::post(loop_.io,
-             [self = shared_from_this(), bytes = std::move(bytes), is_last] { self->take(bytes, is_last); });
 }
 
 void HttpConnection::take(std::string_view bytes, bool is_last) {

@@ -63,6 +63,7 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   bool is_unwanted() const { return is_gone() || has_left_.load(std::memory_order_relaxed); }
 
  private:
+  friend class HttpBurst;
   void read();
   void has_read(std::size_t size, bool has_ended, bool has_failed);
   Tls::State unseal(std::string_view sealed);

@@ -15,6 +15,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "core/base/error.h"
 #include "core/http/message.h"
@@ -55,6 +56,22 @@ class HttpReply {
 
  private:
   std::shared_ptr<HttpConnection> connection_;
+};
+
+// Answers that this thread gives meanwhile leave when it ends: each of the server's threads is woken once for
+// all of them. Owner: a scope in which nothing waits.
+class HttpBurst {
+ public:
+  HttpBurst();
+  ~HttpBurst();
+  HttpBurst(const HttpBurst&) = delete;
+  HttpBurst& operator=(const HttpBurst&) = delete;
+
+ private:
+  friend class HttpConnection;
+  struct Answers;  // for one thread
+  std::vector<Answers> held_;
+  HttpBurst* outer_;
 };
 
 using HttpHandler = std::function<void(const HttpRequest&, HttpReply)>;

@@ -62,6 +62,12 @@ class Formats(unittest.TestCase):
             status, why = support.ask(address, {"inputs": [X | {"name": "z"}]})
             self.assertEqual(status, 400)
             self.assertIn(refusal, why)
+            self.assertEqual(support.ask(address, {"inputs": [X | {"shape": [4]}]})[0], 400)
+
+    def test_floats_are_taken_for_doubles(self) -> None:
+        support.push("wide", {"model.py": 'INPUTS = {"x": ("FP64", [-1, 2])}\ndef predict(model, inputs): return inputs'})
+        answer = support.ask(support.deploy("wide", "--port", "0") + "/infer", {"inputs": [X]})[1]
+        self.assertIn('"datatype":"FP64","shape":[2,2],"data":[1,2,3,4]', answer)
 
     def test_code_goes_before_the_weights_beside_it(self) -> None:
         support.push("own", {"best.pt": "weights", "model.py": "def predict(model, inputs): return inputs"})

@@ -10,6 +10,14 @@ namespace {
 
 using troupe::serve::Values;
 
+// The file has no shapes, and libtorch one kind of error: only its words tell. As in runner.py.
+bool is_about_inputs(const std::string& why) {
+  for (const char* words : {"shape", "imension", "size of tensor", "size mismatch", "input of size",
+                            "expected input", "dtype", "scalar type"})
+    if (why.find(words) != why.npos) return true;
+  return false;
+}
+
 class TorchScript final : public troupe::serve::Model {
  public:
   explicit TorchScript(const std::string& file) : module_(load(file)) { module_.eval(); }
@@ -40,7 +48,9 @@ class TorchScript final : public troupe::serve::Model {
       std::string why = failure.what();
       std::fprintf(stderr, "%s\n", why.c_str());
       why.erase(why.find_last_not_of('\n') + 1);
-      throw std::runtime_error(why.substr(why.rfind('\n') + 1));
+      why.erase(0, why.rfind('\n') + 1);
+      if (is_about_inputs(why)) throw std::invalid_argument(why);
+      throw std::runtime_error(why);
     }
     return out;
   }

@@ -99,7 +99,7 @@ Answers ask(const Place& place, const std::string& address, int connections, int
   double requests = std::atof(after("Requests/sec:"));
   double refused = std::atof(after("Non-2xx or 3xx responses:")) / std::atof(kSeconds);
   if (requests == 0) throw std::runtime_error("wrk had no answers:\n" + all);
-  Answers out{requests - refused, microseconds(after("50%")), microseconds(after("99%")), 0,
+  Answers out{requests - refused, microseconds(after(" 50%")), microseconds(after(" 99%")), 0,
               std::atof(after("Non-2xx or 3xx responses:"))};
   double connect = 0, read = 0, write = 0, timeout = 0;
   if (std::sscanf(after("Socket errors:"), " connect %lf, read %lf, write %lf, timeout %lf", &connect, &read,

@@ -7,12 +7,18 @@ namespace troupe::serve {
 void BatchQueue::add(const Entry& entry, std::uint64_t priority) {
   queues_[priority].push_back(entry);
   ++waiting_;
+  rows_ += entry.rows;
 }
 
 void BatchQueue::remove(std::uint64_t ticket, std::uint64_t priority) {
   auto queue = queues_.find(priority);
   if (queue == queues_.end()) return;
-  waiting_ -= std::erase_if(queue->second, [&](const Entry& entry) { return entry.ticket == ticket; });
+  auto entry = std::find_if(queue->second.begin(), queue->second.end(),
+                            [&](const Entry& one) { return one.ticket == ticket; });
+  if (entry == queue->second.end()) return;
+  --waiting_;
+  rows_ -= entry->rows;
+  queue->second.erase(entry);
   if (queue->second.empty()) queues_.erase(queue);
 }
 
@@ -44,6 +50,7 @@ BatchQueue::Decision BatchQueue::next(Time now) {
     if (queue->second.empty()) queues_.erase(queue);
   }
   waiting_ -= taken;
+  rows_ -= rows;
   return out;
 }
 

@@ -35,6 +35,8 @@ class BatchQueue {
   void add(const Entry& entry, std::uint64_t priority);
   void remove(std::uint64_t ticket, std::uint64_t priority);
   std::size_t waiting() const { return waiting_; }
+  // After add(): whether a batch may be due earlier than next() has said.
+  bool is_worth_a_look() const { return waiting_ == 1 || rows_ >= rules_.rows; }
 
   // The next batch; empty: there is none before `wake`, or at all.
   struct Decision {
@@ -51,7 +53,8 @@ class BatchQueue {
   BatchRules rules_;
   std::map<std::uint64_t, std::deque<Entry>> queues_;  // by priority
   std::size_t waiting_ = 0;
-  double each_ = 0;  // ns that a request takes lately
+  std::int64_t rows_ = 0;  // of those
+  double each_ = 0;        // ns that a request takes lately
 };
 
 }  // namespace troupe::serve

@@ -8,6 +8,7 @@
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/replica/place_replicas.h"
 #include "troupe/errors.h"
+#include "troupe/http.h"
 
 namespace troupe::serve {
 namespace {
@@ -263,7 +264,7 @@ void Host::enqueue_task(std::function<void()> task, std::function<bool()> is_unw
 void Host::enqueue(const std::shared_ptr<Work>& work) {
   Outcome refused;
   {
-    std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
     auto wait = queue_.expected_wait(std::max<int>(static_cast<int>(active_.load()), 1));
     if (deployment_.batch_rows > 0 && work->rows > deployment_.batch_rows) {
       refused = {{},
@@ -282,8 +283,10 @@ void Host::enqueue(const std::shared_ptr<Work>& work) {
       queue_.add({work->ticket, work->rows, work->came}, work->priority);
       waiting_.emplace(work->ticket, work);
       is_full_ = queue_.is_full();
-      has_work_.notify_one();
-      if (waiting_.size() + running_.size() == 1) has_deadline_.notify_one();
+      bool is_news = queue_.is_worth_a_look(), is_first = waiting_.size() + running_.size() == 1;
+      lock.unlock();  // or who is woken would wait for it at once
+      if (is_news) has_work_.notify_one();
+      if (is_first) has_deadline_.notify_one();
       return;
     }
   }
@@ -373,6 +376,7 @@ void Host::compute(const std::vector<std::shared_ptr<Work>>& batch) {
     auto has_rows = [&](const Value& value) { return !value.shape.empty() && value.shape[0] == total; };
     if (all.status == 200 && std::all_of(all.outputs.begin(), all.outputs.end(), has_rows)) {
       auto outputs = split_rows(std::move(all.outputs), rows);
+      HttpBurst burst;
       for (std::size_t i = 0; i < together.size(); ++i)
         finish(*together[i], {std::move(outputs[i]), 200, {}});
       return;

@@ -4,6 +4,7 @@
 #include <bit>
 #include <cmath>
 #include <fstream>
+#include <memory>
 #include <nlohmann/json.hpp>
 
 #include "troupe/errors.h"
@@ -96,13 +97,17 @@ DenseNetwork DenseNetwork::load(const std::string& path) {
 }
 
 std::vector<float> compute(const std::vector<PackedLayer>& layers, const float* rows, std::size_t count) {
-  std::vector<float> now, next;
-  for (const PackedLayer& layer : layers) {
-    next.resize(count * layer.outputs());
-    layer.compute(&layer == &layers.front() ? rows : now.data(), count, next.data());
-    std::swap(now, next);
+  if (layers.empty()) return {};
+  std::unique_ptr<float[]> now;
+  for (std::size_t i = 0; i + 1 < layers.size(); ++i) {
+    std::unique_ptr<float[]> next(new float[count * layers[i].outputs()]);  // all of it is written
+    layers[i].compute(rows, count, next.get());
+    now = std::move(next);
+    rows = now.get();
   }
-  return now;
+  std::vector<float> out(count * layers.back().outputs());
+  layers.back().compute(rows, count, out.data());
+  return out;
 }
 
 std::vector<float> DenseNetwork::compute(const float* rows, std::size_t count) const {

@@ -37,6 +37,7 @@ template <std::size_t Rows, std::size_t Panels>
 #pragma GCC unroll 16
   for (std::size_t r = 0; r < Rows; ++r) x[r] = job.rows + (row + r) * job.inputs;
   const float* weights = job.weights + panel * job.inputs * kPanel;
+#pragma GCC unroll 4
   for (std::size_t i = 0; i < job.inputs; ++i) {
     Wide parts[kParts];
 #pragma GCC unroll 16

@@ -284,35 +284,42 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
 }
 
 void match(InferRequest& request, const Signature& signature, const std::string& model) {
-  std::string of_model = " for model " + in_quotes(model);
+  auto of_model = [&] { return " for model " + in_quotes(model); };
   if (signature.inputs.empty()) return;
   if (request.inputs.size() != signature.inputs.size())
     throw BadRequest("expected " + std::to_string(signature.inputs.size()) + " inputs but got " +
-                     std::to_string(request.inputs.size()) + of_model);
+                     std::to_string(request.inputs.size()) + of_model());
   for (std::size_t i = 0; i < signature.inputs.size(); ++i) {
     const Port& port = signature.inputs[i];
     auto found = std::find_if(request.inputs.begin(), request.inputs.end(),
                               [&](const Value& value) { return value.name == port.name; });
     if (found == request.inputs.end())
-      throw BadRequest("input " + in_quotes(port.name) + " is missing" + of_model + "; there is " +
+      throw BadRequest("input " + in_quotes(port.name) + " is missing" + of_model() + "; there is " +
                        in_quotes(request.inputs[i].name));
     std::swap(request.inputs[i], *found);
-    const Value& value = request.inputs[i];
+    Value& value = request.inputs[i];
+    if (port.datatype == "FP64" &&
+        datatype_of(value) == "FP32") {  // nothing is lost, and clients send it by habit
+      auto narrow = value.numbers.span<const float>();
+      Tensor wide = Tensor::empty(DType::f64, Dims(value.shape));
+      std::copy(narrow.begin(), narrow.end(), wide.span<double>().begin());
+      value.numbers = std::move(wide);
+    }
     if (datatype_of(value) != port.datatype)
       throw BadRequest("input " + in_quotes(port.name) + " has the datatype " + datatype_of(value) +
-                       of_model + ", expected " + port.datatype);
+                       of_model() + ", expected " + port.datatype);
     if (!fits(value.shape, port.shape))
-      throw BadRequest("unexpected shape for input " + in_quotes(port.name) + of_model + ". Expected " +
+      throw BadRequest("unexpected shape for input " + in_quotes(port.name) + of_model() + ". Expected " +
                        to_string(port.shape) + ", got " + to_string(value.shape));
   }
   // They are one batch.
   for (const Value& value : request.inputs)
     if (signature.takes_rows() && value.shape[0] != request.inputs[0].shape[0])
-      throw BadRequest("the inputs have different numbers of rows" + of_model);
+      throw BadRequest("the inputs have different numbers of rows" + of_model());
   for (const WantedOutput& wanted : request.outputs) {
     bool is_there = std::any_of(signature.outputs.begin(), signature.outputs.end(),
                                 [&](const Port& port) { return port.name == wanted.name; });
-    if (!is_there) throw BadRequest("unexpected inference output " + in_quotes(wanted.name) + of_model);
+    if (!is_there) throw BadRequest("unexpected inference output " + in_quotes(wanted.name) + of_model());
   }
 }
 

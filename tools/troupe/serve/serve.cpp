@@ -204,6 +204,15 @@ std::string address_of(const std::string& gateway, const std::string& name) {
   return gateway + "/v2/models/" + encode_url(name);
 }
 
+// Only that can have a plain route.
+bool is_own_code(const serve::Deployment& deployment) {
+  Blobs blobs;
+  auto version = serve::Registry(blobs).read(deployment.versions.front().record);
+  return version.format == "program" ||
+         std::any_of(version.files.begin(), version.files.end(),
+                     [](const auto& file) { return file.path.ends_with(".py"); });
+}
+
 // Whether nobody runs a cluster that this command could use.
 bool needs_cluster() {
   if (OwnCluster::is_needed()) return true;
@@ -267,6 +276,9 @@ int deploy(const Options& options) {
                     .c_str());
   } else {
     std::printf("%s answers at %s\n", deployment.name.c_str(), address.c_str());
+    if (is_own_code(deployment))
+      std::printf("plain requests go to %s/%s\n", view.gateways.front().address.c_str(),
+                  encode_url(deployment.name).c_str());
   }
   std::fflush(stdout);
   if (!meanwhile) return kOk;

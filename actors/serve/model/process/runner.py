@@ -38,6 +38,8 @@ NAMES = {
 }  # fmt: skip
 DATATYPES = {name: datatype for datatype, name in NAMES.items()}
 ALIGNMENT = 64
+# TorchScript has no shapes, and one kind of error: only its words tell. As in troupe-torchscript.
+ABOUT_INPUTS = "shape|imension|size of tensor|size mismatch|input of size|expected input|dtype|scalar type"
 
 
 def load_code(folder: pathlib.Path) -> Any:
@@ -98,8 +100,12 @@ def load_torch(file: pathlib.Path) -> Any:
         if unknown := set(given) - set(names):
             raise ValueError(f"{file.name} takes {', '.join(names)}, not {', '.join(unknown)}")
         device = next(iter(module.parameters()), torch.empty(0)).device
-        with torch.inference_mode():
-            found = module(**{name: torch.from_numpy(array.copy()).to(device) for name, array in given.items()})
+        try:
+            with torch.inference_mode():
+                found = module(**{name: torch.from_numpy(array.copy()).to(device) for name, array in given.items()})
+        except RuntimeError as error:
+            why = str(error).strip().rpartition("\n")[2]
+            raise (ValueError if re.search(ABOUT_INPUTS, why) else RuntimeError)(why) from error
         if not isinstance(found, dict):
             all_of_them = found if isinstance(found, (tuple, list)) else [found]
             found = {f"output_{i}" if i else "output": one for i, one in enumerate(all_of_them)}
