@@ -1,15 +1,10 @@
 // The address says what is shown, so that a view can be sent to a colleague: #actors?phase=dead&q=train&page=2
+import { updateCharts } from "/charts.js";
+import { make, setText, update, updateRows } from "/elements.js";
 import { ask, select } from "/head.js";
 import { lists } from "/lists.js";
 
 const find = (selector) => document.querySelector(selector);
-
-const make = (tag, text, ...more) => {
-  const element = document.createElement(tag);
-  element.textContent = text ?? "";
-  Object.assign(element, ...more);
-  return element;
-};
 
 const view = () => {
   const [name, query] = location.hash.slice(1).split("?");
@@ -45,21 +40,6 @@ const complain = (error) => {
   find("#summary").classList.add("bad");
 };
 
-// Cells that are as they were stay: so do the focus, a selection, and the place of a screen reader.
-const update = (old, fresh) => {
-  fresh.forEach((one, i) => {
-    const there = old.children[i];
-    if (!there) old.append(one);
-    else if (one.tagName === "TR") update(there, [...one.children]);
-    else if (!there.isEqualNode(one)) {
-      const hadFocus = there.contains(document.activeElement);
-      there.replaceWith(one);
-      if (hadFocus) (one.querySelector("a, select") ?? one).focus();
-    }
-  });
-  while (old.children.length > fresh.length) old.lastChild.remove();
-};
-
 const drawFrame = ({ name, query }) => {
   const list = lists[name];
   const views = Object.entries(lists).filter(([, { title }]) => title);
@@ -83,17 +63,15 @@ const drawFrame = ({ name, query }) => {
   update(find("thead tr"), [...titles, make("th", "", { ariaLabel: "Actions" })]);
 };
 
-const drawRow = (list, row) => {
-  const line = make("tr");
-  for (const [key, , write] of list.columns) {
-    const text = write ? write(row[key], row) : row[key];
-    line.append(make("td", text, { className: key === "phase" || key === "alive" ? `state ${row.failed === true ? "failed" : text}` : key }));
-  }
-  const cell = line.appendChild(make("td", "", { className: "actions" }));
-  if (list.log) cell.append(make("a", "Log", { href: changed("log", list.log(row)) }));
-  for (const [words, to, filters] of list.links?.(row) ?? []) cell.append(make("a", words, { href: address(to, new URLSearchParams(filters)) }));
-  for (const [what, words, target] of list.actions?.(row) ?? []) cell.append(make("button", words, { type: "button", ariaLabel: `${words} ${target}`, onclick: () => act(what, words, target) }));
-  return line;
+const cellsOf = (list, row) => {
+  const cells = list.columns.map(([key, , write]) => {
+    const text = String((write ? write(row[key], row) : row[key]) ?? "");
+    return [key === "phase" || key === "alive" ? `state ${row.failed === true ? "failed" : text}` : key, text];
+  });
+  const actions = list.log ? [["a", "Log", { href: changed("log", list.log(row)) }]] : [];
+  for (const [words, to, filters] of list.links?.(row) ?? []) actions.push(["a", words, { href: address(to, new URLSearchParams(filters)) }]);
+  for (const [what, words, target] of list.actions?.(row) ?? []) actions.push(["button", words, { type: "button", name: what, ariaLabel: `${words} ${target}`, onclick: () => act(what, words, target) }]);
+  return [...cells, ["actions", actions]];
 };
 
 const drawPages = ({ page, pages }) => {
@@ -109,7 +87,7 @@ const drawLog = async (target) => {
   const text = await ask(`/api/logs?${new URLSearchParams({ target })}`).catch((error) => error.message);
   const lines = log.querySelector("pre");
   const follows = lines.scrollTop + lines.clientHeight >= lines.scrollHeight - 4;
-  if (lines.textContent !== text) lines.textContent = text;
+  setText(lines, text);
   if (follows) lines.scrollTop = lines.scrollHeight;
 };
 
@@ -117,7 +95,7 @@ const drawSummary = (cluster) => {
   const { alive: actors, pending, restarting } = cluster.actors;
   const waiting = [pending && `${pending} waiting`, restarting && `${restarting} restarting`].filter(Boolean).join(", ");
   const text = `${cluster.nodes} nodes, ${cluster.jobs_running} jobs, ${actors} actors${waiting ? ` (${waiting})` : ""}`;
-  if (find("#summary").textContent !== text) find("#summary").textContent = text;
+  setText(find("#summary"), text);
   find("#summary").classList.remove("bad");
   update(find("#warnings"), [...cluster.alarms, ...cluster.warnings].slice(0, 30).map((warning) => make("li", warning)));
 };
@@ -133,10 +111,10 @@ const show = async () => {
   try {
     const [cluster, found] = await Promise.all([ask("/api/cluster"), list.rows?.(wanted).then((rows) => select(rows, wanted)) ?? ask(`/api/${name}?${wanted}`)]);
     if (mine !== asked) return; // something else is wanted by now
+    updateCharts(find("#charts"), list.charts?.(found.all) ?? []);
     drawSummary(cluster);
-    update(find("tbody"), found.rows.map((row) => drawRow(list, row)));
-    find("#charts").replaceChildren(...(list.charts?.(found.all) ?? []));
-    find("#count").textContent = `${found.total} of them`;
+    updateRows(find("tbody"), found.rows.map((row) => cellsOf(list, row)));
+    setText(find("#count"), `${found.total} of them`);
     drawPages(found);
     requestAnimationFrame(() => setTimeout(() => performance.clearMeasures(performance.measure("shown", { start }).name))); // for whoever observes
   } catch (error) {

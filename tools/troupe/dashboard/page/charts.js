@@ -1,31 +1,50 @@
 // Lines and parallel coordinates, on a canvas. A line is {points or values, colour, width}; later ones lie on top.
+import { make, setText } from "/elements.js";
+
 const [WIDTH, HEIGHT, LEFT, RIGHT, TOP, BOTTOM] = [570, 250, 55, 525, 28, 222];
 
 export const short = (value) => (typeof value === "number" ? String(Number.isInteger(value) ? value : +value.toPrecision(4)) : value instanceof Object ? JSON.stringify(value) : String(value ?? ""));
 
-const figure = (title, draw) => {
-  const [all, caption, canvas] = ["figure", "figcaption", "canvas"].map((tag) => document.createElement(tag));
-  caption.textContent = title;
-  Object.assign(canvas, { width: WIDTH * devicePixelRatio, height: HEIGHT * devicePixelRatio, role: "img", ariaLabel: `${title}; the table below has the numbers` });
+const figure = (title, numbers, draw) => ({ title, numbers, draw });
+
+const paint = (canvas, draw) => {
+  Object.assign(canvas, { width: WIDTH * devicePixelRatio, height: HEIGHT * devicePixelRatio });
   const pen = canvas.getContext("2d");
   const style = getComputedStyle(document.documentElement);
-  const colour = (name) => style.getPropertyValue(`--${name}`);
+  const colours = {};
+  const colour = (name) => (colours[name] ??= style.getPropertyValue(`--${name}`));
   pen.scale(devicePixelRatio, devicePixelRatio);
-  Object.assign(pen, { font: "11px system-ui, sans-serif", textBaseline: "middle", lineCap: "round" });
+  Object.assign(pen, { font: "11px system-ui, sans-serif", textBaseline: "middle" });
+  let look; // of the pen: hundreds of lines have the same
   const line = (points, { colour: name = "line", width = 1, alpha = 1 } = {}) => {
-    Object.assign(pen, { strokeStyle: colour(name), lineWidth: points.length === 1 ? 3 * width : width, globalAlpha: alpha });
+    const isDot = points.length === 1;
+    const wanted = `${name} ${width} ${alpha} ${isDot}`;
+    if (look !== wanted) Object.assign(pen, { strokeStyle: colour(name), lineWidth: isDot ? 3 * width : width, lineCap: isDot ? "round" : "butt", globalAlpha: alpha });
+    look = wanted;
     pen.beginPath();
-    for (const [x, y] of points.length === 1 ? [points[0], [points[0][0] + 0.1, points[0][1]]] : points) pen.lineTo(x, y);
+    for (const [x, y] of isDot ? [points[0], [points[0][0] + 0.1, points[0][1]]] : points) pen.lineTo(x, y);
     pen.stroke();
   };
   const write = (text, x, y, textAlign) => {
     Object.assign(pen, { fillStyle: colour("ink"), strokeStyle: colour("paper"), lineWidth: 3, globalAlpha: 1, textAlign });
+    look = "text";
     pen.strokeText(text, x, y, 90);
     pen.fillText(text, x, y, 90);
   };
   draw(line, write);
-  all.append(caption, canvas);
-  return all;
+};
+
+// A chart is painted again only when it would look different.
+export const updateCharts = (place, charts) => {
+  charts.forEach(({ title, numbers, draw }, i) => {
+    if (!place.children[i]) place.appendChild(make("figure")).append(make("figcaption"), make("canvas", "", { role: "img" }));
+    const [caption, canvas] = place.children[i].children;
+    setText(caption, title);
+    canvas.ariaLabel = `${title}; the table below has the numbers`;
+    const shown = JSON.stringify([numbers, devicePixelRatio, matchMedia("(prefers-color-scheme: dark)").matches]);
+    if (canvas.shown !== shown) paint(Object.assign(canvas, { shown }), draw);
+  });
+  while (place.children.length > charts.length) place.lastChild.remove();
 };
 
 // From values to places between `from` and `to`; by logarithms where they span two orders and more.
@@ -34,7 +53,7 @@ const scale = (values, from, to, mayBeLog = true) => {
     const names = [...new Set(values.map(short))].sort();
     return { at: (value) => from + ((to - from) * (names.indexOf(short(value)) + 0.5)) / names.length, ticks: names.slice(0, 12) };
   }
-  const [least, most] = values.reduce(([a, b], value) => [Math.min(a, value), Math.max(b, value)], [Infinity, -Infinity]);
+  const [least, most] = [values.reduce((a, b) => Math.min(a, b), Infinity), values.reduce((a, b) => Math.max(a, b), -Infinity)];
   if (!(most > least)) return { at: () => (from + to) / 2, ticks: values.slice(0, 1) };
   const middle = values.filter((value) => value < (least + most) / 4).length;
   const [there, back] = mayBeLog && least > 0 && most / least > 100 && middle > values.length / 2 ? [Math.log, Math.exp] : [Number, Number];
@@ -44,7 +63,7 @@ const scale = (values, from, to, mayBeLog = true) => {
 };
 
 export const lines = (title, all, alsoShown = []) =>
-  figure(title, (line, write) => {
+  figure(title, [all, alsoShown], (line, write) => {
     const known = (one) => one.points.filter(([, value]) => value !== null);
     const x = scale(all.flatMap((one) => one.points.map(([step]) => step)), LEFT, RIGHT + 30, false);
     const y = scale([...alsoShown, ...all.flatMap(known).map(([, value]) => value)], BOTTOM, TOP - 15);
@@ -57,7 +76,7 @@ export const lines = (title, all, alsoShown = []) =>
   });
 
 export const parallel = (title, names, all) =>
-  figure(title, (line, write) => {
+  figure(title, [names, all], (line, write) => {
     const axes = names.map((name, i) => ({ name, x: LEFT + ((RIGHT - LEFT) * i) / Math.max(1, names.length - 1), ...scale(all.map((one) => one.values[i]), BOTTOM + 15, TOP) }));
     for (const one of all) line(axes.map((axis, i) => [axis.x, axis.at(one.values[i])]), one);
     for (const { name, x, at, ticks } of axes) {

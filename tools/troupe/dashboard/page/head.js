@@ -1,7 +1,7 @@
 // Questions to the head. Its own lists it filters and sorts itself; boards, whose notes it does not understand, are kept here, and
 // only their changes are fetched.
 export const ask = async (path, options) => {
-  const answer = await fetch(path, options);
+  const answer = await fetch(path, { cache: "no-store", ...options }); // or windows that ask the same wait for each other
   const text = await answer.text();
   if (answer.ok) return answer.headers.get("Content-Type").startsWith("application/json") ? JSON.parse(text) : text;
   throw new Error(text.startsWith("{") ? JSON.parse(text).error : text);
@@ -15,20 +15,21 @@ export const board = async (name) => {
   const { version, whole, notes } = await ask(`/api/notes?${new URLSearchParams({ board: name, since: known.version })}`);
   if (whole) known.notes.clear();
   if (whole || version > known.version) {
-    for (const [key, lives, note] of notes) known.notes.set(key, { ...note, key, lives });
+    for (const [key, lives, note] of notes) known.notes.set(key, Object.assign(note, { key, lives })); // a spread gives each a shape of its own, which is slow to read
     known.version = version;
   }
   return [...known.notes.values()];
 };
 
-// As the head does it; `all` is what the charts show.
+// As the head does it; `all` is what the charts show, in the order in which it came.
 export const select = (rows, query) => {
-  const words = query.get("q")?.toLowerCase();
+  const [words, phase] = [query.get("q")?.toLowerCase(), query.get("phase")];
   const says = (row) => Object.values(row).flatMap((value) => (Array.isArray(value) ? [] : value instanceof Object ? Object.entries(value).map((pair) => pair.join("=")) : value));
-  const all = rows.filter((row) => (query.get("phase") ?? row.phase) === row.phase && (!words || says(row).join("\n").toLowerCase().includes(words)));
+  const all = rows.filter((row) => (phase ?? row.phase) === row.phase && (!words || says(row).join("\n").toLowerCase().includes(words)));
   const [, falls, key] = /^(-?)(.*)/.exec(query.get("sort") ?? "");
-  if (key) all.sort((a, b) => (a[key] === null) - (b[key] === null) || ((a[key] > b[key]) - (a[key] < b[key])) * (falls ? -1 : 1));
+  const sorted = [...all];
+  if (key) sorted.sort((a, b) => (a[key] === null) - (b[key] === null) || ((a[key] > b[key]) - (a[key] < b[key])) * (falls ? -1 : 1));
   const pages = Math.max(1, Math.ceil(all.length / 100));
   const page = Math.min(pages, Math.max(1, parseInt(query.get("page")) || 1));
-  return { all, total: all.length, page, pages, rows: all.slice((page - 1) * 100, page * 100) };
+  return { all, total: all.length, page, pages, rows: sorted.slice((page - 1) * 100, page * 100) };
 };

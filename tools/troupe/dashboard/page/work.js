@@ -2,22 +2,33 @@
 import { lines, parallel, short } from "/charts.js";
 import { board } from "/head.js";
 
-const DRAWN = 300; // more lines would hide each other: the best, and others evenly
+const DRAWN = 300; // more lines would hide each other: the best, and a sample of the others
+
+// By number, not by rank: the sample stays while trials come. The golden ratio falls in step with no grid. A thin sample grows by
+// tens: one more faint line among hundreds is not worth painting them all.
+const sampleOf = (trials) => {
+  const oneOf = Math.ceil(trials.length / DRAWN);
+  const numbers = trials.map(({ trial }) => trial).filter((number) => (number * 0.6180339887) % 1 < 1 / oneOf).sort((a, b) => a - b);
+  return new Set(oneOf > 1 ? numbers.slice(0, numbers.length - (numbers.length % 10)) : numbers);
+};
 
 const trialCharts = (all) => {
-  const ranked = all.filter((trial) => trial.best !== null).sort((a, b) => a.loss - b.loss);
+  const ranked = all.filter((trial) => trial.best !== null);
   if (!ranked.length) return [];
   const look = (rank) => (rank === 0 ? { colour: "good", width: 2.5 } : rank < 10 ? { colour: "mark", alpha: 0.8 } : { colour: "soft", alpha: 0.2 });
-  const drawn = ranked.filter((_, rank) => rank < 10 || rank % Math.ceil(ranked.length / DRAWN) === 0).map((trial, rank) => ({ trial, ...look(rank) })).reverse();
+  const sample = sampleOf(ranked);
+  const drawn = ranked.filter(({ trial }, rank) => rank < 10 || sample.has(trial)).map((trial, rank) => ({ trial, ...look(rank) })).reverse();
   const { parameters, metric } = ranked[0];
   const names = Object.keys(parameters).filter((name) => drawn.some(({ trial }) => short(trial.parameters[name]) !== short(parameters[name])));
   return [
-    lines(`Learning curves: ${metric} by step, ${drawn.length} of ${ranked.length} trials; the best is thick`, drawn.map((one) => ({ ...one, points: one.trial.curve }))),
-    parallel("Parameters, and what they led to", [...names, metric], drawn.map((one) => ({ ...one, values: [...names.map((name) => one.trial.parameters[name]), one.trial.best] }))),
+    lines(`Learning curves: ${metric} by step, ${drawn.length} of ${ranked.length} trials; the best is thick`, drawn.map(({ trial, ...one }) => ({ ...one, points: trial.curve }))),
+    parallel("Parameters, and what they led to", [...names, metric], drawn.map(({ trial, ...one }) => ({ ...one, values: [...names.map((name) => trial.parameters[name]), trial.best] }))),
   ];
 };
 
 const flat = (all, above = "") => Object.entries(all).flatMap(([name, value]) => (value?.constructor === Object ? flat(value, `${above}${name}.`) : [[above + name, value]]));
+
+let ranking = []; // of the last time: what is nearly in order is soon sorted
 
 const trials = async (query) => {
   const [sweeps, all] = await Promise.all([board("sweeps"), board(`trials ${query.get("sweep")}`)]);
@@ -28,7 +39,9 @@ const trials = async (query) => {
     const loss = trial.best === null || phase === "failed" ? Number.MAX_VALUE : sign * trial.best;
     Object.assign(trial, { trial: +trial.key, metric, phase, loss, parameters: Object.fromEntries(flat(trial.parameters)) });
   }
-  return all.filter((trial) => trial.trial <= begun).sort((a, b) => a.loss - b.loss || a.trial - b.trial);
+  const fresh = new Set(all.filter((trial) => trial.trial <= begun));
+  ranking = [...ranking.filter((trial) => fresh.delete(trial)), ...fresh].sort((a, b) => a.loss - b.loss || a.trial - b.trial);
+  return ranking;
 };
 
 const trafficCharts = (all) =>
