@@ -39,8 +39,8 @@ std::string made_up(std::size_t size) {
 }
 
 // The text as files, and a tokeniser that was learnt from it.
-struct Place {
-  Place() : folder(fs::temp_directory_path() / ("troupe-bench-data-" + std::to_string(::getpid()))) {
+struct Workplace {
+  Workplace() : folder(fs::temp_directory_path() / ("troupe-bench-data-" + std::to_string(::getpid()))) {
     const char* named = std::getenv("TROUPE_BENCH_TEXT");
     std::ostringstream read;
     if (named != nullptr) read << std::ifstream(named).rdbuf();
@@ -54,20 +54,20 @@ struct Place {
     for (; !text.empty() && files * text.size() < kAll; ++files)
       fs::create_hard_link(folder / "0.txt", folder / (std::to_string(files) + ".txt"));
   }
-  ~Place() {
+  ~Workplace() {
     std::error_code none;
     fs::remove_all(folder, none);
   }
-  Place(const Place&) = delete;
-  Place& operator=(const Place&) = delete;
+  Workplace(const Workplace&) = delete;
+  Workplace& operator=(const Workplace&) = delete;
 
   fs::path folder;
   std::string text;
   std::size_t files = 1;
   std::optional<data::Tokeniser> tokeniser;
 };
-const Place& place() {
-  static const Place made;
+const Workplace& place() {
+  static const Workplace made;
   return made;
 }
 

@@ -29,18 +29,18 @@ namespace fs = std::filesystem;
 constexpr const char* kSeconds = "3";
 
 // Registry, network and scripts of one measurement.
-class Place {
+class ServeFolder {
  public:
-  Place() : folder_((fs::temp_directory_path() / "troupe-bench-serve-XXXXXX").string()) {
+  ServeFolder() : folder_((fs::temp_directory_path() / "troupe-bench-serve-XXXXXX").string()) {
     if (::mkdtemp(folder_.data()) == nullptr) throw std::runtime_error("no temporary folder");
     ::setenv("TROUPE_BLOBS", (folder_ + "/blobs").c_str(), 1);
   }
-  ~Place() {
+  ~ServeFolder() {
     std::error_code none;
     fs::remove_all(folder_, none);
   }
-  Place(const Place&) = delete;
-  Place& operator=(const Place&) = delete;
+  ServeFolder(const ServeFolder&) = delete;
+  ServeFolder& operator=(const ServeFolder&) = delete;
   std::string path(const char* name) const { return folder_ + "/" + name; }
 
  private:
@@ -81,7 +81,7 @@ std::string picture() {
 }
 
 // `pause`: milliseconds between an answer and the next request.
-Answers ask(const Place& place, const std::string& address, int connections, int pause = 0,
+Answers ask(const ServeFolder& place, const std::string& address, int connections, int pause = 0,
             const std::string& input = picture()) {
   std::ofstream(place.path("ask.lua"))
       << "wrk.method='POST'\nwrk.body='{\"inputs\":[" << input << "]}'\n"
@@ -138,7 +138,7 @@ class Served {
 };
 
 Answers served(std::vector<std::size_t> sizes, serve::Deployment deployment, int connections, int pause = 0) {
-  Place place;
+  ServeFolder place;
   network(std::move(sizes)).save(place.path("network"));
   Blobs blobs;
   auto version = serve::Registry(blobs).push("bench", place.path("network"), {});
@@ -161,7 +161,7 @@ bool kill_a_model() {
 Answers served_by_mortals() {
   static constexpr int kKills = 20, kMostTries = 100;
   static constexpr auto kBetween = 120ms;
-  Place place;
+  ServeFolder place;
   Blobs blobs;
   fs::path program = fs::read_symlink("/proc/self/exe").parent_path() / "snippet_model";
   auto version = serve::Registry(blobs).push("bench", program.string(), {});
@@ -189,7 +189,7 @@ Answers served_by_mortals() {
 }
 
 Answers nginx(int connections) {
-  Place place;
+  ServeFolder place;
   constexpr int kPort = 18127;
   std::ofstream(place.path("conf")) << "worker_processes auto; daemon off; error_log /dev/null; pid "
                                     << place.path("pid")
@@ -212,7 +212,7 @@ serve::Deployment batches(std::int64_t rows) {
 }
 
 double failures_while_it_changes() {
-  Place place;
+  ServeFolder place;
   Blobs blobs;
   auto push = [&] {
     auto version = serve::Registry(blobs).push("bench", place.path("network"), {});

@@ -49,7 +49,7 @@ Merger::Merger(const TokeniserForm& form)
     if (form.tokens[i].size() == 1) bytes_[static_cast<unsigned char>(form.tokens[i][0])] = i;
   std::uint32_t rank = 0;
   for (const Merge& merge : form.merges) {
-    Place place = place_of(merge.left, merge.right);
+    Probe place = place_of(merge.left, merge.right);
     slots_[place.at] = place.tag | rank++;
   }
   for (const auto& left : bytes_)
@@ -61,13 +61,13 @@ std::uint64_t Merger::merge_of(Token left, Token right) const {
   return slot == kFree ? kNone : pair_of(slot & kRanks, merges_[slot & kRanks].made);
 }
 
-inline Merger::Place Merger::home_of(Token left, Token right) const {
+inline Merger::Probe Merger::home_of(Token left, Token right) const {
   std::uint64_t hash = pair_of(left, right) * 0x9E3779B97F4A7C15U;  // only its upper half depends on both
   return {hash >> (std::countl_zero(slots_.size()) + 1), static_cast<std::uint32_t>(hash >> 8) & ~kRanks};
 }
 
-Merger::Place Merger::place_of(Token left, Token right) const {
-  Place place = home_of(left, right);
+Merger::Probe Merger::place_of(Token left, Token right) const {
+  Probe place = home_of(left, right);
   for (; slots_[place.at] != kFree; place.at = (place.at + 1) & (slots_.size() - 1)) {
     std::uint32_t rank = slots_[place.at] ^ place.tag;
     if (rank <= kRanks && merges_[rank].left == left && merges_[rank].right == right) break;
@@ -81,7 +81,7 @@ std::uint32_t Merger::rank_of(Token left, Token right) const {
 
 // By the tags of eight slots alone: without a branch that waits for memory.
 inline std::uint32_t Merger::least_rank_of(Token left, Token right) const {
-  Place home = home_of(left, right);
+  Probe home = home_of(left, right);
   if (home.at + 8 > slots_.size()) return rank_of(left, right);
   Four first = four_at(&slots_[home.at]), second = four_at(&slots_[home.at + 4]);
   if (least_of((first == -1) | (second == -1)) == 0)

@@ -27,12 +27,12 @@ class Merger {
   std::uint64_t merge_of(Token left, Token right) const;       // its rank and result as a pair, or kNone
   std::uint32_t rank_of(Token left, Token right) const;        // or kRanks
   std::uint32_t least_rank_of(Token left, Token right) const;  // the same, or now and then a lower one
-  struct Place {
+  struct Probe {
     std::size_t at;     // of the pair, or a free one
     std::uint32_t tag;  // spares most looks at other merges
   };
-  Place home_of(Token left, Token right) const;  // where the search begins
-  Place place_of(Token left, Token right) const;
+  Probe home_of(Token left, Token right) const;  // where the search begins
+  Probe place_of(Token left, Token right) const;
 
   // Small, to stay in the processor's cache: the frequent merges lie together, as they are the first.
   std::vector<Merge> merges_;

@@ -16,6 +16,7 @@
 #include "actors/serve/controller/controller.h"
 #include "actors/serve/plan/plan.h"
 #include "runtime/process/own_cluster.h"
+#include "runtime/worker/heritage.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/head_client.h"
 #include "tools/troupe/local_cluster.h"
@@ -260,6 +261,7 @@ int deploy(const Options& options) {
   auto deployment = deployment_of(options);
   std::optional<ClusterMeanwhile> meanwhile;
   if (needs_cluster()) meanwhile.emplace();
+  ::setenv(kHeritageVariable, "", 1);  // the gateways that this may start serve everybody's models
   auto runtime = std::make_unique<Runtime>(program_arguments().count, program_arguments().values);
   auto all = controller();
   open_gateways(all, options);
