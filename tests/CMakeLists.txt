@@ -26,7 +26,11 @@ function(troupe_tests name)
   add_executable(test_${target} ${sources})
   target_link_libraries(test_${target} PRIVATE ${ARG_DEPENDS} GTest::gtest GTest::gmock GTest::gtest_main)
   troupe_precompile(test_${target} <gtest/gtest.h>)
-  gtest_discover_tests(test_${target} DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${target})
+  set(early "")
+  if(name MATCHES "^integration")
+    set(early COST 50)
+  endif()
+  gtest_discover_tests(test_${target} DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${target} ${early})
 endfunction()
 
 troupe_tests(unit/core TIMEOUT ${short_limit} DEPENDS troupe_core)
@@ -102,7 +106,7 @@ target_link_libraries(troupe-sim PRIVATE troupe_sim)
 add_executable(test_sim ${sim_tests})
 target_link_libraries(test_sim PRIVATE troupe_sim GTest::gtest GTest::gmock GTest::gtest_main)
 target_compile_definitions(test_sim PRIVATE TROUPE_SCENARIOS="${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios")
-gtest_discover_tests(test_sim DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${long_limit} LABELS sim)
+gtest_discover_tests(test_sim DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${long_limit} COST 50 LABELS sim)
 
 # Scenario files with real processes.
 troupe_tests(integration/scenario TIMEOUT ${long_limit} DEPENDS troupe_sim)
@@ -150,7 +154,7 @@ troupe_fuzz(infer RUNS 10000000 DEPENDS troupe_serve)
 # The library in projects of other people, and what the compiler tells them.
 foreach(way installed fetched vendored)
   add_test(NAME Package.${way} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/check ${way} ${troupe_BINARY_DIR})
-  set_tests_properties(Package.${way} PROPERTIES TIMEOUT 3000 COST 1000 PROCESSORS 2 LABELS package)
+  set_tests_properties(Package.${way} PROPERTIES TIMEOUT 3000 PROCESSORS 2 RESOURCE_LOCK compiler LABELS package)
 endforeach()
 if(TROUPE_INSTALL AND NOT TROUPE_SANITIZE)
   add_test(NAME Package.contents COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/contents ${troupe_BINARY_DIR})
@@ -253,3 +257,7 @@ add_test(NAME Snippets.Sweep COMMAND troupe run --local --cpus 4 $<TARGET_FILE:s
 set_tests_properties(Snippets.Sweep PROPERTIES TIMEOUT ${short_limit})
 add_test(NAME Chaos.Short COMMAND ${troupe_SOURCE_DIR}/tools/chaos --kills 200 --seed 1 --bin ${troupe_BINARY_DIR}/bin)
 set_tests_properties(Chaos.Short PROPERTIES TIMEOUT ${chaos_limit} RUN_SERIAL ON LABELS chaos)
+
+# A fresh build knows no times: whole programs begin first, and the quick tests fill the end.
+get_directory_property(whole_programs TESTS)
+set_tests_properties(${whole_programs} PROPERTIES COST 100)
