@@ -113,10 +113,9 @@ Future<ObjectBytes> open_object(const Ref<ObjectHandle>& object, std::chrono::mi
 ObjectBytes open_object_now(const Ref<ObjectHandle>& object, std::chrono::milliseconds patience);
 [[noreturn]] void no_object();
 
-// A view that keeps its memory.
 template <class View>
-struct KeptView : View {
-  std::shared_ptr<const void> owner;
+concept Iterable = requires(const View& view) {
+  view.begin() != view.end();
 };
 
 }  // namespace detail
@@ -134,21 +133,18 @@ class Object {
   }
 
   const View& operator*() const& { return *view_; }
-  // Of a temporary, a value that outlives it: for (auto& item : *ref.get()).
-  auto operator*() && requires std::is_move_constructible_v<View> {
-    if constexpr (!std::is_same_v<View, T>) {
-      return detail::KeptView<View>{*view_, owner()};
-    } else if constexpr (std::is_same_v<T, Tensor>) {
-      return *view_;
-    } else {
+  // Of a temporary container a value that outlives it, so that a loop over *ref.get() reads no freed memory.
+  // A loop over ref.get() itself also keeps shared memory in its place.
+  View operator*() && requires detail::Iterable<View> && std::is_move_constructible_v<View> {
+    if constexpr (std::is_same_v<View, T>) {
       auto own = view_.use_count() == 1 ? std::move(view_) : detail::ObjectFormat<T>::open(bytes_);
-      return T(std::move(const_cast<T&>(*own)));
+      return std::move(const_cast<T&>(*own));
+    } else {
+      return *view_;
     }
   }
-  auto begin() const requires requires(const View& view) { view.begin(); }
-  { return view_->begin(); }
-  auto end() const requires requires(const View& view) { view.end(); }
-  { return view_->end(); }
+  auto begin() const requires detail::Iterable<View> { return view_->begin(); }
+  auto end() const requires detail::Iterable<View> { return view_->end(); }
   const View* operator->() const { return view_.get(); }
   explicit operator bool() const { return view_ != nullptr; }
   // Keeps the memory readable.

@@ -1,5 +1,7 @@
 #include "runtime/process/last_messages.h"
 
+#include <cstdio>
+#include <cstdlib>
 #include <future>
 #include <thread>
 #include <vector>
@@ -9,6 +11,18 @@
 #include "runtime/lane/lane.h"
 
 namespace troupe {
+namespace {
+
+bool hides_a_loss = false;  // the exit status
+
+// After the program's own destructors, which may have files to write.
+[[gnu::destructor]] void correct_exit_status() {
+  if (!hides_a_loss) return;
+  std::fflush(nullptr);
+  std::_Exit(1);
+}
+
+}  // namespace
 
 void LastMessages::spawned_detached(ActorId actor) {
   std::lock_guard lock(mutex_);
@@ -20,7 +34,7 @@ bool LastMessages::is_detached(ActorId actor) {
   return detached_.contains(actor);
 }
 
-bool LastMessages::see_off(Lane& lane) {
+void LastMessages::see_off(Lane& lane) {
   auto limit = std::chrono::steady_clock::now() + kPatience;
   auto ends_with_us = [&](ActorId actor) {
     return actor.value >> kActorCounterBits == lane.directory().self().value && !is_detached(actor);
@@ -43,7 +57,7 @@ bool LastMessages::see_off(Lane& lane) {
                           " s after the program's end; wait for ready() of its handle before");
     is_well = is_well && !is_detached(actor);
   }
-  return is_well;
+  if (!is_well) ::on_exit([](int status, void*) { hides_a_loss = status == 0; }, nullptr);
 }
 
 }  // namespace troupe

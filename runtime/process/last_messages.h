@@ -19,9 +19,9 @@ class LastMessages {
   static constexpr std::chrono::seconds kPatience{10};
 
   void spawned_detached(ActorId actor);
-  // While the lane runs, and not on it. What has not left in time is logged; false if that is to an actor
-  // which is known to live on.
-  bool see_off(Lane& lane);
+  // While the lane runs, and not on it. What has not left in time is logged; if that is to an actor which is
+  // known to live on, an exit status of 0 becomes 1.
+  void see_off(Lane& lane);
 
  private:
   bool is_detached(ActorId actor);

@@ -122,7 +122,9 @@ class Process::Impl {
   // The driver's control thread.
   void run_driver(const Token& token, bool in_process, std::promise<Result<void>>& ready);
   void end_inner_actors();
-  bool see_messages_off() { return inner || failed || last_messages.see_off(*participant.lanes().front()); }
+  void see_messages_off() {
+    if (!inner && !failed) last_messages.see_off(*participant.lanes().front());
+  }
   void leave();  // in order, while their lanes run
   DriverSession::Hooks way_to_head();
 };
@@ -340,9 +342,8 @@ void Process::leave_at_exit() {
   Impl& impl = *process->impl_;
   if (impl.host || impl.control.get_id() == std::this_thread::get_id()) return;
   impl.leaving = true;
-  bool told = impl.see_messages_off();
+  impl.see_messages_off();
   impl.leave();
-  if (!told) end_as_failed();
 }
 
 Process::~Process() {
@@ -352,7 +353,7 @@ Process::~Process() {
   }
   auto& lanes = impl_->participant.lanes();
   impl_->leaving = true;
-  bool told = impl_->see_messages_off();
+  impl_->see_messages_off();
   if (impl_->inner) impl_->end_inner_actors();
   for (auto& lane : lanes) lane->stop("the program leaves the cluster");
   impl_->leave();
@@ -360,7 +361,7 @@ Process::~Process() {
     impl_->loop->stop();
     impl_->control.join();
   }
-  if (impl_->failed || !told) end_as_failed();
+  if (impl_->failed) end_as_failed();
   the_process = nullptr;
   lanes.clear();
 }

@@ -54,7 +54,7 @@ void widen_thread_stacks(rlim_t bytes) {
   if (::pthread_getattr_default_np(&usual) != 0) return;
   std::size_t before = 0;
   ::pthread_attr_getstacksize(&usual, &before);
-  ::pthread_attr_setstacksize(&usual, std::max<std::size_t>(before, std::min(bytes, kLargestThreadStack)));
+  ::pthread_attr_setstacksize(&usual, std::max<std::size_t>(before, bytes));
   ::pthread_setattr_default_np(&usual);
   ::pthread_attr_destroy(&usual);
 }
@@ -89,7 +89,8 @@ void take_heritage() {
   ::umask(mask);
   if (nice > ::getpriority(PRIO_PROCESS, 0)) ::setpriority(PRIO_PROCESS, 0, nice);
   set_soft_limit(RLIMIT_CORE, core);
-  set_soft_limit(RLIMIT_STACK, stack);
+  // Without a limit the threads of a worker that is executed afresh would get 2 MiB.
+  set_soft_limit(RLIMIT_STACK, std::min(stack, kLargestThreadStack));
   widen_thread_stacks(limit_of(RLIMIT_STACK).rlim_cur);
 }
 

@@ -23,6 +23,7 @@ class Heads(Operating):
         self.soon(lambda: self.listed("jobs")[0]["phase"] == "running")
         program.stdin.close()
         self.soon(lambda: self.listed("actors")[0]["phase"] == "dead")
+        self.assertIn("was replaced", self.done("troupe", "down", "--head", old.address, status=1))
         self.done("troupe", "down")
         self.assertEqual(node.wait(60), 0)
 

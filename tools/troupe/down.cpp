@@ -1,4 +1,5 @@
 // troupe down
+#include <algorithm>
 #include <cstdio>
 
 #include "tools/troupe/head_client.h"
@@ -11,6 +12,15 @@ struct Options {
   bool forget = false, head_only = false;
 };
 
+// Other commands follow a head to its successor. Who ends the head at an address means that one.
+void expect_no_successor(const std::string& head) {
+  auto found = find_cluster(head);
+  if (!found || std::ssize(found->addresses) <= std::count(head.begin(), head.end(), ',') + 1) return;
+  std::string now = found->addresses.back().text();
+  throw Failed("the head at " + head + " was replaced by the one at " + now +
+               ": name that to end it; if the old one still runs, kill its process");
+}
+
 kj::Promise<void> ask(HeadClient& client, const Options& options) {
   if (options.head_only) return client.admin().leaveRequest().send().ignoreResult();
   auto request = client.admin().shutdownRequest();
@@ -19,6 +29,7 @@ kj::Promise<void> ask(HeadClient& client, const Options& options) {
 }
 
 int down(const Options& options) {
+  if (options.head) expect_no_successor(*options.head);
   HeadClient client(options.head);
   try {
     client.wait(ask(client, options).then([] { return true; }));

@@ -15,7 +15,7 @@ namespace troupe::data {
 namespace {
 
 constexpr std::size_t kMost = 32;
-constexpr const char* kVersion = "troupe data 2";
+constexpr const char* kVersion = "troupe data 3";
 
 class Hash {
  public:

@@ -6,12 +6,15 @@
 #include <system_error>
 #include <thread>
 
+#include "core/os/signals.h"
+
 namespace troupe {
 namespace {
 
 constexpr std::chrono::seconds kForPeers{30}, kAtExit{1};
 
 std::atomic<int> under_way{0};
+std::atomic<bool> cuda_ends{false};
 
 template <class Done>
 void wait_until(std::chrono::seconds most, Done done) {
@@ -24,6 +27,7 @@ bool finalize(const NcclEnd& end) {
   ncclResult_t state = end.nccl.finalize(end.communicator);
   if (state != ncclSuccess && state != ncclInProgress) return false;
   wait_until(kForPeers, [&] {
+    while (cuda_ends) std::this_thread::sleep_for(kForPeers);  // and the process with it
     if (end.nccl.async_error(end.communicator, &state) != ncclSuccess) state = ncclInternalError;
     return state != ncclInProgress;
   });
@@ -44,11 +48,13 @@ void finish(NcclEnd end) {
 
 void end_in_background(const NcclEnd& end) {
   // CUDA's own handler, which runs after this one, takes away what these threads use.
-  [[maybe_unused]] static const int once =
-      std::atexit([] { wait_until(kAtExit, [] { return under_way == 0; }); });
+  [[maybe_unused]] static const int once = std::atexit([] {
+    wait_until(kAtExit, [] { return under_way == 0; });
+    cuda_ends = true;
+  });
   ++under_way;
   try {
-    std::thread(finish, end).detach();
+    thread_without_signals([end] { finish(end); }).detach();
   } catch (const std::system_error&) {
     finish(end);  // better late than with kernels that never end
   }

@@ -154,9 +154,13 @@ class NcclPath final : public DataPath {
   // An abort ends the kernels first. That much is waited for: they write into the caller's tensors.
   void give_up() {
     if (communicator_ == nullptr) return;
+    // What is still being launched is not on the stream yet: then only the end of the abort tells.
+    ncclResult_t state = ncclSuccess;
+    nccl_.async_error(communicator_, &state);
+    auto may_launch = [&] { return state == ncclInProgress && stream_owner_.use_count() > 1; };
     end(false);
     std::int64_t limit = steady_ns() + kKernelsEndNs;
-    while (library_.stream_query(stream_) == cudaErrorNotReady && steady_ns() < limit)
+    while ((may_launch() || library_.stream_query(stream_) == cudaErrorNotReady) && steady_ns() < limit)
       std::this_thread::sleep_for(kLongestPause);
   }
 

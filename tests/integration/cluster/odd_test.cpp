@@ -63,6 +63,13 @@ TEST_F(Corners, AProgramsLastMessageReachesADetachedActor) {
   holds("word_came");
 }
 
+TEST_F(Corners, ALastMessageThatIsLostIsAFailure) {
+  add_node("--cpus 2");
+  auto outcome = scene.run({bin("odd"), "lost_word"});
+  EXPECT_EQ(outcome.status, 1);
+  EXPECT_THAT(outcome.output, testing::HasSubstr("are lost"));
+}
+
 TEST_F(Corners, WithoutAClusterTheRuntimeIsUnavailable) {
   EXPECT_THAT(scene.run({bin("odd"), "dropped"}).output, testing::StartsWith("unavailable: "));
 }

@@ -86,9 +86,8 @@ TEST_F(Start, AWorkerThatNeverHasRoomEndsItsActorsWithTheCause) {
 TEST_F(Start, AForkThatAlwaysFailsEndsItsActorsWithTheCause) {
   start_cluster("zygote.fork.fail=1");
   spawn("a", "0");
-  ask("pid a", "probe: failed: ");
-  EXPECT_NE(driver_.seen.find("resource exhausted: on node node-1: cannot fork a worker"), std::string::npos)
-      << driver_.seen;
+  ask("pid a", "because of resource exhausted");
+  EXPECT_NE(driver_.seen.find("on node node-1: cannot fork a worker"), std::string::npos) << driver_.seen;
   EXPECT_NE(driver_.seen.find("the limit of processes is reached"), std::string::npos) << driver_.seen;
   EXPECT_NE(driver_.seen.find("again and again for 5 s"), std::string::npos) << driver_.seen;
   auto list = scene_.run({bin("troupe"), "list", "nodes"});

@@ -61,7 +61,7 @@ void temporaries() {
   check(first == table && second == table && *decltype(held)(held) == table && *held == table,
         "a decoded one");
   int sum = 0;
-  for (int one : *troupe::put(std::vector<int>{1, 2, 3}).get()) sum += one;
+  for (int one : troupe::put(std::vector<int>{1, 2, 3}).get()) sum += one;
   check(sum == 6 && *troupe::put(std::string("text")).get() == "text", "one that is read in place");
 }
 
@@ -101,6 +101,12 @@ void too_large() {
 
 void last_word() { spawn<Odd>(ActorOptions().name("heir").detached()).tell<&Odd::note>("farewell"); }
 
+void lost_word() {
+  auto whole_node = ActorOptions().cpus(2);
+  spawn<Odd>(whole_node).ready().get();
+  spawn<Odd>(whole_node.detached()).tell<&Odd::note>("farewell");
+}
+
 void word_came() {
   probe::eventually([] { return troupe::find<Odd>("heir").call<&Odd::notes>().get() == "farewell"; },
                     "the word");
@@ -114,7 +120,7 @@ int main(int argc, char** argv) try {
       {"signals", signals},           {"heritage", heritage},       {"odd_values", odd_values},
       {"call_options", call_options}, {"temporaries", temporaries}, {"to_itself", to_itself},
       {"neighbours", neighbours},     {"dropped", dropped},         {"too_large", too_large},
-      {"last_word", last_word},       {"word_came", word_came}};
+      {"last_word", last_word},       {"lost_word", lost_word},     {"word_came", word_came}};
   cases.at(argv[1])();
 } catch (const std::exception& failure) {
   std::puts(failure.what());

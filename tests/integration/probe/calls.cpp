@@ -168,7 +168,8 @@ void restarted_in_line() {
   check(first.call<&Shop::sell>(6).get() == 6, "the first has its place again");
   check(troupe::spawn<Shop>(ActorOptions()).call<&Shop::sell>(7).get() == 7, "and nobody waits behind it");
   auto nowhere = failure_of([] { troupe::spawn<Shop>(ActorOptions().node("n99")).ready().get(); });
-  check(nowhere.describe().find("infeasible: the actor is to run on the node n99") != std::string::npos,
+  check(nowhere.cause && nowhere.cause->kind == troupe::ErrorKind::infeasible &&
+            nowhere.describe().find("the actor is to run on the node n99") != std::string::npos,
         "there is one node: " + nowhere.describe());
 }
 
