@@ -53,7 +53,7 @@ set_source_files_properties(unit/gcs/queue/replay_test.cpp PROPERTIES COMPILE_DE
                             TROUPE_TRACE="${CMAKE_CURRENT_SOURCE_DIR}/data/tiresias_60_job.csv")
 troupe_tests(integration/gcs TIMEOUT ${short_limit} DEPENDS troupe_gcs)
 
-# Real processes: the built programs, found through TROUPE_BIN_DIR.
+# Real processes: the built programs, found through kProgramsFolder.
 add_executable(probe integration/probe/main.cpp integration/probe/actors.cpp integration/probe/busy.cpp
                      integration/probe/calls.cpp
                      integration/probe/durable.cpp integration/probe/everyday.cpp
@@ -63,7 +63,6 @@ add_executable(probe integration/probe/main.cpp integration/probe/actors.cpp int
                      integration/probe/devices.cpp integration/probe/store.cpp
                      integration/probe/surroundings.cpp)
 target_link_libraries(probe PRIVATE troupe_actors fake_device)
-target_precompile_headers(probe PRIVATE <troupe/troupe.h>)
 add_executable(odd integration/odd/main.cpp integration/odd/odd.cpp)
 target_link_libraries(odd PRIVATE troupe_actors)
 # Two builds of one service.
@@ -76,8 +75,8 @@ troupe_tests(integration/cluster TIMEOUT ${long_limit})
 add_library(slow_sync MODULE integration/slow_sync/slow_sync.cpp)
 target_compile_options(slow_sync PRIVATE -fno-sanitize=all)  # redis-server has no sanitizer
 target_link_options(slow_sync PRIVATE -fno-sanitize=all)
-target_compile_definitions(test_integration_cluster PRIVATE TROUPE_BIN_DIR="${troupe_BINARY_DIR}/bin"
-                           TROUPE_SLOW_SYNC="$<TARGET_FILE:slow_sync>")
+troupe_paths(test_integration_cluster "kProgramsFolder=${troupe_BINARY_DIR}/bin"
+             "kSlowSyncLibrary=$<TARGET_FILE:slow_sync>")
 add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-bench probe odd ledger_1 ledger_2 hello digits
                  halo_exchange monte_carlo order publish_subscribe tree_reduction warehouse word_count)
 
@@ -105,22 +104,21 @@ add_executable(troupe-sim sim/main.cpp)
 target_link_libraries(troupe-sim PRIVATE troupe_sim)
 add_executable(test_sim ${sim_tests})
 target_link_libraries(test_sim PRIVATE troupe_sim GTest::gtest GTest::gmock GTest::gtest_main)
-target_compile_definitions(test_sim PRIVATE TROUPE_SCENARIOS="${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios")
+troupe_paths(test_sim "kScenariosFolder=${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios")
 gtest_discover_tests(test_sim DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${long_limit} COST 50 LABELS sim)
 
 # Scenario files with real processes.
 troupe_tests(integration/scenario TIMEOUT ${long_limit} DEPENDS troupe_sim)
 target_sources(test_integration_scenario PRIVATE integration/cluster/support.cpp)
 target_include_directories(test_integration_scenario SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
-target_compile_definitions(test_integration_scenario PRIVATE TROUPE_BIN_DIR="${troupe_BINARY_DIR}/bin"
-                           TROUPE_SCENARIOS="${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios")
+troupe_paths(test_integration_scenario "kProgramsFolder=${troupe_BINARY_DIR}/bin"
+             "kScenariosFolder=${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios")
 add_dependencies(test_integration_scenario troupe probe)
 
 # The load of tools/chaos.
 file(GLOB chaos_sources CONFIGURE_DEPENDS chaos/*.cpp)
 add_executable(chaos_load ${chaos_sources})
 target_link_libraries(chaos_load PRIVATE troupe_actors)
-target_precompile_headers(chaos_load REUSE_FROM probe)
 troupe_tests(chaos/unit TIMEOUT ${short_limit} DEPENDS troupe_actors)
 target_sources(test_chaos_unit PRIVATE chaos/ledger.cpp)
 
@@ -129,7 +127,6 @@ foreach(target test_unit_core test_unit_gcs test_unit_runtime test_unit_sweep te
                test_integration_cluster troupe_sim test_sim)
   troupe_batches(${target})
 endforeach()
-target_precompile_headers(test_unit_actors PRIVATE <troupe/troupe.h>)
 
 # Fuzz targets: with a small driver of their own, or LLVM's (clang, -DTROUPE_LIBFUZZER=ON).
 option(TROUPE_LIBFUZZER "Build the fuzz targets for libFuzzer; needs clang" OFF)

@@ -8,6 +8,8 @@
 
 #include "../digits/dataset.h"
 
+extern "C" const char kDigitsFile[];  // from the build
+
 namespace {
 
 namespace nn = torch::nn;
@@ -89,7 +91,7 @@ int main(int argc, char** argv) {
     trainer.epochs(static_cast<std::uint64_t>(epochs)).batch(32).adamw(2e-3).evaluate_every(280);
     trainer.schedule(troupe::train::Schedule::cosine);
     trainer.averaging(troupe::train::Averaging::fast);
-    double accuracy = trainer.run<Digits>(DIGITS_DATA).evaluation[0].second;
+    double accuracy = trainer.run<Digits>(kDigitsFile).evaluation[0].second;
     std::printf("conv: %s accuracy=%.4f\n", accuracy >= kGood ? "ok" : "failed", accuracy);
     return accuracy >= kGood ? 0 : 1;
   } catch (const std::exception& e) {

@@ -9,12 +9,14 @@
 
 #include "network.h"
 
+extern "C" const char kDigitsFile[];  // from the build
+
 namespace {
 
 namespace train = troupe::train;
 
 struct Settings {
-  std::string data = DIGITS_DATA, save, checkpoint, sync = "allreduce";
+  std::string data = kDigitsFile, save, checkpoint, sync = "allreduce";
   std::uint64_t steps = 900, seed = 1, ranks = 4, most = 0;
   bool kill = false, kill_node = false, verify = false;
 };

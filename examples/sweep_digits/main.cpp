@@ -9,15 +9,17 @@
 #include "../digits/dataset.h"
 #include "perceptron.h"
 
+extern "C" const char kDigitsFile[];  // from the build
+
 namespace {
 
 constexpr int kEpochs = 81;
 
 void train(troupe::sweep::Trial& trial) {
   // A process runs many trials, and reads the data once.
-  static const digits::Rows rows = digits::load_rows(DIGITS_DATA, 0, digits::kTrainingRows);
+  static const digits::Rows rows = digits::load_rows(kDigitsFile, 0, digits::kTrainingRows);
   static const digits::Rows others =
-      digits::load_rows(DIGITS_DATA, digits::kTrainingRows, digits::row_count(DIGITS_DATA));
+      digits::load_rows(kDigitsFile, digits::kTrainingRows, digits::row_count(kDigitsFile));
   sweep_digits::Shape shape{trial.get<int>("layers"), trial.get<int>("width"), trial.get<double>("rate"),
                             trial.get<double>("momentum"), trial.get<int>("batch")};
   sweep_digits::Perceptron network(shape, 1);

@@ -7,12 +7,14 @@
 
 #include "tests/sim/sim_stage.h"
 
+extern "C" const char kScenariosFolder[];  // from the build
+
 namespace troupe::sim {
 namespace {
 
 std::vector<std::string> files() {
   std::vector<std::string> all;
-  for (const auto& entry : std::filesystem::directory_iterator(TROUPE_SCENARIOS)) {
+  for (const auto& entry : std::filesystem::directory_iterator(kScenariosFolder)) {
     all.push_back(entry.path().stem().string());
   }
   std::sort(all.begin(), all.end());
@@ -22,7 +24,7 @@ std::vector<std::string> files() {
 class Scenarios : public ::testing::TestWithParam<std::string> {};
 
 TEST_P(Scenarios, HoldUnderEverySeed) {
-  auto scenario = read_scenario(std::string(TROUPE_SCENARIOS) + "/" + GetParam() + ".txt");
+  auto scenario = read_scenario(std::string(kScenariosFolder) + "/" + GetParam() + ".txt");
   ASSERT_TRUE(scenario) << scenario.error().message;
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
     Outcome outcome = run_scenario(*scenario, {.seed = seed});

@@ -6,7 +6,6 @@ endif()
 set_source_files_properties(sweeps.cpp PROPERTIES COMPILE_DEFINITIONS
                             TROUPE_HUNDRED="${CMAKE_CURRENT_SOURCE_DIR}/sweeps/hundred.py")
 target_include_directories(troupe-bench SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
-target_precompile_headers(troupe-bench PRIVATE <troupe/troupe.h>)
 troupe_batches(troupe-bench ALONE "calls|functions|raw")  # what counts nanoseconds is compiled as a program of its size
 add_custom_command(TARGET troupe-bench POST_BUILD COMMAND ${CMAKE_COMMAND} -E copy
   ${CMAKE_CURRENT_SOURCE_DIR}/hosts ${troupe_BINARY_DIR}/bin/hosts)

@@ -20,10 +20,20 @@ function(troupe_library name)
   troupe_precompile(${name} <capnp/rpc-twoparty.h> <kj/async-io.h>)
 endfunction()
 
-# What most files of a target include is parsed once: it halves the build.
+# What most files of a target include is parsed once: it halves the build. None of our own headers: ccache would not
+# find the result from another clone.
 function(troupe_precompile name)
   target_precompile_headers(${name} PRIVATE <algorithm> <functional> <map> <memory> <string> <unordered_map> <vector>
                             ${ARGN})
+endfunction()
+
+# troupe_paths(TARGET NAME=PATH…): defines `extern "C" const char NAME[]` in a file of its own. As a macro, a path of this
+# clone would keep the whole target out of ccache for every other clone.
+function(troupe_paths name)
+  list(TRANSFORM ARGN REPLACE "^([A-Za-z]+)=(.*)$" "extern \"C\" const char \\1[] = \"\\2\"" OUTPUT_VARIABLE lines)
+  file(GENERATE OUTPUT ${name}_paths.cpp CONTENT "${lines};\n")
+  add_library(${name}_paths OBJECT ${CMAKE_CURRENT_BINARY_DIR}/${name}_paths.cpp)
+  target_link_libraries(${name} PRIVATE ${name}_paths)
 endfunction()
 
 # troupe_schemas(NAME FILES…): generates C++ from Cap'n Proto schemas under core/protocol. Calls marked there

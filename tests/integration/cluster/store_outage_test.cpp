@@ -12,6 +12,8 @@
 
 #include "store_outage.h"
 
+extern "C" const char kSlowSyncLibrary[];  // from the build
+
 namespace troupe::test {
 namespace {
 
@@ -171,7 +173,7 @@ class SlowDisk : public StoreOutage {
     redis_ = std::make_unique<RedisServer>(
         scene_, "redis",
         RedisServer::Options{.extra = "",
-                             .environment = {std::string("LD_PRELOAD=") + TROUPE_SLOW_SYNC,
+                             .environment = {std::string("LD_PRELOAD=") + kSlowSyncLibrary,
                                              "SLOW_SYNC_FOLDER=" + folder_, "SLOW_SYNC_MS=200"}});
     start_head(redis_->url());
     start_load("mutate", "mutating");

@@ -17,6 +17,8 @@
 #include <fstream>
 #include <thread>
 
+extern "C" const char kProgramsFolder[];  // from the build
+
 extern char** environ;
 
 namespace troupe::test {
@@ -35,7 +37,7 @@ Clock::time_point end_of(int seconds) {
 
 }  // namespace
 
-std::string bin(const std::string& name) { return std::string(TROUPE_BIN_DIR) + "/" + name; }
+std::string bin(const std::string& name) { return std::string(kProgramsFolder) + "/" + name; }
 
 void stop_process(pid_t pid) {
   if (pid <= 0) std::abort();  // this would stop others

@@ -6,12 +6,14 @@
 
 #include "tests/integration/scenario/process_stage.h"
 
+extern "C" const char kScenariosFolder[];  // from the build
+
 namespace troupe::test {
 namespace {
 
 std::vector<std::string> files() {
   std::vector<std::string> all;
-  for (const auto& entry : std::filesystem::directory_iterator(TROUPE_SCENARIOS)) {
+  for (const auto& entry : std::filesystem::directory_iterator(kScenariosFolder)) {
     all.push_back(entry.path().stem().string());
   }
   std::sort(all.begin(), all.end());
@@ -21,7 +23,7 @@ std::vector<std::string> files() {
 class Scenarios : public ::testing::TestWithParam<std::string> {};
 
 TEST_P(Scenarios, HoldWithRealProcesses) {
-  auto scenario = sim::read_scenario(std::string(TROUPE_SCENARIOS) + "/" + GetParam() + ".txt");
+  auto scenario = sim::read_scenario(std::string(kScenariosFolder) + "/" + GetParam() + ".txt");
   ASSERT_TRUE(scenario) << scenario.error().message;
   ProcessStage stage;
   Result<void> played = sim::play(*scenario, stage);
