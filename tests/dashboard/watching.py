@@ -40,7 +40,8 @@ def metric(series: str, address: str = "") -> float:
 
 class Watching(unittest.TestCase):
     def setUp(self) -> None:
-        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        # A trial outlives its terminated sweep for a moment, and may still write there.
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
         os.chdir(self.folder)
         self.addCleanup(os.chdir, "/")
 
