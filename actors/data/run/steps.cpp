@@ -10,6 +10,7 @@
 #include "actors/data/curate/sieve.h"
 #include "actors/data/text/normalise.h"
 #include "actors/data/text/utf8.h"
+#include "troupe/errors.h"
 
 namespace troupe::data {
 namespace {
@@ -70,8 +71,9 @@ void Steps::take(Record& record, Block& out) {
   bool stays = false;
   try {
     stays = record.problem.empty() && is_wanted(record.text);
-  } catch (const std::exception& failure) {
-    record.problem = *failure.what() != 0 ? failure.what() : "a function has thrown, and not said why";
+  } catch (const std::exception&) {
+    record.problem = exception_text();
+    if (record.problem.empty()) record.problem = "a function has thrown, and not said why";
   } catch (...) {
     record.problem = "a function has thrown what is no std::exception";
   }
