@@ -16,6 +16,7 @@ using namespace std::chrono_literals;
 constexpr std::size_t kBuffer = std::size_t{16} << 10;
 constexpr std::size_t kMostUnsent = std::size_t{1} << 20;
 constexpr std::size_t kWorthPacking = 1024;  // bytes
+constexpr std::size_t kUsualHead = 192;
 constexpr auto kHalfClosing = 100ms;
 constexpr auto kLingering = 2s;  // so that a client that still sends reads why it was refused
 
@@ -225,6 +226,7 @@ void HttpConnection::answer(int status, std::string_view body, std::string_view 
   if (!encoding.empty()) body = packed = compress(body, encoding);
   bool is_here = HttpLoop::current() == &loop_;
   std::string& out = is_here ? out_ : bytes;
+  if (!is_here) bytes.reserve(kUsualHead + body.size());
   auto size = static_cast<std::int64_t>(body.size());
   note(status, body.size());
   append_http_head(out, status, type, size, after_, fields, request_.id());

@@ -11,9 +11,17 @@ namespace troupe {
 namespace {
 
 constexpr std::align_val_t kAlignment{64};
+constexpr std::size_t kSmall = 4096;
 
 // At least one byte, so that also a tensor without elements has an address of its own.
 std::shared_ptr<std::byte> allocate(std::size_t bytes) {
+  if (bytes <= kSmall) {  // aligned memory never comes from the allocator's cache for this thread
+    std::size_t room = bytes + static_cast<std::size_t>(kAlignment);
+    auto all = std::make_shared_for_overwrite<std::byte[]>(room);
+    void* begin = all.get();
+    return {std::move(all),
+            static_cast<std::byte*>(std::align(static_cast<std::size_t>(kAlignment), bytes, begin, room))};
+  }
   auto* memory = static_cast<std::byte*>(::operator new(bytes == 0 ? 1 : bytes, kAlignment));
   return {memory, [](std::byte* p) { ::operator delete(p, kAlignment); }};
 }

@@ -5,6 +5,7 @@ if(NOT TROUPE_SANITIZE)
 endif()
 set_source_files_properties(sweeps.cpp PROPERTIES COMPILE_DEFINITIONS
                             TROUPE_HUNDRED="${CMAKE_CURRENT_SOURCE_DIR}/sweeps/hundred.py")
+troupe_paths(troupe-bench kDigitsFile=${troupe_SOURCE_DIR}/examples/data/digits.csv.gz)
 target_include_directories(troupe-bench SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 troupe_batches(troupe-bench ALONE "calls|functions|raw")  # what counts nanoseconds is compiled as a program of its size
 add_custom_command(TARGET troupe-bench POST_BUILD COMMAND ${CMAKE_COMMAND} -E copy

@@ -12,13 +12,17 @@
 #include <future>
 #include <memory>
 #include <random>
+#include <sstream>
 #include <stdexcept>
 #include <thread>
 
 #include "actors/serve/gateway/gateway.h"
+#include "actors/serve/gateway/listening.h"
 #include "actors/serve/registry/registry.h"
 #include "core/os/process.h"
 #include "tools/bench/harness.h"
+
+extern "C" const char kDigitsFile[];
 
 namespace troupe::bench {
 namespace {
@@ -74,24 +78,46 @@ double microseconds(const char* text) {
   return number * (unit[0] == 'u' ? 1 : unit[0] == 'm' ? 1e3 : 1e6);
 }
 
+std::string output_of(std::vector<std::string> command) {
+  ChildProgram program({.command = std::move(command)});
+  std::string all;
+  while (program.runs(1s, [&](std::string_view text) { all += text; })) {
+  }
+  return all;
+}
+
 std::string picture() {
   std::string numbers = "0.5";
   for (int i = 1; i < 64; ++i) numbers += ",0.5";
   return R"({"name":"input","datatype":"FP32","shape":[1,64],"data":[)" + numbers + "]}";
 }
 
+// Real ones, and each request another: a batch of equal rows would be cheaper than any that clients send.
+std::vector<std::string> pictures() {
+  std::vector<std::string> out;
+  std::istringstream lines(output_of({"gzip", "-dc", kDigitsFile}));
+  for (std::string line; std::getline(lines, line);)
+    out.push_back(R"({"name":"input","datatype":"FP32","shape":[1,64],"data":[)" +
+                  line.substr(0, line.rfind(',')) + "]}");
+  if (out.size() < 2) throw std::runtime_error(std::string("cannot read the pictures of ") + kDigitsFile);
+  return out;
+}
+
 // `pause`: milliseconds between an answer and the next request.
 Answers ask(const ServeFolder& place, const std::string& address, int connections, int pause = 0,
-            const std::string& input = picture()) {
-  std::ofstream(place.path("ask.lua"))
-      << "wrk.method='POST'\nwrk.body='{\"inputs\":[" << input << "]}'\n"
-      << (pause > 0 ? "function delay() return " + std::to_string(pause) + " end\n" : "");
-  ChildProgram wrk(
-      {.command = {"wrk", "-t1", "-c" + std::to_string(connections), "-d" + std::string(kSeconds),
-                   "--latency", "-s", place.path("ask.lua"), address}});
-  std::string all;
-  while (wrk.runs(1s, [&](std::string_view text) { all += text; })) {
-  }
+            const std::vector<std::string>& inputs = {picture()}) {
+  std::ofstream script(place.path("ask.lua"));
+  script << "wrk.method='POST'\nlocal all, at = {\n";
+  for (const std::string& input : inputs) script << "'{\"inputs\":[" << input << "]}',\n";
+  script << "}, 0\nwrk.body=all[1]\n";
+  if (inputs.size() > 1)
+    script
+        << "function init() for i, body in ipairs(all) do all[i] = wrk.format(nil, nil, nil, body) end end\n"
+           "function request() at = at % #all + 1 return all[at] end\n";
+  if (pause > 0) script << "function delay() return " << pause << " end\n";
+  script.close();
+  std::string all = output_of({"wrk", "-t1", "-c" + std::to_string(connections), "-d" + std::string(kSeconds),
+                               "--latency", "-s", place.path("ask.lua"), address});
   auto after = [&](const char* key) {
     auto at = all.find(key);
     return at == all.npos ? "0" : all.c_str() + at + std::char_traits<char>::length(key);
@@ -144,7 +170,8 @@ Answers served(std::vector<std::size_t> sizes, serve::Deployment deployment, int
   auto version = serve::Registry(blobs).push("bench", place.path("network"), {});
   deployment.name = "bench";
   deployment.versions = {{version.record, 1, 100}};
-  return ask(place, Served(deployment).address("bench"), connections, pause);
+  return ask(place, Served(deployment).address("bench"), connections, pause,
+             deployment.batch_rows > 0 ? pictures() : std::vector{picture()});
 }
 
 // Kills a model's process that this one has started. False: there is none now.
@@ -178,7 +205,7 @@ Answers served_by_mortals() {
   Answers out;
   try {
     out = ask(place, gateway.address("bench"), 8, 0,
-              R"({"name":"x","datatype":"FP32","shape":[1,4],"data":[1,2,3,4]})");
+              {R"({"name":"x","datatype":"FP32","shape":[1,4],"data":[1,2,3,4]})"});
   } catch (...) {
     killer.join();
     throw;
@@ -191,8 +218,9 @@ Answers served_by_mortals() {
 Answers nginx(int connections) {
   ServeFolder place;
   constexpr int kPort = 18127;
-  std::ofstream(place.path("conf")) << "worker_processes auto; daemon off; error_log /dev/null; pid "
-                                    << place.path("pid")
+  std::ofstream(place.path("conf")) << "worker_processes "
+                                    << serve::http_threads("127.0.0.1", std::thread::hardware_concurrency())
+                                    << "; daemon off; error_log /dev/null; pid " << place.path("pid")
                                     << ";\nevents {}\nhttp { access_log off; keepalive_requests 1000000000;\n"
                                        "server { listen 127.0.0.1:"
                                     << kPort << "; location / { return 200 \"ok\"; } } }\n";

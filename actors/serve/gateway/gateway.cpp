@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <set>
 
+#include "actors/serve/gateway/listening.h"
 #include "actors/serve/gateway/routes.h"
 #include "actors/serve/registry/registry.h"
 #include "troupe/errors.h"
@@ -17,7 +18,6 @@ const LibraryClasses<Gateway> known;
 constexpr int kLoaders = 4;  // a model that takes minutes holds up no other
 constexpr auto kListening = std::chrono::milliseconds(200);
 constexpr auto kBurials = std::chrono::milliseconds(100);
-constexpr unsigned kMostThreads = 8;   // that read requests
 constexpr std::size_t kMostKept = 10;  // changes whose files stay, for a way back
 constexpr auto kLastWords = std::chrono::seconds(5);
 
@@ -37,7 +37,7 @@ void Gateway::listen() {
   http.certificate = options_.certificate;
   http.certificate_key = options_.certificate_key;
   http.access_log = options_.access_log;
-  http.threads = static_cast<int>(std::clamp(std::thread::hardware_concurrency(), 1U, kMostThreads));
+  http.threads = http_threads(options_.host, std::thread::hardware_concurrency());
   std::unique_lock lock(mutex_);
   while (!ends_) {
     lock.unlock();

@@ -130,8 +130,9 @@ void infer(const Target& target, const HttpRequest& request, HttpReply& reply) {
   std::chrono::microseconds timeout(std::min<std::uint64_t>(asked.timeout, INT32_MAX));
   auto call = std::make_shared<Call>(
       Call{std::move(asked), std::move(reply), target.model, target.chosen->host, span_of(request)});
+  // The second function keeps the call for the first.
   host->predict(
-      std::move(inputs), priority, timeout, [call] { return call->reply.is_unwanted(); },
+      std::move(inputs), priority, timeout, [&kept = call->reply] { return kept.is_unwanted(); },
       [call, number = target.chosen->number](const Outcome& outcome) {
         send_answer(call->reply, call->asked, outcome, call->model, number);
       });

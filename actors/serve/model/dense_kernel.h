@@ -23,6 +23,7 @@ class PackedLayer {
   };
   std::size_t inputs_, outputs_;
   Activation activation_;
+  bool is_finite_;                  // all weights are: zero times any of them is zero
   std::vector<CacheLine> weights_;  // for each 16 outputs those of the first input, of the second, …
   std::vector<float> biases_;       // padded to 16
 };

@@ -41,8 +41,12 @@ std::string datatype_of(const Value& value) {
 
 std::string to_string(const Shape& shape) {
   std::string out = "[";
-  for (std::int64_t size : shape) out += (out.size() > 1 ? "," : "") + std::to_string(size);
-  return out + "]";
+  for (std::int64_t size : shape) {
+    if (out.size() > 1) out += ',';
+    out += std::to_string(size);
+  }
+  out += ']';
+  return out;
 }
 
 bool fits(const Shape& given, const Shape& expected) {

@@ -29,6 +29,7 @@ Shape read_shape(const element& from, const std::string& name) {
   if (from.get(sizes) != simdjson::SUCCESS)
     throw BadRequest("the shape of input " + name + " must be a list");
   Shape out;
+  out.reserve(std::min<std::size_t>(sizes.size(), kMostDimensions));
   for (element one : sizes) {
     std::int64_t size = 0;
     if (one.get(size) != simdjson::SUCCESS || size < 0 || out.size() == kMostDimensions)
@@ -45,21 +46,23 @@ class Filler {
   Filler(T* begin, std::int64_t count, const std::string& name)
       : at_(begin), end_(begin + count), name_(name) {}
 
-  void add(const element& from) {
-    if (from.type() == element_type::ARRAY) {
-      for (element one : simdjson::dom::array(from)) add(one);
-      return;
-    }
-    if (at_ == end_) throw BadRequest("input " + name_ + " has more data than its shape says");
-    *at_++ = number(from);
+  // simdjson's small steps are not inlined by themselves, and there are several for each number.
+  [[gnu::flatten]] void add(const element& from) {
+    if (!from.is_array()) return put(from);
+    for (element one : simdjson::dom::array(from)) one.is_array() ? add(one) : put(one);
   }
   void finish() const {
-    if (at_ != end_) throw BadRequest("input " + name_ + " has less data than its shape says");
+    if (at_ != end_) refuse("less data than its shape says");
   }
 
  private:
-  [[noreturn]] void refuse() const {
-    throw BadRequest("input " + name_ + " has data that is not of its datatype");
+  [[noreturn, gnu::noinline]] void refuse(const char* what = "data that is not of its datatype") const {
+    throw BadRequest("input " + name_ + " has " + what);
+  }
+
+  void put(const element& from) {
+    if (at_ == end_) refuse("more data than its shape says");
+    *at_++ = number(from);
   }
 
   T number(const element& from) const {
@@ -296,7 +299,7 @@ void match(InferRequest& request, const Signature& signature, const std::string&
     if (found == request.inputs.end())
       throw BadRequest("input " + in_quotes(port.name) + " is missing" + of_model() + "; there is " +
                        in_quotes(request.inputs[i].name));
-    std::swap(request.inputs[i], *found);
+    if (&*found != &request.inputs[i]) std::swap(request.inputs[i], *found);
     Value& value = request.inputs[i];
     if (port.datatype == "FP64" &&
         datatype_of(value) == "FP32") {  // nothing is lost, and clients send it by habit

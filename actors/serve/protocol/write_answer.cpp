@@ -23,7 +23,7 @@ void append_number(std::string& out, T number) {
       }
     }
     char text[32];
-    out.append(text, std::to_chars(text, text + sizeof text, number).ptr);
+    out += std::string_view(text, std::to_chars(text, text + sizeof text, number).ptr);
   }
 }
 
@@ -118,9 +118,12 @@ std::string error_json(std::string_view why) {
 
 InferAnswer write_answer(const InferRequest& request, const Values& outputs, std::string_view model,
                          std::uint32_t version) {
-  std::string out = "{\"model_name\":", binary;
-  append_json(out, model);
-  out += ",\"model_version\":\"" + std::to_string(version) + "\"";
+  constexpr std::size_t kUsual = 512;
+  std::string out, binary;
+  out.reserve(kUsual);
+  append_json(out += "{\"model_name\":", model);
+  append_number(out += ",\"model_version\":\"", version);
+  out += '"';
   if (!request.id.empty()) append_json(out += ",\"id\":", request.id);
   out += ",\"outputs\":[";
   bool is_first = true;
@@ -128,7 +131,10 @@ InferAnswer write_answer(const InferRequest& request, const Values& outputs, std
   auto add = [&](const Value& value, bool is_binary) {
     append_json(out += is_first ? "{\"name\":" : ",{\"name\":", value.name);
     is_first = false;
-    out += ",\"datatype\":\"" + datatype_of(value) + "\",\"shape\":" + to_string(value.shape);
+    out.append(",\"datatype\":\"")
+        .append(datatype_of(value))
+        .append("\",\"shape\":")
+        .append(to_string(value.shape));
     if (is_binary) {
       has_binary = true;
       out += ",\"parameters\":{\"binary_data_size\":" + std::to_string(binary_size(value)) + "}}";

@@ -14,6 +14,7 @@
 #include <thread>
 
 #include "actors/serve/controller/controller.h"
+#include "actors/serve/gateway/listening.h"
 #include "actors/serve/plan/plan.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/worker/heritage.h"
@@ -52,10 +53,6 @@ std::string read_file(const std::string& path) {
   return std::move(text).str();
 }
 
-bool is_loopback(const std::string& host) {
-  return host == "localhost" || host == "::1" || host.rfind("127.", 0) == 0;
-}
-
 // Chosen here, so that a gateway that is made again has it still.
 std::uint16_t free_port(const std::string& host) {
   auto probe = HttpServer::start({.host = host}, [](const HttpRequest&, const HttpReply&) {});
@@ -82,7 +79,7 @@ serve::GatewayOptions gateway_of(const Options& options) {
     while (!out.key.empty() && std::isspace(static_cast<unsigned char>(out.key.back())) != 0)
       out.key.pop_back();
     if (out.key.empty()) throw Failed(options.key_file + " is empty: it must hold the key that clients send");
-  } else if (!is_loopback(options.host)) {
+  } else if (!serve::is_loopback(options.host)) {
     throw UsageError("others can reach " + options.host +
                      ": give --key-file with the key that clients must send");
   }
