@@ -159,4 +159,11 @@ Error ClientProof::interrupted() const {
                                            : "the server left before it proved to hold the cluster token");
 }
 
+void prepare_proofs() {
+  Mac mac{};
+  const unsigned char any[kProofMacBytes] = {};
+  HMAC(EVP_sha256(), any, sizeof any, any, sizeof any, mac.data(),
+       nullptr);  // a failure is told by a real one
+}
+
 }  // namespace troupe

@@ -57,6 +57,9 @@ class ServerProof {
   bool ended_ = false;
 };
 
+// OpenSSL takes a millisecond to prepare its first proof: who forks many processes does that once for all.
+void prepare_proofs();
+
 class ClientProof {
  public:
   static Result<ClientProof> create(const Token& token);

@@ -18,6 +18,7 @@
 #include <memory>
 #include <vector>
 
+#include "core/auth/proof.h"
 #include "core/base/fault_point.h"
 #include "core/os/fd.h"
 #include "core/os/process.h"
@@ -45,6 +46,7 @@ class Zygote {
     // If the system itself runs out of memory: workers before agents, heads and stores.
     std::ofstream("/proc/self/oom_score_adj") << 500;
     if (program_.empty()) {
+      prepare_proofs();
       if (int threads = threads_of_this_process(); threads > 1) {
         Notice notice;
         notice.what = Notice::threads;
