@@ -255,8 +255,9 @@ const ClassTable& function_table() {
     }
     methods.push_back({&decode_vigil, false});
     methods.push_back({&decode_ping, false});
-    return ClassTable{"functions", &make_runner, [](void* runner) { delete static_cast<Runner*>(runner); },
-                      methods, std::numeric_limits<int>::max()};
+    return ClassTable{
+        "functions",    &make_runner,   [](void* runner) { delete static_cast<Runner*>(runner); },
+        methods.data(), methods.size(), std::numeric_limits<int>::max()};
   }();
   return table;
 }

@@ -105,6 +105,12 @@ struct EmptySource final : CallSource {
 Invocation* decode_ping(Reader&) { return new Ping; }
 Invocation* decode_vigil(Reader&) { return new Vigil; }
 
+WantedConstructor::WantedConstructor(Reader& args) {
+  decode(args, number);
+  if ((number & kByStructure) != 0) decode(args, structure);
+}
+WantedConstructor::~WantedConstructor() = default;
+
 void no_such_constructor(const char* class_name, const std::string& structure) {
   throw DecodeError(std::string(class_name) + " has no constructor that takes " +
                     (structure.empty() ? "what it was made with" : "(" + structure + ")"));

@@ -180,4 +180,9 @@ void ObjectOrigin::answer(const Result<void>& result) {
   }
 }
 
+std::chrono::nanoseconds shorter(std::chrono::nanoseconds own, std::chrono::milliseconds limit) {
+  if (limit.count() <= 0) return own;
+  return own.count() <= 0 || limit < own ? limit : own;
+}
+
 }  // namespace troupe::detail

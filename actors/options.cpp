@@ -25,10 +25,22 @@ ActorOptions& ActorOptions::operator=(const ActorOptions&) = default;
 ActorOptions& ActorOptions::operator=(ActorOptions&&) noexcept = default;
 ActorOptions::~ActorOptions() = default;
 
+ActorOptions& ActorOptions::max_restarts(int value) { return max_restarts_ = value, *this; }
+
+ActorOptions& ActorOptions::on_failure(FailureHandler handler) {
+  return on_failure_ = std::move(handler), *this;
+}
+
+int ActorOptions::max_restarts() const { return max_restarts_.value_or(durability_ ? -1 : 0); }
+
 DurableActorOptions ActorOptions::durable(Durable value) const {
   DurableActorOptions out(*this);
   out.durability_ = value.plan();
   return out;
+}
+
+DurableActorOptions& DurableActorOptions::on_failure(FailureHandler handler) {
+  return ActorOptions::on_failure(std::move(handler)), *this;
 }
 
 }  // namespace troupe

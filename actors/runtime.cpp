@@ -55,7 +55,8 @@ T wait_for_answer(Ask ask) {
 
 }  // namespace
 
-Runtime::Runtime(int argc, char** argv, std::span<const ClassTable* const> classes, RuntimeOptions options) {
+Runtime::Runtime(int argc, char** argv, const std::span<const ClassTable* const>& classes,
+                 RuntimeOptions options) {
   const ClassTable* functions[] = {&detail::function_table()};
   for (std::span<const ClassTable* const> some :
        {classes, std::span<const ClassTable* const>(library_classes()),
@@ -215,6 +216,10 @@ struct Life {
 
 }  // namespace
 
+ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer& args) {
+  return spawn(table, options, args, std::nullopt);
+}
+
 std::shared_ptr<ActorRef> spawn_ref(const ClassTable& table, const ActorOptions& options,
                                     const Writer& args) {
   // A function's process goes on to others: what it spawned must not stay in their way.
@@ -244,5 +249,7 @@ RuntimeOptions::RuntimeOptions(RuntimeOptions&&) noexcept = default;
 RuntimeOptions& RuntimeOptions::operator=(const RuntimeOptions&) = default;
 RuntimeOptions& RuntimeOptions::operator=(RuntimeOptions&&) noexcept = default;
 RuntimeOptions::~RuntimeOptions() = default;
+
+RuntimeOptions& RuntimeOptions::head(std::string address) { return head_ = std::move(address), *this; }
 
 }  // namespace troupe

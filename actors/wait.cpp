@@ -1,13 +1,34 @@
 #include "troupe/wait.h"
 
 #include <algorithm>
+#include <deque>
+#include <mutex>
+#include <unordered_map>
+
+#include "runtime/call/watch.h"
 
 namespace troupe::detail {
 
-// Whose cancelling cancels what is waited for.
-class Endings::Wait final : public FutureState<void> {
+class Endings::Watch final : public Watcher {
  public:
-  Wait(Lane& lane, Endings& of) : FutureState<void>(lane), of_(of) {}
+  ~Watch();
+  void add(CallState& state, std::size_t tag);
+  std::optional<std::size_t> next(std::int64_t limit);
+
+ private:
+  class Wait;
+  void ended(std::size_t tag) override;
+
+  std::mutex mutex_;
+  std::deque<std::size_t> done_;
+  std::unordered_map<std::size_t, CallState*> watched_;  // by tag
+  Ref<FutureState<void>> waiter_;
+};
+
+// Whose cancelling cancels what is waited for.
+class Endings::Watch::Wait final : public FutureState<void> {
+ public:
+  Wait(Lane& lane, Watch& of) : FutureState<void>(lane), of_(of) {}
   void add_sources(std::vector<CallState*>& out) override {
     std::lock_guard lock(of_.mutex_);
     for (auto& [tag, state] : of_.watched_) {
@@ -16,12 +37,10 @@ class Endings::Wait final : public FutureState<void> {
   }
 
  private:
-  Endings& of_;  // it waits, so it is there
+  Watch& of_;  // it waits, so it is there
 };
 
-Endings::Endings() = default;
-
-Endings::~Endings() {
+Endings::Watch::~Watch() {
   std::unordered_map<std::size_t, CallState*> left;
   {
     std::lock_guard lock(mutex_);
@@ -30,7 +49,7 @@ Endings::~Endings() {
   for (auto& [tag, state] : left) unwatch(*state, *this);
 }
 
-void Endings::add(CallState& state, std::size_t tag) {
+void Endings::Watch::add(CallState& state, std::size_t tag) {
   {
     std::lock_guard lock(mutex_);
     watched_[tag] = &state;
@@ -38,7 +57,7 @@ void Endings::add(CallState& state, std::size_t tag) {
   if (!watch(state, *this, tag)) ended(tag);
 }
 
-void Endings::ended(std::size_t tag) {
+void Endings::Watch::ended(std::size_t tag) {
   Ref<FutureState<void>> waiter;
   {
     std::lock_guard lock(mutex_);
@@ -54,7 +73,7 @@ void Endings::ended(std::size_t tag) {
   });
 }
 
-std::optional<std::size_t> Endings::next(std::int64_t limit) {
+std::optional<std::size_t> Endings::Watch::next(std::int64_t limit) {
   for (;;) {
     Ref<FutureState<void>> waiter;
     {
@@ -76,6 +95,11 @@ std::optional<std::size_t> Endings::next(std::int64_t limit) {
     take_error(*waiter);
   }
 }
+
+Endings::Endings() : watch_(std::make_unique<Watch>()) {}
+Endings::~Endings() = default;
+void Endings::add(CallState& state, std::size_t tag) { watch_->add(state, tag); }
+std::optional<std::size_t> Endings::next(std::int64_t limit) { return watch_->next(limit); }
 
 std::optional<std::size_t> wait_for_one(const std::vector<CallState*>& states, std::int64_t limit) {
   // Not always from the first on: behind quick ones in front the others would never be seen.

@@ -59,8 +59,7 @@ class ActorCallback<R(A...)> {
     detail::encode_tuple(args, std::tie(arguments...));
     CallRequest request;
     request.key = method_;
-    auto attachments = args.take_attachments();
-    detail::submit_encoded(actor_, request, args.bytes(), attachments.get(), state);
+    detail::submit_encoded(actor_, request, args.bytes(), args.attachments(), state);
   }
 
   std::shared_ptr<detail::ActorRef> actor_;

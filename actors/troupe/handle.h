@@ -64,7 +64,6 @@ class Repeated : public std::enable_shared_from_this<Repeated<R>> {
       : actor_(std::move(actor)),
         request_(request),
         left_(retries),
-        attachments_(args.take_attachments()),
         args_(std::move(args)),
         result_(Ref<LaterState<R>>::adopt(new LaterState<R>(calling_lane(), nullptr))) {}
 
@@ -72,7 +71,7 @@ class Repeated : public std::enable_shared_from_this<Repeated<R>> {
   void call() {
     auto tried = Ref<FutureState<R>>::adopt(new CallFutureState<R>(result_->lane()));
     result_->follow(tried.get());
-    submit_encoded(actor_, request_, args_.bytes(), attachments_.get(), tried.get());
+    submit_encoded(actor_, request_, args_.bytes(), args_.attachments(), tried.get());
     when_done(tried, [self = this->shared_from_this()](FutureState<R>& done) { self->ended(done); });
   }
 
@@ -87,7 +86,6 @@ class Repeated : public std::enable_shared_from_this<Repeated<R>> {
   std::shared_ptr<ActorRef> actor_;
   CallRequest request_;
   int left_;
-  std::unique_ptr<Attachments> attachments_;
   Writer args_;
   Ref<LaterState<R>> result_;
 };
@@ -127,6 +125,9 @@ constexpr bool answers_all(MethodList<M...>) {
   return (in(method_name<M>(), typename DescriptionOf<D>::Listed{}) && ...);
 }
 
+// Of a plain call(): what only options ask for is not compiled for it.
+struct NoOptions : CallOptions {};
+
 template <class T, class D>
 concept BaseOf = !std::is_same_v<T, D> && std::is_base_of_v<T, D>;
 
@@ -155,21 +156,23 @@ class Handle {
   // Future<R> of the method's result; Stream<V> for a method that returns Generator<V>.
   template <auto M, class... A>
   detail::CallResult<M> call(A&&... arguments) const {
-    return call_with<M>(CallOptions(), std::forward<A>(arguments)...);
+    return call_with<M>(detail::NoOptions(), std::forward<A>(arguments)...);
   }
   // The same with arguments in braces: call<&Table::fill>({1, 2, 3}).
   template <auto M>
   requires(detail::arity<M> == 1) detail::CallResult<M> call(detail::Braced<detail::Nth<M, 0>> a)
-  const { return call_with<M>(CallOptions(), std::move(a.value)); }
+  const { return call_with<M>(detail::NoOptions(), std::move(a.value)); }
   template <auto M>
   requires(detail::arity<M> == 2) detail::CallResult<M> call(detail::Braced<detail::Nth<M, 0>> a,
                                                              detail::Braced<detail::Nth<M, 1>> b)
-  const { return call_with<M>(CallOptions(), std::move(a.value), std::move(b.value)); }
+  const { return call_with<M>(detail::NoOptions(), std::move(a.value), std::move(b.value)); }
   template <auto M>
   requires(detail::arity<M> == 3) detail::CallResult<M> call(detail::Braced<detail::Nth<M, 0>> a,
                                                              detail::Braced<detail::Nth<M, 1>> b,
                                                              detail::Braced<detail::Nth<M, 2>> c)
-  const { return call_with<M>(CallOptions(), std::move(a.value), std::move(b.value), std::move(c.value)); }
+  const {
+    return call_with<M>(detail::NoOptions(), std::move(a.value), std::move(b.value), std::move(c.value));
+  }
   // One way: no result, no retries. One that may be lost is a failure of this actor or program (on_failure).
   template <auto M, class... A>
   void tell(A&&... arguments) const {
@@ -282,8 +285,8 @@ class Handle {
     }
   }
 
-  template <auto M, class... A>
-  detail::CallResult<M> call_with(const CallOptions& options, A&&... arguments) const {
+  template <auto M, class Options, class... A>
+  detail::CallResult<M> call_with(const Options& options, A&&... arguments) const {
     check<M, A...>();
     using Traits = detail::MethodTraits<decltype(M)>;
     if constexpr ((detail::is_waited<A> || ...)) {
@@ -299,19 +302,20 @@ class Handle {
     }
   }
 
-  template <auto M, class Arguments>
-  detail::CallResult<M> call_now(const CallOptions& options, Arguments values) const {
+  template <auto M, class Options, class Arguments>
+  detail::CallResult<M> call_now(const Options& options, Arguments values) const {
     using Source = detail::TypedSource<T, M>;
     using Outcome = detail::Outcome<typename detail::MethodTraits<decltype(M)>::Returned>;
     using Value = typename Outcome::Value;
-    if constexpr (!Outcome::streams) {
+    constexpr bool kMayRepeat = !Outcome::streams && !std::is_same_v<Options, detail::NoOptions>;
+    if constexpr (kMayRepeat) {
       if (options.after_exceptions() && options.retries() > 0) {
         Writer args;
         detail::encode_tuple(args, values);
         return detail::call_until_done<Value>(actor_, request_of<M>(), options, std::move(args));
       }
     }
-    if constexpr (detail::Recomputable<Value>::possible && !Outcome::streams) {
+    if constexpr (detail::Recomputable<Value>::possible && kMayRepeat) {
       if (options.recompute() > 0) return call_recomputed<M, Value>(options, std::move(values));
     }
     Source source(std::move(values));

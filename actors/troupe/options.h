@@ -59,12 +59,12 @@ class ActorOptions {
   // Only on the node of this name. Default: any node.
   ActorOptions& node(std::string name) { return node_ = std::move(name), *this; }
   // How often it is made again after its process or node died; -1: without limit. Default: 0; durable: -1.
-  ActorOptions& max_restarts(int value) { return max_restarts_ = value, *this; }
+  ActorOptions& max_restarts(int value);
   // Only restarts in any span of this length count against max_restarts. Default: all of the actor's life.
   ActorOptions& within(std::chrono::milliseconds value) { return restart_window_ = value, *this; }
   // Told when the actor is dead for good and was not told to end: troupe/supervision.h. It runs where the
   // spawner does. Default: the owner's own handler.
-  ActorOptions& on_failure(FailureHandler handler) { return on_failure_ = std::move(handler), *this; }
+  ActorOptions& on_failure(FailureHandler handler);
   ActorOptions& isolation(Isolation value) { return isolation_ = value, *this; }
   ActorOptions& light() { return isolation(Isolation::light); }
   // Its state survives its process; spawning a class without save and load then does not compile. It is made
@@ -75,7 +75,7 @@ class ActorOptions {
   const std::string& node() const { return node_; }
   bool get_or_create() const { return get_or_create_; }
   bool detached() const { return detached_; }
-  int max_restarts() const { return max_restarts_.value_or(durability_ ? -1 : 0); }
+  int max_restarts() const;
   const std::optional<Durability>& durability() const { return durability_; }
   std::chrono::milliseconds within() const { return restart_window_; }
   const FailureHandler& on_failure() const { return on_failure_; }
@@ -113,9 +113,7 @@ class DurableActorOptions : public ActorOptions {
   DurableActorOptions& node(std::string name) { return ActorOptions::node(std::move(name)), *this; }
   DurableActorOptions& max_restarts(int value) { return ActorOptions::max_restarts(value), *this; }
   DurableActorOptions& within(std::chrono::milliseconds value) { return ActorOptions::within(value), *this; }
-  DurableActorOptions& on_failure(FailureHandler handler) {
-    return ActorOptions::on_failure(std::move(handler)), *this;
-  }
+  DurableActorOptions& on_failure(FailureHandler handler);
   DurableActorOptions& isolation(Isolation value) { return ActorOptions::isolation(value), *this; }
   DurableActorOptions& pinned(bool value = true) { return ActorOptions::pinned(value), *this; }
   DurableActorOptions& ends_with_handles(bool value = true) {

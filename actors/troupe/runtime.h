@@ -38,7 +38,7 @@ class RuntimeOptions {
   // TROUPE_POLL_US.
   RuntimeOptions& poll(std::chrono::microseconds value) { return poll_ = value, *this; }
   // The head's address. Default: TROUPE_HEAD, else the current cluster.
-  RuntimeOptions& head(std::string address) { return head_ = std::move(address), *this; }
+  RuntimeOptions& head(std::string address);
 
   // Whether the program may start a cluster of its own, on this machine, where nobody has named one and this
   // user has none. Default: yes, unless TROUPE_LOCAL is 0.
@@ -94,7 +94,7 @@ class Runtime {
   // Throws Unavailable (no cluster), Failure (wrong token, versions differ), AlreadyExists (two classes of
   // one name).
   // A program that only submits functions needs no classes.
-  Runtime(int argc, char** argv, std::span<const ClassTable* const> classes = {},
+  Runtime(int argc, char** argv, const std::span<const ClassTable* const>& classes = {},
           RuntimeOptions options = {});
   ~Runtime();
   Runtime(const Runtime&) = delete;
@@ -102,7 +102,7 @@ class Runtime {
   JobId job() const;
 
  private:
-  std::unique_ptr<Process> process_;
+  detail::Owned<Process> process_;
 };
 
 // Makes an actor and returns its handle at once; calls made meanwhile wait. The arguments are those of one of
@@ -133,8 +133,9 @@ namespace detail {
 void expect_registered(const ClassTable& table);  // throws InvalidArgument
 
 // For the actor that runs now, unless an owner is given.
+ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer& args);
 ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer& args,
-              std::optional<ActorId> owner = std::nullopt);
+              std::optional<ActorId> owner);
 // The same, for a handle.
 std::shared_ptr<ActorRef> spawn_ref(const ClassTable& table, const ActorOptions& options, const Writer& args);
 ActorId running_actor();  // none: the program, or a thread of a method

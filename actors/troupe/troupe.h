@@ -4,7 +4,11 @@
 // Programs count on these coming along.
 #include <unistd.h>
 
+#include <any>
+#include <cassert>
 #include <condition_variable>
+#include <csignal>
+#include <iomanip>
 
 #include "troupe/actor.h"
 #include "troupe/callback.h"

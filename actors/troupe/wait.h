@@ -9,16 +9,12 @@
 
 #include <chrono>
 #include <cstddef>
-#include <deque>
 #include <iterator>
 #include <memory>
-#include <mutex>
 #include <optional>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
-#include "runtime/call/watch.h"
 #include "troupe/future.h"
 
 namespace troupe {
@@ -26,7 +22,7 @@ namespace troupe {
 namespace detail {
 
 // Tells which of several calls have ended, in that order. Owner: whoever waits, who keeps the calls as well.
-class Endings final : public Watcher {
+class Endings {
  public:
   Endings();
   ~Endings();
@@ -38,13 +34,8 @@ class Endings final : public Watcher {
   std::optional<std::size_t> next(std::int64_t limit);
 
  private:
-  class Wait;
-  void ended(std::size_t tag) override;
-
-  std::mutex mutex_;
-  std::deque<std::size_t> done_;
-  std::unordered_map<std::size_t, CallState*> watched_;  // by tag
-  Ref<FutureState<void>> waiter_;
+  class Watch;
+  Owned<Watch> watch_;
 };
 
 // Waits for one of the states, those that are null left out; throws InvalidArgument when all are.

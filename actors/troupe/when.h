@@ -58,10 +58,12 @@ struct AllOf {
   std::size_t left;
 };
 
-template <>
-struct AllOf<void> {
-  AllOf(std::size_t n, Lane& lane) : target(combined<void>(lane, n)), left(n) {}
-  Ref<CombinedState<void>> target;
+// Partial, so that only who uses it compiles it.
+template <class R>
+requires std::is_void_v<R>
+struct AllOf<R> {
+  AllOf(std::size_t n, Lane& lane) : target(combined<R>(lane, n)), left(n) {}
+  Ref<CombinedState<R>> target;
   std::size_t left;
 };
 

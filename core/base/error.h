@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "core/base/ids.h"
+#include "core/base/owned.h"
 
 namespace troupe {
 
@@ -93,7 +94,7 @@ class [[nodiscard]] Result<void> {
   Error& error() { return *error_; }
 
  private:
-  std::unique_ptr<Error> error_;
+  detail::Owned<Error> error_;
 };
 
 // The first MiB of it, and how much more there was: a failure must always fit into a message.

@@ -35,6 +35,8 @@ constexpr ActorId actor_of(ProcessId process, std::uint64_t n) {
   return {process.value << kActorCounterBits | n};
 }
 
+constexpr ProcessId spawner_of(ActorId actor) { return {actor.value >> kActorCounterBits}; }
+
 // Shown and parsed as process.counter, e.g. "3.17"; other ids as plain numbers.
 std::string to_string(ActorId id);
 ActorId parse_actor_id(const std::string& text);  // none when it is not one

@@ -3,6 +3,9 @@
 #include "core/base/throws_error.h"
 #include "core/os/stack.h"
 
+template cereal::detail::PolymorphicCasters&
+    cereal::detail::StaticObject<cereal::detail::PolymorphicCasters>::instance;
+
 namespace troupe {
 
 OutArchive::OutArchive(Writer& to) : OutputArchive(this), to_(to) {}

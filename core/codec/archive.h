@@ -5,16 +5,12 @@
 
 #include <cereal/cereal.hpp>
 #include <cereal/types/array.hpp>
-#include <cereal/types/bitset.hpp>
 #include <cereal/types/chrono.hpp>
-#include <cereal/types/complex.hpp>
 #include <cereal/types/deque.hpp>
-#include <cereal/types/forward_list.hpp>
-#include <cereal/types/list.hpp>
+#include <cereal/types/functional.hpp>
 #include <cereal/types/map.hpp>
 #include <cereal/types/memory.hpp>
 #include <cereal/types/optional.hpp>
-#include <cereal/types/queue.hpp>
 #include <cereal/types/set.hpp>
 #include <cereal/types/stack.hpp>
 #include <cereal/types/string.hpp>
@@ -28,6 +24,7 @@
 
 #include "core/codec/buffer.h"
 #include "core/codec/fields.h"
+#include "core/codec/rare_types.h"
 
 namespace troupe {
 
@@ -143,6 +140,10 @@ void decode(Reader& from, T& value) {
 }  // namespace troupe
 
 namespace cereal {
+
+// Or each file that includes this would have code for making and ending the table of polymorphic types.
+// Not the whole class: its lock depends on the program's CEREAL_THREAD_SAFE.
+extern template detail::PolymorphicCasters& detail::StaticObject<detail::PolymorphicCasters>::instance;
 
 template <class T>
 requires std::is_arithmetic_v<T>

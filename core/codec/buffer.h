@@ -10,6 +10,7 @@
 #include <span>
 #include <stdexcept>
 
+#include "core/base/owned.h"
 #include "core/codec/attachment.h"
 
 namespace troupe {
@@ -28,10 +29,13 @@ class Writer {
 
   void append(const void* data, std::size_t size) {
     if (size > capacity_ - size_ && !grow(size)) return;
-    if (size != 0) std::memcpy(data_.get() + size_, data, size);
+    if (size != 0) std::memcpy(data_ + size_, data, size);
     size_ += size;
   }
-  std::span<const std::byte> bytes() const { return {data_.get(), size_}; }
+  template <class B = const std::byte>  // compiled where it is used
+  std::span<B> bytes() const {
+    return {data_, size_};
+  }
   std::size_t size() const { return size_; }
   void clear() {
     size_ = 0;
@@ -47,7 +51,8 @@ class Writer {
   // them along; who only keeps the bytes must refuse messages with attachments.
   std::size_t attach(Ref<Attachment> what);
   bool has_attachments() const { return attachments_ != nullptr; }
-  std::unique_ptr<Attachments> take_attachments() { return std::move(attachments_); }
+  std::unique_ptr<Attachments> take_attachments();
+  const Attachments* attachments() const { return attachments_.get(); }
 
   // A writer that keeps nothing and only finds out whether a value refers to memory that others may share.
   static Writer survey() {
@@ -67,9 +72,9 @@ class Writer {
   void drop_attachments();
   bool grow(std::size_t size);  // false: nothing is to be written
 
-  std::unique_ptr<std::byte[]> data_;
+  std::byte* data_ = nullptr;  // owned
   std::size_t size_ = 0, capacity_ = 0;
-  std::unique_ptr<Attachments> attachments_;
+  detail::Owned<Attachments> attachments_;
   bool sharing_ = false;
   bool surveys_ = false, met_shared_ = false;
 };

@@ -12,4 +12,16 @@ std::string type_in(const char* function) {
   return std::string(text.substr(from + 4, to - from - 4));
 }
 
+bool Structure::enter(const void* aggregate) {
+  auto known = std::find(open_.begin(), open_.end(), aggregate);
+  if (known != open_.end()) {
+    text_ += "the same " + std::to_string(open_.end() - known) + " up";
+    return false;
+  }
+  open_.push_back(aggregate);
+  return true;
+}
+
+void Structure::leave() { open_.pop_back(); }
+
 }  // namespace troupe

@@ -116,12 +116,7 @@ class Structure {
 
   template <class T>
   void add_fields() {
-    auto known = std::find(open_.begin(), open_.end(), &tag<T>);
-    if (known != open_.end()) {  // a tree, for instance
-      text_ += "the same " + std::to_string(open_.end() - known) + " up";
-      return;
-    }
-    open_.push_back(&tag<T>);
+    if (!enter(&tag<T>)) return;
     text_ += "(";
     T value{};
     bool first = true;
@@ -130,8 +125,10 @@ class Structure {
       add<std::remove_reference_t<decltype(field)>>();
     });
     text_ += ")";
-    open_.pop_back();
+    leave();
   }
+  bool enter(const void* aggregate);  // false: it is open, as in a tree, and the text says so
+  void leave();
 
   std::string text_;
   std::vector<const void*> open_;  // aggregates around this place

@@ -6,6 +6,8 @@
 
 namespace troupe {
 
+Dims::Dims(std::initializer_list<std::int64_t> sizes) : Dims(std::span(sizes.begin(), sizes.size())) {}
+
 Dims::Dims(std::span<const std::int64_t> sizes) {
   if (sizes.size() > kMostDims)
     throw WrongShape("a tensor has at most " + std::to_string(kMostDims) + " dimensions, not " +

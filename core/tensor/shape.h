@@ -16,7 +16,7 @@ class Dims {
   static constexpr int kMostDims = 12;
 
   Dims() = default;
-  Dims(std::initializer_list<std::int64_t> sizes) : Dims(std::span(sizes.begin(), sizes.size())) {}
+  Dims(std::initializer_list<std::int64_t> sizes);
   explicit Dims(std::span<const std::int64_t> sizes);  // throws WrongShape above kMostDims
 
   int size() const { return size_; }

@@ -73,8 +73,6 @@ struct ActorSpec {
 };
 using SpecPtr = std::shared_ptr<const ActorSpec>;
 
-inline ProcessId spawner_of(ActorId actor) { return {actor.value >> kActorCounterBits}; }
-
 // What callers must know of an actor.
 struct ActorState {
   ActorId actor;

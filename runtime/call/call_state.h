@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "core/base/error.h"
+#include "core/base/owned.h"
 #include "core/base/pool.h"
 #include "core/base/ref.h"
 #include "core/codec/buffer.h"
@@ -83,9 +84,9 @@ class CallState : public Pooled {
     std::uint64_t id = 0;    // the number in that table
     std::uint64_t call = 0;  // unique in this process: names the call in chains, orders it; 0: no call
     ActorId target;
-    std::uint32_t timer = 0;        // place in the lane's heap + 1
-    std::uint32_t incarnation = 0;  // to which it was sent within this process; others do not answer it
-    std::unique_ptr<QueuedCall> retained;  // to send it again, while retries are left
+    std::uint32_t timer = 0;             // place in the lane's heap + 1
+    std::uint32_t incarnation = 0;       // to which it was sent within this process; others do not answer it
+    detail::Owned<QueuedCall> retained;  // to send it again, while retries are left
   };
   InFlight in_flight;
 
@@ -103,7 +104,7 @@ class CallState : public Pooled {
   std::atomic<Runnable*> continuation_{nullptr};
   mutable std::atomic<bool> heeded_{false};
   Lane* lane_;
-  std::unique_ptr<Error> error_;
+  detail::Owned<Error> error_;
 };
 
 }  // namespace troupe

@@ -13,7 +13,7 @@ std::map<std::string, const ClassTable*>& classes() {
 }  // namespace
 
 const MethodEntry* find_method(const ClassTable& table, std::uint16_t method) {
-  std::size_t count = table.methods.size();
+  std::size_t count = table.method_count;
   if (method < count) return &table.methods[method];
   if (method < kFirstBuiltIn || method > kPing) return nullptr;
   std::size_t from_end = kPing - method + 1u;

@@ -34,7 +34,8 @@ struct ClassTable {
   const char* name;
   void* (*construct)(Reader& args);  // throws what the constructor throws
   void (*destroy)(void* actor);
-  std::span<const MethodEntry> methods;
+  const MethodEntry* methods;
+  std::size_t method_count;
   int concurrency;  // calls that may be in progress at the same time
   // Of a class with save and load, else null. They throw what the class's own throw.
   void (*save)(const void* actor, Writer& to) = nullptr;

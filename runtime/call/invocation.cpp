@@ -112,10 +112,10 @@ void Invocation::reply() {
     if (!error_) part();
     returning_ = true;
     cell = nullptr;
-    if (Lane::current() == &state->lane())
+    if (Lane::current() == states_lane)
       complete();
     else
-      state->lane().post(this);
+      states_lane->post(this);
   } else {
     if (error_ && one_way) lost();
     delete this;

@@ -9,6 +9,7 @@
 #include <memory>
 #include <vector>
 
+#include "core/base/owned.h"
 #include "core/base/pool.h"
 #include "core/base/ref.h"
 #include "core/codec/buffer.h"
@@ -63,6 +64,8 @@ class Invocation : public LaneTask, public Pooled {
   std::uint64_t id = 0;
   std::uint64_t call_number = 0;  // of a caller in this process
   Ref<CallState> state;
+  Lane* states_lane =
+      nullptr;  // kept here: a look at the state would take its memory from the caller's processor
   bool one_way = false;
   bool refused = false;  // the mailbox was full
   bool cancelled = false;
@@ -79,8 +82,8 @@ class Invocation : public LaneTask, public Pooled {
   ActorId target;
   std::int64_t deadline = 0;  // steady nanoseconds
   std::uint64_t trace = 0;
-  HopList chain;                   // callers that may be waiting, outermost first
-  std::unique_ptr<OnceCall> once;  // to a durable actor
+  HopList chain;                 // callers that may be waiting, outermost first
+  detail::Owned<OnceCall> once;  // to a durable actor
 
   void run_task() override;  // arrival at the actor's lane, or the result's arrival at the caller's
   void drop_task() override;
@@ -98,7 +101,7 @@ class Invocation : public LaneTask, public Pooled {
   void lost();
   bool returning_ = false;
   bool gone_ = false;
-  std::unique_ptr<Error> error_;
+  detail::Owned<Error> error_;
 };
 
 }  // namespace troupe

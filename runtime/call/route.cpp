@@ -325,6 +325,7 @@ void RouteTable::send_local(Route& route, Invocation* call, const CallRequest& r
   call->once = std::move(once);
   call->state = Ref<CallState>::share(state);
   if (state != nullptr) {
+    call->states_lane = &state->lane();
     state->in_flight.lane = route.local_lane;
     state->in_flight.incarnation = route.incarnation;
   }

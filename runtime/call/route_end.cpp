@@ -10,7 +10,7 @@
 namespace troupe {
 
 void RouteTable::requeue(Route& route, CallState& state) {
-  auto call = std::move(state.in_flight.retained);
+  std::unique_ptr<QueuedCall> call(state.in_flight.retained.release());
   --call->request.retries;
   call->state = Ref<CallState>::share(&state);
   call->sent = nullptr;

@@ -38,7 +38,7 @@ bool DurableActor::begin(Invocation* call) {
     return false;
   }
   // What is built in changes nothing and may be asked twice, and so may methods that only read.
-  bool writes = call->method < cell_->table().methods.size() && cell_->table().methods[call->method].writes;
+  bool writes = call->method < cell_->table().method_count && cell_->table().methods[call->method].writes;
   OnceCall* once = call->once.get();
   // A stalled journal refuses those that read as well: they would tell of what may be lost.
   if (core_.is_stalled()) {
@@ -87,7 +87,7 @@ void DurableActor::journal_names() {
 
 Result<std::uint16_t> DurableActor::method_of(const CallRecord& record) const {
   if (written_by_) return (*written_by_)(record.method);
-  if (record.method < cell_->table().methods.size()) return record.method;
+  if (record.method < cell_->table().method_count) return record.method;
   return Error(ErrorKind::internal, "it makes no sense");
 }
 

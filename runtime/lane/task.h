@@ -56,18 +56,7 @@ class TaskQueue {
   }
 
   // Puts the new ones, which are the newest first, behind those that were taken before.
-  void take() {
-    LaneTask* list = head_.exchange(nullptr, std::memory_order_acquire);
-    LaneTask *ordered = nullptr, *newest = list;
-    while (list != nullptr) {
-      LaneTask* next = list->next_;
-      list->next_ = ordered;
-      ordered = list;
-      list = next;
-    }
-    (first_ != nullptr ? last_->next_ : first_) = ordered;
-    last_ = newest;
-  }
+  void take();
 
   std::atomic<LaneTask*> head_{nullptr};
   LaneTask *first_ = nullptr, *last_ = nullptr;  // the consumer's: taken and not run yet

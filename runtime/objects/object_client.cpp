@@ -99,6 +99,10 @@ std::size_t ObjectClient::held() const {
 
 // ---- handles ----
 
+ObjectHandle::ObjectHandle(std::shared_ptr<ObjectSession> session, const ObjectId& id, std::uint32_t slot,
+                           std::uint64_t size)
+    : id_(id), size_(size), session_(std::move(session)), slot_(slot) {}
+
 bool ObjectHandle::try_retain() {
   std::uint32_t count = count_.load(std::memory_order_relaxed);
   while (count > 0 && !count_.compare_exchange_weak(count, count + 1, std::memory_order_acq_rel)) {

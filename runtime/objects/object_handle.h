@@ -36,8 +36,7 @@ class ObjectHandle final : public Attachment {
   friend class ObjectClient;
   friend class ObjectSpace;
   ObjectHandle(std::shared_ptr<ObjectSession> session, const ObjectId& id, std::uint32_t slot,
-               std::uint64_t size)
-      : id_(id), size_(size), session_(std::move(session)), slot_(slot) {}
+               std::uint64_t size);
   bool try_retain();
   // Whose the memory is: the store's, which counts references; a blank of this process; lent by it; borrowed
   // from another (lending.h).

@@ -37,7 +37,7 @@ bool LastMessages::is_detached(ActorId actor) {
 void LastMessages::see_off(Lane& lane) {
   auto limit = std::chrono::steady_clock::now() + kPatience;
   auto ends_with_us = [&](ActorId actor) {
-    return actor.value >> kActorCounterBits == lane.directory().self().value && !is_detached(actor);
+    return spawner_of(actor) == lane.directory().self() && !is_detached(actor);
   };
   std::vector<ActorId> left;
   while (std::chrono::steady_clock::now() < limit) {

@@ -159,8 +159,8 @@ void destroy(void* object) {
 }
 
 constexpr MethodEntry kMethods[] = {{&decode, true}};
-constexpr ClassTable kCounter{"Counter", &construct, &destroy, kMethods, 1};
-constexpr ClassTable kCrowd{"Crowd", &construct, &destroy, kMethods, 4};
+constexpr ClassTable kCounter{"Counter", &construct, &destroy, std::data(kMethods), std::size(kMethods), 1};
+constexpr ClassTable kCrowd{"Crowd", &construct, &destroy, std::data(kMethods), std::size(kMethods), 4};
 
 class Source final : public CallSource {
  public:

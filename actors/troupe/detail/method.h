@@ -23,9 +23,8 @@ struct MethodTraits;
 // Whether a parameter takes an argument as a function's would: without an explicit conversion. Strings are
 // made of all that is read like one.
 template <class P, class A>
-inline constexpr bool takes_one = std::is_convertible_v<A, std::decay_t<P>> ||
-                                  (std::is_same_v<std::decay_t<P>, std::string> &&
-                                   std::is_convertible_v<A, std::string_view>);
+concept takes_one = std::is_convertible_v<A, std::decay_t<P>> ||
+    (std::is_same_v<std::decay_t<P>, std::string>&& std::is_convertible_v<A, std::string_view>);
 template <class Parameters, class... A>
 inline constexpr bool takes = false;
 template <class... P, class... A>
@@ -149,7 +148,8 @@ Tuple decode_tuple(Reader& from) {
 
 template <class Tuple>
 void encode_tuple(Writer& to, const Tuple& values) {
-  std::apply([&](const auto&... value) { (encode(to, value), ...); }, values);
+  [&]<std::size_t... I>(std::index_sequence<I...>) { (encode(to, std::get<I>(values)), ...); }
+  (std::make_index_sequence<std::tuple_size_v<Tuple>>{});
 }
 
 // Arguments and the call; what differs by return type is in the subclasses.
@@ -209,7 +209,9 @@ class TypedInvocation final : public MethodInvocation<T, M> {
     if constexpr (!std::is_void_v<R>) encode(to, *result_);
   }
   void part_with_result() override { own(*result_); }
-  void deliver(CallState& state) override { static_cast<FutureState<R>&>(state).value = std::move(result_); }
+  void deliver(CallState& state) override {
+    static_cast<FutureState<R>&>(state).value.emplace(std::move(*result_));
+  }
 
  private:
   std::optional<Stored<R>> result_;

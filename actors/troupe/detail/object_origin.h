@@ -75,9 +75,6 @@ Future<Value> with_origin(int times, Arguments arguments, Call call) {
   });
 }
 // The limit of such a call, if it has one of its own too.
-inline std::chrono::nanoseconds shorter(std::chrono::nanoseconds own, std::chrono::milliseconds limit) {
-  if (limit.count() <= 0) return own;
-  return own.count() <= 0 || limit < own ? limit : own;
-}
+std::chrono::nanoseconds shorter(std::chrono::nanoseconds own, std::chrono::milliseconds limit);
 
 }  // namespace troupe::detail

@@ -56,8 +56,7 @@ void own_by_copy(T& value) {
   if (!survey.met_shared()) return;
   Writer encoded;
   encode(encoded, value);
-  auto attachments = encoded.take_attachments();
-  Reader reader(encoded.bytes(), attachments.get());
+  Reader reader(encoded.bytes(), encoded.attachments());
   T copy{};
   decode(reader, copy);
   value = std::move(copy);

@@ -75,8 +75,7 @@ class PieceOf final : public Piece {
     if (last_try) return made_of(std::move(arguments_));
     Writer kept;
     encode_tuple(kept, arguments_);
-    auto attachments = kept.take_attachments();
-    Reader reader(kept.bytes(), attachments.get());
+    Reader reader(kept.bytes(), kept.attachments());
     return decode_invocation<Owner, M>(reader);
   }
   Ref<CallState> begin(Lane& lane) override {

@@ -17,6 +17,7 @@ namespace detail {
 // Who wants to go on when a shared result is there. A call's state has one continuation only. Any thread.
 class Readers {
  public:
+  static std::shared_ptr<Readers> make();
   // At once when it is there.
   void add(std::function<void()> reader);
   void tell();
@@ -36,7 +37,7 @@ class SharedFuture {
  public:
   SharedFuture() = default;
   explicit SharedFuture(Ref<detail::FutureState<R>> state)
-      : state_(std::move(state)), readers_(std::make_shared<detail::Readers>()) {
+      : state_(std::move(state)), readers_(detail::Readers::make()) {
     detail::when_done(state_, [readers = readers_](detail::FutureState<R>&) { readers->tell(); });
   }
 

@@ -101,20 +101,26 @@ inline constexpr ClassFace face_of{actor<T>.name, shared_interface<T>()};
 // build: those of shared classes begin with this and their structure.
 inline constexpr std::uint16_t kByStructure = 0x8000;
 
+struct WantedConstructor {
+  explicit WantedConstructor(Reader& args);
+  ~WantedConstructor();
+  std::uint16_t number = 0;
+  std::string structure;
+};
+
 template <class T>
 void* construct_nth(Reader& args) {
-  std::uint16_t wanted = 0;
-  decode(args, wanted);
-  std::string structure;
-  if (wanted & kByStructure) decode(args, structure);
+  const WantedConstructor wanted(args);
   void* made = nullptr;
   std::uint16_t at = 0;
   auto consider = [&]<class... A>(Constructor<A...>) {
     if (made != nullptr) return;
     if constexpr (is_shared<T>) {
-      if (wanted & kByStructure ? structure != structure_of(Constructor<A...>{}) : at++ != wanted) return;
+      if (wanted.number & kByStructure ? wanted.structure != structure_of(Constructor<A...>{})
+                                       : at++ != wanted.number)
+        return;
     } else {
-      if (at++ != wanted) return;
+      if (at++ != wanted.number) return;
     }
     auto values = decode_tuple<std::tuple<std::decay_t<A>...>>(args);
     made = std::apply(
@@ -129,7 +135,7 @@ void* construct_nth(Reader& args) {
   [&]<class... C>(std::tuple<C...>*) {
     (consider(C{}), ...);
   }(static_cast<typename DescriptionOf<T>::ConstructorList*>(nullptr));
-  if (made == nullptr) no_such_constructor(actor<T>.name, structure);
+  if (made == nullptr) no_such_constructor(actor<T>.name, wanted.structure);
   return made;
 }
 
@@ -163,7 +169,7 @@ struct TableOf {
             MethodEntry{&decode_ping, false}};
   }
   static constexpr ClassTable make_table() {
-    ClassTable made{actor<T>.name, nullptr, nullptr, entries, actor<T>.concurrency};
+    ClassTable made{actor<T>.name, nullptr, nullptr, entries.data(), entries.size(), actor<T>.concurrency};
     if constexpr (std::is_abstract_v<T>) {
       made.construct = [](Reader&) -> void* { throw DecodeError("the class is abstract"); };
       made.destroy = [](void*) {};

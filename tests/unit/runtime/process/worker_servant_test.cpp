@@ -69,7 +69,8 @@ const ClassTable kSlow{"Slow",
                          ++destroyed;
                          delete static_cast<int*>(object);
                        },
-                       {},
+                       nullptr,
+                       0,
                        1};
 
 class Nobody final : public wire::WorkersAgent::Server {};

@@ -1,0 +1,123 @@
+// Standard types that few programs pass, without their headers, which all programs would have to compile.
+// They are known by their names. The bytes are those of cereal's own functions, which are preferred where a
+// program includes them. Pure; any thread.
+#pragma once
+
+#include <cereal/cereal.hpp>
+#include <concepts>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <string_view>
+#include <utility>
+
+#include "core/codec/buffer.h"
+
+namespace troupe {
+class InArchive;
+class OutArchive;
+}  // namespace troupe
+
+namespace troupe::rare_types {
+
+// Also inside of the library's inline namespaces.
+template <class T>
+constexpr bool is_std(std::string_view name) {
+  std::string_view own = __PRETTY_FUNCTION__;
+  own = own.substr(own.find("T = ") + 4);
+  own = own.substr(0, own.find_first_of("<;]"));
+  return own.starts_with("std::") && own.ends_with(name);
+}
+
+// A member first: most types fail there, which is quicker.
+template <class T>
+concept Complex = requires(const T& value) {
+  value.imag();
+}
+&&is_std<T>("::complex");
+template <class T>
+concept Bitset = requires(const T& value) {
+  value.none();
+}
+&&is_std<T>("::bitset");
+template <class T>
+concept List = requires(T& value) {
+  value.reverse();
+}
+&&(is_std<T>("::list") || is_std<T>("::forward_list"));
+template <class T>
+concept Queue = requires {
+  typename T::container_type;
+}
+&&(is_std<T>("::queue") || is_std<T>("::priority_queue"));
+template <class T>
+concept Any = Complex<T> || Bitset<T> || List<T> || Queue<T>;
+
+// A program may have written its own.
+template <class T, class Archive>
+concept LeftToUs = !cereal::traits::has_non_member_serialize<T, Archive>::value;
+
+// The standard names a queue's members, for derived classes.
+template <class T>
+struct Opened : T {
+  template <class Archive, class Q>
+  static void pass(Archive& archive, Q& queue) {
+    if constexpr (requires { typename T::value_compare; }) archive(queue.*&Opened::comp);
+    archive(queue.*&Opened::c);
+  }
+};
+
+inline constexpr std::uint8_t kPackedBits =
+    3;  // cereal's mark for it: eight in a byte, the first one highest
+
+}  // namespace troupe::rare_types
+
+namespace cereal {
+
+template <std::same_as<troupe::OutArchive> Archive, troupe::rare_types::Any T>
+requires troupe::rare_types::LeftToUs<T, Archive>
+void CEREAL_SAVE_FUNCTION_NAME(Archive& archive, const T& value) {
+  if constexpr (troupe::rare_types::Complex<T>) {
+    archive(value.real(), value.imag());
+  } else if constexpr (troupe::rare_types::List<T>) {
+    archive(make_size_tag(static_cast<size_type>(std::distance(value.begin(), value.end()))));
+    for (const auto& element : value) archive(element);
+  } else if constexpr (troupe::rare_types::Queue<T>) {
+    troupe::rare_types::Opened<T>::pass(archive, value);
+  } else {
+    archive(troupe::rare_types::kPackedBits);
+    std::uint8_t eight = 0;
+    for (std::size_t i = 0; i < value.size(); ++i) {
+      if (value[i]) eight |= 0x80U >> i % 8;
+      if (i % 8 == 7 || i + 1 == value.size()) archive(std::exchange(eight, 0));
+    }
+  }
+}
+
+template <std::same_as<troupe::InArchive> Archive, troupe::rare_types::Any T>
+requires troupe::rare_types::LeftToUs<T, Archive>
+void CEREAL_LOAD_FUNCTION_NAME(Archive& archive, T& value) {
+  if constexpr (troupe::rare_types::Complex<T>) {
+    typename T::value_type real{}, imag{};
+    archive(real, imag);
+    value = {real, imag};
+  } else if constexpr (troupe::rare_types::List<T>) {
+    size_type size = 0;
+    archive(make_size_tag(size));
+    value.resize(size);
+    for (auto& element : value) archive(element);
+  } else if constexpr (troupe::rare_types::Queue<T>) {
+    troupe::rare_types::Opened<T>::pass(archive, value);
+  } else {
+    std::uint8_t eight = 0;
+    archive(eight);
+    if (eight != troupe::rare_types::kPackedBits)
+      throw troupe::DecodeError("a message has no bitset where one belongs");
+    for (std::size_t i = 0; i < value.size(); ++i) {
+      if (i % 8 == 0) archive(eight);
+      value[i] = (eight & 0x80U >> i % 8) != 0;
+    }
+  }
+}
+
+}  // namespace cereal
