@@ -46,7 +46,10 @@ void* pool_allocate(std::size_t size) {
       --lists.count[s];
       return node;
     }
-    size = (s + 1) * kStep;  // always: another thread's lists may take it
+    // Whole cache lines: another thread's lists may take it, and its neighbours are with other processors.
+    void* block = std::aligned_alloc(kStep, (s + 1) * kStep);
+    if (block == nullptr) throw std::bad_alloc();
+    return block;
   }
 #endif
   void* block = std::malloc(size);

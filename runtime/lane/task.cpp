@@ -2,12 +2,15 @@
 
 namespace troupe {
 
+#ifdef __x86_64__
+[[gnu::target("prfchw")]]  // fetches for writing; older processors pass it by
+#endif
 void TaskQueue::take() {
   LaneTask* list = head_.exchange(nullptr, std::memory_order_acquire);
   LaneTask *ordered = nullptr, *newest = list;
   while (list != nullptr) {
     // Most are calls, of several cache lines that another processor has written.
-    for (int line = 1; line <= 3; ++line)
+    for (int line = 0; line < 4; ++line)
       __builtin_prefetch(reinterpret_cast<const char*>(list) + 64L * line, 1);
     LaneTask* next = list->next_;
     list->next_ = ordered;
