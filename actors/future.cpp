@@ -169,8 +169,6 @@ void grant_credit(CallState& state, std::uint32_t items) {
   });
 }
 
-std::shared_ptr<Readers> Readers::make() { return std::make_shared<Readers>(); }
-
 void Readers::add(std::function<void()> reader) {
   {
     std::lock_guard lock(mutex_);

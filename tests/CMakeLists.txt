@@ -157,6 +157,8 @@ if(TROUPE_INSTALL AND NOT TROUPE_SANITIZE)
   add_test(NAME Package.contents COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/contents ${troupe_BINARY_DIR})
   set_tests_properties(Package.contents PROPERTIES TIMEOUT ${long_limit} LABELS package)
 endif()
+add_library(older_program OBJECT package/older_program.cpp)  # it has to compile
+target_link_libraries(older_program PRIVATE troupe_actors)
 add_test(NAME Diagnostics.NamesOfTroupesOwn
   COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I${troupe_SOURCE_DIR}/actors -I${troupe_SOURCE_DIR}
           -I${troupe_BINARY_DIR} -idirafter ${PFR_INCLUDE} ${CMAKE_CURRENT_SOURCE_DIR}/package/own_names.cpp)

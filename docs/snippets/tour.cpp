@@ -103,7 +103,7 @@ void handles_and_futures() {
   added.get();                  // waits; throws if the call failed
   int count = counted.get(1s);  // waits at most so long, then throws DeadlineExceeded
 
-  // One way: nobody is told of a result or a failure.
+  // One way: no answer comes back.
   statistics.tell<&Statistics::add>(Sample{"weight", {5.0}});
 
   // Calls of one handle run in the order they were made, so this one sees the weight.

@@ -17,7 +17,6 @@ namespace detail {
 // Who wants to go on when a shared result is there. A call's state has one continuation only. Any thread.
 class Readers {
  public:
-  static std::shared_ptr<Readers> make();
   // At once when it is there.
   void add(std::function<void()> reader);
   void tell();
@@ -37,7 +36,7 @@ class SharedFuture {
  public:
   SharedFuture() = default;
   explicit SharedFuture(Ref<detail::FutureState<R>> state)
-      : state_(std::move(state)), readers_(detail::Readers::make()) {
+      : state_(std::move(state)), readers_(std::make_shared<Readers>()) {
     detail::when_done(state_, [readers = readers_](detail::FutureState<R>&) { readers->tell(); });
   }
 
@@ -67,13 +66,15 @@ class SharedFuture {
   }
 
  private:
+  struct Readers : detail::Readers {};  // of this template, so that only who shares compiles a pointer to it
+
   detail::FutureState<R>& held() const {
     if (!state_) detail::throw_empty();
     return *state_;
   }
 
   Ref<detail::FutureState<R>> state_;
-  std::shared_ptr<detail::Readers> readers_;
+  std::shared_ptr<Readers> readers_;
 };
 
 template <class R>
