@@ -15,7 +15,6 @@
 #include <cerrno>
 
 #include "core/base/log.h"
-#include "core/os/apart.h"
 #include "runtime/agent/memory_use.h"
 
 namespace troupe {
@@ -104,14 +103,11 @@ bool Populate::start(int arena, int talk, std::uint64_t bytes) {
   return true;
 }
 
-// Whatever its priority, the child takes a CPU that the kernel would else give to one who is woken: a caller
-// and its actor then share another, and a call takes eight times as long.
 bool Populate::give_way() {
-  constexpr auto kLook = std::chrono::milliseconds(10), kSettle = std::chrono::milliseconds(1);
+  constexpr std::chrono::microseconds kLook(10'000), kSettle(100);  // the child may not be asleep yet
   constexpr int kMostLooks = 20;
-  static const int wanted = std::thread::hardware_concurrency() > 1 ? 1 : 0;
   std::unique_lock lock(mutex_);
-  for (int look = 0; look < kMostLooks && !stopping_ && spare_cpus() < wanted; ++look)
+  for (int look = 0; look < kMostLooks && !stopping_ && !leisure_.now(); ++look)
     told_.wait_for(lock, look == 0 ? kSettle : kLook);
   return !stopping_;
 }

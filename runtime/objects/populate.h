@@ -18,6 +18,7 @@
 #include <thread>
 
 #include "core/os/fd.h"
+#include "runtime/objects/leisure.h"
 
 namespace troupe {
 
@@ -41,7 +42,8 @@ class Populate {
   std::mutex mutex_;
   std::condition_variable told_;
   bool stopping_ = false;
-  UniqueFd child_;  // its pidfd
+  UniqueFd child_;   // its pidfd
+  Leisure leisure_;  // the thread's
   std::thread thread_;
 };
 
