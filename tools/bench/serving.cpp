@@ -283,10 +283,20 @@ double failures_while_it_changes() {
   return failures;
 }
 
-serve::Deployment with_queue() {
-  serve::Deployment out = batches(1);
-  out.queue = 8;
-  return out;
+// A network so slow that wrk can ask for five times its answers with the other processor.
+Answers queued(int connections, int pause) {
+  serve::Deployment deployment = batches(1);
+  deployment.queue = 8;
+  return served({64, 2048, 2048, 2048, 10}, deployment, connections, pause);
+}
+
+// With more and more clients, until they do.
+Answers overloaded() {
+  for (int connections = 64; connections <= 512; connections += connections / 4) {
+    Answers out = queued(connections, 10);
+    if (out.refused >= 4 * out.per_second * std::atof(kSeconds)) return out;
+  }
+  throw std::runtime_error("wrk cannot ask for five times as much as is answered");
 }
 
 }  // namespace
@@ -321,11 +331,10 @@ std::vector<Case> serve_cases() {
       each(
           "serve_overload", "1/s",
           "useful answers where five times as many are asked for; floor: what it can give",
-          [] { return served(kLarge, with_queue(), 40, 1).per_second; },
-          [] { return served(kLarge, with_queue(), 8).per_second; }),
+          [] { return overloaded().per_second; }, [] { return queued(8, 0).per_second; }),
       each(
           "serve_refusals", "µs", "the median answer there: most say that there is no room",
-          [] { return served(kLarge, with_queue(), 40, 1).p50_us; }, nullptr),
+          [] { return overloaded().p50_us; }, nullptr),
       each("serve_rollout", "",
            "failed requests in 20 updates, 5 that fail, 10 changes of scale, 5 moves of a canary",
            failures_while_it_changes, nullptr),
