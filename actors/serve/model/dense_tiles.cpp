@@ -86,7 +86,7 @@ constexpr std::array kPackByRows = {pack<1>, pack<2>, pack<3>};
 
 Tiles::Tiles(const float* rows, std::size_t count, std::size_t inputs, bool keeps_zeros)
     : count_((count + kTileRows - 1) / kTileRows),
-      block_size_(count_ > 1 ? kBlock : inputs),
+      block_size_(count_ > 1 ? kBlock : std::max(inputs, kBlock)),
       words_(new TileWord[(count + count_) * inputs]) {
   choose(rows, count, inputs);
   begins_.reserve((inputs / block_size_ + 1) * count_ + 1);

@@ -112,12 +112,33 @@ void add_texts(const element& from, std::vector<std::string>& out, std::int64_t 
   out.push_back(text_of(from, "BYTES data"));
 }
 
+std::int64_t leaves_of(const element& from) {
+  if (!from.is_array()) return 1;
+  std::int64_t count = 0;
+  for (element one : simdjson::dom::array(from)) count += leaves_of(one);
+  return count;
+}
+
+// Several lists for several rows are those rows: a transposed or ragged matrix would get answers that look
+// right.
+void expect_rows(const element& data, const Shape& shape, const std::string& name) {
+  if (shape.size() < 2 || shape[0] < 2 || !data.is_array()) return;
+  simdjson::dom::array rows(data);
+  if (rows.size() < 2 || !(*rows.begin()).is_array()) return;
+  std::int64_t wanted = count_of(shape) / shape[0];
+  for (element row : rows)
+    if (std::int64_t given = leaves_of(row); given != wanted)
+      throw BadRequest("input " + name + " has a row of " + std::to_string(given) +
+                       " values, but its shape " + to_string(shape) + " says " + std::to_string(wanted));
+}
+
 void read_json_data(const element& data, const std::string& datatype, std::size_t length, Value& into) {
   std::string name = in_quotes(into.name);
   std::int64_t count = count_of(into.shape);
   // Each takes two letters at least: what is too much is refused before there is memory for it.
   if (count < 0 || static_cast<std::size_t>(count) > length)
     throw BadRequest("input " + name + " has less data than its shape says");
+  expect_rows(data, into.shape, name);
   if (datatype == "BYTES") {
     add_texts(data, into.texts, count, name);
     if (static_cast<std::int64_t>(into.texts.size()) != count)

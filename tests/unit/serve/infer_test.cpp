@@ -47,6 +47,18 @@ TEST(Infer, ReadsFlatAndNestedData) {
   }
 }
 
+TEST(Infer, ListsForSeveralRowsMustBeThoseRows) {
+  auto three = [](const std::string& data) {
+    return why(R"({"inputs":[{"name":"b","datatype":"INT32","shape":[3],"data":[7,8,9]},)"
+               R"({"name":"a","datatype":"FP32","shape":[3,2],"data":)" +
+               data + "}]}");
+  };
+  for (const char* data : {"[1,2,3,4,5,6]", "[[1,2,3,4,5,6]]", "[[1,2],[3,4],[5,6]]"})
+    EXPECT_EQ(three(data), "accepted");
+  for (const char* data : {"[[1,3,5],[2,4,6]]", "[[1,2],[3,4,5],[6]]"})
+    EXPECT_THAT(three(data), HasSubstr("a row of 3 values, but its shape [3,2] says 2"));
+}
+
 TEST(Infer, ReadsBinaryTensorsBesideJson) {
   std::string json = R"({"id":"x","parameters":{"binary_data_output":true},"inputs":[)" + kB +
                      R"(,{"name":"a","datatype":"FP32","shape":[1,2],"parameters":{"binary_data_size":8}}]})";
