@@ -53,8 +53,11 @@ class Bucket(unittest.TestCase):
     def test_two_programs_do_not_mix(self) -> None:
         first = self.begun("--steps", "200000", "--checkpoint", "s3://runs/x")
         self.assertTrue(eventually(lambda: self.checkpoints("x") > 0), self.store.refused)
-        self.digits("--steps", "200", "--checkpoint", "s3://runs/x")
-        self.assertIn("another program is training in s3://runs/x", first.communicate(timeout=200)[0])
+        both = [first, self.begun("--steps", "200000", "--checkpoint", "s3://runs/x")]
+        # Whichever commits after the other gives up.
+        self.assertTrue(eventually(lambda: any(one.poll() is not None for one in both), 200))
+        ended = next(one for one in both if one.poll() is not None)
+        self.assertIn("another program is training in s3://runs/x", ended.communicate(timeout=200)[0])
 
     def test_names_outlast_lost_answers_and_foreign_keys(self) -> None:
         def bind() -> str:
