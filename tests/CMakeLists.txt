@@ -172,11 +172,13 @@ add_test(NAME House.Layers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/house/check_layer
 add_test(NAME House.Docs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/house/check_docs.py)
 
 # Serving, as its clients see it, and what the guides tell their readers to do.
-foreach(test Clients Doors Everyday Folders Formats Life Machines Plain Replicas)
+foreach(test Batches Clients Doors Everyday Folders Formats Life Machines Plain Queue Replicas Setbacks)
   string(TOLOWER ${test} file)
   add_test(NAME Serve.${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ${file}_test.py)
   set_tests_properties(Serve.${test} PROPERTIES TIMEOUT ${long_limit} LABELS serve SKIP_RETURN_CODE 77)
 endforeach()
+add_test(NAME Examples.ServeDigits COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ../../examples/serve_digits/update.py)
+set_tests_properties(Examples.ServeDigits PROPERTIES TIMEOUT ${long_limit} LABELS serve)
 add_executable(crashes train/crashes.cpp)
 target_link_libraries(crashes PRIVATE troupe_train)
 target_link_options(crashes PRIVATE -Wl,--wrap=mkostemp,--wrap=write,--wrap=fsync,--wrap=rename,--wrap=unlink,--wrap=mkdir)

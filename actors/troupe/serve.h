@@ -31,6 +31,8 @@ struct Port {
 
 struct Signature {
   std::vector<Port> inputs, outputs;  // none: the model does not say, and looks at what it gets
+  // A last input follows the others, whose first text is the request's "parameters", an object in JSON.
+  bool takes_parameters = false;
   // Whether the first dimension of all is the rows, which do not know of each other.
   bool takes_rows() const;
 };

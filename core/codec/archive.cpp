@@ -14,6 +14,15 @@ OutArchive::~OutArchive() noexcept = default;
 InArchive::InArchive(Reader& from) : InputArchive(this), from_(from) {}
 InArchive::~InArchive() noexcept = default;
 
+void InArchive::check_empty_elements(std::uint64_t size) {
+  constexpr std::uint64_t kMost = std::uint64_t{1} << 24;
+  if (!has_empty_elements_) throw DecodeError("a container claims more elements than bytes");
+  if (size > kMost - empty_elements_)
+    throw DecodeError("a value has more than " + std::to_string(kMost) +
+                      " elements of a type without fields: pass their number instead");
+  empty_elements_ += static_cast<std::uint32_t>(size);
+}
+
 void expect_stack() {
   if (!stack_is_nearly_full()) return;
   throw ThrowsError(

@@ -60,8 +60,19 @@ class InArchive : public cereal::InputArchive<InArchive, cereal::AllowEmptyClass
   std::size_t remaining() const { return from_.remaining(); }
   Reader& reader() { return from_; }
 
+  // A size beyond what is left in the message is a lie: refuse it before memory is taken for it.
+  void check_size(std::uint64_t size) {
+    if (size > remaining()) check_empty_elements(size);
+    has_empty_elements_ = false;
+  }
+  void expect_empty_elements() { has_empty_elements_ = true; }  // in the next container: they take no bytes
+
  private:
+  void check_empty_elements(std::uint64_t size);
+
   Reader& from_;
+  bool has_empty_elements_ = false;
+  std::uint32_t empty_elements_ = 0;  // so far
 };
 
 // An archive that nobody writes serialization for: tells what a type brings along by itself.
@@ -87,6 +98,10 @@ template <class Archive, class T>
 concept PlainAggregate = is_our_archive<Archive> && std::is_aggregate_v<T> && !std::is_array_v<T> &&
                          !std::is_empty_v<T> && !std::is_union_v<T> && !brings_serialization<T>;
 
+template <class T>
+concept HoldsEmptyElements =
+    std::is_class_v<typename T::allocator_type> && std::is_empty_v<typename T::value_type>;
+
 // Throws InvalidArgument when a value is nested so deeply that the thread's stack is about to end.
 void expect_stack();
 
@@ -97,6 +112,7 @@ void prologue(Archive& archive, const T&) {
   constexpr std::uintptr_t kHarmless = 4096;
   auto here = reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0));
   if (reinterpret_cast<std::uintptr_t>(&archive) + kHarmless - here > 2 * kHarmless) expect_stack();
+  if constexpr (std::is_same_v<Archive, InArchive> && HoldsEmptyElements<T>) archive.expect_empty_elements();
 }
 
 // As cereal writes it, without the cost of making an archive.
@@ -170,12 +186,10 @@ void CEREAL_SERIALIZE_FUNCTION_NAME(troupe::OutArchive& archive, SizeTag<T>& tag
   archive(tag.size);
 }
 
-// A size beyond what is left in the message is a lie: refuse it before memory is taken for it.
 template <class T>
 void CEREAL_SERIALIZE_FUNCTION_NAME(troupe::InArchive& archive, SizeTag<T>& tag) {
   archive(tag.size);
-  if (tag.size > archive.remaining())
-    throw troupe::DecodeError("a container claims more elements than bytes");
+  archive.check_size(tag.size);
 }
 
 template <class T>

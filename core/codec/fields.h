@@ -2,10 +2,11 @@
 // fields as they have elements.
 #pragma once
 
-#include <boost/pfr/core.hpp>
 #include <cstddef>
 #include <type_traits>
 #include <utility>
+
+#include "core/codec/pfr.h"
 
 namespace troupe {
 
@@ -107,13 +108,13 @@ constexpr void each(T& value, F&& f) {
 template <class T, class F>
 constexpr void for_each_field(T& value, F&& f) {
   using Plain = std::remove_const_t<T>;
-  constexpr std::size_t kTotal = boost::pfr::tuple_size_v<Plain>;
+  constexpr std::size_t kTotal = fields_internal::initialisers<Plain>();
   static_assert(kTotal <= 512,
                 "a struct with an array of more than 512 elements: use std::array, or give it "
                 "`template <class A> void serialize(A& archive)`");
   constexpr std::size_t kFields = fields_internal::count<Plain, kTotal>();
   if constexpr (kFields == kTotal)
-    boost::pfr::for_each_field(value, std::forward<F>(f));
+    fields_internal::each_by_pfr(value, std::forward<F>(f), std::make_index_sequence<kFields>());
   else
     fields_internal::each<kFields>(value, std::forward<F>(f));
 }

@@ -78,7 +78,8 @@ class Browser(InBrowser):
         self.shows("interrupted")
 
     def deployments_have_their_requests(self) -> None:
-        troupe("sweep", "best", "sweep", "--push", "digits")
+        troupe("sweep", "best", "sweep", "--push", "digits", "--fact", "data=handwritten")
+        self.assertIn("handwritten", troupe("model", "show", "digits"))
         address = support.deploy("digits", "--port", "0") + "/infer"
         self.go("deployments")
         requests = 1500 if PICTURES else 17

@@ -8,6 +8,7 @@ import unittest
 from pathlib import Path
 
 import support
+from load import Load
 
 
 class Machines(unittest.TestCase):
@@ -52,6 +53,21 @@ class Machines(unittest.TestCase):
         support.run("down")
         self.start_cluster()
         self.assertTrue(support.eventually(lambda: support.ask(address)[0] == 200))
+
+    def test_traffic_does_not_need_the_head(self) -> None:
+        self.start_cluster()
+        support.push("echo", {"model.py": "def predict(model, inputs): return inputs"})
+        beside = support.deploy(support.python_plan("echo"), "--port", "0")
+        placed = support.deploy(support.python_plan("echo", "name: placed", "cpus: 1"))
+        with Load(beside, 1) as one, Load(placed, 1) as other:
+            self.running[0].kill()
+            self.running[0].wait()
+            goals = [(load, load.seen.total() + 100) for load in (one, other)]
+            goes_on = support.eventually(lambda: all(load.seen.total() > goal for load, goal in goals))
+            self.start("head")
+            self.assertTrue(support.eventually(lambda: "placed" in support.run("serve", "status", check=False).stdout))
+        self.assertTrue(goes_on)
+        self.assertEqual(one.failures + other.failures, [])
 
 
 if __name__ == "__main__":

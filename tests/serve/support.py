@@ -100,3 +100,8 @@ def python_plan(model: str, *lines: str) -> str:
     file = Path(tempfile.mkdtemp(dir=os.environ.get("TROUPE_BLOBS"))) / "plan.yaml"
     file.write_text("\n".join((f"model: {model}", f"python: {sys.executable}", *lines)))
     return str(file)
+
+
+def scratch() -> Path:
+    """A new folder, which goes with the test."""
+    return Path(tempfile.mkdtemp(dir=os.environ["TROUPE_BLOBS"]))

@@ -239,6 +239,34 @@ serve::Deployment batches(std::int64_t rows) {
   return out;
 }
 
+constexpr const char* kLargeInNumPy = R"(import numpy
+
+INPUTS, OUTPUTS = {"input": ("FP32", [-1, 64])}, {"output": ("FP32", [-1, 10])}
+
+def load(folder):
+    random = numpy.random.default_rng(1)
+    return [random.uniform(-0.1, 0.1, shape).astype("float32") for shape in ((64, 1024), (1024, 1024), (1024, 10))]
+
+def predict(layers, inputs):
+    rows = inputs["input"]
+    for weights in layers:
+        rows = numpy.maximum(rows @ weights, 0)
+    return rows
+)";
+
+Answers served_by_python(serve::Deployment deployment) {
+  ServeFolder place;
+  fs::create_directory(place.path("model"));
+  std::ofstream(place.path("model/model.py")) << kLargeInNumPy;
+  ::setenv("OPENBLAS_NUM_THREADS", "1", 1);  // as the built-in network has
+  Blobs blobs;
+  auto version = serve::Registry(blobs).push("bench", place.path("model"), {});
+  deployment.name = "bench";
+  deployment.python = "/usr/bin/python3";
+  deployment.versions = {{version.record, 1, 100}};
+  return ask(place, Served(deployment).address("bench"), 64, 0, pictures());
+}
+
 double failures_while_it_changes() {
   ServeFolder place;
   Blobs blobs;
@@ -328,6 +356,11 @@ std::vector<Case> serve_cases() {
           "serve_batching_tail", "µs", "99th percentile of the same",
           [] { return served(kLarge, batches(32), 64).p99_us; },
           [] { return served(kLarge, batches(1), 64).p99_us; }),
+      each(
+          "serve_batching_python", "1/s",
+          "such a network in NumPy, in batches of up to 32; floor: each request alone",
+          [] { return served_by_python(batches(32)).per_second; },
+          [] { return served_by_python(batches(1)).per_second; }),
       each(
           "serve_overload", "1/s",
           "useful answers where five times as many are asked for; floor: what it can give",

@@ -52,6 +52,15 @@ std::uint64_t Controller::roll_back(const std::string& name) {
   return state_.generation();
 }
 
+void Controller::scale(const std::string& name, std::uint32_t replicas) {
+  if (!state_.scale(name, replicas))
+    throw_failure(Error(ErrorKind::not_found, "nothing is served as " + name));
+}
+
+void Controller::confirm(const std::string& name, std::uint64_t generation) {
+  state_.confirm(name, generation);
+}
+
 void Controller::give_up(const std::string& name, std::uint64_t generation, const std::string& why) {
   state_.give_up(name, generation, why);
 }
@@ -99,6 +108,13 @@ void Controller::look_after_gateways() {
         one.gateway = {};
     }
   }
+  confirm_live_ones();
+}
+
+void Controller::confirm_live_ones() {
+  for (const DeploymentStatus& one : view().deployments)
+    if (one.is_live && !state_.is_proven(one.deployment.name))
+      (void)self_.call<&Controller::confirm>(one.deployment.name, one.generation);
 }
 
 void Controller::hear(Known& from, GatewayView view) {
@@ -107,7 +123,7 @@ void Controller::hear(Known& from, GatewayView view) {
   for (const DeploymentState& state : from.view.deployments) {
     auto entry = state_.entries().find(state.name);
     bool is_old = entry == state_.entries().end() || from.view.generation < entry->second.generation;
-    if (state.failure.empty() || is_old) continue;
+    if (state.failure.empty() || is_old || state_.is_proven(state.name)) continue;
     (void)self_.call<&Controller::give_up>(state.name, entry->second.generation, state.failure);
   }
 }
@@ -147,11 +163,18 @@ ControllerView Controller::view() const {
   }
   for (const auto& [name, entry] : state_.entries()) {
     DeploymentStatus status{entry.now, entry.generation, !views.empty(), entry.note, {}};
-    for (const GatewayView* view : views) {
+    for (std::size_t i = 0; i < views.size(); ++i) {
+      const GatewayView* view = views[i];
       bool is_live = false;
       if (view != nullptr) {
-        for (const DeploymentState& one : view->deployments)
-          is_live |= one.name == name && one.is_live && view->generation >= entry.generation;
+        for (const DeploymentState& one : view->deployments) {
+          if (one.name != name || view->generation < entry.generation) continue;
+          is_live = one.is_live;
+          if (one.failure.empty() || !state_.is_proven(name)) continue;
+          status.note += (status.note.empty() ? "node " : "; node ") + out.gateways[i].node +
+                         " cannot load it, and keeps trying: " + one.failure;
+          out.failures[name] = status.note;
+        }
         for (const VersionCounts& one : view->counts)
           if (one.deployment == name) add(status.counts, one);
       }

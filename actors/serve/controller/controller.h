@@ -36,7 +36,7 @@ struct DeploymentStatus {
 struct ControllerView {
   std::vector<GatewayStatus> gateways;
   std::vector<DeploymentStatus> deployments;
-  std::map<std::string, std::string> failures;  // of those that were never served
+  std::map<std::string, std::string> failures;  // of those that were never served, or that a node cannot load
 };
 
 class Controller {
@@ -48,8 +48,10 @@ class Controller {
   void open_gateway(const std::string& node, const std::optional<GatewayOptions>& options);
   void close_gateway(const std::string& node);
   std::uint64_t deploy(const Deployment& what);
-  void remove(const std::string& name);              // NotFound
-  std::uint64_t roll_back(const std::string& name);  // NotFound; the generation that has it
+  void remove(const std::string& name);                         // NotFound
+  std::uint64_t roll_back(const std::string& name);             // NotFound; the generation that has it
+  void scale(const std::string& name, std::uint32_t replicas);  // NotFound
+  void confirm(const std::string& name, std::uint64_t generation);
   void give_up(const std::string& name, std::uint64_t generation, const std::string& why);
   ControllerView view() const;
 
@@ -73,6 +75,7 @@ class Controller {
   static bool has_closed(Known& one);
   void look_after_gateways();
   void hear(Known& from, GatewayView view);
+  void confirm_live_ones();
 
   std::uint64_t openings_ = 0;
   std::map<std::string, Opened> gateways_;  // by node
@@ -91,4 +94,5 @@ inline constexpr auto troupe::actor<troupe::serve::Controller> =
         .methods<&troupe::serve::Controller::open_gateway, &troupe::serve::Controller::close_gateway,
                  &troupe::serve::Controller::deploy, &troupe::serve::Controller::remove,
                  &troupe::serve::Controller::roll_back, &troupe::serve::Controller::give_up,
-                 &troupe::serve::Controller::view>();
+                 &troupe::serve::Controller::view, &troupe::serve::Controller::scale,
+                 &troupe::serve::Controller::confirm>();

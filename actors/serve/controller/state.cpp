@@ -1,10 +1,17 @@
 #include "actors/serve/controller/state.h"
 
+#include <algorithm>
+
 namespace troupe::serve {
 namespace {
 
 constexpr std::size_t kMostBefore = 10;
 constexpr std::size_t kMostFailures = 100;
+
+bool is_same_but_for_scale(Deployment one, const Deployment& other) {
+  one.replicas = other.replicas;
+  return one == other;
+}
 
 }  // namespace
 
@@ -22,7 +29,18 @@ std::uint64_t ServeState::deploy(const Deployment& what) {
 
 bool ServeState::remove(const std::string& name) {
   if (entries_.erase(name) == 0) return false;
+  proven_.erase(name);
   ++generation_;
+  return true;
+}
+
+bool ServeState::scale(const std::string& name, std::uint32_t replicas) {
+  auto found = entries_.find(name);
+  if (found == entries_.end()) return false;
+  found->second.now.replicas = replicas;
+  found->second.note.clear();
+  found->second.generation = ++generation_;
+  if (is_proven(name)) proven_[name].replicas = replicas;
   return true;
 }
 
@@ -37,9 +55,28 @@ bool ServeState::roll_back(const std::string& name) {
   return true;
 }
 
+void ServeState::confirm(const std::string& name, std::uint64_t generation) {
+  auto found = entries_.find(name);
+  if (found != entries_.end() && found->second.generation == generation) proven_[name] = found->second.now;
+}
+
+bool ServeState::is_proven(const std::string& name) const {
+  auto proven = proven_.find(name);
+  return proven != proven_.end() && is_same_but_for_scale(entries_.at(name).now, proven->second);
+}
+
 void ServeState::give_up(const std::string& name, std::uint64_t generation, const std::string& why) {
   auto found = entries_.find(name);
-  if (found == entries_.end() || found->second.generation != generation) return;
+  if (found == entries_.end() || found->second.generation != generation || is_proven(name)) return;
+  // A rollback has taken what still answers out of the history.
+  if (auto proven = proven_.find(name); proven != proven_.end()) {
+    auto& before = found->second.before;
+    auto is_that = [&](const Deployment& one) { return is_same_but_for_scale(one, proven->second); };
+    if (std::none_of(before.begin(), before.end(), is_that)) {
+      before.push_back(found->second.now);  // it may be tried again
+      before.push_back(proven->second);
+    }
+  }
   if (roll_back(name)) {
     found->second.note = "went back to what was served before: " + why;
     return;

@@ -24,11 +24,16 @@ class ServeState {
   std::uint64_t deploy(const Deployment& what);  // the generation that has it
   // False: there is none of this name.
   bool remove(const std::string& name);
+  bool scale(const std::string& name, std::uint32_t replicas);  // no step that a rollback would take back
   // To what was served before; false: there is nothing.
   bool roll_back(const std::string& name);
-  // What came with this generation cannot be served. An older one means nothing any more.
+  // What came with this generation answers everywhere, or cannot be served. An older one means nothing any
+  // more.
+  void confirm(const std::string& name, std::uint64_t generation);
   void give_up(const std::string& name, std::uint64_t generation, const std::string& why);
 
+  // What is wanted is what answered last. It is not given up: if it fails, that is a machine's fault.
+  bool is_proven(const std::string& name) const;
   Wanted wanted() const;
   std::uint64_t generation() const { return generation_; }
   const std::map<std::string, Entry>& entries() const { return entries_; }
@@ -38,12 +43,16 @@ class ServeState {
   template <class Archive>
   void serialize(Archive& archive) {
     archive(generation_, entries_, failures_);
+    if constexpr (requires { archive.remaining(); })
+      if (archive.remaining() == 0) return;  // earlier builds have saved no more
+    archive(proven_);
   }
 
  private:
   std::uint64_t generation_ = 1;  // 0: a gateway that has heard nothing
   std::map<std::string, Entry> entries_;
   std::map<std::string, std::string> failures_;
+  std::map<std::string, Deployment> proven_;
 };
 
 }  // namespace troupe::serve

@@ -25,7 +25,7 @@ std::uint32_t Autoscaler::update(Time now, std::size_t in_progress) {
   }
   looks_.push_back({now, static_cast<double>(in_progress), needed(sum / count)});
   std::int64_t longest = std::max({rules_.window, rules_.up, rules_.down});
-  while (!is_within(looks_.front(), longest)) looks_.pop_front();
+  while (looks_.size() > 1 && !is_within(looks_.front(), longest)) looks_.pop_front();
 
   if (replicas_ == 0) {
     if (in_progress > 0) replicas_ = 1;
@@ -33,7 +33,7 @@ std::uint32_t Autoscaler::update(Time now, std::size_t in_progress) {
   }
   std::uint32_t most = in_progress > 0 ? 1 : 0, least = rules_.most;
   for (auto look = looks_.rbegin(); look != looks_.rend(); ++look) {
-    if (is_within(*look, rules_.down)) most = std::max(most, look->needed);
+    if (is_within(*look, rules_.down) || look == looks_.rbegin()) most = std::max(most, look->needed);
     if (is_within(*look, rules_.up) || look == looks_.rbegin()) least = std::min(least, look->needed);
   }
   // What was before the first look is not known.

@@ -31,6 +31,17 @@ ordered_json config_ports(const std::vector<Port>& all, bool takes_rows) {
 
 ordered_json duration(std::uint64_t count, std::uint64_t ns) { return {{"count", count}, {"ns", ns}}; }
 
+ordered_json batch_statistics(const Host::Counts& counts) {
+  ordered_json out = ordered_json::array();
+  for (std::size_t rows = 0; rows < counts.by_rows.size(); ++rows)
+    if (std::uint64_t batches = counts.by_rows[rows].batches; batches > 0)
+      out.push_back({{"batch_size", rows},
+                     {"compute_input", duration(batches, 0)},
+                     {"compute_infer", duration(batches, counts.by_rows[rows].ns)},
+                     {"compute_output", duration(batches, 0)}});
+  return out;
+}
+
 }  // namespace
 
 std::string server_json() {
@@ -73,7 +84,7 @@ std::string statistics_json(const Table& table, std::string_view name, std::stri
       all.push_back({{"name", model},
                      {"version", std::to_string(one.number)},
                      {"last_inference", counts.last_unix_ms.load()},
-                     {"inference_count", answered},
+                     {"inference_count", counts.rows.load()},
                      {"execution_count", counts.batches.load()},
                      {"inference_stats",
                       {{"success", duration(answered, computed + waited)},
@@ -82,18 +93,22 @@ std::string statistics_json(const Table& table, std::string_view name, std::stri
                        {"compute_input", duration(answered, 0)},
                        {"compute_infer", duration(answered, computed)},
                        {"compute_output", duration(answered, 0)}}},
-                     {"batch_stats", ordered_json::array()}});
+                     {"batch_stats", batch_statistics(counts)}});
     }
   }
   return dump({{"model_stats", all}});
 }
 
-std::string index_json(const Table& table) {
+std::string index_json(const Table& table, bool only_ready) {
   ordered_json all = ordered_json::array();
-  for (const auto& [model, served] : table.served)
-    for (const auto& one : served.versions)
+  auto add = [&](const std::string& model, const std::string& version, bool is_ready) {
+    if (is_ready || !only_ready)
       all.push_back(
-          {{"name", model}, {"version", std::to_string(one.number)}, {"state", "READY"}, {"reason", ""}});
+          {{"name", model}, {"version", version}, {"state", is_ready ? "READY" : "LOADING"}, {"reason", ""}});
+  };
+  for (const auto& [model, served] : table.served)
+    for (const auto& one : served.versions) add(model, std::to_string(one.number), one.host->is_ready());
+  for (const std::string& model : table.coming) add(model, "", false);
   return dump(all);
 }
 

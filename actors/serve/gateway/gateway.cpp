@@ -19,6 +19,7 @@ constexpr int kLoaders = 4;  // a model that takes minutes holds up no other
 constexpr auto kListening = std::chrono::milliseconds(200);
 constexpr auto kBurials = std::chrono::milliseconds(100);
 constexpr std::size_t kMostKept = 10;  // changes whose files stay, for a way back
+constexpr auto kLongestPause = std::chrono::seconds(30);
 constexpr auto kLastWords = std::chrono::seconds(5);
 
 }  // namespace
@@ -85,14 +86,13 @@ GatewayView Gateway::apply(const Wanted& wanted) {
       for (const Deployment& deployment : wanted.deployments) {
         names.insert(deployment.name);
         auto& now = wanted_[deployment.name];
-        if (now == deployment) continue;
+        if (now == deployment && states_[deployment.name].failure.empty()) continue;
         now = deployment;
         states_[deployment.name] = {deployment.name, generation_, false, ""};
         wish(deployment);
       }
       for (const Deployment& deployment : wanted.deployments)
-        if (next->find(deployment.name) == nullptr && states_[deployment.name].failure.empty())
-          next->coming.insert(deployment.name);
+        if (next->find(deployment.name) == nullptr) next->coming.insert(deployment.name);
       old_.push_back(std::exchange(table_, std::move(next)));
       for (auto& [name, deployment] : wanted_)
         if (names.count(name) == 0) {
@@ -113,14 +113,16 @@ GatewayView Gateway::apply(const Wanted& wanted) {
 void Gateway::wish(const Deployment& deployment) {
   std::stop_source unwanted;
   std::exchange(latest_[deployment.name], unwanted).request_stop();
+  std::erase_if(loading_, [&](const Loading& one) { return one.deployment.name == deployment.name; });
   loading_.push_back({deployment, generation_, unwanted});
 }
 
 void Gateway::load_all() {
   std::unique_lock lock(mutex_);
   while (!ends_) {
-    auto next = std::find_if(loading_.begin(), loading_.end(),
-                             [&](const Loading& one) { return busy_.count(one.deployment.name) == 0; });
+    auto next = std::find_if(loading_.begin(), loading_.end(), [&](const Loading& one) {
+      return busy_.count(one.deployment.name) == 0 && std::chrono::steady_clock::now() >= one.not_before;
+    });
     if (next != loading_.end()) {
       Loading one = std::move(*next);
       loading_.erase(next);
@@ -130,7 +132,7 @@ void Gateway::load_all() {
       has_news_.notify_all();
       continue;
     }
-    if (old_.empty() && retired_.empty())
+    if (old_.empty() && retired_.empty() && loading_.empty())
       has_news_.wait(lock);
     else
       has_news_.wait_for(lock, kBurials);
@@ -171,9 +173,15 @@ void Gateway::change(const Loading& next, std::unique_lock<std::mutex>& lock) {
   lock.lock();
   if (!is_latest()) return;
   if (served) show(name, served.get());
-  if (!failure.empty()) telemetry::tell_end("deploying " + name, failure, true);
+  if (!failure.empty() && failure != states_[name].failure)
+    telemetry::tell_end("deploying " + name, failure, true);
   states_[name].is_live = failure.empty();
   states_[name].failure = failure;
+  if (failure.empty() || next.unwanted.stop_requested()) return;
+  // Until the controller wants something else: what is missing here may come back.
+  loading_.push_back({next.deployment, next.generation, next.unwanted,
+                      std::min(2 * next.pause, kLongestPause),
+                      std::chrono::steady_clock::now() + next.pause});
 }
 
 // Whoever tidies up this machine's folder of blobs must not take them.
@@ -213,6 +221,9 @@ Served Gateway::load(const Deployment& deployment, const std::stop_token& unwant
   }
   for (const VersionShare& share : deployment.shadows)
     out.shadows.push_back({host_of(deployment, share, unwanted), share.number, share.percent});
+  // Only now: until here those that stay had all the traffic, and would have kept it after a failure.
+  for (const auto* all : {&out.versions, &out.shadows})
+    for (const auto& one : *all) one.host->scale(deployment.replicas, deployment.scaling);
   return out;
 }
 
@@ -225,7 +236,6 @@ std::shared_ptr<Host> Gateway::host_of(const Deployment& deployment, const Versi
       for (const auto& version : *all) {
         Host& host = *version.host;
         if (host.version().record != share.record || !host.deployment().is_served_like(deployment)) continue;
-        host.scale(deployment.replicas, deployment.scaling);
         return version.host;
       }
     }

@@ -5,6 +5,7 @@
 // that loads, and the models'.
 #pragma once
 
+#include <chrono>
 #include <condition_variable>
 #include <deque>
 #include <map>
@@ -39,7 +40,9 @@ class Gateway {
   struct Loading {
     Deployment deployment;
     std::uint64_t generation;
-    std::stop_source unwanted;  // there is a later one
+    std::stop_source unwanted;      // there is a later one
+    std::chrono::seconds pause{1};  // before the next try, should this one fail
+    std::chrono::steady_clock::time_point not_before{};
   };
   void listen();
   void load_all();

@@ -4,6 +4,7 @@
 #include <ctime>
 #include <numeric>
 
+#include "actors/serve/gateway/rows.h"
 #include "actors/serve/model/plain.h"
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/replica/place_replicas.h"
@@ -27,7 +28,12 @@ Outcome describe(const std::exception& failure) {
   if (const auto* wrong = dynamic_cast<const BadRequest*>(&failure))
     return {{}, wrong->status, wrong->what()};
   const auto* ours = dynamic_cast<const Failure*>(&failure);
-  return {{}, 500, "the model failed: " + (ours != nullptr ? ours->error().message : failure.what())};
+  if (ours == nullptr) return {{}, 500, std::string("the model failed: ") + failure.what()};
+  const Error& error = ours->error();
+  return {{},
+          500,
+          "the model failed: " + error.message,
+          error.kind == ErrorKind::actor_died || error.kind == ErrorKind::deadline_exceeded};
 }
 
 std::unique_ptr<Model> load(const ModelVersion& version, const Deployment& deployment, Blobs& blobs,
@@ -43,6 +49,7 @@ struct Host::Work {
   std::uint64_t ticket = 0, priority = 0;
   Values inputs;
   std::int64_t rows = 1;
+  bool has_rows = false;  // that may join others
   Clock::time_point came, deadline;
   std::function<bool()> is_unwanted;
   OnOutcome on_outcome;
@@ -123,16 +130,7 @@ void Host::adapt() {
 // One row of zeros: memory is there, and code has run, when the first client comes.
 void Host::warm_up() {
   if (model_->signature().inputs.empty()) return;
-  Values inputs;
-  for (const Port& port : model_->signature().inputs) {
-    Value value{port.name, port.shape, {}, {}};
-    for (std::int64_t& size : value.shape) size = size == -1 ? 1 : size;
-    if (auto dtype = to_dtype(port.datatype))
-      value.numbers = Tensor::zeros(*dtype, Dims(value.shape));
-    else
-      value.texts.resize(static_cast<std::size_t>(count_of(value.shape)));
-    inputs.push_back(std::move(value));
-  }
+  Values inputs = zeros_for(signature());
   try {
     Values outputs = model_->predict(inputs);
     if (std::string wrong = check(outputs); !wrong.empty())
@@ -194,7 +192,14 @@ Outcome Host::run(const Values& inputs) {
   auto end = Clock::now();
   counts_.computed_ns += ns(end - begin);
   ++counts_.batches;
-  if (out.status == 200) samples_.keep(inputs, end);
+  if (out.status != 200) return out;
+  auto rows = static_cast<std::size_t>(rows_of(inputs, signature()).value_or(1));
+  counts_.rows += rows;
+  if (rows < counts_.by_rows.size()) {
+    ++counts_.by_rows[rows].batches;
+    counts_.by_rows[rows].ns += ns(end - begin);
+  }
+  samples_.keep(inputs, end);
   return out;
 }
 
@@ -219,7 +224,9 @@ void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseco
     return on_outcome(std::move(out));
   }
   auto work = std::make_shared<Work>();
-  if (signature().takes_rows()) work->rows = inputs[0].shape[0];
+  auto rows = rows_of(inputs, signature());
+  work->has_rows = rows.has_value();
+  work->rows = rows.value_or(1);
   work->inputs = std::move(inputs);
   work->came = Clock::now();
   std::chrono::microseconds limit = std::chrono::milliseconds(deployment_.timeout_ms);
@@ -232,11 +239,12 @@ void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseco
   enqueue(work);
 }
 
-void Host::generate(std::string request, OnPiece on_piece, OnOutcome on_outcome) {
+void Host::generate(std::string request, OnPiece on_piece, std::function<bool()> is_unwanted,
+                    OnOutcome on_outcome) {
   if (computes_here_) return on_outcome({{}, 400, "this model writes no text"});
   enqueue_task([this, request = std::move(request),
                 on_piece = std::move(on_piece)] { model_->generate(request, on_piece); },
-               {}, std::move(on_outcome));
+               std::move(is_unwanted), std::move(on_outcome));
 }
 
 void Host::handle(Request request, Response& response, std::function<bool()> is_unwanted,
@@ -356,34 +364,37 @@ void Host::compute(const std::vector<std::shared_ptr<Work>>& batch) {
     }
     finish(*work, std::move(out));
   }
-  auto is_alike = [&](const Work* work) {
-    if (!signature().takes_rows()) return false;
-    for (std::size_t i = 0; i < work->inputs.size(); ++i) {
-      const Shape &a = work->inputs[i].shape, &b = together[0]->inputs[i].shape;
-      if (!std::equal(a.begin() + 1, a.end(), b.begin() + 1, b.end())) return false;
-    }
-    return true;
-  };
-  if (together.size() > 1 && std::all_of(together.begin(), together.end(), is_alike)) {
-    std::vector<const Values*> parts;
-    std::vector<std::int64_t> rows;
-    for (Work* work : together) {
-      parts.push_back(&work->inputs);
-      rows.push_back(work->rows);
-    }
-    Outcome all = run(join_rows(parts));
-    std::int64_t total = std::accumulate(rows.begin(), rows.end(), std::int64_t{0});
-    auto has_rows = [&](const Value& value) { return !value.shape.empty() && value.shape[0] == total; };
-    if (all.status == 200 && std::all_of(all.outputs.begin(), all.outputs.end(), has_rows)) {
-      auto outputs = split_rows(std::move(all.outputs), rows);
-      HttpBurst burst;
-      for (std::size_t i = 0; i < together.size(); ++i)
-        finish(*together[i], {std::move(outputs[i]), 200, {}});
-      return;
-    }
-    // One of them may have spoilt it for the others.
+  for (auto first = together.begin(); first != together.end();) {
+    auto end = std::stable_partition(first + 1, together.end(), [&](const Work* work) {
+      return (*first)->has_rows && work->has_rows && are_alike(work->inputs, (*first)->inputs);
+    });
+    std::span alike(std::exchange(first, end), end);
+    if (alike.size() > 1 && answer_together(alike)) continue;
+    for (Work* work : alike)
+      if (!work->is_answered) finish(*work, run(work->inputs));
   }
-  for (Work* work : together) finish(*work, run(work->inputs));
+}
+
+// False: one of them may have spoilt it for the others.
+bool Host::answer_together(std::span<Work* const> alike) {
+  std::vector<const Values*> parts;
+  std::vector<std::int64_t> rows;
+  for (Work* work : alike) {
+    parts.push_back(&work->inputs);
+    rows.push_back(work->rows);
+  }
+  Outcome all = run(join_rows(parts));
+  if (all.is_lost) {  // whatever has ended that replica would end the next
+    for (Work* work : alike) finish(*work, all);
+    return true;
+  }
+  std::int64_t total = std::accumulate(rows.begin(), rows.end(), std::int64_t{0});
+  auto has_rows = [&](const Value& value) { return !value.shape.empty() && value.shape[0] == total; };
+  if (all.status != 200 || !std::all_of(all.outputs.begin(), all.outputs.end(), has_rows)) return false;
+  auto outputs = split_rows(std::move(all.outputs), rows);
+  HttpBurst burst;
+  for (std::size_t i = 0; i < alike.size(); ++i) finish(*alike[i], {std::move(outputs[i]), 200, {}});
+  return true;
 }
 
 void Host::look_after() {

@@ -3,6 +3,7 @@
 // Owner: the gateway's table, and the requests under way. Thread: any.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
@@ -10,6 +11,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -30,6 +32,7 @@ struct Outcome {
   Values outputs;
   int status = 200;
   std::string why;
+  bool is_lost = false;  // the replica has died of it, or hung
 };
 using OnOutcome = std::function<void(Outcome)>;
 
@@ -62,7 +65,8 @@ class Host {
 
   bool is_ready() const { return model_->is_ready(); }
   // Writes text on one of the model's threads; told when it ends, with an empty `why`, or why it did not.
-  void generate(std::string request, OnPiece on_piece, OnOutcome on_outcome);
+  void generate(std::string request, OnPiece on_piece, std::function<bool()> is_unwanted,
+                OnOutcome on_outcome);
 
   // The plain route: `response` is filled in before a good outcome is told.
   void handle(Request request, Response& response, std::function<bool()> is_unwanted, OnOutcome on_outcome);
@@ -73,7 +77,11 @@ class Host {
   // Counts of requests, and nanoseconds that they took in all.
   struct Counts {
     std::atomic<std::uint64_t> answered{0}, failed{0}, waited_ns{0}, computed_ns{0}, batches{0},
-        last_unix_ms{0};
+        last_unix_ms{0}, rows{0};
+    struct OfSize {
+      std::atomic<std::uint64_t> batches{0}, ns{0};
+    };
+    std::array<OfSize, 257> by_rows;  // larger batches are in the sums only
   };
   const Counts& counts() const { return counts_; }
   void count_failure() { count(429, {}); }  // of a request that was not let in
@@ -90,6 +98,7 @@ class Host {
   void adapt();  // under the lock
   bool is_settled() const;
   void compute(const std::vector<std::shared_ptr<Work>>& batch);
+  bool answer_together(std::span<Work* const> alike);
   std::string check(const Values& outputs) const;
   Outcome run(const Values& inputs);
   void finish(Work& work, Outcome outcome);

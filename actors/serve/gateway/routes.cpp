@@ -163,7 +163,8 @@ void generate(const Target& target, const HttpRequest& request, HttpReply& reply
     if (!call->stream) call->stream = std::exchange(call->reply, {})->stream();
     return call->stream->write("data: " + with_model(piece, call->model, call->version) + "\n\n");
   };
-  auto on_outcome = [call](const Outcome& outcome) {
+  auto on_outcome = [call, is_stream](const Outcome& outcome) {
+    if (is_stream && !call->stream && outcome.status == 200) call->stream = call->reply->stream();
     if (call->stream) {
       if (outcome.status != 200) call->stream->write("data: " + error_json(outcome.why) + "\n\n");
       call->stream.reset();
@@ -175,7 +176,8 @@ void generate(const Target& target, const HttpRequest& request, HttpReply& reply
       send_refusal(*call->reply, outcome);
     }
   };
-  target.chosen->host->generate(asked, on_piece, on_outcome);
+  target.chosen->host->generate(
+      asked, on_piece, [call] { return call->reply->is_unwanted(); }, on_outcome);
 }
 
 // "/M[/…]"
@@ -226,7 +228,7 @@ void answer_for_model(const Table& table, std::string_view path, const HttpReque
 void answer_for_repository(const Table& table, std::string_view path, const HttpRequest& request,
                            HttpReply& reply) {
   expect_method(request, "POST");
-  if (path == "/index") return reply.send(200, index_json(table));
+  if (path == "/index") return reply.send(200, index_json(table, asks_for_ready(request.body())));
   std::string_view rest = path;
   std::string models = next_part(rest);
   std::string model = next_part(rest);

@@ -109,4 +109,23 @@ std::vector<Values> split_rows(Values all, const std::vector<std::int64_t>& rows
   return out;
 }
 
+Value parameters_value(std::string json) {
+  return {std::string(kParametersName), {1}, {}, {std::move(json)}};
+}
+
+Values zeros_for(const Signature& signature) {
+  Values inputs;
+  for (const Port& port : signature.inputs) {
+    Value value{port.name, port.shape, {}, {}};
+    for (std::int64_t& size : value.shape) size = size == -1 ? 1 : size;
+    if (auto dtype = to_dtype(port.datatype))
+      value.numbers = Tensor::zeros(*dtype, Dims(value.shape));
+    else
+      value.texts.resize(static_cast<std::size_t>(count_of(value.shape)));
+    inputs.push_back(std::move(value));
+  }
+  if (signature.takes_parameters) inputs.push_back(parameters_value("{}"));
+  return inputs;
+}
+
 }  // namespace troupe::serve

@@ -22,4 +22,10 @@ std::int64_t count_of(const Shape& shape);  // elements; -1: more than there cou
 Values join_rows(const std::vector<const Values*>& parts);
 std::vector<Values> split_rows(Values all, const std::vector<std::int64_t>& rows);
 
+// The last input of a model that takes parameters.
+inline constexpr std::string_view kParametersName = ".parameters";  // runner.py knows it too
+Value parameters_value(std::string json);
+
+Values zeros_for(const Signature& signature);  // one row
+
 }  // namespace troupe::serve

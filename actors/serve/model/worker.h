@@ -20,6 +20,7 @@ class Worker {
   virtual Values predict(const Values& inputs) = 0;
   virtual void generate(const std::string& request, const OnPiece& on_piece) = 0;
   virtual bool has_ended() = 0;
+  virtual bool is_near() const { return true; }  // on this machine: asked first
 };
 
 }  // namespace troupe::serve

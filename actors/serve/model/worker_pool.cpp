@@ -9,6 +9,15 @@ using namespace std::chrono_literals;
 
 constexpr auto kPatience = 10s;  // after one that could not be made, as long as others can be asked
 
+std::unique_ptr<Worker> warmed_up(std::unique_ptr<Worker> worker) {
+  try {
+    if (!worker->signature().inputs.empty()) worker->predict(zeros_for(worker->signature()));
+  } catch (const std::exception&) {
+    if (worker->has_ended()) throw;  // else it dislikes zeros, which it may
+  }
+  return worker;
+}
+
 }  // namespace
 
 WorkerPool::WorkerPool(Make make, const std::stop_token& unwanted) : make_(std::move(make)) {
@@ -24,13 +33,14 @@ void WorkerPool::make_one() {
     std::unique_ptr<Worker> made;
     std::exception_ptr failure;
     try {
-      made = make_(ending_.get_token());
+      made = warmed_up(make_(ending_.get_token()));
     } catch (...) {
       failure = std::current_exception();
     }
     std::lock_guard lock(mutex_);
     --making_;
-    if (made) free_.push_back(std::move(made));
+    // One too many ends after the lock.
+    if (made && free_.size() + busy_ < std::max<std::size_t>(wanted_, 1)) free_.push_back(std::move(made));
     failure_ = failure;
     if (failure) patient_until_ = Clock::now() + kPatience;
     changed_.notify_all();
@@ -45,7 +55,7 @@ void WorkerPool::end(std::unique_ptr<Worker> worker) {
 
 void WorkerPool::fill() {
   std::erase_if(background_, [](auto& one) { return one.wait_for(0s) == std::future_status::ready; });
-  while (!free_.empty() && free_.size() + busy_ + making_ > wanted_) {
+  while (!free_.empty() && free_.size() + busy_ > wanted_) {
     end(std::move(free_.back()));
     free_.pop_back();
   }
@@ -57,6 +67,8 @@ std::unique_ptr<Worker> WorkerPool::take() {
   std::unique_lock lock(mutex_);
   for (bool has_tried = false;; has_tried = true) {
     while (!free_.empty()) {
+      auto near = std::find_if(free_.rbegin(), free_.rend(), [](const auto& one) { return one->is_near(); });
+      if (near != free_.rend()) near->swap(free_.back());
       auto one = std::move(free_.back());
       free_.pop_back();
       if (!one->has_ended()) {  // some die while they have nothing to do

@@ -32,7 +32,7 @@ class WorkerPool final : public Model {
   void generate(const std::string& request, const OnPiece& on_piece) override;
   bool is_ready() const override;
 
-  // How many there are to be. More are made side by side, and take part when they are there.
+  // How many there are to be. More are made side by side, and take part when they are warmed up.
   void resize(std::size_t wanted);
   std::size_t size() const;  // those that can be asked, or are
   bool is_growing() const;   // some are being made

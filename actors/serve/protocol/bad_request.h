@@ -3,8 +3,11 @@
 
 #include <stdexcept>
 #include <string>
+#include <string_view>
 
 namespace troupe::serve {
+
+inline std::string in_quotes(std::string_view name) { return "'" + std::string(name) + "'"; }
 
 struct BadRequest : std::runtime_error {
   explicit BadRequest(const std::string& why, int with = 400) : std::runtime_error(why), status(with) {}

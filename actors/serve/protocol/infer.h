@@ -27,13 +27,18 @@ struct InferRequest {
   bool is_binary = false;             // outputs that do not say
   std::uint64_t priority = 0;         // 1 is the highest; 0: the model's usual one
   std::uint64_t timeout = 0;          // µs, 0: the model's
+  std::string parameters = "{}";      // all but those above, in JSON
 };
 
 // `header`: the value of Inference-Header-Content-Length; empty: all is JSON. kHttpPadding bytes after the
 // body may be read.
 InferRequest read_infer(const std::string& body, std::string_view header, const Signature& signature);
-// Orders the inputs as the signature has them. What is missing, unknown or of another kind is refused.
+// Orders the inputs as the signature has them, and adds the parameters if it takes them. What is missing,
+// unknown or of another kind is refused.
 void match(InferRequest& request, const Signature& signature, const std::string& model);
+
+// Whether the body of a request for the index is {"ready": true}.
+bool asks_for_ready(const std::string& body);
 
 struct InferAnswer {
   std::string body;

@@ -16,8 +16,6 @@ using simdjson::dom::element_type;
 
 constexpr std::int64_t kMostDimensions = 12;
 
-std::string in_quotes(std::string_view name) { return "'" + std::string(name) + "'"; }
-
 std::string text_of(const element& from, const char* what) {
   std::string_view text;
   if (from.get(text) != simdjson::SUCCESS) throw BadRequest(std::string(what) + " must be text");
@@ -69,7 +67,7 @@ class Filler {
     switch (from.type()) {
       case element_type::DOUBLE:
         if constexpr (std::is_integral_v<T>) refuse();
-        return T(static_cast<float_type>(double(from)));
+        return rounded(double(from));
       case element_type::INT64:
         return whole(std::int64_t(from));
       case element_type::UINT64:
@@ -83,16 +81,24 @@ class Filler {
   }
   using float_type = std::conditional_t<std::is_same_v<T, double>, double, float>;
 
+  // JSON has no infinity, so nobody has meant one.
+  template <class Number>
+  T rounded(Number value) const {
+    T out(static_cast<float_type>(value));
+    if (std::isinf(static_cast<float_type>(out))) refuse("a number that is too large for its datatype");
+    return out;
+  }
+
   template <class Whole>
   T whole(Whole value) const {
     if constexpr (std::is_same_v<T, bool>) {
-      if (value > 1) refuse();
+      if (value != 0 && value != 1) refuse();
       return value != 0;
     } else if constexpr (std::is_integral_v<T>) {
       if (!std::in_range<T>(value)) refuse();
       return static_cast<T>(value);
     } else {
-      return T(static_cast<float_type>(value));
+      return rounded(value);
     }
   }
 
@@ -209,6 +215,17 @@ bool truth_of(const element& from, const char* key, bool otherwise) {
   return truth;
 }
 
+std::string other_parameters(const element& from) {
+  if (!from.is_object()) return "{}";
+  std::string out = "{";
+  for (auto [key, value] : simdjson::dom::object(from)) {
+    if (key == "binary_data_output" || key == "priority" || key == "timeout") continue;
+    append_json(out += out.size() > 1 ? "," : "", key);
+    out += ":" + simdjson::minify(value);
+  }
+  return out + "}";
+}
+
 void read_input(const element& from, std::size_t length, std::string_view& binary, Value& into) {
   element part;
   if (from.at_key("name").get(part) != simdjson::SUCCESS) throw BadRequest("an input has no name");
@@ -253,6 +270,12 @@ void read_outputs(const element& from, InferRequest& into) {
   }
 }
 
+std::string why_unreadable(simdjson::error_code error) {
+  if (error == simdjson::NUMBER_ERROR)
+    return "the body has a number that is no JSON, or needs more than 64 bits: write large ones as 1e20";
+  return "the body is no JSON: " + std::string(simdjson::error_message(error));
+}
+
 // All of the body is the only input, which has one open dimension at most.
 InferRequest read_raw(std::string_view bytes, const Signature& signature) {
   if (signature.inputs.size() != 1) throw BadRequest("a raw request needs a model with one input");
@@ -286,7 +309,7 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
   element all;
   // The body has room behind it, as the parser wants it.
   if (auto error = parser.parse(body.data(), length, false).get(all); error != simdjson::SUCCESS)
-    throw BadRequest("the body is no JSON: " + std::string(simdjson::error_message(error)));
+    throw BadRequest(why_unreadable(error));
   if (all.type() != element_type::OBJECT) throw BadRequest("the body must be a JSON object with inputs");
   InferRequest out;
   element part;
@@ -295,6 +318,7 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
     out.is_binary = truth_of(part, "binary_data_output", false);
     out.priority = number_of(part, "priority");
     out.timeout = number_of(part, "timeout");
+    out.parameters = other_parameters(part);
   }
   simdjson::dom::array inputs;
   if (all.at_key("inputs").get(inputs) != simdjson::SUCCESS)
@@ -307,44 +331,10 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
   return out;
 }
 
-void match(InferRequest& request, const Signature& signature, const std::string& model) {
-  auto of_model = [&] { return " for model " + in_quotes(model); };
-  if (signature.inputs.empty()) return;
-  if (request.inputs.size() != signature.inputs.size())
-    throw BadRequest("expected " + std::to_string(signature.inputs.size()) + " inputs but got " +
-                     std::to_string(request.inputs.size()) + of_model());
-  for (std::size_t i = 0; i < signature.inputs.size(); ++i) {
-    const Port& port = signature.inputs[i];
-    auto found = std::find_if(request.inputs.begin(), request.inputs.end(),
-                              [&](const Value& value) { return value.name == port.name; });
-    if (found == request.inputs.end())
-      throw BadRequest("input " + in_quotes(port.name) + " is missing" + of_model() + "; there is " +
-                       in_quotes(request.inputs[i].name));
-    if (&*found != &request.inputs[i]) std::swap(request.inputs[i], *found);
-    Value& value = request.inputs[i];
-    if (port.datatype == "FP64" &&
-        datatype_of(value) == "FP32") {  // nothing is lost, and clients send it by habit
-      auto narrow = value.numbers.span<const float>();
-      Tensor wide = Tensor::empty(DType::f64, Dims(value.shape));
-      std::copy(narrow.begin(), narrow.end(), wide.span<double>().begin());
-      value.numbers = std::move(wide);
-    }
-    if (datatype_of(value) != port.datatype)
-      throw BadRequest("input " + in_quotes(port.name) + " has the datatype " + datatype_of(value) +
-                       of_model() + ", expected " + port.datatype);
-    if (!fits(value.shape, port.shape))
-      throw BadRequest("unexpected shape for input " + in_quotes(port.name) + of_model() + ". Expected " +
-                       to_string(port.shape) + ", got " + to_string(value.shape));
-  }
-  // They are one batch.
-  for (const Value& value : request.inputs)
-    if (signature.takes_rows() && value.shape[0] != request.inputs[0].shape[0])
-      throw BadRequest("the inputs have different numbers of rows" + of_model());
-  for (const WantedOutput& wanted : request.outputs) {
-    bool is_there = std::any_of(signature.outputs.begin(), signature.outputs.end(),
-                                [&](const Port& port) { return port.name == wanted.name; });
-    if (!is_there) throw BadRequest("unexpected inference output " + in_quotes(wanted.name) + of_model());
-  }
+bool asks_for_ready(const std::string& body) {
+  simdjson::dom::parser parser;
+  element all;
+  return parser.parse(body).get(all) == simdjson::SUCCESS && truth_of(all, "ready", false);
 }
 
 }  // namespace troupe::serve

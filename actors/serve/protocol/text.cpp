@@ -13,9 +13,27 @@ std::string dump(const ordered_json& json) {
   return json.dump(-1, ' ', false, ordered_json::error_handler_t::replace);
 }
 
+// Copying and writing it take the stack for each level.
+void expect_shallow(const std::string& json) {
+  constexpr int kDeepest = 100;
+  int depth = 0;
+  bool is_in_text = false;
+  for (std::size_t i = 0; i < json.size(); ++i) {
+    char c = json[i];
+    if (c == '\\') ++i;
+    if (c == '"') is_in_text = !is_in_text;
+    if (is_in_text) continue;
+    if (c == ']' || c == '}') --depth;
+    if (c == '[' || c == '{') ++depth;
+    if (depth > kDeepest)
+      throw BadRequest("the body is nested more than " + std::to_string(kDeepest) + " deep");
+  }
+}
+
 }  // namespace
 
 std::string check_json(const std::string& request) {
+  expect_shallow(request);
   auto json = ordered_json::parse(request, nullptr, false);
   if (!json.is_object() || !json.contains("text_input") || !json["text_input"].is_string())
     throw BadRequest("the body must be a JSON object with the text text_input");

@@ -147,11 +147,15 @@ InferAnswer write_answer(const InferRequest& request, const Values& outputs, std
   };
   if (request.outputs.empty())
     for (const Value& value : outputs) add(value, request.is_binary);
-  for (const WantedOutput& wanted : request.outputs)
-    for (const Value& value : outputs)
-      if (value.name == wanted.name)
-        wanted.classes > 0 ? add(classify(value, wanted.classes), wanted.is_binary)
-                           : add(value, wanted.is_binary);
+  for (const WantedOutput& wanted : request.outputs) {
+    auto value = std::find_if(outputs.begin(), outputs.end(),
+                              [&](const Value& one) { return one.name == wanted.name; });
+    if (value == outputs.end())
+      throw BadRequest("unexpected inference output " + in_quotes(wanted.name) + " for model " +
+                       in_quotes(model));
+    wanted.classes > 0 ? add(classify(*value, wanted.classes), wanted.is_binary)
+                       : add(*value, wanted.is_binary);
+  }
   out += "]}";
   if (!has_binary) return {std::move(out), {}};
   std::size_t header = out.size();

@@ -1,6 +1,7 @@
 #include "actors/serve/registry/registry.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <ctime>
 #include <filesystem>
 #include <nlohmann/json.hpp>
@@ -54,6 +55,13 @@ void check_name(const std::string& name, const char* what) {
            ": it has 1 to 100 bytes, without / @ % ? # : and line breaks");
 }
 
+std::string place_in(const std::string& folder, const ModelFile& file) {
+  fs::path path(file.path);
+  if (path.empty() || path.is_absolute() || std::find(path.begin(), path.end(), "..") != path.end())
+    refuse("the model's file \"" + file.path + "\" would lie outside of its folder: push the model again");
+  return (folder / path).string();
+}
+
 namespace {
 
 std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path) {
@@ -73,7 +81,7 @@ std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path) {
       bool is_aside = name[0] == '.' || name == "__pycache__";
       if (is_aside && at->is_directory()) at.disable_recursion_pending();
       if (!is_aside && at->is_regular_file())
-        add(at->path(), fs::relative(at->path(), path).generic_string());
+        add(at->path(), at->path().lexically_relative(path).generic_string());
     }
     if (out.empty()) refuse(path + " has no files");
   }
@@ -140,6 +148,10 @@ ModelVersion Registry::add_version(const std::string& model, std::vector<ModelFi
   next.files = std::move(files);
   next.format = format_of(next.files, blobs_);
   next.facts = facts;
+  auto is_job = [](const auto& fact) { return fact.first == "job"; };
+  bool names_job = std::any_of(facts.begin(), facts.end(), is_job);
+  if (const char* job = std::getenv("TROUPE_JOB"); job != nullptr && !names_job)
+    next.facts.emplace_back("job", job);
   next.created = std::time(nullptr);
   std::string all;
   for (const ModelFile& file : next.files) all += file.path + "\n" + file.blob + "\n";
@@ -147,7 +159,9 @@ ModelVersion Registry::add_version(const std::string& model, std::vector<ModelFi
   for (int tries = 0;; ++tries) {
     next.number = 1;
     for (const ModelVersion& before : versions(model)) {
-      if (before.id == next.id && (facts.empty() || before.facts == facts)) return before;
+      auto given = before.facts;
+      if (!names_job) std::erase_if(given, is_job);
+      if (before.id == next.id && (facts.empty() || given == facts)) return before;
       next.number = std::max(next.number, before.number + 1);
     }
     next.record = blobs_.add(to_json(next).dump());
@@ -229,7 +243,7 @@ std::uint64_t Registry::remove(const ModelVersion& version) {
 
 void Registry::pull(const ModelVersion& version, const std::string& folder) const {
   for (const ModelFile& file : version.files) {
-    fs::path to = fs::path(folder) / file.path;
+    fs::path to = place_in(folder, file);
     fs::create_directories(to.parent_path());
     fs::copy_file(blobs_.path(file.blob), to, fs::copy_options::overwrite_existing);
     fs::permissions(

@@ -40,4 +40,7 @@ class Registry {
   Blobs& blobs_;
 };
 
+// Its path there. InvalidArgument: its name leads elsewhere.
+std::string place_in(const std::string& folder, const ModelFile& file);
+
 }  // namespace troupe::serve

@@ -14,6 +14,8 @@ constexpr auto kLook = 100ms;
 
 [[noreturn]] void rethrow(const ActorError& error) {
   if (error.error().type.find("BadRequest") != std::string::npos) throw BadRequest(error.error().message);
+  if (error.error().type.find("ActorDied") != std::string::npos)
+    throw_failure(Error(ErrorKind::actor_died, error.error().message));
   throw error;
 }
 
@@ -25,6 +27,7 @@ class PlacedReplica final : public Worker {
       : patience_(options.patience), replica_(spawn<Replica>(where)), end_(replica_.ended()) {
     try {
       signature_ = wait_for(replica_.call<&Replica::load>(version.record, options), unwanted);
+      is_near_ = wait_for(replica_.call<&Replica::machine>(), unwanted) == this_machine();
     } catch (...) {
       (void)replica_.kill();
       throw;
@@ -36,6 +39,7 @@ class PlacedReplica final : public Worker {
 
   const Signature& signature() const override { return signature_; }
   bool has_ended() override { return has_died_ || end_.ready(); }
+  bool is_near() const override { return is_near_; }
 
   Values predict(const Values& inputs) override {
     try {
@@ -74,7 +78,7 @@ class PlacedReplica final : public Worker {
   std::chrono::milliseconds patience_;
   Handle<Replica> replica_;
   Future<Error> end_;
-  bool has_died_ = false;
+  bool has_died_ = false, is_near_ = false;
   Signature signature_;
 };
 

@@ -1,5 +1,7 @@
 #include "actors/serve/replica/replica.h"
 
+#include <sys/utsname.h>
+
 #include <condition_variable>
 #include <mutex>
 #include <optional>
@@ -68,6 +70,12 @@ class Pieces {
 };
 
 }  // namespace
+
+std::string this_machine() {
+  utsname names{};
+  ::uname(&names);
+  return names.nodename;
+}
 
 Signature Replica::load(const std::string& record, const ModelOptions& options) {
   Blobs blobs;

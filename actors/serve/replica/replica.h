@@ -13,6 +13,8 @@
 
 namespace troupe::serve {
 
+std::string this_machine();  // its name
+
 class Replica {
  public:
   // InvalidArgument: the model cannot be served there.
@@ -20,6 +22,7 @@ class Replica {
 
   Values predict(const Values& inputs);
   Generator<std::string> generate(std::string request);
+  std::string machine() const { return this_machine(); }
 
  private:
   std::unique_ptr<Model> model_;
@@ -31,4 +34,4 @@ template <>
 inline constexpr auto troupe::actor<troupe::serve::Replica> =
     troupe::describe<troupe::serve::Replica>("troupe::serve::Replica")
         .methods<&troupe::serve::Replica::load, &troupe::serve::Replica::predict,
-                 &troupe::serve::Replica::generate>();
+                 &troupe::serve::Replica::generate, &troupe::serve::Replica::machine>();

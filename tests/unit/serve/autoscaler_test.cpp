@@ -43,6 +43,14 @@ Scaling rules(std::uint32_t least, std::uint32_t most) {
   return out;
 }
 
+TEST(Autoscaler, WithoutDelaysFollowsAtOnce) {
+  Scaling eager = rules(2, 8);
+  eager.window = eager.up = eager.down = 0;
+  Load load(eager);
+  EXPECT_EQ(load.of(8, 1s), Seen{4});
+  EXPECT_EQ(load.of(0, 1s), Seen{2});
+}
+
 TEST(Autoscaler, GrowsWithTheLoadAndShrinksAfterIt) {
   Load load(rules(1, 8));
   EXPECT_EQ(load.of(2, 10s), Seen{1});

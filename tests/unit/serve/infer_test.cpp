@@ -83,6 +83,10 @@ TEST(Infer, ReadsBinaryTensorsBesideJson) {
 TEST(Infer, SaysWhatIsWrong) {
   const std::pair<std::string, const char*> cases[] = {
       {"{", "the body is no JSON"},
+      {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,-1e39])"), "too large for its datatype"},
+      {with_a(R"("datatype":"FP16","shape":[1,2],"data":[1,70000])"), "too large for its datatype"},
+      {with_a(R"("datatype":"BOOL","shape":[1,2],"data":[1,-1])"), "not of its datatype"},
+      {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,100000000000000000000])"), "64 bits"},
       {"[]", "must be a JSON object"},
       {"{}", "no list of inputs"},
       {R"({"inputs":[]})", "expected 2 inputs but got 0"},

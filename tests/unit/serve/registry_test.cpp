@@ -53,6 +53,15 @@ class RegistryTest : public ::testing::Test {
   std::optional<Registry> registry_;
 };
 
+TEST_F(RegistryTest, NoFileIsWrittenOutsideOfTheFolder) {
+  auto version = registry_->push("digits", write("a", "one"), {});
+  for (const std::string& path : {std::string("../b"), std::string("x/../../b"), (folder_ / "b").string()}) {
+    version.files[0].path = path;
+    EXPECT_THAT(why([&] { registry_->pull(version, folder_ / "out"); }), HasSubstr("outside of its folder"));
+  }
+  EXPECT_FALSE(fs::exists(folder_ / "b"));
+}
+
 TEST_F(RegistryTest, VersionsAreFoundByNumberLabelAndId) {
   auto first = registry_->push("digits", write("a", "one"), {{"accuracy", "0.9"}});
   auto second = registry_->push("digits", write("a", "two"), {});

@@ -54,16 +54,54 @@ TEST(ServeState, RollsBackStepByStep) {
   EXPECT_FALSE(state.remove("digits"));
 }
 
+TEST(ServeState, WhatHasAnsweredIsNotGivenUp) {
+  ServeState state;
+  state.deploy(version(1));
+  state.confirm("digits", state.deploy(version(2)));
+  state.scale("digits", 4);
+  state.deploy(version(3));
+  for (int i = 0; i < 3; ++i) {
+    state.give_up("digits", state.generation(), "a node lacks a library");
+    ASSERT_EQ(served(state), 2u);
+  }
+  EXPECT_EQ(state.entries().at("digits").now.replicas, 4u);
+}
+
+TEST(ServeState, ARollbackThatFailsChangesNothing) {
+  ServeState state;
+  state.confirm("digits", state.deploy(version(1)));
+  state.confirm("digits", state.deploy(version(2)));
+  for (int i = 0; i < 2; ++i) {
+    ASSERT_TRUE(state.roll_back("digits"));
+    EXPECT_EQ(served(state), 1u);
+    state.give_up("digits", state.generation(), "its library has gone");
+    EXPECT_EQ(served(state), 2u);
+  }
+}
+
+TEST(ServeState, ReadsWhatWasSavedWithoutProofs) {
+  Writer to;
+  encode(to, std::uint64_t{7});
+  encode(to, std::map<std::string, ServeState::Entry>{{"digits", {version(2), {version(1)}, 7, ""}}});
+  encode(to, std::map<std::string, std::string>());
+  Reader from(to.bytes());
+  ServeState state;
+  decode(from, state);
+  EXPECT_EQ(served(state), 2u);
+  EXPECT_FALSE(state.is_proven("digits"));
+}
+
 TEST(ServeState, SurvivesItsActor) {
   ServeState state;
   state.deploy(version(1));
-  state.deploy(version(2));
+  state.confirm("digits", state.deploy(version(2)));
   Writer to;
   encode(to, state);
   Reader from(to.bytes());
   ServeState again;
   decode(from, again);
   EXPECT_EQ(again.generation(), state.generation());
+  EXPECT_TRUE(again.is_proven("digits"));
   EXPECT_TRUE(again.roll_back("digits"));
   EXPECT_EQ(served(again), 1u);
 }

@@ -6,6 +6,7 @@
 
 #include "actors/serve/registry/registry.h"
 #include "tools/troupe/command.h"
+#include "tools/troupe/serve/facts.h"
 #include "tools/troupe/table.h"
 
 namespace troupe::tools {
@@ -49,16 +50,6 @@ ordered_json to_json(const serve::ModelVersion& version) {
 
 void print(const ordered_json& json) {
   std::printf("%s\n", json.dump(-1, ' ', false, ordered_json::error_handler_t::replace).c_str());
-}
-
-std::vector<std::pair<std::string, std::string>> read_facts(const std::vector<std::string>& given) {
-  std::vector<std::pair<std::string, std::string>> out;
-  for (const std::string& one : given) {
-    auto equals = one.find('=');
-    if (equals == one.npos || equals == 0) throw UsageError("a fact reads name=value, not \"" + one + "\"");
-    out.emplace_back(one.substr(0, equals), one.substr(equals + 1));
-  }
-  return out;
 }
 
 int push(const Options& options) {

@@ -43,6 +43,7 @@ struct Options {
   std::uint16_t port = 8000;
   std::uint32_t replicas = 1;
   bool json = false, has_address = false;
+  bool has_terms = false;  // more of the address than its port
 };
 
 std::string read_file(const std::string& path) {
@@ -76,6 +77,7 @@ serve::GatewayOptions gateway_of(const Options& options) {
   if (out.port == 0) out.port = free_port(options.host);
   if (!options.key_file.empty()) {
     out.key = read_file(options.key_file);
+    if (out.key.starts_with("\xEF\xBB\xBF")) out.key.erase(0, 3);
     while (!out.key.empty() && std::isspace(static_cast<unsigned char>(out.key.back())) != 0)
       out.key.pop_back();
     if (out.key.empty()) throw Failed(options.key_file + " is empty: it must hold the key that clients send");
@@ -125,12 +127,17 @@ void open_gateways(const Handle<Controller>& all, const Options& options) {
   std::vector<std::string> wanted = options.nodes;
   auto view = all.call<&Controller::view>().get();
   if (wanted.empty()) wanted = {view.gateways.empty() ? first_node() : view.gateways.front().node};
-  bool wants_another = options.has_address && options.port != 0;
+  bool wants_another = options.has_terms || (options.has_address && options.port != 0);
   for (const std::string& node : wanted) {
     bool is_new = gateway_on(view, node) == nullptr;
     if (is_new || wants_another) {
       std::optional<serve::GatewayOptions> address;
       if (options.has_address || view.gateways.empty()) address = gateway_of(options);
+      // Any port: then the one that it has. All else must be as it is asked for.
+      if (const auto* open = gateway_on(view, node);
+          address && options.port == 0 && open != nullptr && !open->address.empty())
+        address->port =
+            static_cast<std::uint16_t>(std::stoi(open->address.substr(open->address.rfind(':') + 1)));
       all.call<&Controller::open_gateway>(node, address).get();
     }
     auto failed_at = Clock::now();
@@ -357,6 +364,7 @@ int status(const Options& options) {
   }
   Table table({"NAME", "STATE", "VERSIONS", "REPLICAS", "ANSWERED", "FAILED", "NOTE"});
   for (const auto& one : view.deployments) {
+    view.failures.erase(one.deployment.name);  // its note has it
     std::string versions;
     for (const auto& version : one.deployment.versions)
       versions += (versions.empty() ? "" : ", ") + std::to_string(version.number) +
@@ -383,8 +391,7 @@ int scale(const Options& options) {
     if (one.deployment.name != options.name) continue;
     if (one.deployment.scaling.most > 0)
       throw Failed(options.name + " scales by itself, as its file says under autoscaling: change that");
-    one.deployment.replicas = options.replicas;
-    visit.controller.call<&Controller::deploy>(one.deployment).get();
+    visit.controller.call<&Controller::scale>(options.name, options.replicas).get();
     return kOk;
   }
   throw Failed("nothing is served as " + options.name);
@@ -432,8 +439,8 @@ Run add_deploy(CLI::App& app) {
       ->allow_extra_args(false);
   app.add_flag("--json", options->json, "as JSON");
   return [options, host, port, key, certificate, log] {
-    options->has_address =
-        host->count() + port->count() + key->count() + certificate->count() + log->count() > 0;
+    options->has_terms = host->count() + key->count() + certificate->count() + log->count() > 0;
+    options->has_address = options->has_terms || port->count() > 0;
     return deploy(*options);
   };
 }

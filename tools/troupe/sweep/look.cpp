@@ -8,6 +8,7 @@
 
 #include "actors/sweep/folder.h"
 #include "actors/sweep/view.h"
+#include "tools/troupe/serve/facts.h"
 #include "tools/troupe/sweep/display.h"
 #include "tools/troupe/sweep/sweep.h"
 #include "tools/troupe/table.h"
@@ -28,6 +29,7 @@ std::string json_of(const sweep::Onlooker& all, const sweep::TrialState& trial) 
 
 struct Options {
   std::string folder, model;
+  std::vector<std::string> facts;
   bool json = false, watch = false;
   std::size_t most = 0;
 };
@@ -83,6 +85,7 @@ void push(const Options& options, const sweep::Onlooker& all, const sweep::Trial
       {"trial", std::to_string(trial.number)},
       {all.plan().metric.name, sweep::show_number(trial.best)}};
   for (const auto& [name, value] : all.plan().space.values(trial.at)) facts.emplace_back(name, show(value));
+  for (auto& fact : read_facts(options.facts)) facts.push_back(std::move(fact));
   bool is_one_file = entries.size() == 1 && !fs::is_directory(entries[0]);
   auto number = serve::push(options.model, (is_one_file ? entries[0] : files).string(), facts);
   std::printf("%s version %u\nserve it with: troupe serve deploy %s\n", options.model.c_str(), number,
@@ -162,6 +165,9 @@ Run add_sweep_status(CLI::App& app) {
 Run add_sweep_best(CLI::App& app) {
   auto options = options_of(app);
   app.add_option("--push", options->model, "make what the trial has saved the next version of this model");
+  app.add_option("--fact", options->facts, "NAME=VALUE, kept with that version: its data, for example")
+      ->needs("--push")
+      ->allow_extra_args(false);
   return [options] { return best(*options); };
 }
 Run add_sweep_trials(CLI::App& app) {

@@ -8,6 +8,7 @@
 #include "actors/serve/model/process/model_process.h"
 #include "actors/serve/model/process/runner.h"
 #include "actors/serve/registry/format.h"
+#include "actors/serve/registry/registry.h"
 #include "troupe/program.h"
 
 namespace troupe::serve {
@@ -34,7 +35,7 @@ WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const
   const std::string& folder = place->path();
   ProcessOptions how{{}, folder, version.model, options.patience};
   for (const ModelFile& file : version.files) {
-    fs::path at = fs::path(folder) / file.path;
+    fs::path at = place_in(folder, file);
     fs::create_directories(at.parent_path());
     fs::create_symlink(blobs.path(file.blob), at);
   }

@@ -173,7 +173,8 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
     ordered_json begun = now.hear(limit);
     now.has_begun = true;
     now.unwanted = {};
-    now.signature = {read_ports(begun.at("inputs")), read_ports(begun.at("outputs"))};
+    now.signature = {read_ports(begun.at("inputs")), read_ports(begun.at("outputs")),
+                     begun.value("parameters", false)};
   } catch (const nlohmann::json::exception& error) {
     fail(std::string("INPUTS and OUTPUTS of the model read {\"name\": (\"FP32\", [-1, 64])}: ") +
          error.what());

@@ -98,7 +98,9 @@ int run_model(Model& model, int argc, char** argv) {
   }
   Words words(place + "/socket");
   SharedMemory memory(place + "/memory");
-  words.say({{"inputs", ports(model.signature().inputs)}, {"outputs", ports(model.signature().outputs)}});
+  words.say({{"inputs", ports(model.signature().inputs)},
+             {"outputs", ports(model.signature().outputs)},
+             {"parameters", model.signature().takes_parameters}});
   for (std::string line; words.hear(line);) {
     auto refuse = [&](const char* why, bool is_input) {
       words.say({{"error", why}, {"is_input", is_input}});

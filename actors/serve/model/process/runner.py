@@ -6,12 +6,13 @@ What model.py may have:
     INPUTS = {"pixels": ("FP32", [-1, 64])}   # -1: any number; without it anything is accepted
     OUTPUTS = {"digit": ("INT64", [-1])}
     def load(folder): ...                     # called once; what it returns is given to predict
-    def predict(model, inputs): ...           # {name: array} -> {name: array}, or one array
+    def predict(model, inputs): ...           # {name: array} -> {name: array}, or one array; may take `parameters` too
     def generate(model, request): ...         # {"text_input": …, "parameters": …} -> pieces of text, by yield
     def handle(model, request): ...           # {method, path, query, type, body} -> text, bytes or JSON[, status]
 """
 
 import importlib.util
+import inspect
 import json
 import mmap
 import os
@@ -203,7 +204,9 @@ def answer(code: Any, model: Any, memory: Memory, question: dict[str, Any]) -> d
     if "plain" in question:
         texts = np.asarray(handle(code, model, memory.array(question["plain"][0])), object)
         return {"outputs": [memory.put(".plain", texts, question["end"])[0]]}
-    found = code.predict(model, {value["name"]: memory.array(value) for value in question["inputs"]})
+    inputs = {value["name"]: memory.array(value) for value in question["inputs"]}
+    more = {"parameters": json.loads(inputs.pop(".parameters")[0])} if ".parameters" in inputs else {}
+    found = code.predict(model, inputs, **more)
     if not isinstance(found, dict):
         names = list(getattr(code, "OUTPUTS", {"output": None}))
         found = dict(zip(names, found if isinstance(found, tuple) else (found,)))
@@ -213,6 +216,13 @@ def answer(code: Any, model: Any, memory: Memory, question: dict[str, Any]) -> d
         said, at = memory.put(name, as_array(array, datatype), at)
         outputs.append(said)
     return {"outputs": outputs}
+
+
+def takes_parameters(code: Any) -> bool:
+    try:
+        return "parameters" in list(inspect.signature(code.predict).parameters)[2:]
+    except (AttributeError, TypeError, ValueError):  # there is none, or it is compiled
+        return False
 
 
 def main() -> None:
@@ -230,7 +240,7 @@ def main() -> None:
         sys.exit("model.py has neither predict(model, inputs) nor generate(model, request) nor handle(model, request)")
     model = code.load(folder) if hasattr(code, "load") else None
     memory = Memory(place + "/memory")
-    say({"inputs": getattr(code, "INPUTS", {}), "outputs": getattr(code, "OUTPUTS", {})})
+    say({"inputs": getattr(code, "INPUTS", {}), "outputs": getattr(code, "OUTPUTS", {}), "parameters": takes_parameters(code)})
     for line in words:
         question = json.loads(line)
         try:

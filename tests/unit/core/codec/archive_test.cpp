@@ -63,6 +63,16 @@ class WithSplit {
     archive(stored);
   }
 };
+struct Tagged {
+  int n = 0;
+  std::vector<std::string> tags{"a"};
+  std::map<std::string, int> counts = {{"b", 1}};
+  bool operator==(const Tagged&) const = default;
+};
+struct AroundTagged {
+  Tagged inner;
+  char letters[3] = "ab";
+};
 struct Empty {
   bool operator==(const Empty&) const = default;
 };
@@ -124,6 +134,27 @@ TEST(Archive, ContainersOfContainers) {
   EXPECT_EQ(std::get<Inner>(back[2]), (Inner{3, 3}));
   std::vector<bool> bits = {true, false, true};
   EXPECT_EQ(round_trip(bits), bits);
+}
+
+TEST(Archive, FieldsWithDefaultsInBraces) {
+  Tagged other{1, {"x", "y"}, {}};
+  EXPECT_EQ(round_trip(other), other);
+  EXPECT_EQ(round_trip(AroundTagged{other}).inner, other);
+}
+
+TEST(Archive, ContainersOfTypesWithoutFields) {
+  EXPECT_EQ(round_trip(std::vector<std::monostate>(3)).size(), 3u);
+  std::vector<std::deque<std::tuple<>>> nested(2, std::deque<std::tuple<>>(1000));
+  EXPECT_EQ(round_trip(nested), nested);
+  EXPECT_THROW(read_back<std::vector<std::monostate>>(bytes_of(std::uint64_t{1} << 40)), DecodeError);
+
+  // The container after one of them gets no memory for a size that lies.
+  auto bytes = bytes_of(std::array<std::uint64_t, 2>{100, 100});
+  Reader reader(bytes);
+  std::pair<std::vector<std::monostate>, std::vector<int>> both;
+  EXPECT_THROW(decode(reader, both), DecodeError);
+  EXPECT_EQ(both.first.size(), 100u);
+  EXPECT_TRUE(both.second.empty());
 }
 
 TEST(Archive, MoveOnlyTypes) {

@@ -1,0 +1,55 @@
+// What is taken from Boost.PFR: how many initialisers an aggregate takes, and its fields where it has as
+// many. Pure; any thread.
+#pragma once
+
+#include <boost/pfr/core.hpp>
+#include <climits>
+#include <cstddef>
+#include <type_traits>
+#include <utility>
+
+namespace troupe::fields_internal {
+
+#if __GNUC__ == 12 && !__has_include(<boost/pfr/core_name.hpp>)
+
+// g++ 12 crashes on PFR's `sizeof(T{})` where a field is like `std::vector<std::string> tags{"a"}`. These are
+// the steps of PFR before 1.84 without that one.
+template <class T>
+constexpr std::size_t initialisers() {
+  namespace steps = boost::pfr::detail;
+  if constexpr (requires { T{}; }) {
+    constexpr std::size_t kMiddle = sizeof(T) * CHAR_BIT / 2 + 1;
+    constexpr std::size_t kCount = steps::detect_fields_count<T, 0, kMiddle>(std::false_type(), 1L);
+    if constexpr (kCount > 0) {
+      steps::assert_first_not_base<T>(std::make_index_sequence<kCount>());
+      return kCount;
+    } else {
+      return boost::pfr::tuple_size_v<T>;  // says what is wrong
+    }
+  } else {
+    return boost::pfr::tuple_size_v<T>;
+  }
+}
+
+template <class T, class F, std::size_t... I>
+constexpr void each_by_pfr(T& value, F&& f, std::index_sequence<I...>) {
+  namespace steps = boost::pfr::detail;
+  auto fields = steps::tie_as_tuple(value, steps::size_t_<sizeof...(I)>());
+  (f(steps::sequence_tuple::get<I>(fields)), ...);
+}
+
+#else
+
+template <class T>
+constexpr std::size_t initialisers() {
+  return boost::pfr::tuple_size_v<T>;
+}
+
+template <class T, class F, std::size_t... I>
+constexpr void each_by_pfr(T& value, F&& f, std::index_sequence<I...>) {
+  boost::pfr::for_each_field(value, std::forward<F>(f));
+}
+
+#endif
+
+}  // namespace troupe::fields_internal

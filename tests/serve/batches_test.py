@@ -1,0 +1,84 @@
+"""Requests that are computed together: each gets its own answer."""
+
+import json
+import struct
+import subprocess
+import sys
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import support
+
+DECLARED = 'INPUTS, OUTPUTS = {"x": ("FP32", [-1, 1])}, {"y": ("FP32", [-1, 2])}'
+TIMES = """
+import os
+def predict(model, inputs, parameters):
+    rows = inputs["x"][:, 0].tolist()
+    if -1 in rows: raise ValueError("not this")
+    if -2 in rows: return {"y": rows}
+    if -3 in rows: os._exit(3)
+    return {"y": [[x * parameters.get("times", 1), len(rows)] for x in rows]}
+"""
+FULL = "batching: {size: 4, delay: 20s}"  # only full batches leave
+
+
+def serve(name: str, *lines: str, declared: str = DECLARED) -> str:
+    support.push(name, {"model.py": declared + TIMES})
+    return support.deploy(support.python_plan(name, *lines), "--port", "0")
+
+
+def rows(*numbers: int, datatype: str = "FP32", **parameters: int) -> dict[str, Any]:
+    return {"inputs": [{"name": "x", "datatype": datatype, "shape": [len(numbers), 1], "data": numbers}], "parameters": parameters}
+
+
+def together(address: str, *requests: dict[str, Any]) -> list[Any]:
+    """For each its numbers, or its status."""
+    with ThreadPoolExecutor(len(requests)) as clients:
+        answers = clients.map(lambda one: support.ask(address + "/infer", one), requests)
+        return [json.loads(text)["outputs"][0]["data"] if status == 200 else status for status, text in answers]
+
+
+class Batches(unittest.TestCase):
+    def test_each_gets_its_own_rows_and_they_are_counted(self) -> None:
+        address = serve("own", FULL) + "/versions/1"
+        self.assertEqual(together(address, rows(1), rows(2, 3), rows(5)), [[1, 4], [2, 4, 3, 4], [5, 4]])
+        counts = json.loads(support.ask(address + "/stats")[1])["model_stats"][0]
+        self.assertEqual((counts["inference_count"], counts["execution_count"], counts["inference_stats"]["success"]["count"]), (4, 1, 3))
+        self.assertEqual([(one["batch_size"], one["compute_infer"]["count"]) for one in counts["batch_stats"]], [(4, 1)])
+
+    def test_parameters_reach_the_model_and_are_not_mixed(self) -> None:
+        for place in ("", "cpus: 1"):
+            found = together(serve("times", FULL, place), rows(1, times=10), rows(2), rows(3, times=10), rows(4, priority=1))
+            self.assertEqual(found, [[10, 2], [2, 2], [30, 2], [4, 2]])
+
+    def test_a_model_that_declares_nothing_gets_batches_of_one_type(self) -> None:
+        found = together(serve("silent", FULL, declared=""), rows(1), rows(2), rows(3, datatype="INT64"), rows(4))
+        self.assertEqual(found, [[1, 3], [2, 3], [3, 1], [4, 3]])
+
+    def test_a_refusal_and_a_wrong_shape_spoil_nothing_for_the_others(self) -> None:
+        self.assertEqual(together(serve("picky", FULL), rows(1), rows(-1), rows(-2), rows(4)), [[1, 1], 400, 500, [4, 1]])
+
+    def test_a_batch_that_ended_its_replica_is_not_repeated(self) -> None:
+        for place in ("", "cpus: 1"):
+            address = serve("mortal", FULL, place)
+            self.assertEqual(together(address, rows(1, 2, 3), rows(-3)), [500, 500])
+            self.assertEqual(together(address, rows(1, 1, 1, 1)), [[1, 4] * 4])
+
+    def test_a_raw_request(self) -> None:
+        answer = support.ask(serve("raw") + "/infer", struct.pack("<2f", 2, 8), **{"Inference-Header-Content-Length": "0"})[1]
+        self.assertEqual(answer.encode()[-16:], struct.pack("<4f", 2, 2, 8, 2))
+
+    def test_outputs_of_scikit_learn_are_asked_for_by_name(self) -> None:
+        file = support.scratch() / "digits.joblib"
+        subprocess.run([sys.executable, support.TOP / "examples/serve_python/train.py", file], check=True)
+        support.run("model", "push", "estimator", str(file))
+        address = support.deploy(support.python_plan("estimator"), "--port", "0")
+        picture = {"inputs": [{"name": "input", "datatype": "FP32", "shape": [1, 64], "data": [0.5] * 64}]}
+        known, unknown = together(address, *(picture | {"outputs": [{"name": name}]} for name in ("probabilities", "other")))
+        self.assertAlmostEqual(sum(known), 1)
+        self.assertEqual(unknown, 400)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,95 @@
+"""Requests that wait while the model is busy, and streams that end early."""
+
+import http.client
+import json
+import socket
+import struct
+import unittest
+from urllib.parse import urlsplit
+
+import support
+
+# It notes what it is asked, and is busy until the gate is there.
+GATED = """
+import os, time
+def note(word):
+    with open(FOLDER + "/asked", "a") as file: print(word, file=file)
+    while not os.path.exists(FOLDER + "/gate"): time.sleep(0.01)
+def predict(model, inputs):
+    note(inputs["word"][0].decode())
+    return inputs
+def generate(model, request):
+    note(request["text_input"])
+    for word in request["text_input"].split(): yield 1 / int(word)
+"""
+
+
+class Queue(unittest.TestCase):
+    def setUp(self) -> None:
+        folder = support.scratch()
+        self.gate, self.asked = folder / "gate", folder / "asked"
+        self.addCleanup(self.gate.touch)
+        support.push(folder.name, {"model.py": f"FOLDER = {str(folder)!r}{GATED}"})
+        self.address = support.deploy(support.python_plan(folder.name, "queue: 2"), "--port", "0")
+        self.first = self.send("first")
+        self.assertTrue(support.eventually(self.asked.exists))
+
+    def send(self, word: str, action: str = "infer", **parameters: int) -> http.client.HTTPConnection:
+        place = urlsplit(self.address)
+        client = http.client.HTTPConnection(place.netloc, timeout=60)
+        self.addCleanup(client.close)
+        inputs = [{"name": "word", "datatype": "BYTES", "shape": [1], "data": [word]}]
+        client.request("POST", f"{place.path}/{action}", json.dumps({"inputs": inputs, "text_input": word, "parameters": parameters}))
+        return client
+
+    def wait_until_full(self) -> None:
+        self.assertTrue(support.eventually(lambda: support.ask(self.address + "/infer", b"{")[0] == 429))
+
+    def test_the_urgent_go_first_and_too_many_are_told_when_to_come_back(self) -> None:
+        waiting = [self.send("usual"), self.send("urgent", priority=1)]
+        self.wait_until_full()
+        refused = self.send("more").getresponse()
+        self.assertEqual((refused.status, refused.getheader("Retry-After")), (429, "1"))
+        self.gate.touch()
+        self.assertEqual([one.getresponse().status for one in waiting], [200, 200])
+        self.assertEqual(self.asked.read_text().split(), ["first", "urgent", "usual"])
+
+    def test_a_deadline_fires_while_the_model_is_busy(self) -> None:
+        self.assertEqual(self.send("late", timeout=1000).getresponse().status, 504)
+
+    def test_nothing_is_computed_for_clients_that_have_gone(self) -> None:
+        waiting = [self.send("gone"), self.send("1", "generate")]
+        self.wait_until_full()
+        for client in waiting:
+            client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            client.close()
+        for _ in range(8):  # each of the gateway's threads has looked at its sockets since
+            support.ask(self.address)
+        self.gate.touch()
+        self.assertTrue(support.eventually(lambda: self.send("last").getresponse().status == 200))
+        self.assertEqual(self.asked.read_text().split(), ["first", "last"])
+
+    def test_a_gateway_that_is_stopped_answers_what_has_come(self) -> None:
+        def is_closed() -> bool:
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", urlsplit(self.address).port)) != 0
+
+        support.run("serve", "stop")
+        self.assertTrue(support.eventually(is_closed))
+        self.gate.touch()
+        self.assertEqual(self.first.getresponse().status, 200)
+
+    def test_a_stream_may_be_empty_or_end_in_an_error(self) -> None:
+        self.gate.touch()
+        empty = self.send("", "generate_stream").getresponse()
+        self.assertEqual((empty.getheader("Content-Type"), empty.read()), ("text/event-stream", b""))
+        self.assertRegex(self.send("2 0", "generate_stream").getresponse().read(), b'"0.5"}\n\ndata: {"error":.*ZeroDivision')
+
+    def test_what_is_nested_without_end_is_refused(self) -> None:
+        body = b'{"text_input": "1", "parameters": ' + b"[" * 500_000 + b"]" * 500_000 + b"}"
+        for action in ("/generate", "/infer"):
+            self.assertEqual(support.ask(self.address + action, body)[0], 400)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,61 @@
+#include "actors/serve/model/worker_pool.h"
+
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <thread>
+
+namespace troupe::serve {
+namespace {
+
+// Answers with its number and how often it was asked before, as a shape. Only the second is near.
+class Numbered final : public Worker {
+ public:
+  explicit Numbered(int number) : number_(number) {}
+  const Signature& signature() const override { return signature_; }
+  Values predict(const Values& /*inputs*/) override { return {{"y", {number_, asked_++}, {}, {}}}; }
+  void generate(const std::string& /*request*/, const OnPiece& /*on_piece*/) override {}
+  bool has_ended() override { return false; }
+  bool is_near() const override { return number_ == 2; }
+
+ private:
+  Signature signature_{{{"x", "FP32", {-1}}}, {}};
+  int number_, asked_ = 0;
+};
+
+class WorkerPoolTest : public ::testing::Test {
+ protected:
+  void let_all_load() {
+    may_load_ = true;
+    may_load_.notify_all();
+    while (pool_.is_growing()) std::this_thread::yield();
+  }
+
+  std::atomic<int> made_{0};
+  std::atomic<bool> may_load_{false};
+  WorkerPool pool_{[this](const std::stop_token&) {
+                     int number = ++made_;
+                     if (number > 1) may_load_.wait(false);
+                     return std::make_unique<Numbered>(number);
+                   },
+                   {}};
+};
+
+TEST_F(WorkerPoolTest, ThoseThatLoadDoNotPushOutOneThatIsReady) {
+  pool_.resize(4);
+  pool_.resize(2);
+  EXPECT_EQ(pool_.size(), 1u);
+  let_all_load();
+  EXPECT_EQ(pool_.size(), 2u);
+}
+
+TEST_F(WorkerPoolTest, TheNearOneIsAskedFirstAndIsWarm) {
+  for (std::size_t size : {2, 3}) {
+    pool_.resize(size);
+    let_all_load();
+  }
+  EXPECT_EQ(pool_.predict({})[0].shape, (Shape{2, 1}));
+}
+
+}  // namespace
+}  // namespace troupe::serve
