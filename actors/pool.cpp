@@ -7,7 +7,7 @@ namespace troupe::detail {
 
 PoolCrew::PoolCrew(const ClassTable& table, ActorOptions options, std::size_t members,
                    Writer constructor_arguments)
-    : lane_(calling_lane()) {
+    : door_{calling_lane(), nullptr} {
   const ActorOptions& asked = options;  // whose setters have the same names
   if (!asked.name().empty() || asked.detached() || asked.durability()) {
     throw_failure(
@@ -26,29 +26,29 @@ PoolCrew::PoolCrew(const ClassTable& table, ActorOptions options, std::size_t me
   CrewRules rules;
   rules.most = members;
   rules.fixed = true;
-  crew_ = std::make_shared<Crew>(lane_, rules, std::move(trade));
+  door_.crew = std::make_shared<Crew>(door_.lane, rules, std::move(trade));
   Inside inside;
-  if (OnLane here(lane_); here)
-    crew_->work();
+  if (OnLane here(door_.lane); here)
+    door_.crew->work();
   else
-    lane_.post_function([crew = crew_] { crew->work(); });
+    door_.lane.post_function([crew = door_.crew] { crew->work(); });
 }
 
 PoolCrew::~PoolCrew() {
   if (!Process::running()) return;
-  run_on(lane_,
-         [crew = std::move(crew_)] { crew->close(Error(ErrorKind::cancelled, "the pool has ended")); });
+  run_on(door_.lane,
+         [crew = std::move(door_.crew)] { crew->close(Error(ErrorKind::cancelled, "the pool has ended")); });
 }
 
-void PoolCrew::submit(const CallOptions& options, Piece* piece) const {
+void PoolDoor::submit(const CallOptions& options, Piece* piece) const {
   piece->retries = std::max(options.retries(), 0);
   piece->after_exceptions = options.after_exceptions();
   if (options.deadline().count() > 0) piece->deadline = limit_after(options.deadline());
   Inside inside;
-  if (&calling_lane() == &lane_) {
-    if (OnLane here(lane_); here) return crew_->submit(piece);
+  if (&calling_lane() == &lane) {
+    if (OnLane here(lane); here) return crew->submit(piece);
   }
-  lane_.post_function([crew = crew_, piece] { crew->submit(piece); });
+  lane.post_function([crew = crew, piece] { crew->submit(piece); });
 }
 
 }  // namespace troupe::detail

@@ -31,14 +31,13 @@ class Kept {
     static Kept kept;
     return kept;
   }
-  void before_start() {
+  // Under the lock, or a sweep would take the new child for one that was left behind.
+  Result<pid_t> start(const SpawnOptions& options) {
     std::lock_guard hold(mutex_);
-    if (programs_++ > 0 || !any_children()) return;
-    others_ = children_of_this_process();
-  }
-  void started(pid_t pid) {
-    std::lock_guard hold(mutex_);
-    own_.push_back(pid);
+    if (own_.empty()) others_ = any_children() ? children_of_this_process() : std::vector<pid_t>();
+    auto pid = spawn_process(options);
+    if (pid) own_.push_back(*pid);
+    return pid;
   }
   // One has ended: kills what nobody owns. True when there was something.
   bool sweep(pid_t ended) {
@@ -59,12 +58,7 @@ class Kept {
       }
       if (found) kill_children_except(keep);
     }
-    if (--programs_ == 0) others_.clear();
     return found;
-  }
-  void never_started() {
-    std::lock_guard hold(mutex_);
-    if (--programs_ == 0) others_.clear();
   }
 
  private:
@@ -76,7 +70,6 @@ class Kept {
 
   std::mutex mutex_;
   std::vector<pid_t> own_, others_;
-  int programs_ = 0;
 };
 
 std::string path_of(const ProgramOptions& options) {
@@ -149,13 +142,8 @@ ChildProgram::ChildProgram(const ProgramOptions& options) : state_(std::make_uni
   UniqueFd nothing(::open("/dev/null", O_RDONLY | O_CLOEXEC));
   spawn.fds = {{nothing.get(), 0}, {out.get(), 1}, {out.get(), 2}};
   state_->grace = options.grace;
-  Kept::all().before_start();
-  auto pid = spawn_process(spawn);
-  if (!pid) {
-    Kept::all().never_started();
-    throw_failure(pid.error());
-  }
-  Kept::all().started(*pid);
+  auto pid = Kept::all().start(spawn);
+  if (!pid) throw_failure(pid.error());
   state_->pid = *pid;
   state_->process = UniqueFd(static_cast<int>(::syscall(SYS_pidfd_open, *pid, 0)));
 }

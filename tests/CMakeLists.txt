@@ -164,6 +164,11 @@ add_test(NAME Diagnostics.NamesOfTroupesOwn
           -I${troupe_BINARY_DIR} -idirafter ${PFR_INCLUDE} ${CMAKE_CURRENT_SOURCE_DIR}/package/own_names.cpp)
 set_tests_properties(Diagnostics.NamesOfTroupesOwn PROPERTIES TIMEOUT ${short_limit}
   PASS_REGULAR_EXPRESSION "Troupe has a class of this name too: write yours with leading colons")
+add_test(NAME Diagnostics.NoConversionBesideAFuture
+  COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I${troupe_SOURCE_DIR}/actors -I${troupe_SOURCE_DIR}
+          -I${troupe_BINARY_DIR} -idirafter ${PFR_INCLUDE} ${CMAKE_CURRENT_SOURCE_DIR}/package/no_conversion.cpp)
+set_tests_properties(Diagnostics.NoConversionBesideAFuture PROPERTIES TIMEOUT ${short_limit}
+  PASS_REGULAR_EXPRESSION "an argument does not convert to the parameter")
 add_test(NAME Diagnostics.ClassesOfEveryPublicName
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/every_name.py ${CMAKE_CXX_COMPILER} ${troupe_SOURCE_DIR} ${troupe_BINARY_DIR}
           ${PFR_INCLUDE})
@@ -172,7 +177,7 @@ add_test(NAME House.Layers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/house/check_layer
 add_test(NAME House.Docs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/house/check_docs.py)
 
 # Serving, as its clients see it, and what the guides tell their readers to do.
-foreach(test Batches Clients Doors Everyday Folders Formats Life Machines Plain Queue Replicas Setbacks)
+foreach(test Batches Clients Doors Everyday Folders Formats Habits Life Machines Plain Queue Replicas Setbacks)
   string(TOLOWER ${test} file)
   add_test(NAME Serve.${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ${file}_test.py)
   set_tests_properties(Serve.${test} PROPERTIES TIMEOUT ${long_limit} LABELS serve SKIP_RETURN_CODE 77)

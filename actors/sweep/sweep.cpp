@@ -109,9 +109,9 @@ void run_functions(const Handle<Conductor>& conductor, std::uint32_t worker, con
                             was_cut
                                 ? context().cancelled() ? "the sweep was interrupted" : "its node is drained"
                                 : "");
-               } catch (const std::exception& error) {
+               } catch (const std::exception&) {
                  if (link.is_broken()) throw;  // the conductor is gone: not the trial's fault
-                 link.ended(Ending::failed, "it threw: " + std::string(error.what()));
+                 link.ended(Ending::failed, "it threw: " + exception_text());
                }
              });
 }

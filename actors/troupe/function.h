@@ -98,7 +98,10 @@ auto submit(const FunctionOptions& options, A&&... arguments) {
                 "a method runs in an actor: spawn one, or use troupe::ActorPool");
   if constexpr ((detail::is_waited<A> || ...)) {
     return detail::when_there<Arguments>(
-        [options](auto&&... value) { return submit<F>(options, std::forward<decltype(value)>(value)...); },
+        options,
+        [](const FunctionOptions& left, auto&&... value) {
+          return submit<F>(left, std::forward<decltype(value)>(value)...);
+        },
         std::forward<A>(arguments)...);
   } else {
     Arguments values = detail::arguments_for<F>(std::forward<A>(arguments)...);

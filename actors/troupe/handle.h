@@ -293,8 +293,9 @@ class Handle {
       static_assert(!detail::Outcome<typename Traits::Returned>::streams,
                     "the arguments of a stream cannot be futures: get() them first");
       return detail::when_there<typename Traits::Arguments>(
-          [handle = *this, options](auto&&... value) {
-            return handle.template call_with<M>(options, std::forward<decltype(value)>(value)...);
+          options,
+          [handle = *this](const Options& left, auto&&... value) {
+            return handle.template call_with<M>(left, std::forward<decltype(value)>(value)...);
           },
           std::forward<A>(arguments)...);
     } else {
@@ -308,15 +309,15 @@ class Handle {
     using Outcome = detail::Outcome<typename detail::MethodTraits<decltype(M)>::Returned>;
     using Value = typename Outcome::Value;
     constexpr bool kMayRepeat = !Outcome::streams && !std::is_same_v<Options, detail::NoOptions>;
+    if constexpr (detail::Recomputable<Value>::possible && kMayRepeat) {
+      if (options.recompute() > 0) return call_recomputed<M, Value>(options, std::move(values));
+    }
     if constexpr (kMayRepeat) {
       if (options.after_exceptions() && options.retries() > 0) {
         Writer args;
         detail::encode_tuple(args, values);
         return detail::call_until_done<Value>(actor_, request_of<M>(), options, std::move(args));
       }
-    }
-    if constexpr (detail::Recomputable<Value>::possible && kMayRepeat) {
-      if (options.recompute() > 0) return call_recomputed<M, Value>(options, std::move(values));
     }
     Source source(std::move(values));
     CallRequest request = request_of<M>();

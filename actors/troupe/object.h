@@ -133,8 +133,9 @@ class Object {
   }
 
   const View& operator*() const& { return *view_; }
-  // Of a temporary container a value that outlives it, so that a loop over *ref.get() reads no freed memory.
-  // A loop over ref.get() itself also keeps shared memory in its place.
+  // Of a temporary decoded container a value that outlives it, so that a loop over *ref.get() reads no freed
+  // memory. Of numbers or a text a bare view: loop over ref.get() itself, which keeps shared memory in its
+  // place.
   View operator*() && requires detail::Iterable<View> && std::is_move_constructible_v<View> {
     if constexpr (std::is_same_v<View, T>) {
       auto own = view_.use_count() == 1 ? std::move(view_) : detail::ObjectFormat<T>::open(bytes_);

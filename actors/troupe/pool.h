@@ -18,6 +18,13 @@ namespace troupe {
 
 namespace detail {
 
+// The way into a pool. It may outlive it: what comes then is cancelled.
+struct PoolDoor {
+  void submit(const CallOptions& options, Piece* piece) const;
+  Lane& lane;
+  std::shared_ptr<Crew> crew;
+};
+
 class PoolCrew {
  public:
   PoolCrew(const ClassTable& table, ActorOptions options, std::size_t members, Writer constructor_arguments);
@@ -25,12 +32,10 @@ class PoolCrew {
   PoolCrew(const PoolCrew&) = delete;
   PoolCrew& operator=(const PoolCrew&) = delete;
 
-  Lane& lane() const { return lane_; }
-  void submit(const CallOptions& options, Piece* piece) const;
+  const PoolDoor& door() const { return door_; }
 
  private:
-  Lane& lane_;
-  std::shared_ptr<Crew> crew_;
+  PoolDoor door_;
 };
 
 }  // namespace detail
@@ -83,24 +88,25 @@ class ActorPool {
   auto call_with(const CallOptions& options, A&&... arguments) const {
     if constexpr ((detail::is_waited<A> || ...)) {
       return detail::when_there<typename detail::MethodTraits<decltype(M)>::Arguments>(
-          [this, options](auto&&... value) {
-            return this->template call_with<M>(options, std::forward<decltype(value)>(value)...);
+          options,
+          [door = crew_.door()](const CallOptions& left, auto&&... value) {
+            return ActorPool::template call_now<M>(door, left, std::forward<decltype(value)>(value)...);
           },
           std::forward<A>(arguments)...);
     } else {
-      return call_now<M>(options, std::forward<A>(arguments)...);
+      return call_now<M>(crew_.door(), options, std::forward<A>(arguments)...);
     }
   }
   template <auto M, class... A>
-  auto call_now(const CallOptions& options, A&&... arguments) const {
+  static auto call_now(const detail::PoolDoor& door, const CallOptions& options, A&&... arguments) {
     constexpr int kMethod = detail::ordinal_in<M>(typename detail::DescriptionOf<T>::Listed{});
     static_assert(kMethod >= 0,
                   "this method is not in the class's list: add it to .methods<…>() of troupe::actor<T>");
     using Piece = detail::PieceOf<T, M>;
-    auto* piece = new Piece(crew_.lane(), detail::arguments_for<M>(std::forward<A>(arguments)...));
+    auto* piece = new Piece(door.lane, detail::arguments_for<M>(std::forward<A>(arguments)...));
     auto future = piece->future();
     piece->method = static_cast<std::uint16_t>(kMethod);
-    crew_.submit(options, piece);
+    door.submit(options, piece);
     return future;
   }
 

@@ -183,21 +183,27 @@ Result<std::vector<std::pair<std::string, std::string>>> BlobFolder::list(const 
   return out;
 }
 
-std::set<std::string> BlobFolder::needed() const {
+Result<std::set<std::string>> BlobFolder::needed() const {
   std::set<std::string> out;
   std::error_code error;
   for (fs::recursive_directory_iterator at(path_ + "/names", error), end; !error && at != end;
        at.increment(error)) {
+    if (std::error_code none; at->is_directory(none)) continue;
     std::ifstream in(at->path());
+    if (!in) return system_error(errno, "cannot read " + at->path().string());
     for (std::string line; std::getline(in, line);) out.insert(line);
+    if (in.bad()) return system_error(EIO, "cannot read " + at->path().string());
   }
+  if (error) return system_error(error.value(), "cannot look through " + path_);
   return out;
 }
 
 Result<std::uint64_t> BlobFolder::collect(const std::vector<std::string>& at_once) const {
   using namespace std::chrono_literals;
   UniqueFd locked = lock(path_);
-  std::set<std::string> kept = needed(), now(at_once.begin(), at_once.end());
+  auto kept = needed();
+  if (!kept) return kept.error();  // anything may be needed
+  std::set<std::string> now(at_once.begin(), at_once.end());
   auto young = fs::file_time_type::clock::now() - 24h;
   std::uint64_t sum = 0;
   std::error_code error, none;
@@ -205,10 +211,13 @@ Result<std::uint64_t> BlobFolder::collect(const std::vector<std::string>& at_onc
   for (fs::recursive_directory_iterator at(path_ + "/files", error), end; !error && at != end;
        at.increment(error)) {
     std::string blob = at->path().parent_path().filename().string() + at->path().filename().string();
-    if (!is_hash(blob) || kept.count(blob) > 0) continue;
+    if (!is_hash(blob) || kept->count(blob) > 0) continue;
     if (now.count(blob) > 0 || at->last_write_time(none) < young) gone.push_back(at->path());
   }
   if (error) return system_error(error.value(), "cannot look through " + path_);
+  // Of writers that were killed.
+  for (fs::directory_iterator at(path_ + "/new", error), end; !error && at != end; at.increment(error))
+    if (at->last_write_time(none) < young && !none) gone.push_back(at->path());
   for (const fs::path& file : gone) {
     std::uint64_t size = fs::file_size(file, none);
     if (fs::remove(file, none)) sum += size;

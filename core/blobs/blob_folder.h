@@ -54,7 +54,7 @@ class BlobFolder : public BlobStore {
  private:
   explicit BlobFolder(std::string path) : path_(std::move(path)) {}
   Result<std::string> place_of(const std::string& name) const;
-  std::set<std::string> needed() const;
+  Result<std::set<std::string>> needed() const;
 
   std::string path_;
 };

@@ -294,7 +294,7 @@ bool HttpConnection::fill_wire() {
   if (sent_ < wire_.size()) return true;
   sent_ = 0;
   if (wire_.capacity() > kMostUnsent)
-    wire_ = {};
+    std::string().swap(wire_);
   else
     wire_.clear();
   if (tls_)

@@ -67,7 +67,7 @@ void HttpRequest::clear() {
   method_ = path_ = query_ = {};
   id_.clear();
   if (body_.capacity() > kKept)
-    body_ = {};
+    std::string().swap(body_);
   else
     body_.clear();
 }

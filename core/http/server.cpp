@@ -1,5 +1,8 @@
 #include "core/http/server.h"
 
+#include <sys/socket.h>
+#include <unistd.h>
+
 #include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
 #include <chrono>
@@ -7,6 +10,7 @@
 #include <vector>
 
 #include "core/http/connection.h"
+#include "core/os/signals.h"
 
 namespace troupe {
 
@@ -29,7 +33,8 @@ class HttpServer::Impl {
     tcp::endpoint at = found.begin()->endpoint();
     for (const auto& one : found)
       if (one.endpoint().address().is_v4() && !at.address().is_v4()) at = one.endpoint();
-    acceptor_.open(at.protocol(), error);
+    protocol_ = at.protocol();
+    error = adopt(acceptor_, ::socket(protocol_.family(), SOCK_STREAM | kSocketFlags, 0));
     if (!error) acceptor_.set_option(tcp::acceptor::reuse_address(true), error);
     if (!error) acceptor_.bind(at, error);
     if (!error) acceptor_.listen(asio::socket_base::max_listen_connections, error);
@@ -43,6 +48,7 @@ class HttpServer::Impl {
 
   void run() {
     accept();
+    SignalsBlocked blocked;
     for (auto& loop : loops_) {
       tick(*loop, std::make_shared<asio::steady_timer>(loop->io));
       threads_.emplace_back([&loop = *loop] {
@@ -114,14 +120,33 @@ class HttpServer::Impl {
       shared_->identity = std::move(*renewed);
   }
 
+  // Asio's own sockets stay open in programs that this process starts: no client would see one closed.
+  static constexpr int kSocketFlags = SOCK_CLOEXEC | SOCK_NONBLOCK;
+  template <class Socket>
+  std::error_code adopt(Socket& into, int descriptor) const {
+    if (descriptor < 0) return {errno, asio::error::get_system_category()};
+    std::error_code error;
+    into.assign(protocol_, descriptor, error);
+    if (error) ::close(descriptor);
+    return error;
+  }
+
   // The loops take turns.
   void accept() {
-    std::shared_ptr<HttpLoop> loop = loops_[next_++ % loops_.size()];
-    acceptor_.async_accept(loop->io, [this, loop](std::error_code error, tcp::socket socket) {
+    acceptor_.async_wait(tcp::acceptor::wait_read, [this](std::error_code error) {
       if (error == asio::error::operation_aborted || !acceptor_.is_open()) return;
-      if (!error) admit(loop, std::move(socket));
-      if (error != asio::error::no_descriptors) return accept();
-      // There is none for this client either: it waits until another has gone.
+      constexpr int kAtOnce = 64;
+      for (int i = 0; i < kAtOnce && !error; ++i) {
+        const auto& loop = loops_[next_ % loops_.size()];
+        tcp::socket socket(loop->io);
+        error = adopt(socket, ::accept4(acceptor_.native_handle(), nullptr, nullptr, kSocketFlags));
+        if (error) break;
+        ++next_;
+        admit(loop, std::move(socket));
+      }
+      if (!error || error == asio::error::would_block || error == asio::error::connection_aborted)
+        return accept();
+      // There is no descriptor for this client: it waits until another has gone.
       pause_.expires_after(100ms);
       pause_.async_wait([this](std::error_code stopped) {
         if (!stopped) accept();
@@ -150,6 +175,7 @@ class HttpServer::Impl {
   std::shared_ptr<HttpShared> shared_;
   const HttpOptions& options_ = shared_->options;
   Loops loops_;
+  tcp protocol_ = tcp::v4();
   tcp::acceptor acceptor_{first().io};
   asio::steady_timer pause_{first().io};
   std::size_t next_ = 0;

@@ -218,17 +218,28 @@ InnerCluster::~InnerCluster() noexcept(false) {
   objects_ = nullptr;
   std::error_code ignored;
   if (!folder_.empty()) std::filesystem::remove_all(folder_, ignored);
+  if (!socket_folder_.empty()) std::filesystem::remove_all(socket_folder_, ignored);
 }
 
 Result<void> InnerCluster::start() {
-  char folder[] = "/tmp/troupe-XXXXXX";
-  if (::mkdtemp(folder) == nullptr) return system_error(errno, "cannot make a folder in /tmp");
+  constexpr std::size_t kLongestForSocket = 100;
+  const char* given = std::getenv("TMPDIR");
+  std::error_code none;
+  std::string folder =
+      std::filesystem::absolute(given != nullptr && ::access(given, W_OK) == 0 ? given : "/tmp", none) /
+      "troupe-XXXXXX";
+  if (::mkdtemp(folder.data()) == nullptr) return system_error(errno, "cannot make " + folder);
   folder_ = folder;
+  if (folder.size() > kLongestForSocket) {
+    folder = "/tmp/troupe-XXXXXX";
+    if (::mkdtemp(folder.data()) == nullptr) return system_error(errno, "cannot make " + folder);
+  }
+  socket_folder_ = folder;
   ObjectServiceOptions store(token_);
   store.memory = kObjectMemory;
   store.populate = 0;
   store.folder = folder_ + "/objects";
-  store.socket = folder_ + "/store";
+  store.socket = socket_folder_ + "/store";
   store.name = kName;
   objects_ = std::make_unique<ObjectService>(loop_, std::move(store));
   if (auto started = objects_->start(); !started) return started;

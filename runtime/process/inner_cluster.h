@@ -72,7 +72,7 @@ class InnerCluster {
   ControlLoop& loop_;
   Participant& participant_;
   Token token_;
-  std::string folder_;  // of its socket and files
+  std::string folder_, socket_folder_;  // of its socket and files
   std::unique_ptr<ObjectService> objects_;
   std::unique_ptr<WorkerServant> host_;
   kj::Maybe<wire::Worker::Client> worker_;

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "core/base/log.h"
+#include "core/base/throws_error.h"
 #include "core/control/executor.h"
 #include "core/os/signals.h"
 
@@ -41,8 +42,8 @@ void run_all(std::chrono::milliseconds left) {
   for (const WarningHandler& handler : handlers().all) {
     try {
       handler(left);
-    } catch (const std::exception& failure) {
-      log(Level::warning, std::string("a handler of on_preempt has thrown: ") + failure.what());
+    } catch (...) {
+      log(Level::warning, "a handler of on_preempt has thrown: " + exception_text());
     }
   }
 }

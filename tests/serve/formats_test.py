@@ -41,7 +41,8 @@ class Formats(unittest.TestCase):
         model = helper.make_model(graph, opset_imports=[helper.make_opsetid("", 13)], ir_version=8)
         file = Path(tempfile.mkdtemp(dir=os.environ["TROUPE_BLOBS"])) / "sum.onnx"
         onnx.save(model, str(file))
-        support.run("model", "push", "sum", str(file))
+        file.with_name("train.py").write_text("raise SystemExit('this is not the model')")
+        support.run("model", "push", "sum", str(file.parent))
         plan = file.with_name("plan.yaml")
         for backend in [f"python: {interpreter()}"] + ["backend: onnx"] * bool(shutil.which("troupe-onnx")):
             plan.write_text(f"model: sum\n{backend}\nbatching: {{size: 8, delay: 1ms}}\n")

@@ -33,7 +33,8 @@ class Machines(unittest.TestCase):
             with contextlib.suppress(subprocess.TimeoutExpired):
                 process.wait(60)
 
-    def start_cluster(self) -> None:
+    def start_cluster(self) -> str:
+        """The head's port."""
         self.start("head")
         cluster = self.home / "cluster"
         self.assertTrue(support.eventually(lambda: cluster.exists() and "address" in cluster.read_text()))
@@ -41,6 +42,7 @@ class Machines(unittest.TestCase):
         self.start("node", "--name", "far", TROUPE_HOME=str(self.far), TROUPE_BLOBS=str(self.far / "blobs"), TROUPE_HEAD=head,
                    TROUPE_TOKEN=(self.home / "token").read_text().strip())
         self.assertTrue(support.eventually(lambda: "far" in support.run("list", "nodes", check=False).stdout))
+        return head.rpartition(":")[2]
 
     def test_files_are_brought_and_all_comes_back_after_a_restart(self) -> None:
         self.start_cluster()
@@ -55,7 +57,7 @@ class Machines(unittest.TestCase):
         self.assertTrue(support.eventually(lambda: support.ask(address)[0] == 200))
 
     def test_traffic_does_not_need_the_head(self) -> None:
-        self.start_cluster()
+        port = self.start_cluster()
         support.push("echo", {"model.py": "def predict(model, inputs): return inputs"})
         beside = support.deploy(support.python_plan("echo"), "--port", "0")
         placed = support.deploy(support.python_plan("echo", "name: placed", "cpus: 1"))
@@ -64,7 +66,7 @@ class Machines(unittest.TestCase):
             self.running[0].wait()
             goals = [(load, load.seen.total() + 100) for load in (one, other)]
             goes_on = support.eventually(lambda: all(load.seen.total() > goal for load, goal in goals))
-            self.start("head")
+            self.start("head", "--port", port)
             self.assertTrue(support.eventually(lambda: "placed" in support.run("serve", "status", check=False).stdout))
         self.assertTrue(goes_on)
         self.assertEqual(one.failures + other.failures, [])

@@ -32,7 +32,8 @@ class Setbacks(unittest.TestCase):
         self.assertTrue(support.eventually(lambda: "keeps trying" in support.run("serve", "status").stdout))
         self.assertEqual(support.ask(address)[0], 503)
         index = address.split("/models/")[0] + "/repository/index"
-        self.assertIn('"name":"needy","version":"","state":"LOADING"', support.ask(index, b"")[1])
+        self.assertIn('"name":"needy","version":"","state":"UNAVAILABLE"', support.ask(index, b"")[1])
+        self.assertTrue(support.eventually(lambda: support.ask(address.split("/models/")[0] + "/health/ready")[0] == 200))
         self.assertNotIn("needy", support.ask(index, {"ready": True})[1])
         self.assertIn("FileNotFoundError", support.run("serve", "deploy", support.python_plan("needy"), check=False).stderr)
         needed.touch()
@@ -61,6 +62,15 @@ class Setbacks(unittest.TestCase):
         failed = support.run("serve", "deploy", support.python_plan("kept", "traffic: {1: 50, 2: 50}"), check=False)
         self.assertIn("it is broken", failed.stderr)
         self.assertEqual([Path("/proc", pid.name).exists() for pid in loads.iterdir()], [True, True])
+
+    def test_two_labels_of_one_version_share_its_replicas(self) -> None:
+        serve("twice")
+        support.run("model", "promote", "twice", "stable")
+        self.assertEqual(versions(support.deploy(support.python_plan("twice", "traffic: {1: 10, stable: 90}"))), ["1"])
+
+    def test_a_delay_that_no_request_would_outlive_is_refused(self) -> None:
+        plan = support.python_plan("any", "batching: {delay: 50}")
+        self.assertIn("shorter than timeout", support.run("serve", "deploy", plan, check=False).stderr)
 
     def test_a_key_is_not_passed_over(self) -> None:
         address = serve("secret")[0]

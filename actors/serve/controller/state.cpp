@@ -1,7 +1,5 @@
 #include "actors/serve/controller/state.h"
 
-#include <algorithm>
-
 namespace troupe::serve {
 namespace {
 
@@ -17,6 +15,7 @@ bool is_same_but_for_scale(Deployment one, const Deployment& other) {
 
 std::uint64_t ServeState::deploy(const Deployment& what) {
   failures_.erase(what.name);
+  going_back_.erase(what.name);
   Entry& entry = entries_[what.name];
   if (entry.generation != 0 && !(entry.now == what)) {
     entry.before.push_back(entry.now);
@@ -30,6 +29,7 @@ std::uint64_t ServeState::deploy(const Deployment& what) {
 bool ServeState::remove(const std::string& name) {
   if (entries_.erase(name) == 0) return false;
   proven_.erase(name);
+  going_back_.erase(name);
   ++generation_;
   return true;
 }
@@ -48,6 +48,7 @@ bool ServeState::roll_back(const std::string& name) {
   auto found = entries_.find(name);
   if (found == entries_.end() || found->second.before.empty()) return false;
   Entry& entry = found->second;
+  if (is_proven(name)) going_back_.insert(name);
   entry.now = entry.before.back();
   entry.before.pop_back();
   entry.note.clear();
@@ -57,7 +58,9 @@ bool ServeState::roll_back(const std::string& name) {
 
 void ServeState::confirm(const std::string& name, std::uint64_t generation) {
   auto found = entries_.find(name);
-  if (found != entries_.end() && found->second.generation == generation) proven_[name] = found->second.now;
+  if (found == entries_.end() || found->second.generation != generation) return;
+  proven_[name] = found->second.now;
+  going_back_.erase(name);
 }
 
 bool ServeState::is_proven(const std::string& name) const {
@@ -68,14 +71,9 @@ bool ServeState::is_proven(const std::string& name) const {
 void ServeState::give_up(const std::string& name, std::uint64_t generation, const std::string& why) {
   auto found = entries_.find(name);
   if (found == entries_.end() || found->second.generation != generation || is_proven(name)) return;
-  // A rollback has taken what still answers out of the history.
-  if (auto proven = proven_.find(name); proven != proven_.end()) {
-    auto& before = found->second.before;
-    auto is_that = [&](const Deployment& one) { return is_same_but_for_scale(one, proven->second); };
-    if (std::none_of(before.begin(), before.end(), is_that)) {
-      before.push_back(found->second.now);  // it may be tried again
-      before.push_back(proven->second);
-    }
+  if (going_back_.erase(name) > 0) {  // all is to be as before that rollback
+    found->second.before.push_back(found->second.now);
+    found->second.before.push_back(proven_.at(name));
   }
   if (roll_back(name)) {
     found->second.note = "went back to what was served before: " + why;

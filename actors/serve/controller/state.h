@@ -5,6 +5,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -45,7 +46,7 @@ class ServeState {
     archive(generation_, entries_, failures_);
     if constexpr (requires { archive.remaining(); })
       if (archive.remaining() == 0) return;  // earlier builds have saved no more
-    archive(proven_);
+    archive(proven_, going_back_);
   }
 
  private:
@@ -53,6 +54,7 @@ class ServeState {
   std::map<std::string, Entry> entries_;
   std::map<std::string, std::string> failures_;
   std::map<std::string, Deployment> proven_;
+  std::set<std::string> going_back_;  // from what is proven, by a rollback that does not answer yet
 };
 
 }  // namespace troupe::serve

@@ -102,9 +102,10 @@ std::string statistics_json(const Table& table, std::string_view name, std::stri
 std::string index_json(const Table& table, bool only_ready) {
   ordered_json all = ordered_json::array();
   auto add = [&](const std::string& model, const std::string& version, bool is_ready) {
+    const char* otherwise = table.failed.count(model) > 0 ? "UNAVAILABLE" : "LOADING";
     if (is_ready || !only_ready)
       all.push_back(
-          {{"name", model}, {"version", version}, {"state", is_ready ? "READY" : "LOADING"}, {"reason", ""}});
+          {{"name", model}, {"version", version}, {"state", is_ready ? "READY" : otherwise}, {"reason", ""}});
   };
   for (const auto& [model, served] : table.served)
     for (const auto& one : served.versions) add(model, std::to_string(one.number), one.host->is_ready());

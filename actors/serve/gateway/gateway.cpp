@@ -93,6 +93,7 @@ GatewayView Gateway::apply(const Wanted& wanted) {
       }
       for (const Deployment& deployment : wanted.deployments)
         if (next->find(deployment.name) == nullptr) next->coming.insert(deployment.name);
+      std::erase_if(next->failed, [&](const std::string& name) { return next->coming.count(name) == 0; });
       old_.push_back(std::exchange(table_, std::move(next)));
       for (auto& [name, deployment] : wanted_)
         if (names.count(name) == 0) {
@@ -178,6 +179,11 @@ void Gateway::change(const Loading& next, std::unique_lock<std::mutex>& lock) {
   states_[name].is_live = failure.empty();
   states_[name].failure = failure;
   if (failure.empty() || next.unwanted.stop_requested()) return;
+  if (table_->coming.count(name) > 0) {
+    auto table = std::make_shared<Table>(*table_);
+    table->failed.insert(name);
+    old_.push_back(std::exchange(table_, std::move(table)));
+  }
   // Until the controller wants something else: what is missing here may come back.
   loading_.push_back({next.deployment, next.generation, next.unwanted,
                       std::min(2 * next.pause, kLongestPause),
@@ -252,6 +258,7 @@ void Gateway::show(const std::string& name, const Served* served) {
   else
     next->served.erase(name);
   next->coming.erase(name);
+  next->failed.erase(name);
   old_.push_back(std::exchange(table_, std::move(next)));
 }
 

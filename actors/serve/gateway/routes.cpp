@@ -4,11 +4,14 @@
 #include <random>
 
 #include "actors/serve/gateway/descriptions.h"
+#include "actors/serve/gateway/room.h"
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/protocol/text.h"
 
 namespace troupe::serve {
 namespace {
+
+constinit Room room_for_bodies(std::size_t{1} << 30);
 
 // The path's next part, decoded where it has to be; "" at its end.
 std::string next_part(std::string_view& path) {
@@ -35,6 +38,8 @@ Target find_target(const Table& table, std::string_view path) {
   }
   if (!path.empty() && path != "/") throw BadRequest("there is nothing at this address", 404);
   out.served = table.find(out.model);
+  if (out.served == nullptr && table.failed.count(out.model) > 0)
+    throw BadRequest("'" + out.model + "' cannot be loaded here now: `troupe serve status` says why", 503);
   if (out.served == nullptr && (!table.is_told || table.coming.count(out.model) > 0))
     throw BadRequest("'" + out.model + "' is being loaded: ask again", 503);
   if (out.served == nullptr)
@@ -108,7 +113,9 @@ void infer(const Target& target, const HttpRequest& request, HttpReply& reply) {
     return send_refusal(reply, {{}, 429, "too many requests wait for " + target.model});
   }
   InferRequest asked;
+  Room::Share room;
   try {
+    room = room_for_bodies.take(request.body().size());
     asked = read_infer(request.body(), request.header("inference-header-content-length"), host->signature());
     match(asked, host->signature(), target.model);
   } catch (const BadRequest& wrong) {
@@ -122,14 +129,15 @@ void infer(const Target& target, const HttpRequest& request, HttpReply& reply) {
     std::string model;
     std::shared_ptr<Host> host;
     telemetry::Span span;
+    Room::Share room;
   };
   std::optional<InferRequest> copy;
   if (!target.served->shadows.empty()) copy = asked;
   Values inputs = std::move(asked.inputs);
   std::uint64_t priority = asked.priority;
   std::chrono::microseconds timeout(std::min<std::uint64_t>(asked.timeout, INT32_MAX));
-  auto call = std::make_shared<Call>(
-      Call{std::move(asked), std::move(reply), target.model, target.chosen->host, span_of(request)});
+  auto call = std::make_shared<Call>(Call{std::move(asked), std::move(reply), target.model,
+                                          target.chosen->host, span_of(request), std::move(room)});
   // The second function keeps the call for the first.
   host->predict(
       std::move(inputs), priority, timeout, [&kept = call->reply] { return kept.is_unwanted(); },
@@ -149,8 +157,10 @@ void generate(const Target& target, const HttpRequest& request, HttpReply& reply
     std::string model, version, text;
     std::shared_ptr<Host> host;
     telemetry::Span span;
+    Room::Share room;
   };
-  auto call = std::make_shared<Call>(Call{.span = span_of(request)});
+  auto call = std::make_shared<Call>(
+      Call{.span = span_of(request), .room = room_for_bodies.take(request.body().size())});
   call->reply = std::move(reply);
   call->host = target.chosen->host;
   call->model = target.model;
@@ -187,6 +197,7 @@ void answer_plainly(const Table& table, const HttpRequest& request, HttpReply& r
   if (table.is_told && table.find(name) == nullptr && table.coming.count(name) == 0)
     throw BadRequest("there is nothing at this address; /v2 says what this is", 404);
   const auto host = find_target(table, "/" + encode_url(name)).chosen->host;
+  auto room = room_for_bodies.take(request.body().size());
   Request asked{std::string(request.method()), rest.empty() ? "/" : decode_url(rest),
                 std::string(request.query()), std::string(request.header("content-type")), request.body()};
   struct Call {
@@ -194,8 +205,9 @@ void answer_plainly(const Table& table, const HttpRequest& request, HttpReply& r
     Response response;
     std::shared_ptr<Host> host;
     telemetry::Span span;
+    Room::Share room;
   };
-  auto call = std::make_shared<Call>(Call{std::move(reply), {}, host, span_of(request)});
+  auto call = std::make_shared<Call>(Call{std::move(reply), {}, host, span_of(request), std::move(room)});
   host->handle(
       std::move(asked), call->response, [call] { return call->reply.is_unwanted(); },
       [call](const Outcome& outcome) {
@@ -256,10 +268,7 @@ void answer(const std::shared_ptr<const Table>& table, const HttpRequest& reques
     else
       answer_plainly(*table, request, reply);
   } catch (const BadRequest& wrong) {
-    if (wrong.status == 503)
-      reply.send(503, error_json(wrong.what()), "application/json", {{"Retry-After", "1"}});
-    else
-      reply.send(wrong.status, error_json(wrong.what()));
+    send_refusal(reply, {{}, wrong.status, wrong.what()});
   } catch (const std::exception& failure) {
     reply.send(500, error_json(failure.what()));
   }

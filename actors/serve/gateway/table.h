@@ -30,9 +30,10 @@ struct Served {
 struct Table {
   std::map<std::string, Served, std::less<>> served;
   std::set<std::string, std::less<>> coming;  // names whose first version is being loaded
+  std::set<std::string, std::less<>> failed;  // those of them that are tried again: nobody waits for them
   bool is_told = false;                       // what it is to serve
 
-  bool is_ready() const { return is_told && coming.empty(); }
+  bool is_ready() const { return is_told && coming.size() == failed.size(); }
   const Served* find(std::string_view name) const {
     auto found = served.find(name);
     return found == served.end() ? nullptr : &found->second;

@@ -98,6 +98,9 @@ ServePlan read_plan(const std::string& text, const std::string& file) {
     batching.expect({"size", "delay"});
     to.batch_rows = batching.integer("size", 32, 1, 1'000'000);
     to.batch_delay_us = std::llround(batching.seconds("delay") * 1e6);
+    if (to.batch_delay_us / 1000 >= to.timeout_ms)
+      batching.fail("delay must be shorter than timeout: give it with its unit, as 5ms",
+                    batching.node("delay"));
   }
   return out;
 }
@@ -117,7 +120,14 @@ Deployment resolve(const ServePlan& plan, const Registry& registry) {
   if (plan.traffic.empty()) out.versions.push_back(share(plan.model, 100));
   std::string prefix = plan.model.substr(0, plan.model.find('@')) + "@";
   auto add = [&](const ServePlan::Shares& from, std::vector<VersionShare>& to) {
-    for (const auto& [label, percent] : from) to.push_back(share(std::string(prefix).append(label), percent));
+    for (const auto& [label, percent] : from) {
+      VersionShare one = share(std::string(prefix).append(label), percent);
+      auto same = std::ranges::find(to, one.record, &VersionShare::record);
+      if (same == to.end())
+        to.push_back(one);
+      else  // two labels of one version
+        same->percent = std::min(same->percent + percent, 100U);
+    }
   };
   add(plan.traffic, out.versions);
   add(plan.shadow, out.shadows);

@@ -271,9 +271,8 @@ void read_outputs(const element& from, InferRequest& into) {
 }
 
 std::string why_unreadable(simdjson::error_code error) {
-  if (error == simdjson::NUMBER_ERROR)
-    return "the body has a number that is no JSON, or needs more than 64 bits: write large ones as 1e20";
-  return "the body is no JSON: " + std::string(simdjson::error_message(error));
+  return "the body is no JSON: " + std::string(simdjson::error_message(error)) +
+         (error == simdjson::NUMBER_ERROR ? "; whole numbers have 64 bits at most" : "");
 }
 
 // All of the body is the only input, which has one open dimension at most.
@@ -289,7 +288,12 @@ InferRequest read_raw(std::string_view bytes, const Signature& signature) {
   auto count = dtype ? static_cast<std::int64_t>(bytes.size() / size_of(*dtype)) : 1;
   for (std::int64_t& size : value.shape)
     size = size == -1 ? std::exchange(count, known) / std::max<std::int64_t>(known, 1) : size;
-  read_binary_data(bytes, port.datatype, value);
+  std::uint32_t length = 0;
+  if (bytes.size() >= sizeof length) std::memcpy(&length, bytes.data(), sizeof length);
+  if (!dtype && count_of(value.shape) == 1 && sizeof length + length != bytes.size())
+    value.texts.emplace_back(bytes);  // a file as it is, without its length before it
+  else
+    read_binary_data(bytes, port.datatype, value);
   out.inputs.push_back(std::move(value));
   return out;
 }
@@ -305,7 +309,11 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
                        std::to_string(body.size()));
     if (length == 0) return read_raw(body, signature);
   }
-  thread_local simdjson::dom::parser parser;
+  // A parser keeps a multiple of its largest body.
+  constexpr std::size_t kLargestKept = std::size_t{4} << 20;
+  thread_local simdjson::dom::parser kept;
+  std::optional<simdjson::dom::parser> own;
+  simdjson::dom::parser& parser = length > kLargestKept ? own.emplace() : kept;
   element all;
   // The body has room behind it, as the parser wants it.
   if (auto error = parser.parse(body.data(), length, false).get(all); error != simdjson::SUCCESS)
@@ -313,7 +321,7 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
   if (all.type() != element_type::OBJECT) throw BadRequest("the body must be a JSON object with inputs");
   InferRequest out;
   element part;
-  if (all.at_key("id").get(part) == simdjson::SUCCESS) out.id = text_of(part, "the id");
+  if (all.at_key("id").get(part) == simdjson::SUCCESS && !part.is_null()) out.id = text_of(part, "the id");
   if (all.at_key("parameters").get(part) == simdjson::SUCCESS) {
     out.is_binary = truth_of(part, "binary_data_output", false);
     out.priority = number_of(part, "priority");
@@ -327,7 +335,7 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
   for (element one : inputs) read_input(one, length, binary, out.inputs.emplace_back());
   if (!binary.empty())
     throw BadRequest("the body has " + std::to_string(binary.size()) + " bytes that belong to no input");
-  if (all.at_key("outputs").get(part) == simdjson::SUCCESS) read_outputs(part, out);
+  if (all.at_key("outputs").get(part) == simdjson::SUCCESS && !part.is_null()) read_outputs(part, out);
   return out;
 }
 

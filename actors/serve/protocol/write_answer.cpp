@@ -1,3 +1,5 @@
+#include <simdjson.h>
+
 #include <algorithm>
 #include <charconv>
 #include <cmath>
@@ -34,6 +36,9 @@ void append_data(std::string& out, const Value& value) {
     is_first = false;
   };
   for (const std::string& text : value.texts) {
+    if (!simdjson::validate_utf8(text))
+      throw BadRequest("output " + in_quotes(value.name) +
+                       " has bytes that are no text: ask for it with the parameter binary_data_output");
     separate();
     append_json(out, text);
   }
@@ -82,7 +87,7 @@ Value classify(const Value& from, std::int64_t classes) {
     std::stable_sort(order.begin(), order.end(), is_higher);
     for (std::int64_t i = 0; i < out.shape.back(); ++i) {
       std::int64_t place = order[static_cast<std::size_t>(i)];
-      char text[32];
+      char text[64];  // the largest float takes 47
       int size = std::snprintf(text, sizeof text, "%f",
                                static_cast<double>(all[row + static_cast<std::size_t>(place)]));
       out.texts.push_back(std::string(text, static_cast<std::size_t>(size)) + ":" + std::to_string(place));
@@ -113,6 +118,9 @@ void append_json(std::string& out, std::string_view text) {
 std::string error_json(std::string_view why) {
   std::string out = "{\"error\":";
   append_json(out, why);
+  if (!simdjson::validate_utf8(out))  // it may quote the request
+    std::replace_if(
+        out.begin(), out.end(), [](unsigned char c) { return c >= 0x80; }, '?');
   return out += "}";
 }
 

@@ -16,6 +16,7 @@
 
 namespace troupe {
 
+// libtorch knows no tensors that are only to be read: clone() an object's before it is changed in place.
 at::Tensor to_torch(const Tensor& tensor);
 Tensor from_torch(const at::Tensor& tensor);  // of a lazily negated one, imag(x.conj()), a copy
 

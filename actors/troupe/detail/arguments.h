@@ -89,10 +89,18 @@ constexpr std::size_t place_among_futures() {
   return place;
 }
 
-// Calls f(values…) when all futures among the arguments are there. The others are converted to the parameters
-// at once, so that they may end with the statement.
-template <class Parameters, class F, class... A>
-auto when_there(F f, A&&... arguments) {
+// A call's deadline counts while its arguments are waited for. Gives its moment; 0: it has none.
+std::int64_t limit_arguments(CallState& all, std::chrono::nanoseconds deadline);
+std::chrono::nanoseconds time_until(std::int64_t limit);
+
+// Calls f(options, values…) when all futures among the arguments are there. The others are converted to the
+// parameters at once, so that they may end with the statement.
+template <class Parameters, class Options, class F, class... A>
+auto when_there(Options options, F f, A&&... arguments) {
+  static_assert(sizeof...(A) == std::tuple_size_v<Parameters>, "wrong number of arguments");
+  static_assert(
+      takes<Parameters, ValueOf<A&&>...>,
+      "an argument does not convert to the parameter, or only explicitly: make the value in the call");
   auto keep = []<std::size_t I, class V>(std::integral_constant<std::size_t, I>, V&& value) {
     using P = std::tuple_element_t<I, Parameters>;
     if constexpr (is_waited<V>)
@@ -106,7 +114,10 @@ auto when_there(F f, A&&... arguments) {
   }
   (std::index_sequence_for<A...>{});
   auto all = std::apply([](auto&... future) { return when_all(std::move(future)...); }, futures);
-  return std::move(all).then([f = std::move(f), plain = std::move(plain)](auto there) mutable {
+  std::int64_t limit = limit_arguments(*all.state(), options.deadline());
+  return std::move(all).then([options = std::move(options), limit, f = std::move(f),
+                              plain = std::move(plain)](auto there) mutable {
+    if (limit != 0) options.deadline(time_until(limit));
     auto value = [&]<std::size_t I, class V>(std::integral_constant<std::size_t, I>, std::type_identity<V>) {
       if constexpr (is_waited<V>)
         return std::move(std::get<place_among_futures<I, A...>()>(there));
@@ -114,7 +125,7 @@ auto when_there(F f, A&&... arguments) {
         return std::move(std::get<I>(plain));
     };
     return [&]<std::size_t... I>(std::index_sequence<I...>) {
-      return f(value(std::integral_constant<std::size_t, I>{}, std::type_identity<A>{})...);
+      return f(options, value(std::integral_constant<std::size_t, I>{}, std::type_identity<A>{})...);
     }
     (std::index_sequence_for<A...>{});
   });

@@ -36,12 +36,13 @@ TEST_P(Corner, Holds) {
 }
 INSTANTIATE_TEST_SUITE_P(Cases, Corner,
                          testing::Values("signals", "odd_values", "call_options", "temporaries", "to_itself",
-                                         "neighbours"),
+                                         "neighbours", "late_arguments", "last_items"),
                          [](const auto& info) { return std::string(info.param); });
 
 TEST_F(Corners, WorkersInheritFromTheirProgramAndNotFromTheirNode) {
   add_node("--cpus 2");
   holds("heritage", "umask 027; ulimit -S -s 7000; nice -n 2 bash -c 'exec -a alias \"$0\" $1'");
+  holds("heritage", "cd /usr/share/doc; ODD_GOES_UP=1");
 }
 
 TEST_F(Corners, TheExceptionOfADroppedFutureIsLogged) {

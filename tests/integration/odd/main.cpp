@@ -20,7 +20,7 @@ void signals() {
 
 void heritage() {
   auto actor = spawn<Odd>(ActorOptions());
-  std::string asked = "umask; nice; ulimit -s; ulimit -c; kill -HUP $$; echo deaf";
+  std::string asked = "pwd -P; umask; nice; ulimit -s; ulimit -c; kill -HUP $$; echo deaf";
   std::string theirs = actor.call<&Odd::shell>(asked).get();
   check(theirs == Odd().shell(asked), "an actor's child is like the program's: " + theirs);
   check(actor.call<&Odd::called_as>().get() == program_invocation_name, "argv[0]");
@@ -50,6 +50,40 @@ void call_options() {
   }
   std::string death = failure_of([&] { actor.call<&Odd::survive>(3).get(); }).describe();
   check(death.find("status 7") == death.rfind("status 7"), "said once: " + death);
+}
+
+int same(int number) { return number; }
+
+void late_arguments() {
+  using namespace std::chrono_literals;
+  auto is_late = [](auto future) {
+    return failure_of([&] { future.get(); }).kind == ErrorKind::deadline_exceeded;
+  };
+  auto actor = spawn<Odd>(ActorOptions());
+  auto pool = std::make_unique<troupe::ActorPool<Odd>>(ActorOptions(), 1);
+  troupe::Promise<int> promise;
+  auto later = promise.future().share();
+  for (auto time : {0ms, 20ms}) {
+    auto options = CallOptions().deadline(time);
+    check(is_late(actor.with(options).call<&Odd::survive>(later)), "of a method");
+    check(is_late(pool->with(options).call<&Odd::survive>(later)), "of a pool");
+    check(is_late(troupe::submit<&same>(troupe::FunctionOptions().deadline(time), later)), "of a function");
+  }
+  check(is_late(actor.with(CallOptions().deadline(0s).recompute(1)).call<&Odd::make>(1U)),
+        "of one that is recomputed");
+  auto in_time = actor.with(CallOptions().deadline(1h)).call<&Odd::survive>(later);
+  auto orphan = pool->call<&Odd::survive>(later);
+  pool.reset();
+  promise.set_value(0);
+  check(in_time.get() == 1, "the argument has come in time");
+  check(failure_of([&] { orphan.get(); }).kind == ErrorKind::cancelled, "its pool has ended");
+}
+
+void last_items() {
+  auto actor = spawn<Odd>(ActorOptions());
+  auto items = actor.call<&Odd::count_and_die>();
+  for (int i = 0; i < 3; ++i) check(items.next() == i, "what was yielded");
+  check(failure_of([&] { items.next(); }).kind == ErrorKind::actor_died, "and then its death");
 }
 
 void temporaries() {
@@ -115,12 +149,22 @@ void word_came() {
 }  // namespace
 
 int main(int argc, char** argv) try {
+  if (std::getenv("ODD_GOES_UP") != nullptr) check(::chdir("..") == 0, "another folder");
   troupe::Runtime runtime(argc, argv, troupe::classes<Odd>, troupe::RuntimeOptions().own_cluster(false));
-  std::map<std::string, void (*)()> cases{
-      {"signals", signals},           {"heritage", heritage},       {"odd_values", odd_values},
-      {"call_options", call_options}, {"temporaries", temporaries}, {"to_itself", to_itself},
-      {"neighbours", neighbours},     {"dropped", dropped},         {"too_large", too_large},
-      {"last_word", last_word},       {"lost_word", lost_word},     {"word_came", word_came}};
+  std::map<std::string, void (*)()> cases{{"signals", signals},
+                                          {"heritage", heritage},
+                                          {"odd_values", odd_values},
+                                          {"call_options", call_options},
+                                          {"temporaries", temporaries},
+                                          {"to_itself", to_itself},
+                                          {"neighbours", neighbours},
+                                          {"dropped", dropped},
+                                          {"too_large", too_large},
+                                          {"last_word", last_word},
+                                          {"lost_word", lost_word},
+                                          {"word_came", word_came},
+                                          {"late_arguments", late_arguments},
+                                          {"last_items", last_items}};
   cases.at(argv[1])();
 } catch (const std::exception& failure) {
   std::puts(failure.what());

@@ -43,6 +43,10 @@ class Odd {
   troupe::ObjectRef<std::string> make(std::size_t bytes) const {
     return troupe::put(std::string(bytes, 'x'));
   }
+  troupe::Generator<int> count_and_die() const {
+    for (int i = 0; i < 3; ++i) co_yield i;
+    ::_exit(7);
+  }
   int thread() const;
   void toil();            // for a moment, until an actor of the process has stopped it
   int stop_toil() const;  // how often it was done
@@ -63,4 +67,4 @@ inline constexpr auto troupe::actor<odd::Odd> =
         .methods<&odd::Odd::note, &odd::Odd::note_later, &odd::Odd::notes, &odd::Odd::fail, &odd::Odd::depth,
                  &odd::Odd::survive, &odd::Odd::signal, &odd::Odd::shell, &odd::Odd::called_as,
                  &odd::Odd::size_of, &odd::Odd::make, &odd::Odd::thread, &odd::Odd::toil,
-                 &odd::Odd::stop_toil>();
+                 &odd::Odd::stop_toil, &odd::Odd::count_and_die>();

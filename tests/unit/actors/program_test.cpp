@@ -1,5 +1,7 @@
 #include "troupe/program.h"
 
+#include <thread>
+
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <sys/wait.h>
@@ -17,6 +19,21 @@ std::string run(ChildProgram& program) {
   while (program.runs(1s, [&](std::string_view text) { out += text; })) {
   }
   return out;
+}
+
+TEST(ChildProgram, OneThatEndsKillsNoneThatStarts) {
+  std::vector<std::jthread> starters(4);
+  for (auto& starter : starters) {
+    starter = std::jthread([] {
+      for (int i = 0; i < 200; ++i) {
+        ChildProgram program({.command = {"/bin/true"}});
+        while (program.runs(std::chrono::seconds(1), {})) {
+        }
+        ASSERT_EQ(program.status(), 0) << program.ending();
+        ASSERT_FALSE(program.left_others_behind());
+      }
+    });
+  }
 }
 
 TEST(ChildProgram, ItsOutputEnvironmentAndEnd) {

@@ -69,8 +69,7 @@ TEST(ServeState, WhatHasAnsweredIsNotGivenUp) {
 
 TEST(ServeState, ARollbackThatFailsChangesNothing) {
   ServeState state;
-  state.confirm("digits", state.deploy(version(1)));
-  state.confirm("digits", state.deploy(version(2)));
+  for (std::uint32_t number : {2, 3, 1, 2}) state.confirm("digits", state.deploy(version(number)));
   for (int i = 0; i < 2; ++i) {
     ASSERT_TRUE(state.roll_back("digits"));
     EXPECT_EQ(served(state), 1u);

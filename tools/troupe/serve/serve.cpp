@@ -299,6 +299,11 @@ int deploy(const Options& options) {
 
 // For commands that look at what is there: without a cluster there is nothing.
 struct Visit {
+  Visit() {
+    if (!controller.call<&Controller::view>().wait_for(kPatience))
+      throw Failed(std::string(serve::kControllerName) +
+                   " has not answered for a minute: `troupe list actors` says why");
+  }
   Runtime runtime{
       program_arguments().count, program_arguments().values, {}, RuntimeOptions().own_cluster(false)};
   Handle<Controller> controller = find<Controller>(serve::kControllerName);

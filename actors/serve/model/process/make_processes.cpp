@@ -1,5 +1,9 @@
 #include "actors/serve/model/process/make_processes.h"
 
+#include <fcntl.h>
+#include <sys/sendfile.h>
+#include <unistd.h>
+
 #include <chrono>
 #include <filesystem>
 #include <fstream>
@@ -9,6 +13,7 @@
 #include "actors/serve/model/process/runner.h"
 #include "actors/serve/registry/format.h"
 #include "actors/serve/registry/registry.h"
+#include "troupe/errors.h"
 #include "troupe/program.h"
 
 namespace troupe::serve {
@@ -27,25 +32,44 @@ bool has_its_libraries(const std::string& backend) {
   return list.find("not found") == list.npos;
 }
 
-}  // namespace
+// Not fs::copy_file: a replica that starts meanwhile would keep that copy open, and nobody could run it.
+void copy_blob(const std::string& from, const std::string& to, mode_t mode) {
+  int in = ::open(from.c_str(), O_RDONLY | O_CLOEXEC);
+  int out = in < 0 ? -1 : ::open(to.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+  ssize_t sent = out < 0 ? -1 : 1;
+  while (sent > 0) sent = ::sendfile(out, in, nullptr, std::size_t{1} << 30);
+  int error = errno;
+  for (int one : {in, out})
+    if (one >= 0) ::close(one);
+  if (sent < 0) throw_failure(system_error(error, "cannot copy " + from + " to " + to));
+}
 
-WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const ModelOptions& options) {
-  // The files stay where they are; the folder names them.
-  auto place = std::make_shared<folders::TemporaryFolder>();
-  const std::string& folder = place->path();
-  ProcessOptions how{{}, folder, version.model, options.patience};
+// Copies, which the model may change and find its folder by. Large files stay where they are.
+void lay_out(const ModelVersion& version, Blobs& blobs, const std::string& folder) {
+  constexpr std::uint64_t kLargestCopy = std::uint64_t{64} << 20;
   for (const ModelFile& file : version.files) {
     fs::path at = place_in(folder, file);
     fs::create_directories(at.parent_path());
-    fs::create_symlink(blobs.path(file.blob), at);
+    if (file.size <= kLargestCopy)
+      copy_blob(blobs.path(file.blob), at, 0600);
+    else
+      fs::create_symlink(blobs.path(file.blob), at);
   }
+}
+
+}  // namespace
+
+WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const ModelOptions& options) {
+  auto place = std::make_shared<folders::TemporaryFolder>();
+  const std::string& folder = place->path();
+  ProcessOptions how{{}, folder, version.model, options.patience};
+  lay_out(version, blobs, folder);
   std::error_code none;
   fs::path backend = fs::read_symlink("/proc/self/exe", none).parent_path() / ("troupe-" + version.format);
   if (version.format == "program") {
     // A copy, since blobs are no programs.
     std::string program = folder + "/.program";
-    fs::copy_file(blobs.path(program_of(version.files).blob), program);
-    fs::permissions(program, fs::perms::owner_all);
+    copy_blob(blobs.path(program_of(version.files).blob), program, 0700);
     how.command = {program};
   } else if (options.python.empty() && fs::exists(backend, none) && has_its_libraries(backend)) {
     how.command = {backend};

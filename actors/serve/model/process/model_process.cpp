@@ -140,7 +140,9 @@ struct ModelProcess::State {
         ended("the model's process " + program->ending());
       }
     }
-    auto out = ordered_json::parse(seen.begin(), seen.begin() + static_cast<std::ptrdiff_t>(end));
+    auto out =
+        ordered_json::parse(seen.begin(), seen.begin() + static_cast<std::ptrdiff_t>(end), nullptr, false);
+    if (out.is_discarded()) ended("the model has said something that is no JSON");
     seen.erase(0, end + 1);
     return out;
   }

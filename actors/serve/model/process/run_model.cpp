@@ -113,8 +113,8 @@ int run_model(Model& model, int argc, char** argv) {
       refuse(wrong.what(), true);
     } catch (const BadRequest& wrong) {
       refuse(wrong.what(), true);
-    } catch (const std::exception& failure) {
-      refuse(failure.what(), false);
+    } catch (...) {
+      refuse(exception_text().c_str(), false);
     }
   }
   return 0;

@@ -46,13 +46,13 @@ ABOUT_INPUTS = "shape|imension|size of tensor|size mismatch|input of size|expect
 def load_code(folder: pathlib.Path) -> Any:
     """The module of the model: its own, or one for the kind of its file."""
     files = [path for path in sorted(folder.rglob("*")) if path.is_file() and path.name[0] != "."]
-    scripts = [path for path in files if path.suffix == ".py"]
+    scripts = [path for path in files if path.suffix == ".py" and len(files) == 1]
     own = folder / "model.py" if (folder / "model.py").exists() else scripts[0] if scripts else None
     if own:
         sys.path.insert(0, str(folder))
         spec = importlib.util.spec_from_file_location("model", own)
         assert spec is not None and spec.loader is not None
-        module = importlib.util.module_from_spec(spec)
+        module = sys.modules["model"] = importlib.util.module_from_spec(spec)
         spec.loader.exec_module(module)
         return module
     kinds = {".onnx": load_onnx, ".pt": load_torch, ".pth": load_torch, ".ts": load_torch}
@@ -143,7 +143,7 @@ class Memory:
         if len(self.map) >= size:
             return
         if os.fstat(self.file).st_size < size:
-            os.ftruncate(self.file, 2 * size)
+            os.posix_fallocate(self.file, 0, 2 * size)
         self.map = mmap.mmap(self.file, 0)  # arrays that look at the old one keep it
 
     def array(self, value: dict[str, Any]) -> NDArray[Any]:
@@ -179,9 +179,19 @@ def as_array(value: Any, datatype: str) -> NDArray[Any]:
     array = value if isinstance(value, np.ndarray) else np.asarray(value)
     if array.dtype.kind in "SU" and not isinstance(value, np.ndarray):
         return np.asarray(value, object)
+    if datatype in NAMES and "INT" in datatype and array.dtype.kind in "iu":
+        cast = array.astype(NAMES[datatype], copy=False)
+        if cast is not array and (cast != array).any():
+            raise OverflowError(f"an output has numbers that {datatype} cannot hold")
+        return cast
     if datatype in NAMES and np.can_cast(array.dtype, NAMES[datatype], "same_kind"):
         return array.astype(NAMES[datatype], copy=False)
     return array
+
+
+def as_json(value: Any) -> Any:
+    """Arrays become lists, and numbers that are not finite None."""
+    return json.loads(json.dumps(value, default=lambda array: array.tolist()), parse_constant=lambda _: None)
 
 
 def handle(code: Any, model: Any, texts: NDArray[Any]) -> list[Any]:
@@ -195,8 +205,7 @@ def handle(code: Any, model: Any, texts: NDArray[Any]) -> list[Any]:
         found, status = said if isinstance(said, tuple) else (said, 200)
     if isinstance(found, (str, bytes)):
         return [found, "text/plain; charset=utf-8" if isinstance(found, str) else "application/octet-stream", int(status)]
-    finite = json.loads(json.dumps(found, default=lambda array: array.tolist()), parse_constant=lambda _: None)
-    return [json.dumps(finite), "application/json", int(status)]
+    return [json.dumps(as_json(found)), "application/json", int(status)]
 
 
 def answer(code: Any, model: Any, memory: Memory, question: dict[str, Any]) -> dict[str, Any]:
@@ -232,7 +241,7 @@ def main() -> None:
     words = link.makefile("rwb")
 
     def say(message: dict[str, Any]) -> None:
-        words.write(json.dumps(message).encode() + b"\n")
+        words.write(json.dumps(message, ensure_ascii=False).encode(errors="replace") + b"\n")
         words.flush()
 
     code = load_code(folder)
@@ -251,7 +260,7 @@ def main() -> None:
                 say(answer(code, model, memory, question))
                 continue
             for piece in code.generate(model, question["generate"]):
-                say({"piece": piece if isinstance(piece, dict) else {"text_output": str(piece)}})
+                say({"piece": as_json(piece) if isinstance(piece, dict) else {"text_output": str(piece)}})
                 if words.readline() != b"more\n":
                     break
             say({"end": True})

@@ -56,8 +56,10 @@ SharedMemory::~SharedMemory() {
 void SharedMemory::hold(std::size_t size) {
   if (size <= size_) return;
   auto now = static_cast<std::size_t>(std::max<off_t>(::lseek(file_, 0, SEEK_END), 0));
-  if (now < size && ::ftruncate(file_, static_cast<off_t>(now = 2 * size)) != 0)
-    throw_failure(system_error(errno, "no memory to share with the model"));
+  // Without holes: on a full disk, writing into one would end this process.
+  if (int error = now < size ? ::posix_fallocate(file_, 0, static_cast<off_t>(now = 2 * size)) : 0;
+      error != 0)
+    throw_failure(system_error(error, "no room in the temporary folder for what is shared with the model"));
   if (memory_ != nullptr) ::munmap(std::exchange(memory_, nullptr), std::exchange(size_, 0));
   void* at = ::mmap(nullptr, now, PROT_READ | PROT_WRITE, MAP_SHARED, file_, 0);
   if (at == MAP_FAILED) throw_failure(system_error(errno, "no memory to share with the model"));

@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 
 namespace troupe {
 namespace {
@@ -17,6 +18,21 @@ class BlobFolderTest : public ::testing::Test {
   std::string place_ = (fs::temp_directory_path() / "blobs-XXXXXX").string();
   BlobFolder blobs_ = *BlobFolder::open(::mkdtemp(place_.data()));
 };
+
+TEST_F(BlobFolderTest, NothingIsRemovedWhileANameCannotBeRead) {
+  std::string blob = *blobs_.add("it");
+  fs::create_symlink("loop", place_ + "/names/loop");
+  EXPECT_FALSE(blobs_.collect({blob}));
+  EXPECT_TRUE(blobs_.has(blob));
+}
+
+TEST_F(BlobFolderTest, WhatKilledWritersLeftGoesAfterADay) {
+  for (const char* name : {"/new/old", "/new/young"}) std::ofstream(place_ + name) << "half";
+  fs::last_write_time(place_ + "/new/old", fs::file_time_type::clock::now() - std::chrono::hours(25));
+  ASSERT_TRUE(blobs_.collect({}));
+  EXPECT_FALSE(fs::exists(place_ + "/new/old"));
+  EXPECT_TRUE(fs::exists(place_ + "/new/young"));
+}
 
 TEST_F(BlobFolderTest, ANameIsRefusedWhoseBlobsWereRemoved) {
   std::string first = *blobs_.add("first"), second = *blobs_.add("second");

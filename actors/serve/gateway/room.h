@@ -1,0 +1,37 @@
+// Bounds the bytes of the requests that are under way: a queue bounds only their number.
+//
+// It outlives what it gives. Thread: any.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <memory>
+
+#include "actors/serve/protocol/bad_request.h"
+
+namespace troupe::serve {
+
+class Room {
+ public:
+  struct Leave {
+    std::size_t bytes;
+    void operator()(Room* room) const { room->taken_ -= bytes; }
+  };
+  using Share = std::unique_ptr<Room, Leave>;
+
+  constexpr explicit Room(std::size_t bytes) : most_(bytes) {}
+  // BadRequest, 429: there is none. Small requests are not counted.
+  Share take(std::size_t bytes) {
+    if (bytes < kSmall) return {};
+    Share share(this, {bytes});
+    if ((taken_ += bytes) > most_) throw BadRequest("too many large requests are under way: ask again", 429);
+    return share;
+  }
+
+ private:
+  static constexpr std::size_t kSmall = std::size_t{16} << 10;
+  std::size_t most_;
+  std::atomic<std::size_t> taken_{0};
+};
+
+}  // namespace troupe::serve

@@ -1,0 +1,73 @@
+"""Models as people write them, and requests as their libraries send them."""
+
+import json
+import socket
+import unittest
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+import support
+
+MODEL = """
+from __future__ import annotations
+import dataclasses, pathlib
+@dataclasses.dataclass
+class Settings:
+    size: int = 1
+notes = pathlib.Path(__file__).resolve().parent / "notes"
+notes.write_text(notes.read_text() + ", and changed")
+INPUTS, OUTPUTS = {"text": ("BYTES", [1])}, {"length": ("UINT8", [1]), "scores": ("FP32", [2])}
+def predict(model, inputs):
+    return {"length": [len(inputs["text"][0])], "scores": [-2.0**127, 1], "picture": [bytes([255])]}
+def generate(model, request):
+    yield {"text_output": chr(0xd800), "logprob": float("-inf")}
+"""
+
+
+class Habits(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        support.push("usual", {"model.py": MODEL, "notes": "pushed"})
+        cls.address = support.deploy(support.python_plan("usual"), "--port", "0")
+
+    def output(self, name: str, text: str = "", **parameters: int) -> Any:
+        """Its data, or the error."""
+        inputs = [{"name": "text", "datatype": "BYTES", "shape": [1], "data": [text]}]
+        request = {"id": None, "parameters": None, "inputs": inputs, "outputs": [{"name": name, "parameters": parameters}] if name else None}
+        answer = json.loads(support.ask(self.address + "/infer", request)[1])
+        return answer.get("error") or answer["outputs"][0]["data"]
+
+    def test_a_model_changes_only_its_own_copy(self) -> None:
+        folder = support.scratch()
+        support.run("model", "pull", "usual", str(folder))
+        self.assertEqual((folder / "notes").read_text(), "pushed")
+
+    def test_whole_numbers_do_not_wrap(self) -> None:
+        self.assertEqual(self.output("length", "x" * 255), [255])
+        self.assertIn("UINT8 cannot hold", self.output("length", "x" * 256))
+
+    def test_a_masked_score_is_classified(self) -> None:
+        self.assertEqual(self.output("scores", classification=2), ["1.000000:1", f"{-2.0**127:f}:0"])
+
+    def test_answers_are_json_whatever_is_in_them(self) -> None:
+        self.assertIn("binary_data_output", self.output(""))
+        self.assertIn("'usual?'", support.ask(self.address + "%FF")[1])
+        self.assertIn('"text_output":"?","logprob":null', support.ask(self.address + "/generate_stream", {"text_input": ""})[1])
+
+    def test_a_file_is_posted_as_it_is(self) -> None:
+        support.push("echo", {"model.py": 'INPUTS = {"file": ("BYTES", [1])}\ndef predict(model, inputs): return inputs'})
+        answer = support.ask(support.deploy(support.python_plan("echo")) + "/infer", b"GIF89a", **{"Inference-Header-Content-Length": "0"})[1]
+        self.assertEqual(answer[-10:], "\6\0\0\0GIF89a")
+
+    def test_a_replica_has_no_socket_but_its_own(self) -> None:
+        support.push("pid", {"model.py": "import os\ndef handle(model, request): return str(os.getpid())"})
+        place = urlsplit(self.address)
+        with socket.create_connection((place.hostname, place.port)):
+            support.deploy(support.python_plan("pid"))
+        pid = support.ask(f"http://{place.netloc}/pid")[1]
+        self.assertEqual(sum(one.is_socket() for one in Path("/proc", pid, "fd").iterdir()), 1)
+
+
+if __name__ == "__main__":
+    unittest.main()
