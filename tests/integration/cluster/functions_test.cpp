@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdio>
+#include <filesystem>
 #include <fstream>
 #include <map>
 #include <numeric>
@@ -37,8 +38,14 @@ TEST_P(InProcess, Holds) {
   Scene scene;
   scene.set("PROBE_FOLDER", scene.folder());
   scene.set("PROBE_IN_PROCESS", "1");
+  std::string deep = scene.folder() + "/" + std::string(100, 't');  // too long for a socket
+  std::filesystem::create_directory(deep);
+  std::filesystem::last_write_time(deep, {});
+  auto unused = std::filesystem::last_write_time(deep);
+  scene.set("TMPDIR", deep);
   auto outcome = scene.run({bin("probe"), GetParam()});
   EXPECT_EQ(outcome.status, 0) << outcome.output;
+  EXPECT_TRUE(std::filesystem::last_write_time(deep) != unused && std::filesystem::is_empty(deep));
 }
 INSTANTIATE_TEST_SUITE_P(Cases, InProcess,
                          testing::Values("names", "functions", "functions_nested", "timers", "arguments",
