@@ -5,13 +5,11 @@
 
 namespace troupe::detail {
 
-std::int64_t limit_arguments(CallState& all, std::chrono::nanoseconds deadline) {
-  if (deadline.count() <= 0) return 0;
-  std::int64_t limit = limit_after(deadline);
-  run_on(all.lane(), [state = Ref<CallState>::share(&all), limit] {
-    if (!state->done()) state->lane().set_deadline(*state, limit);
+void fail_at(CallState& state, std::int64_t limit) {
+  if (limit == 0) return;
+  run_on(state.lane(), [kept = Ref<CallState>::share(&state), limit] {
+    if (!kept->done()) kept->lane().set_deadline(*kept, limit);
   });
-  return limit;
 }
 
 std::chrono::nanoseconds time_until(std::int64_t limit) {

@@ -97,7 +97,7 @@ auto submit(const FunctionOptions& options, A&&... arguments) {
   static_assert(!std::is_member_function_pointer_v<decltype(F)>,
                 "a method runs in an actor: spawn one, or use troupe::ActorPool");
   if constexpr ((detail::is_waited<A> || ...)) {
-    return detail::when_there<Arguments>(
+    return detail::when_there<F>(
         options,
         [](const FunctionOptions& left, auto&&... value) {
           return submit<F>(left, std::forward<decltype(value)>(value)...);

@@ -292,7 +292,7 @@ class Handle {
     if constexpr ((detail::is_waited<A> || ...)) {
       static_assert(!detail::Outcome<typename Traits::Returned>::streams,
                     "the arguments of a stream cannot be futures: get() them first");
-      return detail::when_there<typename Traits::Arguments>(
+      return detail::when_there<M>(
           options,
           [handle = *this](const Options& left, auto&&... value) {
             return handle.template call_with<M>(left, std::forward<decltype(value)>(value)...);

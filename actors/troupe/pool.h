@@ -87,7 +87,7 @@ class ActorPool {
   template <auto M, class... A>
   auto call_with(const CallOptions& options, A&&... arguments) const {
     if constexpr ((detail::is_waited<A> || ...)) {
-      return detail::when_there<typename detail::MethodTraits<decltype(M)>::Arguments>(
+      return detail::when_there<M>(
           options,
           [door = crew_.door()](const CallOptions& left, auto&&... value) {
             return ActorPool::template call_now<M>(door, left, std::forward<decltype(value)>(value)...);

@@ -56,6 +56,18 @@ class Machines(unittest.TestCase):
         self.start_cluster()
         self.assertTrue(support.eventually(lambda: support.ask(address)[0] == 200))
 
+    def test_a_gateway_that_is_lost_holds_up_no_update(self) -> None:
+        self.start_cluster()
+        self.start("node", "--name", "away")
+        self.assertTrue(support.eventually(lambda: "away" in support.run("list", "nodes").stdout))
+        for name in ("one", "two"):
+            support.push("echo", {"model.py": "def predict(model, inputs): return inputs", name: ""})
+        support.deploy(support.python_plan("echo@1"), "--port", "0", "--node", "far", "--node", "away")
+        self.running[-1].terminate()
+        self.running[-1].wait()
+        self.assertIn('"versions":["2"]', support.ask(support.deploy(support.python_plan("echo@2")))[1])
+        self.assertIn("stop --node away", support.run("serve", "rollback", "echo").stderr)
+
     def test_traffic_does_not_need_the_head(self) -> None:
         port = self.start_cluster()
         support.push("echo", {"model.py": "def predict(model, inputs): return inputs"})

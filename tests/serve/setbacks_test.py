@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
 
@@ -24,6 +25,7 @@ def versions(address: str) -> list[str] | None:
 
 class Setbacks(unittest.TestCase):
     def test_a_gateway_that_cannot_load_what_it_served_keeps_trying(self) -> None:
+        serve("healthy")
         serve("needy")
         address, needed = serve("needy")
         needed.unlink()
@@ -71,6 +73,23 @@ class Setbacks(unittest.TestCase):
     def test_a_delay_that_no_request_would_outlive_is_refused(self) -> None:
         plan = support.python_plan("any", "batching: {delay: 50}")
         self.assertIn("shorter than timeout", support.run("serve", "deploy", plan, check=False).stderr)
+
+    def test_a_replica_that_cannot_be_made_again_shows_clients_no_code(self) -> None:
+        once = support.scratch() / "once"
+        support.push("once", {"model.py": f"import os\nos.mkdir('{once}')\ndef predict(model, inputs): os._exit(1)"})
+        address = support.deploy(support.python_plan("once"), "--port", "0") + "/infer"
+        self.addCleanup(support.run, "serve", "delete", "once")
+        self.assertEqual(support.ask(address, {"inputs": []})[0], 500)
+        self.assertEqual(support.ask(address, {"inputs": []}), (503, '{"error":"no replica can be loaded now: the log says why"}'))
+
+    def test_a_deploy_that_is_overtaken_says_so(self) -> None:
+        begun = support.scratch() / "begun"
+        support.push("slow", {"model.py": f"import os, time\nos.mkdir('{begun}')\ntime.sleep(1000)"})
+        with ThreadPoolExecutor() as shell:
+            first = shell.submit(support.run, "serve", "deploy", support.python_plan("slow"), "--port", "0", check=False)
+            self.assertTrue(support.eventually(begun.exists))
+            serve("slow")
+        self.assertIn("changed again meanwhile", first.result().stderr)
 
     def test_a_key_is_not_passed_over(self) -> None:
         address = serve("secret")[0]

@@ -96,7 +96,7 @@ void Controller::look_after_gateways() {
             opened.options);
       if (one.answer.valid()) {
         if (!one.answer.ready()) continue;
-        hear(one, one.answer.get());
+        hear(node, one, one.answer.get());
       }
       one.answer = one.gateway.with(CallOptions().deadline(10s)).call<&Gateway::apply>(state_.wanted());
     } catch (const Failure& failure) {
@@ -117,14 +117,16 @@ void Controller::confirm_live_ones() {
       (void)self_.call<&Controller::confirm>(one.deployment.name, one.generation);
 }
 
-void Controller::hear(Known& from, GatewayView view) {
+void Controller::hear(const std::string& node, Known& from, GatewayView view) {
   from.failure = view.failure;
   from.view = std::move(view);
   for (const DeploymentState& state : from.view.deployments) {
     auto entry = state_.entries().find(state.name);
     bool is_old = entry == state_.entries().end() || from.view.generation < entry->second.generation;
     if (state.failure.empty() || is_old || state_.is_proven(state.name)) continue;
-    (void)self_.call<&Controller::give_up>(state.name, entry->second.generation, state.failure);
+    (void)self_.call<&Controller::give_up>(
+        state.name, entry->second.generation,
+        (gateways_.size() > 1 ? "on node " + node + ": " : "") + state.failure);
   }
 }
 
@@ -161,11 +163,13 @@ ControllerView Controller::view() const {
     out.gateways.push_back({node, name_of(node), found->second.view.address, found->second.failure});
     views.push_back(&found->second.view);
   }
+  bool is_any_reached = std::any_of(views.begin(), views.end(), [](auto* view) { return view != nullptr; });
   for (const auto& [name, entry] : state_.entries()) {
-    DeploymentStatus status{entry.now, entry.generation, !views.empty(), entry.note, {}};
+    DeploymentStatus status{entry.now, entry.generation, is_any_reached, entry.note, {}};
     for (std::size_t i = 0; i < views.size(); ++i) {
       const GatewayView* view = views[i];
-      bool is_live = false;
+      // One that is lost holds up nobody: it changes over when it is back.
+      bool is_live = view == nullptr && out.gateways[i].failure != kNotReached;
       if (view != nullptr) {
         for (const DeploymentState& one : view->deployments) {
           if (one.name != name || view->generation < entry.generation) continue;

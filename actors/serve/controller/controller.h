@@ -29,7 +29,7 @@ struct GatewayStatus {
 struct DeploymentStatus {
   Deployment deployment;
   std::uint64_t generation = 0;
-  bool is_live = false;  // in all gateways
+  bool is_live = false;  // in all gateways that are not lost
   std::string note;
   std::vector<VersionCounts> counts;  // of all gateways together
 };
@@ -74,7 +74,7 @@ class Controller {
   std::string name_of(const std::string& node) const;
   static bool has_closed(Known& one);
   void look_after_gateways();
-  void hear(Known& from, GatewayView view);
+  void hear(const std::string& node, Known& from, GatewayView view);
   void confirm_live_ones();
 
   std::uint64_t openings_ = 0;

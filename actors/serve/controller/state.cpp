@@ -1,5 +1,7 @@
 #include "actors/serve/controller/state.h"
 
+#include <utility>
+
 namespace troupe::serve {
 namespace {
 
@@ -15,8 +17,14 @@ bool is_same_but_for_scale(Deployment one, const Deployment& other) {
 
 std::uint64_t ServeState::deploy(const Deployment& what) {
   failures_.erase(what.name);
-  going_back_.erase(what.name);
   Entry& entry = entries_[what.name];
+  // A change that is still on its way is taken back first: the history has only what has answered.
+  if (going_back_.erase(what.name) > 0) {
+    entry.before.push_back(std::exchange(entry.now, proven_.at(what.name)));
+  } else if (is_updated(what.name)) {
+    entry.now = entry.before.back();
+    entry.before.pop_back();
+  }
   if (entry.generation != 0 && !(entry.now == what)) {
     entry.before.push_back(entry.now);
     if (entry.before.size() > kMostBefore) entry.before.erase(entry.before.begin());
@@ -27,7 +35,7 @@ std::uint64_t ServeState::deploy(const Deployment& what) {
 }
 
 bool ServeState::remove(const std::string& name) {
-  if (entries_.erase(name) == 0) return false;
+  if (entries_.erase(name) == 0) return failures_.erase(name) > 0;
   proven_.erase(name);
   going_back_.erase(name);
   ++generation_;
@@ -40,7 +48,8 @@ bool ServeState::scale(const std::string& name, std::uint32_t replicas) {
   found->second.now.replicas = replicas;
   found->second.note.clear();
   found->second.generation = ++generation_;
-  if (is_proven(name)) proven_[name].replicas = replicas;
+  if (is_updated(name)) found->second.before.back().replicas = replicas;
+  if (proven_.count(name) > 0) proven_[name].replicas = replicas;
   return true;
 }
 
@@ -66,6 +75,11 @@ void ServeState::confirm(const std::string& name, std::uint64_t generation) {
 bool ServeState::is_proven(const std::string& name) const {
   auto proven = proven_.find(name);
   return proven != proven_.end() && is_same_but_for_scale(entries_.at(name).now, proven->second);
+}
+
+bool ServeState::is_updated(const std::string& name) const {
+  return proven_.count(name) > 0 && !is_proven(name) && going_back_.count(name) == 0 &&
+         !entries_.at(name).before.empty();
 }
 
 void ServeState::give_up(const std::string& name, std::uint64_t generation, const std::string& why) {

@@ -50,6 +50,8 @@ class ServeState {
   }
 
  private:
+  bool is_updated(const std::string& name) const;  // from what is proven to what does not answer yet
+
   std::uint64_t generation_ = 1;  // 0: a gateway that has heard nothing
   std::map<std::string, Entry> entries_;
   std::map<std::string, std::string> failures_;

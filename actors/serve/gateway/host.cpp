@@ -30,6 +30,7 @@ Outcome describe(const std::exception& failure) {
   const auto* ours = dynamic_cast<const Failure*>(&failure);
   if (ours == nullptr) return {{}, 500, std::string("the model failed: ") + failure.what()};
   const Error& error = ours->error();
+  if (error.kind == ErrorKind::unavailable) return {{}, 503, error.message, true};
   return {{},
           500,
           "the model failed: " + error.message,

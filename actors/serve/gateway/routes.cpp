@@ -12,6 +12,7 @@ namespace troupe::serve {
 namespace {
 
 constinit Room room_for_bodies(std::size_t{1} << 30);
+constinit Room room_for_shadows(std::size_t{256} << 20);  // their own: no client is refused for them
 
 // The path's next part, decoded where it has to be; "" at its end.
 std::string next_part(std::string_view& path) {
@@ -77,14 +78,16 @@ void send_answer(HttpReply& reply, const InferRequest& request, const Outcome& o
 }
 
 // Copies for versions that are only tried. What becomes of them is in their counts.
-void ask_shadows(const Served& served, const InferRequest& asked, const std::string& model) {
+void ask_shadows(const Served& served, const InferRequest& asked, const std::string& model,
+                 std::size_t bytes) {
   thread_local std::minstd_rand random{std::random_device()()};
   for (const auto& shadow : served.shadows) {
     if (random() % 100 >= shadow.percent || shadow.host->is_full()) continue;
     InferRequest copy = asked;
     try {
       match(copy, shadow.host->signature(), model);
-      shadow.host->predict(std::move(copy.inputs), UINT64_MAX, {}, {}, [](const Outcome&) {});
+      auto room = std::make_shared<Room::Share>(room_for_shadows.take(bytes));
+      shadow.host->predict(std::move(copy.inputs), UINT64_MAX, {}, {}, [room](const Outcome&) {});
     } catch (const BadRequest&) {
       shadow.host->count_failure();
     }
@@ -114,8 +117,9 @@ void infer(const Target& target, const HttpRequest& request, HttpReply& reply) {
   }
   InferRequest asked;
   Room::Share room;
+  const std::size_t bytes = request.body().size();
   try {
-    room = room_for_bodies.take(request.body().size());
+    room = room_for_bodies.take(bytes);
     asked = read_infer(request.body(), request.header("inference-header-content-length"), host->signature());
     match(asked, host->signature(), target.model);
   } catch (const BadRequest& wrong) {
@@ -144,7 +148,7 @@ void infer(const Target& target, const HttpRequest& request, HttpReply& reply) {
       [call, number = target.chosen->number](const Outcome& outcome) {
         send_answer(call->reply, call->asked, outcome, call->model, number);
       });
-  if (copy) ask_shadows(*target.served, *copy, target.model);
+  if (copy) ask_shadows(*target.served, *copy, target.model, bytes);
 }
 
 // As server-sent events; an error comes as one too, since the status has been sent.

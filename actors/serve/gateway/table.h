@@ -33,7 +33,9 @@ struct Table {
   std::set<std::string, std::less<>> failed;  // those of them that are tried again: nobody waits for them
   bool is_told = false;                       // what it is to serve
 
-  bool is_ready() const { return is_told && coming.size() == failed.size(); }
+  bool is_ready() const {
+    return is_told && coming.size() == failed.size() && (failed.empty() || !served.empty());
+  }
   const Served* find(std::string_view name) const {
     auto found = served.find(name);
     return found == served.end() ? nullptr : &found->second;

@@ -1,6 +1,9 @@
 #include "actors/serve/model/worker_pool.h"
 
 #include <algorithm>
+#include <cstdio>
+
+#include "troupe/errors.h"
 
 namespace troupe::serve {
 namespace {
@@ -31,18 +34,21 @@ void WorkerPool::make_one() {
   ++making_;
   background_.push_back(std::async(std::launch::async, [this] {
     std::unique_ptr<Worker> made;
-    std::exception_ptr failure;
+    bool has_failed = false;
     try {
       made = warmed_up(make_(ending_.get_token()));
     } catch (...) {
-      failure = std::current_exception();
+      has_failed = true;
+      // Not for clients: it shows the model's code.
+      if (!ending_.stop_requested())
+        std::fprintf(stderr, "a replica cannot be loaded: %s\n", exception_text().c_str());
     }
     std::lock_guard lock(mutex_);
     --making_;
     // One too many ends after the lock.
     if (made && free_.size() + busy_ < std::max<std::size_t>(wanted_, 1)) free_.push_back(std::move(made));
-    failure_ = failure;
-    if (failure) patient_until_ = Clock::now() + kPatience;
+    has_failed_ = has_failed;
+    if (has_failed) patient_until_ = Clock::now() + kPatience;
     changed_.notify_all();
   }));
 }
@@ -78,8 +84,9 @@ std::unique_ptr<Worker> WorkerPool::take() {
       end(std::move(one));
     }
     if (busy_ + making_ == 0) {
-      if (has_tried && failure_) std::rethrow_exception(failure_);
-      failure_ = nullptr;  // an old one says nothing about the next
+      if (has_tried && has_failed_)
+        throw_failure(Error(ErrorKind::unavailable, "no replica can be loaded now: the log says why"));
+      has_failed_ = false;  // an old failure says nothing about the next
       make_one();
     }
     changed_.wait(lock, [this] { return !free_.empty() || busy_ + making_ == 0; });

@@ -6,7 +6,6 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
-#include <exception>
 #include <functional>
 #include <future>
 #include <memory>
@@ -53,7 +52,7 @@ class WorkerPool final : public Model {
   std::condition_variable changed_;
   std::vector<std::unique_ptr<Worker>> free_;
   std::size_t wanted_ = 1, busy_ = 0, making_ = 0;
-  std::exception_ptr failure_;  // of the last one that could not be made
+  bool has_failed_ = false;  // the last one could not be made
   Clock::time_point patient_until_{};
   std::vector<std::future<void>> background_;  // last, as they use the others
 };

@@ -288,9 +288,7 @@ InferRequest read_raw(std::string_view bytes, const Signature& signature) {
   auto count = dtype ? static_cast<std::int64_t>(bytes.size() / size_of(*dtype)) : 1;
   for (std::int64_t& size : value.shape)
     size = size == -1 ? std::exchange(count, known) / std::max<std::int64_t>(known, 1) : size;
-  std::uint32_t length = 0;
-  if (bytes.size() >= sizeof length) std::memcpy(&length, bytes.data(), sizeof length);
-  if (!dtype && count_of(value.shape) == 1 && sizeof length + length != bytes.size())
+  if (!dtype && count_of(value.shape) == 1)
     value.texts.emplace_back(bytes);  // a file as it is, without its length before it
   else
     read_binary_data(bytes, port.datatype, value);

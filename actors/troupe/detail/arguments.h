@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "troupe/detail/method.h"
+#include "troupe/detail/object_origin.h"
 #include "troupe/future.h"
 #include "troupe/when.h"
 
@@ -89,14 +90,16 @@ constexpr std::size_t place_among_futures() {
   return place;
 }
 
-// A call's deadline counts while its arguments are waited for. Gives its moment; 0: it has none.
-std::int64_t limit_arguments(CallState& all, std::chrono::nanoseconds deadline);
+// A call's deadline counts while its arguments are waited for. `limit`: steady nanoseconds, 0: none.
+void fail_at(CallState& state, std::int64_t limit);
 std::chrono::nanoseconds time_until(std::int64_t limit);
 
 // Calls f(options, values…) when all futures among the arguments are there. The others are converted to the
 // parameters at once, so that they may end with the statement.
-template <class Parameters, class Options, class F, class... A>
+template <auto M, class Options, class F, class... A>
 auto when_there(Options options, F f, A&&... arguments) {
+  using Parameters = typename MethodTraits<decltype(M)>::Arguments;
+  using Result = typename Outcome<typename MethodTraits<decltype(M)>::Returned>::Value;
   static_assert(sizeof...(A) == std::tuple_size_v<Parameters>, "wrong number of arguments");
   static_assert(
       takes<Parameters, ValueOf<A&&>...>,
@@ -114,10 +117,12 @@ auto when_there(Options options, F f, A&&... arguments) {
   }
   (std::index_sequence_for<A...>{});
   auto all = std::apply([](auto&... future) { return when_all(std::move(future)...); }, futures);
-  std::int64_t limit = limit_arguments(*all.state(), options.deadline());
-  return std::move(all).then([options = std::move(options), limit, f = std::move(f),
-                              plain = std::move(plain)](auto there) mutable {
-    if (limit != 0) options.deadline(time_until(limit));
+  std::int64_t limit = options.deadline().count() > 0 ? limit_after(options.deadline()) : 0;
+  fail_at(*all.state(), limit);
+  auto result = std::move(all).then([options = std::move(options), limit, f = std::move(f),
+                                     plain = std::move(plain)](auto there) mutable {
+    // Who makes a lost result again has all of the time again.
+    if (limit != 0 && !Recomputable<Result>::possible) options.deadline(time_until(limit));
     auto value = [&]<std::size_t I, class V>(std::integral_constant<std::size_t, I>, std::type_identity<V>) {
       if constexpr (is_waited<V>)
         return std::move(std::get<place_among_futures<I, A...>()>(there));
@@ -129,6 +134,8 @@ auto when_there(Options options, F f, A&&... arguments) {
     }
     (std::index_sequence_for<A...>{});
   });
+  if (Recomputable<Result>::possible) fail_at(*result.state(), limit);
+  return result;
 }
 
 }  // namespace troupe::detail

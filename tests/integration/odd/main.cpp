@@ -67,6 +67,7 @@ void late_arguments() {
     auto options = CallOptions().deadline(time);
     check(is_late(actor.with(options).call<&Odd::survive>(later)), "of a method");
     check(is_late(pool->with(options).call<&Odd::survive>(later)), "of a pool");
+    check(is_late(actor.with(options).call<&Odd::make>(later)), "of an object");
     check(is_late(troupe::submit<&same>(troupe::FunctionOptions().deadline(time), later)), "of a function");
   }
   check(is_late(actor.with(CallOptions().deadline(0s).recompute(1)).call<&Odd::make>(1U)),

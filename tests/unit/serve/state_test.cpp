@@ -76,6 +76,27 @@ TEST(ServeState, ARollbackThatFailsChangesNothing) {
     state.give_up("digits", state.generation(), "its library has gone");
     EXPECT_EQ(served(state), 2u);
   }
+  state.roll_back("digits");
+  state.give_up("digits", state.deploy(version(4)), "it came meanwhile, and is broken");
+  EXPECT_EQ(served(state), 2u);
+}
+
+TEST(ServeState, AnUpdateThatNeverAnsweredLeavesNoTrace) {
+  ServeState state;
+  state.confirm("digits", state.deploy(version(1)));
+  state.deploy(version(2));
+  state.scale("digits", 3);
+  state.confirm("digits", state.deploy(version(3)));
+  EXPECT_TRUE(state.roll_back("digits"));
+  EXPECT_EQ(served(state), 1u);
+  EXPECT_EQ(state.entries().at("digits").now.replicas, 3u);
+}
+
+TEST(ServeState, AFailureCanBeDeleted) {
+  ServeState state;
+  state.give_up("digits", state.deploy(version(1)), "no memory");
+  EXPECT_TRUE(state.remove("digits"));
+  EXPECT_TRUE(state.failures().empty());
 }
 
 TEST(ServeState, ReadsWhatWasSavedWithoutProofs) {

@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <sstream>
@@ -110,23 +111,29 @@ Handle<Controller> controller() {
                                .durable(Durable().journal(JournalPlace::store())));
 }
 
-std::string first_node() {
-  for (const NodeDescription& node : nodes())
-    if (node.alive) return node.name;
-  throw Failed("the cluster has no node: start one with `troupe node`");
-}
-
 const serve::GatewayStatus* gateway_on(const ControllerView& view, const std::string& node) {
   for (const auto& gateway : view.gateways)
     if (gateway.node == node) return &gateway;
   return nullptr;
 }
 
+// One that has a gateway, else the first.
+std::string usual_node(const ControllerView& view) {
+  auto alive = nodes();
+  std::erase_if(alive, [](const NodeDescription& node) { return !node.alive; });
+  if (alive.empty()) throw Failed("the cluster has no node: start one with `troupe node`");
+  for (const auto& gateway : view.gateways)
+    if (std::ranges::find(alive, gateway.node, &NodeDescription::name) != alive.end()) return gateway.node;
+  return alive.front().name;
+}
+
+bool is_lost(const serve::GatewayStatus& gateway) { return gateway.address.empty(); }
+
 // On the nodes that were named, or on the first one where there is none yet.
 void open_gateways(const Handle<Controller>& all, const Options& options) {
   std::vector<std::string> wanted = options.nodes;
   auto view = all.call<&Controller::view>().get();
-  if (wanted.empty()) wanted = {view.gateways.empty() ? first_node() : view.gateways.front().node};
+  if (wanted.empty()) wanted = {usual_node(view)};
   bool wants_another = options.has_terms || (options.has_address && options.port != 0);
   for (const std::string& node : wanted) {
     bool is_new = gateway_on(view, node) == nullptr;
@@ -172,7 +179,7 @@ void share_files(const serve::Deployment& deployment) {
   }
 }
 
-// Until it answers everywhere, or cannot.
+// Until it answers everywhere, or cannot. Gateways that answer come first.
 ControllerView wait_until_live(const Handle<Controller>& controller, const std::string& name,
                                std::uint64_t generation) {
   auto begun = Clock::now(), heard = begun;
@@ -181,9 +188,8 @@ ControllerView wait_until_live(const Handle<Controller>& controller, const std::
     ControllerView view = controller.call<&Controller::view>().get();
     if (auto failed = view.failures.find(name); failed != view.failures.end()) throw Failed(failed->second);
     if (view.gateways.empty()) throw Failed("the gateways were stopped meanwhile");
-    auto lost = std::find_if(view.gateways.begin(), view.gateways.end(),
-                             [](const serve::GatewayStatus& one) { return one.address.empty(); });
-    if (lost == view.gateways.end()) heard = Clock::now();
+    auto lost = std::stable_partition(view.gateways.begin(), view.gateways.end(), std::not_fn(is_lost));
+    if (lost != view.gateways.begin()) heard = Clock::now();
     if (Clock::now() - heard > kPatience)
       throw Failed("node " + lost->node +
                    " does not answer, and changes over when it is back: " + lost->failure);
@@ -191,9 +197,14 @@ ControllerView wait_until_live(const Handle<Controller>& controller, const std::
     for (const auto& status : view.deployments) {
       if (status.deployment.name != name) continue;
       is_there = true;
-      if (!status.is_live) continue;
+      if (!status.is_live || lost == view.gateways.begin()) continue;
       // What was served before answers again.
       if (status.generation > generation && !status.note.empty()) throw Failed(status.note);
+      for (; lost != view.gateways.end(); ++lost)
+        std::fprintf(stderr,
+                     "node %s does not answer, and changes over when it is back; `troupe serve stop --node "
+                     "%s` forgets it\n",
+                     lost->node.c_str(), lost->node.c_str());
       return view;
     }
     if (!is_there) throw Failed(name + " has been deleted meanwhile");
@@ -272,6 +283,10 @@ int deploy(const Options& options) {
   share_files(deployment);
   auto generation = all.call<&Controller::deploy>(deployment).get();
   ControllerView view = wait_until_live(all, deployment.name, generation);
+  for (const auto& now : view.deployments)
+    if (now.deployment.name == deployment.name && now.deployment.versions != deployment.versions)
+      throw Failed(deployment.name +
+                   " has been changed again meanwhile: `troupe serve status` shows what answers");
   std::string address = address_of(view.gateways.front().address, deployment.name);
   if (options.json) {
     ordered_json versions = ordered_json::array();

@@ -33,9 +33,9 @@ bool has_its_libraries(const std::string& backend) {
 }
 
 // Not fs::copy_file: a replica that starts meanwhile would keep that copy open, and nobody could run it.
-void copy_blob(const std::string& from, const std::string& to, mode_t mode) {
+void copy_blob(const std::string& from, const std::string& to) {
   int in = ::open(from.c_str(), O_RDONLY | O_CLOEXEC);
-  int out = in < 0 ? -1 : ::open(to.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+  int out = in < 0 ? -1 : ::open(to.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0700);
   ssize_t sent = out < 0 ? -1 : 1;
   while (sent > 0) sent = ::sendfile(out, in, nullptr, std::size_t{1} << 30);
   int error = errno;
@@ -44,14 +44,14 @@ void copy_blob(const std::string& from, const std::string& to, mode_t mode) {
   if (sent < 0) throw_failure(system_error(error, "cannot copy " + from + " to " + to));
 }
 
-// Copies, which the model may change and find its folder by. Large files stay where they are.
+// Copies, which the model may change, run and find its folder by. Large files stay where they are.
 void lay_out(const ModelVersion& version, Blobs& blobs, const std::string& folder) {
   constexpr std::uint64_t kLargestCopy = std::uint64_t{64} << 20;
   for (const ModelFile& file : version.files) {
     fs::path at = place_in(folder, file);
     fs::create_directories(at.parent_path());
     if (file.size <= kLargestCopy)
-      copy_blob(blobs.path(file.blob), at, 0600);
+      copy_blob(blobs.path(file.blob), at);
     else
       fs::create_symlink(blobs.path(file.blob), at);
   }
@@ -69,7 +69,7 @@ WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const
   if (version.format == "program") {
     // A copy, since blobs are no programs.
     std::string program = folder + "/.program";
-    copy_blob(blobs.path(program_of(version.files).blob), program, 0700);
+    copy_blob(blobs.path(program_of(version.files).blob), program);
     how.command = {program};
   } else if (options.python.empty() && fs::exists(backend, none) && has_its_libraries(backend)) {
     how.command = {backend};
