@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <vector>
 
+#include "actors/serve/model/dense_products.h"
 #include "troupe/serve.h"
 
 namespace troupe::serve {
@@ -15,11 +16,12 @@ class PackedLayer {
   explicit PackedLayer(const DenseLayer& layer);
   std::size_t outputs() const { return outputs_; }
   // `count` rows of the layer's inputs; `to` has room for as many of its outputs.
-  void compute(const float* rows, std::size_t count, float* to) const;
+  void compute(const float* rows, std::size_t count, float* to,
+               const Multiplier& by = multipliers()[0]) const;
 
  private:
   struct alignas(64) CacheLine {
-    float weights[16];
+    float weights[kPanel];
   };
   std::size_t inputs_, outputs_;
   Activation activation_;

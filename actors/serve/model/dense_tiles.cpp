@@ -1,53 +1,33 @@
 #include "actors/serve/model/dense_tiles.h"
 
+#ifdef __x86_64__
+#include <xmmintrin.h>
+#endif
+
 #include <algorithm>
 #include <bit>
-#include <cstring>
 #include <numeric>
 
 namespace troupe::serve {
-
 namespace {
 
-constexpr std::size_t kBlock = 128;
+using Bits = std::uint64_t;  // one for each input that counts, the first is the lowest
+constexpr std::size_t kBits = 64, kBlock = 2 * kBits;
+constexpr std::size_t kMostCompared = 8;  // of them: more take longer than they save
 
-// Where a row has zeros: a bit for each of its first inputs, in whatever order is quick.
-using Zeros = std::array<std::uint64_t, 8>;
-constexpr std::size_t kComparedAtOnce = 128, kMostCompared = 8 * sizeof(Zeros);
-
-Zeros zeros_of(const float* row, std::size_t inputs) {
-  using Four = std::uint32_t __attribute__((vector_size(16)));
-  Zeros out{};
-  for (std::size_t part = 0; part < std::min(inputs, kMostCompared) / kComparedAtOnce; ++part) {
-    Four bits{};
-#pragma GCC unroll 8
-    for (int bit = 0; bit < 32; ++bit, row += 4) {
-      Four some;
-      std::memcpy(&some, row, sizeof some);
-      bits = bits + bits - Four(some == 0);  // true is -1
-    }
-    std::memcpy(&out[2 * part], &bits, sizeof bits);
-  }
-  return out;
-}
-
-// Which of the candidates shares the most of them.
+Bits not_zero(const float* numbers, std::size_t count) {
+  Bits bits = 0;
 #ifdef __x86_64__
-[[gnu::target("popcnt")]]
-#endif
-std::size_t
-most_alike(const Zeros& zeros, std::span<const Zeros> candidates) {
-  std::size_t best = 0;
-  int most = 0;
-  for (std::size_t c = 0; c < candidates.size(); ++c) {
-    int shared = 0;
-#pragma GCC unroll 8
-    for (std::size_t i = 0; i < zeros.size(); ++i)
-      shared += __builtin_popcountll(zeros[i] & candidates[c][i]);
-    best = shared > most ? c : best;
-    most = std::max(most, shared);
+  if (count == kBits) {
+#pragma GCC unroll 16
+    for (std::size_t i = 0; i < kBits; i += 4)
+      bits |= static_cast<Bits>(_mm_movemask_ps(_mm_cmpneq_ps(_mm_loadu_ps(numbers + i), _mm_setzero_ps())))
+              << i;
+    return bits;
   }
-  return best;
+#endif
+  for (std::size_t i = 0; i < count; ++i) bits |= static_cast<Bits>(numbers[i] != 0) << i;
+  return bits;
 }
 
 bool counts_bits_quickly() {
@@ -61,21 +41,20 @@ bool counts_bits_quickly() {
 struct Block {
   const float* rows;
   std::size_t inputs, begin, end;
-  bool keeps_zeros;
 };
 
 template <std::size_t Rows>
-TileWord* pack(const Tile& tile, Block block, TileWord* to) {
+TileWord* pack(const Tile& tile, const Bits* counting, Block block, TileWord* to) {
   const float* from[Rows];
 #pragma GCC unroll 16
   for (std::size_t r = 0; r < Rows; ++r) from[r] = block.rows + tile.rows[r] * block.inputs;
-#pragma GCC unroll 4
-  for (std::size_t i = block.begin; i < block.end; ++i) {
-    std::uint32_t any = block.keeps_zeros ? 1 : 0;
-    to->offset = static_cast<std::uint32_t>(i * kPanel * sizeof(float));
+  for (std::size_t first = block.begin; first < block.end; first += kBits) {
+    for (Bits left = counting[first / kBits]; left != 0; left &= left - 1) {
+      std::size_t i = first + static_cast<std::size_t>(std::countr_zero(left));
+      (to++)->offset = static_cast<std::uint32_t>(i * kPanel * sizeof(float));
 #pragma GCC unroll 16
-    for (std::size_t r = 0; r < Rows; ++r) any |= std::bit_cast<std::uint32_t>(to[1 + r].value = from[r][i]);
-    to += static_cast<std::size_t>(any != 0) * (1 + Rows);  // a branch would be guessed wrong too often
+      for (std::size_t r = 0; r < Rows; ++r) (to++)->value = from[r][i];
+    }
   }
   return to;
 }
@@ -84,37 +63,76 @@ constexpr std::array kPackByRows = {pack<1>, pack<2>, pack<3>};
 
 }  // namespace
 
-Tiles::Tiles(const float* rows, std::size_t count, std::size_t inputs, bool keeps_zeros)
-    : count_((count + kTileRows - 1) / kTileRows),
+// Which inputs count in each row. The first row of a tile gets those of its others too.
+class Tiles::Counting {
+ public:
+  Counting(const float* rows, std::size_t count, std::size_t inputs, Rules rules)
+      : each_((inputs + kBits - 1) / kBits), all_(count * each_) {
+    Bits* to = all_.data();
+    for (const float* row = rows; row != rows + count * inputs; row += inputs) {
+      for (std::size_t i = 0; i < inputs; i += kBits) {
+        std::size_t size = std::min(kBits, inputs - i);
+        *to++ = rules.keeps_zeros ? ~Bits{0} >> (kBits - size) : not_zero(row + i, size);
+      }
+    }
+  }
+  const Bits* of(std::size_t row) const { return &all_[row * each_]; }
+  void add_to(std::size_t row, const Bits* others) {
+    for (std::size_t i = 0; i < each_; ++i) all_[row * each_ + i] |= others[i];
+  }
+
+  // Which of the candidates differs in the fewest.
+#ifdef __x86_64__
+  [[gnu::target("popcnt")]]
+#endif
+  std::size_t
+  most_like(std::size_t row, std::span<const std::uint8_t> candidates) const {
+    std::size_t best = 0, compared = std::min(each_, kMostCompared);
+    int fewest = INT32_MAX;
+    for (std::size_t c = 0; c < candidates.size(); ++c) {
+      int differing = 0;
+      for (std::size_t i = 0; i < compared; ++i)
+        differing += __builtin_popcountll(of(row)[i] ^ of(candidates[c])[i]);
+      best = differing < fewest ? c : best;
+      fewest = std::min(fewest, differing);
+    }
+    return best;
+  }
+
+ private:
+  std::size_t each_;
+  std::vector<Bits> all_;
+};
+
+Tiles::Tiles(const float* rows, std::size_t count, std::size_t inputs, Rules rules)
+    : count_((count + rules.rows - 1) / rules.rows),
       block_size_(count_ > 1 ? kBlock : std::max(inputs, kBlock)),
       words_(new TileWord[(count + count_) * inputs]) {
-  choose(rows, count, inputs);
+  Counting counting(rows, count, inputs, rules);
+  choose(counting, count);
   begins_.reserve((inputs / block_size_ + 1) * count_ + 1);
   begins_.push_back(words_.get());
   for (std::size_t i = 0; i < inputs; i += block_size_) {
-    Block block{rows, inputs, i, std::min(i + block_size_, inputs), keeps_zeros};
+    Block block{rows, inputs, i, std::min(i + block_size_, inputs)};
     for (const Tile& tile : all())
-      begins_.push_back(kPackByRows[tile.count - 1](tile, block, begins_.back()));
+      begins_.push_back(kPackByRows[tile.count - 1](tile, counting.of(tile.rows[0]), block, begins_.back()));
   }
 }
 
-void Tiles::choose(const float* rows, std::size_t count, std::size_t inputs) {
-  std::array<std::uint8_t, kMostTiles * kTileRows> order{};
+void Tiles::choose(Counting& counting, std::size_t count) {
+  std::array<std::uint8_t, kMostTiles * kMostTileRows> order{};
   std::iota(order.begin(), order.end(), 0);
-  bool compares = count_ > 1 && inputs >= kComparedAtOnce && counts_bits_quickly();
-  std::vector<Zeros> zeros(compares ? count : 0);
-  for (std::size_t row = 0; row < zeros.size(); ++row) zeros[row] = zeros_of(rows + row * inputs, inputs);
+  bool compares = count_ > 1 && counts_bits_quickly();
   for (std::size_t t = 0, first = 0; t < count_; first += tiles_[t++].count) {
     // Of one size, rather than full ones and a single row, whose few sums would wait for each other.
     std::size_t size = (count - first) / (count_ - t);
-    for (std::size_t next = first + 1; compares && next < first + size; ++next) {
-      std::size_t best = next + most_alike(zeros[first], std::span(zeros).subspan(next));
-      for (std::size_t i = 0; i < zeros[first].size(); ++i) zeros[first][i] &= zeros[best][i];
-      zeros[best] = zeros[next];
-      std::swap(order[next], order[best]);
+    for (std::size_t next = first + 1; next < first + size; ++next) {
+      std::span left(&order[next], count - next);
+      if (compares) std::swap(left[0], left[counting.most_like(order[first], left)]);
+      counting.add_to(order[first], counting.of(left[0]));
     }
     tiles_[t].count = static_cast<std::uint8_t>(size);
-    for (std::size_t r = 0; r < std::min(size, kTileRows); ++r) tiles_[t].rows[r] = order[first + r];
+    for (std::size_t r = 0; r < std::min(size, kMostTileRows); ++r) tiles_[t].rows[r] = order[first + r];
   }
 }
 

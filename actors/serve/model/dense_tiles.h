@@ -14,7 +14,7 @@
 namespace troupe::serve {
 
 inline constexpr std::size_t kPanel = 16;  // outputs whose weights for an input lie together: a cache line
-inline constexpr std::size_t kTileRows = 3;
+inline constexpr std::size_t kMostTileRows = 3;
 inline constexpr std::size_t kMostTiles = 16;  // at a time: each row is compared with all others
 
 // For each input that counts, in their order: where its weights are in a panel, and what each row has there.
@@ -25,14 +25,18 @@ union TileWord {
 
 struct Tile {
   std::uint8_t count = 0;
-  std::array<std::uint8_t, kTileRows> rows{};
+  std::array<std::uint8_t, kMostTileRows> rows{};
 };
 
 class Tiles {
  public:
-  // From 1 to kMostTiles * kTileRows rows.
-  Tiles(const float* rows, std::size_t count, std::size_t inputs, bool keeps_zeros);
-  std::span<const Tile> all() const { return {tiles_.data(), count_}; }
+  struct Rules {
+    std::size_t rows;  // of a tile at most
+    bool keeps_zeros;
+  };
+  // From 1 to kMostTiles * rules.rows rows.
+  Tiles(const float* rows, std::size_t count, std::size_t inputs, Rules rules);
+  std::span<const Tile> all() const { return {tiles_.data(), count_}; }  // the last is the largest
 
   // Inputs are taken in blocks, whose weights stay in the nearest cache from the first tile to the last.
   std::size_t block_size() const { return block_size_; }
@@ -41,7 +45,8 @@ class Tiles {
   }
 
  private:
-  void choose(const float* rows, std::size_t count, std::size_t inputs);
+  class Counting;
+  void choose(Counting& counting, std::size_t count);
 
   std::size_t count_, block_size_;
   std::array<Tile, kMostTiles> tiles_;
