@@ -1,7 +1,9 @@
 """Nodes that come and go by themselves as jobs of a real Slurm, which has three nodes of two CPUs."""
 
+import contextlib
 import json
 import os
+import random
 import shutil
 import socket
 import subprocess
@@ -22,10 +24,14 @@ WAIT = ("sh", "-c", "until [ -e go ]; do sleep 0.1; done")
 
 
 def free_ports() -> int:
-    """The first of four."""
-    with socket.socket() as one:
-        one.bind(("127.0.0.1", 0))
-        return int(one.getsockname()[1]) // 10 * 10 - 10
+    """The first of four, below those that the kernel gives to other tests' connections meanwhile."""
+    given = int(Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0])
+    for first in random.sample(range(given // 2, given - 4), 100):
+        with contextlib.suppress(OSError):
+            for port in range(first, first + 4):
+                socket.create_server(("127.0.0.1", port)).close()
+            return first
+    raise OSError("no four ports in a row are free")
 
 
 class Slurm(unittest.TestCase):
@@ -36,11 +42,12 @@ class Slurm(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.folder = Path(tempfile.mkdtemp(prefix="slurm-"))
         cls.folder.chmod(0o755)  # munged wants to be reached by all
+        cls.addClassCleanup(cls.stop)  # also what a start that fails has left
         subprocess.run([ENGINE, "start", cls.folder, str(free_ports())], check=True)
         cls.environment = {"SLURM_CONF": str(cls.folder / "slurm.conf")}
 
     @classmethod
-    def tearDownClass(cls) -> None:
+    def stop(cls) -> None:
         subprocess.run([ENGINE, "stop", cls.folder], check=False)
         shutil.rmtree(cls.folder, ignore_errors=True)
 
