@@ -9,8 +9,8 @@
 namespace troupe {
 namespace {
 
-const ActorCell& cell() {
-  const ActorCell* found = current().cell;
+ActorCell& cell() {
+  ActorCell* found = current().cell;
   if (found == nullptr) {
     throw_failure(Error(ErrorKind::invalid_argument, "troupe::context() belongs to the code of an actor"));
   }
@@ -40,7 +40,7 @@ bool Context::cancelled() const {
   const Invocation* call = current().call;
   // This thread is the one that would read of it.
   cell().lane().look();
-  if (cell().ended()) return true;
+  if (cell().ask_whether_ended()) return true;
   if (call == nullptr) return false;
   if (call->cancelled) return true;
   return call->deadline != 0 &&

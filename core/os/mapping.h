@@ -25,6 +25,9 @@ class Mapping {
   // shrink.
   static Result<Mapping> shared(int fd, std::size_t size, bool writable = true);
 
+  // Whether the address lies in one that cannot be written into. Any thread.
+  static bool is_read_only(const void* address);
+
   std::byte* data() const { return data_; }
   std::size_t size() const { return size_; }
 

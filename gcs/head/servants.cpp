@@ -16,15 +16,31 @@ constexpr auto kOutputPatience = 2 * kj::SECONDS;
 // Nor do actors that take long to end; more than their node gives them.
 constexpr auto kLeavePatience = 6 * kj::SECONDS, kLook = 2 * kj::MILLISECONDS;
 
+// A light actor that was killed is dead at once, while its destructor may still run in one of them.
+bool has_ending_workers(const ControlStore& core, JobId job, const std::vector<NodeId>& nodes) {
+  for (NodeId id : nodes) {
+    const NodeRecord* node = core.node(id);
+    if (node == nullptr || node->phase != NodePhase::alive) continue;
+    for (ProcessId one : node->processes) {
+      const ProcessRecord* process = core.process(one);
+      if (process != nullptr && process->job == job && process->ending != 0) return true;
+    }
+  }
+  return false;
+}
+
 // Resolves when nothing runs of the job but what outlives it, or at the limit.
-kj::Promise<void> job_over(std::weak_ptr<HeadState> weak, JobId id, kj::TimePoint limit) {
+kj::Promise<void> job_over(std::weak_ptr<HeadState> weak, JobId id, std::vector<NodeId> nodes,
+                           kj::TimePoint limit) {
   auto head = weak.lock();
   if (!head || head->timer().now() >= limit) return kj::READY_NOW;
   const JobRecord* job = head->core().job(id);
   const ActorRecord* left = job != nullptr ? job->actors.first() : nullptr;
   while (left != nullptr && head->core().outlives_job(*left)) left = left->in_job.next;
-  if (left == nullptr && (job == nullptr || job->ended)) return kj::READY_NOW;
-  return head->timer().afterDelay(kLook).then([weak, id, limit] { return job_over(weak, id, limit); });
+  if (left == nullptr && (job == nullptr || job->ended) && !has_ending_workers(head->core(), id, nodes))
+    return kj::READY_NOW;
+  return head->timer().afterDelay(kLook).then(
+      [weak, id, nodes = std::move(nodes), limit] { return job_over(weak, id, nodes, limit); });
 }
 
 }  // namespace
@@ -356,7 +372,7 @@ kj::Promise<void> SessionServant::leave(LeaveContext context) {
   JobId job = process->job;
   auto nodes = nodes_of(job);
   head().apply_later(JobEnd{0, job, "its driver ended"});
-  return job_over(head_, job, head().timer().now() + kLeavePatience).then([this, job, nodes] {
+  return job_over(head_, job, nodes, head().timer().now() + kLeavePatience).then([this, job, nodes] {
     return output_told(job, nodes);
   });
 }

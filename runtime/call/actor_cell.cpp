@@ -410,6 +410,11 @@ void ActorCell::end(const Error& why) {
   if (inside_ == 0) finish_end();
 }
 
+bool ActorCell::ask_whether_ended() {
+  if (coming_end_ && !ended_ && inside_ > 0) coming_end_();
+  return ended_;
+}
+
 Error ActorCell::died() const { return died_error(identity_->id, identity_->incarnation, &end_); }
 
 void ActorCell::finish_end() {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -55,7 +56,10 @@ class ActorCell final : public Runnable {
   // soon as nothing runs on it. The owner then releases the cell.
   void end(const Error& why);
   void release();
-  void keep_to_the_end(std::shared_ptr<void> what) { kept_ = std::move(what); }  // dropped after the object
+  // Its end waits for a turn of the lane, which a method that computes does not give. One that asks whether
+  // it is still wanted runs `end` itself, which is dropped after the object.
+  void end_when_asked(std::function<void()> end) { coming_end_ = std::move(end); }
+  bool ask_whether_ended();  // from its own code
 
   Callers& callers() { return callers_; }  // who is told of its end
   // What a call that runs when the actor ends comes to.
@@ -147,7 +151,7 @@ class ActorCell final : public Runnable {
   bool ended_ = false;
   Error end_;
   bool released_ = false;
-  std::shared_ptr<void> kept_;
+  std::function<void()> coming_end_;
   int inside_ = 0;                         // frames of this actor's code on a stack
   std::shared_ptr<DurableActor> durable_;  // null: it is not
   Callers callers_;

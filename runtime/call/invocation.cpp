@@ -1,5 +1,6 @@
 #include "runtime/call/invocation.h"
 
+#include "core/base/clock.h"
 #include "core/base/log.h"
 #include "core/base/throws_error.h"
 #include "runtime/call/actor_cell.h"
@@ -89,6 +90,10 @@ void Invocation::send_item(Writer& item) {
 }
 
 void Invocation::reply() {
+  // Its caller may read this before it looks at the clock, and the method may have given up half way.
+  if (deadline != 0 && !one_way && (!error_ || error_->kind == ErrorKind::actor_error) &&
+      steady_ns() >= deadline)
+    error_ = std::make_unique<Error>(ErrorKind::deadline_exceeded, "no answer before the call's deadline");
   if (peer != nullptr) {
     if (error_ && gone_) {
       peer->reply(*this, FrameKind::gone, *error_);

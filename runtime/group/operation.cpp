@@ -2,6 +2,8 @@
 
 #include <numeric>
 
+#include "core/os/mapping.h"
+
 namespace troupe {
 namespace {
 
@@ -79,6 +81,8 @@ std::string find_fault(const Operation& operation, int rank, int size, Device de
   }
   if (operation.takes(rank)) {
     if (auto fault = fault_of("output", out, device); !fault.empty()) return fault;
+    if (out.numel() > 0 && Mapping::is_read_only(out.data()))
+      return "its output tensor is an object's, which cannot be changed: give a clone() of it";
     if (out.numel() > 1 && !out.is_contiguous()) {
       for (int i = 0; i < out.rank(); ++i)
         if (out.strides()[i] == 0 && out.shape()[i] > 1)

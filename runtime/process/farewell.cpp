@@ -14,6 +14,10 @@ void Farewell::Part::leave(int from) {
 
 std::shared_ptr<Farewell::Part> Farewell::add() {
   auto part = std::make_shared<Part>(shared_from_this());
+  if (parts_.size() == parts_.capacity()) {
+    std::erase_if(parts_, [](const auto& one) { return one.expired(); });
+    parts_.reserve(2 * parts_.size());
+  }
   parts_.push_back(part);
   ++left_;
   return part;

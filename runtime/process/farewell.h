@@ -1,6 +1,6 @@
-// The orderly end of a worker's actors: waits until their destructors have run. An actor whose method does
-// not come to its end, or whose lane somebody else's keeps, is not waited for longer than kPatience; a
-// destructor that runs is, to the agent's own limit.
+// The orderly end of a worker's actors, also of those that were ended just before: waits until their
+// destructors have run. An actor whose method does not come to its end, or whose lane somebody else's keeps,
+// is not waited for longer than kPatience; a destructor that runs is, to the agent's own limit.
 //
 // Owner: shared by those who take part. Threads: made on the control thread; the rest by the actors' lanes.
 #pragma once
@@ -41,7 +41,7 @@ class Farewell : public std::enable_shared_from_this<Farewell> {
 
   explicit Farewell(Executor& loop) : loop_(loop) {}
   std::shared_ptr<Part> add();
-  // After the last add(): resolves when no part is waited for any more.
+  // Once: resolves when no part is waited for any more.
   kj::Promise<void> done();
 
  private:

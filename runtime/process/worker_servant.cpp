@@ -13,6 +13,43 @@
 #include "runtime/process/wire_types.h"
 
 namespace troupe {
+namespace {
+
+// An actor's end on its lane: in its turn, or earlier when a method of it asks. The second does nothing.
+struct Ending {
+  ActorId actor;
+  std::uint32_t incarnation;
+  std::shared_ptr<Farewell::Part> part;
+
+  ActorCell* cell() const {
+    auto& actors = Lane::current()->actors();
+    auto at = actors.find(actor);
+    return at != actors.end() && at->second->identity().incarnation == incarnation ? at->second : nullptr;
+  }
+  void operator()() const {
+    part->begin();
+    ActorCell* found = cell();
+    if (found == nullptr) return;
+    Lane::current()->actors().erase(actor);
+    found->end(Error(ErrorKind::cancelled, "it was killed"));
+    found->release();
+  }
+};
+
+class EndsTurn final : public Runnable {
+ public:
+  explicit EndsTurn(Ending end) : end_(std::move(end)) {}
+  void run() override {
+    end_();
+    delete this;
+  }
+  void discard() override { delete this; }
+
+ private:
+  Ending end_;
+};
+
+}  // namespace
 
 // An actor on its way to its lane.
 struct WorkerServant::Making {
@@ -210,7 +247,7 @@ bool WorkerServant::hosts(ActorId actor, std::uint32_t incarnation) const {
   return at != hosted_.end() && at->second.incarnation == incarnation;
 }
 
-void WorkerServant::destroy(ActorId actor, std::uint32_t incarnation, std::shared_ptr<Farewell::Part> part) {
+void WorkerServant::destroy(ActorId actor, std::uint32_t incarnation) {
   opening_.erase({actor, incarnation});
   if (!hosts(actor, incarnation)) return;
   auto at = hosted_.find(actor);
@@ -218,42 +255,18 @@ void WorkerServant::destroy(ActorId actor, std::uint32_t incarnation, std::share
   *at->second.dropped = true;
   hosted_.erase(at);
   supervisor_.owner_ended(actor);
-  lane.post_function([&lane, actor, incarnation, part = std::move(part)]() mutable {
-    class End final : public Runnable {
-     public:
-      End(ActorId actor, std::uint32_t incarnation, std::shared_ptr<Farewell::Part> part)
-          : actor_(actor), incarnation_(incarnation), part_(std::move(part)) {}
-      void run() override {
-        if (part_) part_->begin();
-        auto& actors = Lane::current()->actors();
-        auto at = actors.find(actor_);
-        if (at != actors.end() && at->second->identity().incarnation == incarnation_) {
-          ActorCell* cell = at->second;
-          actors.erase(at);
-          cell->keep_to_the_end(std::move(part_));
-          cell->end(Error(ErrorKind::cancelled, "it was killed"));
-          cell->release();
-        }
-        delete this;
-      }
-      void discard() override { delete this; }
-
-     private:
-      ActorId actor_;
-      std::uint32_t incarnation_;
-      std::shared_ptr<Farewell::Part> part_;
-    };
-    lane.schedule(new End(actor, incarnation, std::move(part)));
+  lane.post_function([&lane, end = Ending{actor, incarnation, farewell_->add()}] {
+    if (ActorCell* cell = end.cell()) cell->end_when_asked(end);
+    lane.schedule(new EndsTurn(end));
   });
 }
 
 // The process is killed next: what its actors have written must not lie in its buffers then.
 kj::Promise<void> WorkerServant::end_all() {
-  auto farewell = std::make_shared<Farewell>(loop_);
   std::vector<std::pair<ActorId, std::uint32_t>> all;
   for (auto& [actor, hosted] : hosted_) all.emplace_back(actor, hosted.incarnation);
-  for (auto [actor, incarnation] : all) destroy(actor, incarnation, farewell->add());
-  return farewell->done().then([this]() -> kj::Promise<void> {
+  for (auto [actor, incarnation] : all) destroy(actor, incarnation);
+  return farewell_->done().then([this]() -> kj::Promise<void> {
     std::cout.flush();
     std::fflush(nullptr);
     if (last_words) return last_words();

@@ -43,7 +43,7 @@ class WorkerServant {
   void place(wire::Placement::Reader placement);
   void make(std::shared_ptr<Making> making);
   void lose(ActorId actor, std::uint32_t incarnation, const Error& why);
-  void destroy(ActorId actor, std::uint32_t incarnation, std::shared_ptr<Farewell::Part> part = nullptr);
+  void destroy(ActorId actor, std::uint32_t incarnation);
   kj::Promise<void> end_all();
   void report_alive(ActorId actor, std::uint32_t incarnation, std::uint16_t lane);
   void report_failed(ActorId actor, std::uint32_t incarnation, const Error& error);
@@ -76,6 +76,7 @@ class WorkerServant {
   };
   bool hosts(ActorId actor, std::uint32_t incarnation) const;
   std::unordered_map<ActorId, Hosted> hosted_;
+  std::shared_ptr<Farewell> farewell_ = std::make_shared<Farewell>(loop_);
   Journals journals_;
   std::set<std::pair<ActorId, std::uint32_t>> opening_;  // their journals are being read
 };

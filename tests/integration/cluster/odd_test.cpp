@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <filesystem>
 #include <list>
 
 #include "support.h"
@@ -36,13 +37,27 @@ TEST_P(Corner, Holds) {
 }
 INSTANTIATE_TEST_SUITE_P(Cases, Corner,
                          testing::Values("signals", "odd_values", "call_options", "temporaries", "to_itself",
-                                         "neighbours", "late_arguments", "last_items"),
+                                         "neighbours", "late_arguments", "last_items", "late_answers",
+                                         "objects_in_groups"),
                          [](const auto& info) { return std::string(info.param); });
 
 TEST_F(Corners, WorkersInheritFromTheirProgramAndNotFromTheirNode) {
   add_node("--cpus 2");
   holds("heritage", "umask 027; ulimit -S -s 7000; nice -n 2 bash -c 'exec -a alias \"$0\" $1'");
   holds("heritage", "cd /usr/share/doc; ODD_GOES_UP=1");
+}
+
+TEST_F(Corners, AMethodThatAsksHearsOfItsActorsEnd) {
+  add_node("--cpus 4");
+  holds("ends_while_polling", "cd " + scene.folder() + ";");
+  for (const char* file : {"/own", "/light"})
+    EXPECT_TRUE(std::filesystem::exists(scene.folder() + file)) << file;
+}
+
+TEST_F(Corners, AProgramsEndWaitsForADestructorThatHasBegun) {
+  add_node("--cpus 2");
+  holds("ends_just_before", "cd " + scene.folder() + ";");
+  EXPECT_TRUE(std::filesystem::exists(scene.folder() + "/light"));
 }
 
 TEST_F(Corners, TheExceptionOfADroppedFutureIsLogged) {

@@ -87,6 +87,51 @@ void last_items() {
   check(failure_of([&] { items.next(); }).kind == ErrorKind::actor_died, "and then its death");
 }
 
+void late_answers() {
+  for (auto isolation : {troupe::Isolation::process, troupe::Isolation::light}) {
+    auto actor = spawn<Odd>(ActorOptions().isolation(isolation))
+                     .with(CallOptions().deadline(std::chrono::milliseconds(2)));
+    for (int round = 0; round < 500; ++round)
+      check(
+          failure_of([&] { actor.call<&Odd::until_cancelled>().get(); }).kind == ErrorKind::deadline_exceeded,
+          "what a method makes of its deadline is no answer");
+  }
+}
+
+void objects_in_groups() {
+  std::vector ranks{spawn<Odd>(ActorOptions()), spawn<Odd>(ActorOptions())};
+  auto group = troupe::make_group(ranks);
+  auto first = ranks[0].call<&Odd::add_up_object>(group);
+  for (const std::string& why : {ranks[1].call<&Odd::add_up_object>(group).get(), first.get()})
+    check(why.find("clone()") != std::string::npos, "an object takes no result: " + why);
+}
+
+// These leave files in the working folder.
+troupe::Handle<Odd> polling(const std::string& file, troupe::Isolation isolation) {
+  auto actor = spawn<Odd>(ActorOptions().isolation(isolation));
+  actor.tell<&Odd::sign_off>(file, 0);
+  actor.tell<&Odd::until_cancelled>();
+  probe::eventually([&] { return std::filesystem::exists(file + ".runs"); }, "its method runs");
+  return actor;
+}
+
+void ends_while_polling() {
+  for (auto isolation : {troupe::Isolation::process, troupe::Isolation::light}) {
+    std::string name = isolation == troupe::Isolation::light ? "light" : "own";
+    polling(name + "_killed", isolation).kill().get();
+    probe::eventually([&] { return std::filesystem::exists(name + "_killed"); }, "its destructor has run");
+    polling(name, isolation);
+  }
+}
+
+void ends_just_before() {
+  auto actor = spawn<Odd>(ActorOptions().light());
+  actor.call<&Odd::sign_off>("light", 1000).get();
+  auto ended = actor.ended();
+  actor.kill().get();
+  ended.get();
+}
+
 void temporaries() {
   std::map<int, std::string> table{{1, std::string(99, 'a')}, {2, std::string(99, 'b')}}, first, second;
   auto ref = troupe::put(table);
@@ -165,7 +210,11 @@ int main(int argc, char** argv) try {
                                           {"lost_word", lost_word},
                                           {"word_came", word_came},
                                           {"late_arguments", late_arguments},
-                                          {"last_items", last_items}};
+                                          {"last_items", last_items},
+                                          {"late_answers", late_answers},
+                                          {"objects_in_groups", objects_in_groups},
+                                          {"ends_while_polling", ends_while_polling},
+                                          {"ends_just_before", ends_just_before}};
   cases.at(argv[1])();
 } catch (const std::exception& failure) {
   std::puts(failure.what());

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
+#include <fstream>
 #include <stdexcept>
 #include <thread>
 
@@ -35,6 +36,32 @@ int signal_to_this_process() {
 }
 
 Odd::Odd(const std::string& to_itself) { note_later(to_itself); }
+
+Odd::~Odd() {
+  if (last_file_.empty()) return;
+  std::this_thread::sleep_for(std::chrono::milliseconds(last_work_));
+  std::ofstream(last_file_) << "ended";
+}
+
+void Odd::sign_off(const std::string& file, int milliseconds) {
+  last_file_ = file;
+  last_work_ = milliseconds;
+}
+
+int Odd::until_cancelled() const {
+  if (!last_file_.empty()) std::ofstream(last_file_ + ".runs") << "runs";
+  while (!troupe::context().cancelled()) std::this_thread::yield();
+  return -1;
+}
+
+std::string Odd::add_up_object(troupe::Group group) const try {
+  group.join().get();
+  auto object = troupe::put(troupe::Tensor::zeros(troupe::DType::f32, {2})).get();
+  group.all_reduce(group.rank() == 0 ? *object : object->clone()).get();
+  return "";
+} catch (const troupe::InvalidArgument& refusal) {
+  return refusal.what();
+}
 
 void Odd::note_later(const std::string& word) { troupe::context().self<Odd>().tell<&Odd::note>(word); }
 

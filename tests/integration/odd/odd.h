@@ -30,6 +30,7 @@ class Odd {
  public:
   Odd() = default;
   explicit Odd(const std::string& to_itself);
+  ~Odd();
   void note(const std::string& word) { notes_ += word; }
   void note_later(const std::string& word);
   std::string notes() const { return notes_; }
@@ -47,12 +48,17 @@ class Odd {
     for (int i = 0; i < 3; ++i) co_yield i;
     ::_exit(7);
   }
+  // Its destructor is to work for so long, and then to make the file.
+  void sign_off(const std::string& file, int milliseconds);
+  int until_cancelled() const;                           // makes that file with ".runs" behind it
+  std::string add_up_object(troupe::Group group) const;  // why not
   int thread() const;
   void toil();            // for a moment, until an actor of the process has stopped it
   int stop_toil() const;  // how often it was done
 
  private:
-  std::string notes_;
+  std::string notes_, last_file_;
+  int last_work_ = 0;
 };
 
 int signal_to_this_process();  // sends SIGUSR1 and waits for it
@@ -67,4 +73,5 @@ inline constexpr auto troupe::actor<odd::Odd> =
         .methods<&odd::Odd::note, &odd::Odd::note_later, &odd::Odd::notes, &odd::Odd::fail, &odd::Odd::depth,
                  &odd::Odd::survive, &odd::Odd::signal, &odd::Odd::shell, &odd::Odd::called_as,
                  &odd::Odd::size_of, &odd::Odd::make, &odd::Odd::thread, &odd::Odd::toil,
-                 &odd::Odd::stop_toil, &odd::Odd::count_and_die>();
+                 &odd::Odd::stop_toil, &odd::Odd::count_and_die, &odd::Odd::sign_off,
+                 &odd::Odd::until_cancelled, &odd::Odd::add_up_object>();
