@@ -315,6 +315,8 @@ std::string Placement::reason(ActorId actor) const {
     return "waits for a node that is to come: `troupe status` shows how far it is";
   if (shape.may_be) return "waits for a node that is to come, with room for " + what;
   if (nodes_.empty() && expected_.empty()) return "no node has joined yet";
+  if (shape.infeasible && shape.wanted.empty() && !shape.affinity.empty())
+    return "no node of the cluster is called " + shape.affinity + ": `troupe status` lists them";
   if (shape.infeasible) return "no node of the cluster could ever hold " + what;
   return "waits for " + what + " to become free";
 }

@@ -2,6 +2,8 @@
 
 import json
 import socket
+import subprocess
+import sys
 import unittest
 from pathlib import Path
 from typing import Any
@@ -23,6 +25,26 @@ def predict(model, inputs):
 def generate(model, request):
     yield {"text_output": chr(0xd800), "logprob": float("-inf")}
 """
+ASYNC = """
+import argparse, asyncio
+argparse.ArgumentParser().parse_args()
+async def load(folder):
+    return await asyncio.sleep(0, 3)
+async def predict(model, inputs):
+    return inputs["x"] * model
+async def generate(model, request):
+    for letter in request["text_input"]:
+        yield await asyncio.sleep(0, letter)
+async def handle(model, request):
+    return model
+"""
+TEXTS = """
+import joblib, sys
+from sklearn import feature_extraction, naive_bayes, pipeline
+model = pipeline.make_pipeline(feature_extraction.text.CountVectorizer(), naive_bayes.MultinomialNB())
+joblib.dump(model.fit(["good", "müde"], ["yes", "no"]), sys.argv[1])
+"""
+ONE = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [1]}]}
 
 
 class Habits(unittest.TestCase):
@@ -59,6 +81,30 @@ class Habits(unittest.TestCase):
         support.push("echo", {"model.py": 'INPUTS = {"file": ("BYTES", [1])}\ndef predict(model, inputs): return inputs'})
         answer = support.ask(support.deploy(support.python_plan("echo")) + "/infer", b"GIF89a", **{"Inference-Header-Content-Length": "0"})[1]
         self.assertEqual(answer[-10:], "\6\0\0\0GIF89a")
+
+    def test_functions_may_be_async_and_read_their_command_line(self) -> None:
+        support.push("async", {"model.py": ASYNC})
+        address = support.deploy(support.python_plan("async"))
+        self.assertEqual(json.loads(support.ask(address + "/infer", ONE)[1])["outputs"][0]["data"], [3])
+        self.assertIn('"text_output":"ab"', support.ask(address + "/generate", {"text_input": "ab"})[1])
+        self.assertEqual(support.ask(f"http://{urlsplit(address).netloc}/async"), (200, "3"))
+
+    def test_a_forgotten_return_is_no_answer(self) -> None:
+        support.push("silent", {"model.py": "def predict(model, inputs): pass"})
+        status, answer = support.ask(support.deploy(support.python_plan("silent")) + "/infer", ONE)
+        self.assertEqual((status, "None" in answer), (500, True))
+
+    def test_a_pipeline_of_scikit_learn_reads_text(self) -> None:
+        file = support.scratch() / "texts.joblib"
+        subprocess.run([sys.executable, "-c", TEXTS, file], check=True)
+        support.run("model", "push", "texts", str(file))
+        request = {"inputs": [{"name": "input", "datatype": "BYTES", "shape": [2], "data": ["so müde", "so good"]}]}
+        answer = support.ask(support.deploy(support.python_plan("texts")) + "/infer", request)[1]
+        self.assertEqual(json.loads(answer)["outputs"][0]["data"], ["no", "yes"])
+
+    def test_shares_without_their_spaces_are_named(self) -> None:
+        said = support.run("serve", "deploy", support.python_plan("usual", "shadow: {stable:100}"), check=False).stderr
+        self.assertIn("space", said)
 
     def test_a_replica_has_no_socket_but_its_own(self) -> None:
         support.push("pid", {"model.py": "import os\ndef handle(model, request): return str(os.getpid())"})

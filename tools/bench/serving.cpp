@@ -31,6 +31,7 @@ using namespace std::chrono_literals;
 namespace fs = std::filesystem;
 
 constexpr const char* kSeconds = "3";
+constexpr int kSaturating = 128;  // connections: with fewer than some batches the model waits for its clients
 
 // Registry, network and scripts of one measurement.
 class ServeFolder {
@@ -264,7 +265,7 @@ Answers served_by_python(serve::Deployment deployment) {
   deployment.name = "bench";
   deployment.python = "/usr/bin/python3";
   deployment.versions = {{version.record, 1, 100}};
-  return ask(place, Served(deployment).address("bench"), 64, 0, pictures());
+  return ask(place, Served(deployment).address("bench"), kSaturating, 0, pictures());
 }
 
 double failures_while_it_changes() {
@@ -350,12 +351,12 @@ std::vector<Case> serve_cases() {
       each(
           "serve_batching", "1/s",
           "a 64-1024-1024-10 network in batches of up to 32; floor: each request alone",
-          [] { return served(kLarge, batches(32), 64).per_second; },
-          [] { return served(kLarge, batches(1), 64).per_second; }),
+          [] { return served(kLarge, batches(32), kSaturating).per_second; },
+          [] { return served(kLarge, batches(1), kSaturating).per_second; }),
       each(
           "serve_batching_tail", "µs", "99th percentile of the same",
-          [] { return served(kLarge, batches(32), 64).p99_us; },
-          [] { return served(kLarge, batches(1), 64).p99_us; }),
+          [] { return served(kLarge, batches(32), kSaturating).p99_us; },
+          [] { return served(kLarge, batches(1), kSaturating).p99_us; }),
       each(
           "serve_batching_python", "1/s",
           "such a network in NumPy, in batches of up to 32; floor: each request alone",

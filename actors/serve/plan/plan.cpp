@@ -18,8 +18,12 @@ constexpr std::size_t kLongestFile = std::size_t{1} << 20;
 
 ServePlan::Shares read_shares(const Section& from) {
   ServePlan::Shares out;
-  for (const auto& [label, share] : from.all().pairs)
+  for (const auto& [label, share] : from.all().pairs) {
+    if (!from.has(label.text.c_str()))
+      from.fail(label.text + " has no percent: write it as {canary: 10}, with a space behind the colon",
+                label);
     out.emplace_back(label.text, static_cast<std::uint32_t>(from.integer(label.text.c_str(), 0, 0, 100)));
+  }
   return out;
 }
 

@@ -297,8 +297,8 @@ int deploy(const Options& options) {
                     .c_str());
   } else {
     std::printf("%s answers at %s\n", deployment.name.c_str(), address.c_str());
-    if (is_own_code(deployment))
-      std::printf("plain requests go to %s/%s\n", view.gateways.front().address.c_str(),
+    if (is_own_code(deployment) && deployment.name != "metrics" && deployment.name != "v2")
+      std::printf("plain requests go to %s/%s, if it handles them\n", view.gateways.front().address.c_str(),
                   encode_url(deployment.name).c_str());
   }
   std::fflush(stdout);

@@ -9,8 +9,11 @@ What model.py may have:
     def predict(model, inputs): ...           # {name: array} -> {name: array}, or one array; may take `parameters` too
     def generate(model, request): ...         # {"text_input": …, "parameters": …} -> pieces of text, by yield
     def handle(model, request): ...           # {method, path, query, type, body} -> text, bytes or JSON[, status]
+
+Each may be async; they run one after the other, on one event loop.
 """
 
+import functools
 import importlib.util
 import inspect
 import json
@@ -23,6 +26,7 @@ import socket
 import struct
 import sys
 import traceback
+from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any
 
@@ -120,8 +124,16 @@ def load_estimator(file: pathlib.Path) -> Any:
         model = importlib.import_module("joblib").load(file)
     except ImportError:
         model = pickle.loads(file.read_bytes())
-    wide = getattr(model, "n_features_in_", -1)
-    return SimpleNamespace(INPUTS={"input": ("FP64", [-1, wide])}, load=lambda _: model, predict=ask_estimator)
+    port = ("BYTES", [-1]) if reads_text(model) else ("FP64", [-1, getattr(model, "n_features_in_", -1)])
+    return SimpleNamespace(INPUTS={"input": port}, load=lambda _: model, predict=ask_estimator)
+
+
+def reads_text(model: Any) -> bool:
+    """Whether it begins with one of scikit-learn's vectorisers, which decode bytes themselves."""
+    if hasattr(model, "best_estimator_"):
+        return reads_text(model.best_estimator_)
+    parts = getattr(model, "steps", None) or getattr(model, "transformer_list", None)
+    return reads_text(parts[0][1]) if isinstance(parts, (list, tuple)) else hasattr(model, "build_analyzer")
 
 
 def ask_estimator(model: Any, inputs: dict[str, NDArray[Any]]) -> dict[str, NDArray[Any]]:
@@ -130,6 +142,28 @@ def ask_estimator(model: Any, inputs: dict[str, NDArray[Any]]) -> dict[str, NDAr
     if hasattr(model, "predict_proba"):
         answer["probabilities"] = model.predict_proba(rows)
     return answer
+
+
+@functools.cache
+def event_loop() -> Any:
+    return importlib.import_module("asyncio").new_event_loop()  # only for who needs it: it is slow to import
+
+
+def awaited(result: Any) -> Any:
+    return event_loop().run_until_complete(result) if inspect.isawaitable(result) else result
+
+
+def pieces_of(result: Any) -> Iterator[Any]:
+    if not inspect.isasyncgen(result):
+        yield from awaited(result)
+        return
+    try:
+        while True:
+            yield awaited(result.__anext__())
+    except StopAsyncIteration:
+        return
+    finally:
+        awaited(result.aclose())
 
 
 class Memory:
@@ -199,7 +233,7 @@ def handle(code: Any, model: Any, texts: NDArray[Any]) -> list[Any]:
     found, status = {"error": "this model has no plain route: ask it under /v2/models"}, 404
     if hasattr(code, "handle"):
         method, path, query, kind = (text.decode(errors="replace") for text in texts[:4])
-        said = code.handle(model, {"method": method, "path": path, "query": query, "type": kind, "body": texts[4]})
+        said = awaited(code.handle(model, {"method": method, "path": path, "query": query, "type": kind, "body": texts[4]}))
         if isinstance(said, tuple) and len(said) != 2:
             raise TypeError("handle returns a body, or a body and a status")
         found, status = said if isinstance(said, tuple) else (said, 200)
@@ -215,12 +249,14 @@ def answer(code: Any, model: Any, memory: Memory, question: dict[str, Any]) -> d
         return {"outputs": [memory.put(".plain", texts, question["end"])[0]]}
     inputs = {value["name"]: memory.array(value) for value in question["inputs"]}
     more = {"parameters": json.loads(inputs.pop(".parameters")[0])} if ".parameters" in inputs else {}
-    found = code.predict(model, inputs, **more)
+    found = awaited(code.predict(model, inputs, **more))
     if not isinstance(found, dict):
         names = list(getattr(code, "OUTPUTS", {"output": None}))
         found = dict(zip(names, found if isinstance(found, tuple) else (found,)))
     outputs, at = [], question["end"]
     for name, array in found.items():
+        if array is None:
+            raise TypeError(f"predict gave None as {name}: is a return missing?")
         datatype = getattr(code, "OUTPUTS", {}).get(name, ("",))[0]
         said, at = memory.put(name, as_array(array, datatype), at)
         outputs.append(said)
@@ -235,7 +271,7 @@ def takes_parameters(code: Any) -> bool:
 
 
 def main() -> None:
-    folder, place = pathlib.Path.cwd(), sys.argv[1]
+    folder, place = pathlib.Path.cwd(), sys.argv.pop(1)  # the model may read the command line
     link = socket.socket(socket.AF_UNIX)
     link.connect(place + "/socket")
     words = link.makefile("rwb")
@@ -247,7 +283,7 @@ def main() -> None:
     code = load_code(folder)
     if not any(hasattr(code, name) for name in ("predict", "generate", "handle")):
         sys.exit("model.py has neither predict(model, inputs) nor generate(model, request) nor handle(model, request)")
-    model = code.load(folder) if hasattr(code, "load") else None
+    model = awaited(code.load(folder)) if hasattr(code, "load") else None
     memory = Memory(place + "/memory")
     say({"inputs": getattr(code, "INPUTS", {}), "outputs": getattr(code, "OUTPUTS", {}), "parameters": takes_parameters(code)})
     for line in words:
@@ -259,7 +295,7 @@ def main() -> None:
             if "generate" not in question:
                 say(answer(code, model, memory, question))
                 continue
-            for piece in code.generate(model, question["generate"]):
+            for piece in pieces_of(code.generate(model, question["generate"])):
                 say({"piece": as_json(piece) if isinstance(piece, dict) else {"text_output": str(piece)}})
                 if words.readline() != b"more\n":
                     break
