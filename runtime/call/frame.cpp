@@ -2,6 +2,8 @@
 
 #include <capnp/message.h>
 
+#include <cstring>
+
 #include "core/control/kj_error.h"
 #include "core/protocol/call.capnp.h"
 
@@ -59,6 +61,35 @@ class FlatReader final : public capnp::MessageReader {
   kj::ArrayPtr<const capnp::word> segment_;
 };
 
+// The words that Cap'n Proto makes of a result without references (capnproto.org/encoding.html); its bytes
+// follow. Half of all frames are such, and making a builder or a reader takes longer than all the rest.
+struct PlainResult {
+  static constexpr std::uint64_t kRoot = std::uint64_t{6} << 32 | std::uint64_t{3} << 48;  // words, pointers
+  static constexpr std::uint64_t kBytesBehind = 1 | 2 << 2 | std::uint64_t{2} << 32;  // list, offset, element
+  static constexpr int kCountShift = 35;
+
+  std::uint64_t root = kRoot, id = 0, of_calls[4] = {}, which = wire::Frame::VALUE;
+  std::uint64_t value = kBytesBehind, other_pointers[2] = {};
+};
+static_assert(sizeof(PlainResult) == (1 + capnp::sizeInWords<wire::Frame>()) * kWord);
+
+// False: it is something else, or laid out otherwise.
+bool read_plain_result(std::span<const std::byte> frame, FrameView& view) {
+  if (frame.size() < sizeof(PlainResult)) return false;
+  // Each once: the other side of a ring may change them.
+  const volatile auto& head = *reinterpret_cast<const volatile PlainResult*>(frame.data());
+  if (head.which != wire::Frame::VALUE || head.root != PlainResult::kRoot) return false;
+  std::uint64_t value = head.value, count = value >> PlainResult::kCountShift;
+  if (value - (count << PlainResult::kCountShift) != PlainResult::kBytesBehind ||
+      count > frame.size() - sizeof(PlainResult))
+    return false;
+  view.kind = FrameKind::value;
+  view.call.id = head.id;
+  view.extras = {};
+  view.bytes = frame.subspan(sizeof(PlainResult), count);
+  return true;
+}
+
 }  // namespace
 
 std::size_t call_size(std::size_t args, std::size_t chain, bool numbered) {
@@ -97,6 +128,13 @@ std::size_t bytes_size(std::size_t bytes) { return (base_words() + words(bytes))
 
 void write_bytes(std::byte* to, std::size_t size, FrameKind kind, std::uint64_t id,
                  std::span<const std::byte> bytes, FrameExtras extras) {
+  if (kind == FrameKind::value && !extras.refs && !extras.outside) {
+    new (to) PlainResult{
+        .id = id,
+        .value = PlainResult::kBytesBehind | std::uint64_t{bytes.size()} << PlainResult::kCountShift};
+    if (!bytes.empty()) std::memcpy(to + sizeof(PlainResult), bytes.data(), bytes.size());
+    return;
+  }
   capnp::FlatMessageBuilder message(as_words(to, size));
   auto frame = message.initRoot<wire::Frame>();
   frame.setId(id);
@@ -155,6 +193,7 @@ std::vector<std::uint64_t> failure_frame(FrameKind kind, std::uint64_t id, const
 
 bool parse_frame(std::span<const std::byte> frame, FrameView& view, HopList& chain, Error& error) try {
   if (frame.size() < kWord || frame.size() % kWord != 0) return false;
+  if (read_plain_result(frame, view)) return true;
   FlatReader message(frame);
   auto root = message.getRoot<wire::Frame>();
   view.call.id = root.getId();

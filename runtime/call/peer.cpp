@@ -85,7 +85,7 @@ std::unique_ptr<Peer> Peer::serving(Lane& lane, std::unique_ptr<Link> link) {
   return std::unique_ptr<Peer>(new Peer(lane, std::move(link), true, cheap));
 }
 
-std::byte* Peer::begin(std::size_t size, const char* what, Error* error) {
+std::byte* Peer::begin(std::size_t size, const char* what, std::optional<Error>* error) {
   if (size > kMaxFrame) {
     if (error != nullptr) {
       *error = Error(ErrorKind::invalid_argument,
@@ -179,12 +179,12 @@ bool Peer::call(Route& route, const CallRequest& request, std::span<const std::b
   }
   note_size(args.size());
   std::size_t size = call_size(args.size(), chain.size(), number != nullptr);
-  Error error;
+  std::optional<Error> error;
   std::byte* to = begin(size, "a call with arguments", &error);
   if (to == nullptr) {
     if (attachments != nullptr) take_back(args, lent_);
     if (size <= kMaxFrame && (link_->closed() || link_->backlog() == 0)) return false;
-    refuse(std::move(error));
+    refuse(std::move(*error));
     return true;
   }
   write_call(to, size, header, args, chain);

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -121,7 +122,7 @@ class Peer final : private Link::Sink {
   void not_sent(FrameKind kind, Invocation& call, const Error& why);
   std::uint64_t channel();
   void note_size(std::size_t bytes) const;
-  std::byte* begin(std::size_t size, const char* what, Error* error);
+  std::byte* begin(std::size_t size, const char* what, std::optional<Error>* error);
   void end();
   void send(const std::vector<std::uint64_t>& frame);
   bool try_send(const std::vector<std::uint64_t>& frame);  // false: there is no room

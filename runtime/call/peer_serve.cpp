@@ -143,7 +143,7 @@ void Peer::write_value(FrameKind kind, Invocation& call, std::span<const std::by
     bytes = with_refs;
   }
   std::size_t size = bytes_size(bytes.size());
-  Error error;
+  std::optional<Error> error;
   if (std::byte* to = begin(size, what, &error)) {
     write_bytes(to, size, kind, call.id, bytes, extras);
     end();
@@ -156,7 +156,7 @@ void Peer::write_value(FrameKind kind, Invocation& call, std::span<const std::by
     return;
   }
   if (extras.refs) take_back(bytes, lent_);
-  not_sent(kind, call, error);
+  not_sent(kind, call, *error);
 }
 
 void Peer::not_sent(FrameKind kind, Invocation& call, const Error& why) {

@@ -1,10 +1,13 @@
 // Frames of the call plane: what is written is read; what is not a frame harms nobody.
 #include "runtime/call/frame.h"
 
+#include <capnp/message.h>
 #include <gtest/gtest.h>
 
 #include <cstring>
 #include <random>
+
+#include "core/protocol/call.capnp.h"
 
 namespace troupe {
 namespace {
@@ -80,6 +83,26 @@ TEST(Frame, CallsOfAnySize) {
 
 TEST(Frame, AChainTooLongToBeTrue) {
   EXPECT_FALSE(parse(call_frame(header(), "", std::vector<Hop>(5000))).right);
+}
+
+TEST(Frame, AResultHasTheWordsThatTheLibraryMakes) {
+  for (std::size_t count : {0u, 1u, 8u, 9u, 1u << 20}) {
+    std::string value(count, 'v');
+    std::size_t size = bytes_size(count);
+    Words ours, theirs;
+    write_bytes(memory(ours, size), size, FrameKind::value, header().id, bytes(value));
+    capnp::FlatMessageBuilder message(
+        kj::arrayPtr(reinterpret_cast<capnp::word*>(memory(theirs, size)), size / 8));
+    auto frame = message.initRoot<wire::Frame>();
+    frame.setId(header().id);
+    frame.setValue(kj::arrayPtr(reinterpret_cast<const kj::byte*>(value.data()), count));
+    EXPECT_EQ(ours, theirs) << count;
+    EXPECT_EQ(text(parse(theirs).view.bytes), value);
+    frame.setRefs(true);
+    EXPECT_TRUE(parse(theirs).view.extras.refs);
+    ours.pop_back();
+    EXPECT_FALSE(parse(ours).right) << count;
+  }
 }
 
 TEST(Frame, AllOtherKinds) {
