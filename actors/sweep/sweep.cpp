@@ -105,10 +105,9 @@ void run_functions(const Handle<Conductor>& conductor, std::uint32_t worker, con
                try {
                  function(trial);
                  bool was_cut = must_end();
-                 link.ended(was_cut ? Ending::interrupted : Ending::complete,
-                            was_cut
-                                ? context().cancelled() ? "the sweep was interrupted" : "its node is drained"
-                                : "");
+                 link.ended(
+                     was_cut ? Ending::interrupted : Ending::complete,
+                     was_cut ? context().cancelled() ? "it was interrupted" : "its node is drained" : "");
                } catch (const std::exception&) {
                  if (link.is_broken()) throw;  // the conductor is gone: not the trial's fault
                  link.ended(Ending::failed, "it threw: " + exception_text());

@@ -385,7 +385,10 @@ void ActorCell::probed(std::uint64_t call_number, const HopList& path) {
 // ---- the end ----
 
 void ActorCell::end(const Error& why) {
-  if (ended_) return;
+  if (ended_) {
+    if (object_ != nullptr) cancel_waits();  // those that it has begun since; a destructor's go on
+    return;
+  }
   ended_ = true;
   end_ = why;
   // All callers hear of it before more code of this actor runs, which may take long, and each in the order of
@@ -399,6 +402,14 @@ void ActorCell::end(const Error& why) {
   tail_ = nullptr;
   waiting_ = 0;
   lane_.tell_callers(callers_, identity_->id, identity_->incarnation);
+  cancel_waits();
+  // What runs now ends by itself, and the last to leave comes back here.
+  if (inside_ == 0) finish_end();
+}
+
+void ActorCell::kill() { end(Error(ErrorKind::cancelled, "it was killed")); }
+
+void ActorCell::cancel_waits() {
   std::vector<Ref<CallState>> waits;
   for (const Invocation* call : started_) {
     if (call->awaits != nullptr) waits.push_back(Ref<CallState>::share(call->awaits));
@@ -406,12 +417,10 @@ void ActorCell::end(const Error& why) {
   for (CallState* state : beside_) waits.push_back(Ref<CallState>::share(state));
   if (awaited_ != nullptr) waits.push_back(Ref<CallState>::share(awaited_));
   for (auto& state : waits) state->cancel(Error(ErrorKind::cancelled, "the actor was ended"));
-  // What runs now ends by itself, and the last to leave comes back here.
-  if (inside_ == 0) finish_end();
 }
 
 bool ActorCell::ask_whether_ended() {
-  if (coming_end_ && !ended_ && inside_ > 0) coming_end_();
+  if (before_destructor_ && !ended_) kill();
   return ended_;
 }
 
@@ -432,7 +441,9 @@ void ActorCell::finish_end() {
     return;
   }
   Current before = std::exchange(current(), Current{this, nullptr});
+  if (before_destructor_) before_destructor_();
   table_.destroy(std::exchange(object_, nullptr));
+  before_destructor_ = nullptr;
   if (life_) *life_ = nullptr;
   current() = before;
   --inside_;

@@ -37,6 +37,10 @@ struct ActorIdentity {
   double cpus = 0;
 };
 
+// Then its reply is DeadlineExceeded: the caller may read it before it looks at the clock, and the method may
+// have given up half way.
+bool is_late(const Invocation& call);
+
 class ActorCell final : public Runnable {
  public:
   static constexpr std::size_t kMailboxLimit = 1 << 20;
@@ -56,9 +60,12 @@ class ActorCell final : public Runnable {
   // soon as nothing runs on it. The owner then releases the cell.
   void end(const Error& why);
   void release();
-  // Its end waits for a turn of the lane, which a method that computes does not give. One that asks whether
-  // it is still wanted runs `end` itself, which is dropped after the object.
-  void end_when_asked(std::function<void()> end) { coming_end_ = std::move(end); }
+  void kill();  // end(), because it is not wanted any more
+  // kill() waits for a turn of the lane, which a method that computes does not give: one that asks ends it
+  // earlier. The function is dropped after the object.
+  void expect_end(std::function<void()> before_destructor) {
+    before_destructor_ = std::move(before_destructor);
+  }
   bool ask_whether_ended();  // from its own code
 
   Callers& callers() { return callers_; }  // who is told of its end
@@ -131,6 +138,7 @@ class ActorCell final : public Runnable {
   bool take_waiting(Invocation& call);  // out of the mailbox, if it is there
   bool is_stuck(bool with_limits) const;
   void pass_on(const HopList& path, std::uint64_t through);
+  void cancel_waits();
   void finish_end();
 
   Lane& lane_;
@@ -151,9 +159,9 @@ class ActorCell final : public Runnable {
   bool ended_ = false;
   Error end_;
   bool released_ = false;
-  std::function<void()> coming_end_;
-  int inside_ = 0;                         // frames of this actor's code on a stack
-  std::shared_ptr<DurableActor> durable_;  // null: it is not
+  std::function<void()> before_destructor_;  // empty: no end is expected
+  int inside_ = 0;                           // frames of this actor's code on a stack
+  std::shared_ptr<DurableActor> durable_;    // null: it is not
   Callers callers_;
 };
 

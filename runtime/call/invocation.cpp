@@ -89,11 +89,14 @@ void Invocation::send_item(Writer& item) {
   }
 }
 
+bool is_late(const Invocation& call) {
+  return call.deadline != 0 && !call.one_way && steady_ns() >= call.deadline;
+}
+
 void Invocation::reply() {
-  // Its caller may read this before it looks at the clock, and the method may have given up half way.
-  if (deadline != 0 && !one_way && (!error_ || error_->kind == ErrorKind::actor_error) &&
-      steady_ns() >= deadline)
-    error_ = std::make_unique<Error>(ErrorKind::deadline_exceeded, "no answer before the call's deadline");
+  if (is_late(*this) && (!error_ || error_->kind == ErrorKind::actor_error))
+    error_ =
+        std::make_unique<Error>(ErrorKind::deadline_exceeded, "the method ended after the call's deadline");
   if (peer != nullptr) {
     if (error_ && gone_) {
       peer->reply(*this, FrameKind::gone, *error_);

@@ -141,6 +141,7 @@ void DurableActor::finished(Invocation* call) {
 
 void DurableActor::send(Held held) {
   Invocation* call = held.call;
+  if (is_late(*call)) held.answer = nullptr;  // it stays remembered
   if (call->peer != nullptr && held.answer) {
     if (held.answer->error)
       call->peer->reply(*call, FrameKind::failure, *held.answer->error);

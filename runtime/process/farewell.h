@@ -29,7 +29,7 @@ class Farewell : public std::enable_shared_from_this<Farewell> {
       leave(kWaits);
       leave(kEnds);
     }
-    void begin();  // its end has reached its lane
+    void begin();  // its end has its turn, or its destructor begins
 
    private:
     friend class Farewell;

@@ -23,7 +23,8 @@ class OwnersTurn final : public Runnable {
     if (owner_) {
       auto& actors = Lane::current()->actors();
       auto at = actors.find(owner_);
-      if (at == actors.end()) return discard();  // it has ended, and what it owned ends with it
+      // What it owned ends with it.
+      if (at == actors.end() || at->second->ended()) return discard();
       cell = at->second;
       cell->enter();
     }

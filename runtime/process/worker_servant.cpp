@@ -15,38 +15,38 @@
 namespace troupe {
 namespace {
 
-// An actor's end on its lane: in its turn, or earlier when a method of it asks. The second does nothing.
-struct Ending {
-  ActorId actor;
-  std::uint32_t incarnation;
-  std::shared_ptr<Farewell::Part> part;
-
-  ActorCell* cell() const {
-    auto& actors = Lane::current()->actors();
-    auto at = actors.find(actor);
-    return at != actors.end() && at->second->identity().incarnation == incarnation ? at->second : nullptr;
-  }
-  void operator()() const {
-    part->begin();
-    ActorCell* found = cell();
-    if (found == nullptr) return;
-    Lane::current()->actors().erase(actor);
-    found->end(Error(ErrorKind::cancelled, "it was killed"));
-    found->release();
-  }
-};
-
-class EndsTurn final : public Runnable {
+// An actor's end, on its lane: told to it at once, and carried out in a turn of its own.
+class Ending final : public Runnable {
  public:
-  explicit EndsTurn(Ending end) : end_(std::move(end)) {}
+  Ending(ActorId actor, std::uint32_t incarnation, std::shared_ptr<Farewell::Part> part)
+      : actor_(actor), incarnation_(incarnation), part_(part) {
+    if (ActorCell* found = cell())
+      found->expect_end([part = std::move(part)] { part->begin(); });
+    else
+      unmade_ = std::move(part);
+  }
   void run() override {
-    end_();
+    if (auto part = part_.lock()) part->begin();
+    if (ActorCell* found = cell()) {
+      Lane::current()->actors().erase(actor_);
+      found->kill();
+      found->release();
+    }
     delete this;
   }
   void discard() override { delete this; }
 
  private:
-  Ending end_;
+  ActorCell* cell() const {
+    auto& actors = Lane::current()->actors();
+    auto at = actors.find(actor_);
+    return at != actors.end() && at->second->identity().incarnation == incarnation_ ? at->second : nullptr;
+  }
+
+  ActorId actor_;
+  std::uint32_t incarnation_;
+  std::weak_ptr<Farewell::Part> part_;      // the actor keeps it, and may be gone before this turn
+  std::shared_ptr<Farewell::Part> unmade_;  // the same, of one whose constructor comes before this turn
 };
 
 }  // namespace
@@ -255,9 +255,8 @@ void WorkerServant::destroy(ActorId actor, std::uint32_t incarnation) {
   *at->second.dropped = true;
   hosted_.erase(at);
   supervisor_.owner_ended(actor);
-  lane.post_function([&lane, end = Ending{actor, incarnation, farewell_->add()}] {
-    if (ActorCell* cell = end.cell()) cell->end_when_asked(end);
-    lane.schedule(new EndsTurn(end));
+  lane.post_function([&lane, actor, incarnation, part = farewell_->add()]() mutable {
+    lane.schedule(new Ending(actor, incarnation, std::move(part)));
   });
 }
 

@@ -33,8 +33,9 @@ async def load(folder):
 async def predict(model, inputs):
     return inputs["x"] * model
 async def generate(model, request):
+    task = asyncio.current_task()
     for letter in request["text_input"]:
-        yield await asyncio.sleep(0, letter)
+        yield await asyncio.sleep(0, letter if task is asyncio.current_task() else "in another task")
 async def handle(model, request):
     return model
 """

@@ -124,8 +124,7 @@ void run_program(const Plan& plan, const std::string& folder, const Assignment& 
     why += "\nit ran on " + context().node_name() +
            ", in a copy without what .gitignore names or lies outside of its folder";
   if (cancelled)
-    link.ended(Ending::interrupted,
-               context().cancelled() ? "the sweep was interrupted" : "its node is drained");
+    link.ended(Ending::interrupted, context().cancelled() ? "it was interrupted" : "its node is drained");
   else
     link.ended(why.empty() ? Ending::complete : Ending::failed, why.empty() ? silence : why);
 }

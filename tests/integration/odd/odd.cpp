@@ -51,6 +51,7 @@ void Odd::sign_off(const std::string& file, int milliseconds) {
 int Odd::until_cancelled() const {
   if (!last_file_.empty()) std::ofstream(last_file_ + ".runs") << "runs";
   while (!troupe::context().cancelled()) std::this_thread::yield();
+  if (!last_file_.empty()) troupe::sleep_for(std::chrono::hours(1)).get();  // a wait fails then, too
   return -1;
 }
 

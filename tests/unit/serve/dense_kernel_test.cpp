@@ -66,6 +66,12 @@ TEST(DenseKernel, ZerosThatAreLeftOutChangeNeitherSignNorNaN) {
   }
 }
 
+TEST(DenseKernel, ReluCutsWhatIsBelowZero) {
+  for (const Multiplier& by : multipliers())
+    EXPECT_EQ(together_as_alone({1, 2, Activation::relu, {2, -2}, {0, 0}}, {1, -3}, by),
+              (std::vector<float>{2, 0, 0, 6}));
+}
+
 TEST(DenseTiles, RowsWithTheSameZerosComeTogether) {
   constexpr std::size_t kInputs = 128, kRows = 2 * kMostTileRows;
   std::vector<float> rows(kRows * kInputs);

@@ -13,6 +13,7 @@ What model.py may have:
 Each may be async; they run one after the other, on one event loop.
 """
 
+import contextlib
 import functools
 import importlib.util
 import inspect
@@ -26,7 +27,8 @@ import socket
 import struct
 import sys
 import traceback
-from collections.abc import Iterator
+import warnings
+from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any
 
@@ -146,24 +148,34 @@ def ask_estimator(model: Any, inputs: dict[str, NDArray[Any]]) -> dict[str, NDAr
 
 @functools.cache
 def event_loop() -> Any:
-    return importlib.import_module("asyncio").new_event_loop()  # only for who needs it: it is slow to import
+    """The one that the model has made, or a new one."""
+    asyncio = importlib.import_module("asyncio")  # only for who needs it: it is slow to import
+    with warnings.catch_warnings(), contextlib.suppress(RuntimeError):
+        warnings.simplefilter("ignore", DeprecationWarning)
+        return asyncio.get_event_loop()
+    return asyncio.new_event_loop()
 
 
 def awaited(result: Any) -> Any:
     return event_loop().run_until_complete(result) if inspect.isawaitable(result) else result
 
 
-def pieces_of(result: Any) -> Iterator[Any]:
-    if not inspect.isasyncgen(result):
-        yield from awaited(result)
-        return
-    try:
-        while True:
-            yield awaited(result.__anext__())
-    except StopAsyncIteration:
-        return
-    finally:
-        awaited(result.aclose())
+def pass_on(pieces: Any, is_wanted: Callable[[Any], bool]) -> None:
+    """Until the last one, or one behind which no more is wanted."""
+
+    async def in_one_task() -> None:
+        try:
+            async for piece in pieces:
+                if not is_wanted(piece):
+                    return
+        finally:
+            if hasattr(pieces, "aclose"):
+                await pieces.aclose()
+
+    if hasattr(pieces, "__aiter__"):
+        awaited(in_one_task())
+    else:
+        all(map(is_wanted, pieces))
 
 
 class Memory:
@@ -280,6 +292,10 @@ def main() -> None:
         words.write(json.dumps(message, ensure_ascii=False).encode(errors="replace") + b"\n")
         words.flush()
 
+    def say_piece(piece: Any) -> bool:
+        say({"piece": as_json(piece) if isinstance(piece, dict) else {"text_output": str(piece)}})
+        return words.readline() == b"more\n"
+
     code = load_code(folder)
     if not any(hasattr(code, name) for name in ("predict", "generate", "handle")):
         sys.exit("model.py has neither predict(model, inputs) nor generate(model, request) nor handle(model, request)")
@@ -295,10 +311,7 @@ def main() -> None:
             if "generate" not in question:
                 say(answer(code, model, memory, question))
                 continue
-            for piece in pieces_of(code.generate(model, question["generate"])):
-                say({"piece": as_json(piece) if isinstance(piece, dict) else {"text_output": str(piece)}})
-                if words.readline() != b"more\n":
-                    break
+            pass_on(awaited(code.generate(model, question["generate"])), say_piece)
             say({"end": True})
         except Exception as error:  # noqa: BLE001  whatever the model throws is told to the client
             traceback.print_exc()
