@@ -61,8 +61,8 @@ class FlatReader final : public capnp::MessageReader {
   kj::ArrayPtr<const capnp::word> segment_;
 };
 
-// The words that Cap'n Proto makes of a result without references (capnproto.org/encoding.html); its bytes
-// follow. Half of all frames are such, and making a builder or a reader takes longer than all the rest.
+// The words that Cap'n Proto makes of a result without references; its bytes follow. Half of all frames are
+// such, and a builder or a reader is dear to make.
 struct PlainResult {
   static constexpr std::uint64_t kRoot = std::uint64_t{6} << 32 | std::uint64_t{3} << 48;  // words, pointers
   static constexpr std::uint64_t kBytesBehind = 1 | 2 << 2 | std::uint64_t{2} << 32;  // list, offset, element
