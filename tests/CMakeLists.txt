@@ -50,7 +50,7 @@ troupe_tests(unit/data TIMEOUT ${short_limit} DEPENDS troupe_data)
 set_source_files_properties(unit/sweep/pruners_test.cpp PROPERTIES COMPILE_DEFINITIONS
                             TROUPE_PRUNERS="${CMAKE_CURRENT_SOURCE_DIR}/unit/sweep/optuna_pruners.py")
 set_source_files_properties(unit/gcs/queue/replay_test.cpp PROPERTIES COMPILE_DEFINITIONS
-                            TROUPE_TRACE="${CMAKE_CURRENT_SOURCE_DIR}/data/tiresias_60_job.csv")
+                            TROUPE_TRACE="${troupe_SOURCE_DIR}/../shared/data/tiresias_60_job.csv")
 troupe_tests(integration/gcs TIMEOUT ${short_limit} DEPENDS troupe_gcs)
 
 # Real processes: the built programs, found through kProgramsFolder.
@@ -173,8 +173,8 @@ add_test(NAME Diagnostics.ClassesOfEveryPublicName
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/every_name.py ${CMAKE_CXX_COMPILER} ${troupe_SOURCE_DIR} ${troupe_BINARY_DIR}
           ${PFR_INCLUDE})
 set_tests_properties(Diagnostics.ClassesOfEveryPublicName PROPERTIES TIMEOUT ${short_limit})
-add_test(NAME House.Layers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/house/check_layers.py)
-add_test(NAME House.Docs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/house/check_docs.py)
+add_test(NAME Lint.Layers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_layers.py)
+add_test(NAME Lint.Docs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_docs.py)
 
 # Serving, as its clients see it, and what the guides tell their readers to do.
 foreach(test Batches Clients Doors Everyday Folders Formats Habits Life Machines Plain Queue Replicas Setbacks)
@@ -199,11 +199,11 @@ add_test(NAME Train.digits COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troup
 set_tests_properties(Train.digits PROPERTIES TIMEOUT ${long_limit} LABELS train)
 add_test(NAME Train.s3 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ../train/s3_test.py)
 set_tests_properties(Train.s3 PROPERTIES TIMEOUT ${chaos_limit} SKIP_RETURN_CODE 77 LABELS train)
-add_executable(data_probe prepare/probe.cpp)
+add_executable(data_probe data/probe.cpp)
 target_link_libraries(data_probe PRIVATE troupe_data)
 target_include_directories(data_probe SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 foreach(test files memory mishaps near tokens workers)
-  add_test(NAME Data.${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ../prepare/${test}_test.py)
+  add_test(NAME Data.${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ../data/${test}_test.py)
   set_tests_properties(Data.${test} PROPERTIES TIMEOUT ${long_limit} LABELS data SKIP_RETURN_CODE 77)
 endforeach()
 add_executable(watched dashboard/watched.cpp)
@@ -234,10 +234,10 @@ endforeach()
 # Nodes that come and go by themselves.
 set(with_programs ${CMAKE_COMMAND} -E env "PATH=${troupe_BINARY_DIR}/bin:$ENV{PATH}" PYTHONDONTWRITEBYTECODE=1 /usr/bin/python3)
 foreach(engine local slurm)
-  add_test(NAME Fleet.${engine} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/fleet/${engine}_test.py)
+  add_test(NAME Autoscaler.${engine} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/autoscaler/${engine}_test.py)
 endforeach()
 add_test(NAME Examples.Autoscale COMMAND ${with_programs} ${troupe_SOURCE_DIR}/examples/autoscale/grow.py)
-set_tests_properties(Fleet.local Fleet.slurm Examples.Autoscale PROPERTIES TIMEOUT ${long_limit} LABELS fleet SKIP_RETURN_CODE 77)
+set_tests_properties(Autoscaler.local Autoscaler.slurm Examples.Autoscale PROPERTIES TIMEOUT ${long_limit} LABELS autoscaler SKIP_RETURN_CODE 77)
 
 # What operators meet: heads that move, odd machines, other people's Redis.
 foreach(test heads machines redis)
@@ -246,7 +246,7 @@ foreach(test heads machines redis)
                        ENVIRONMENT TROUPE_SANITIZE=${TROUPE_SANITIZE})
 endforeach()
 
-add_test(NAME DoorbellModel COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/models/check_doorbell)
+add_test(NAME DoorbellModel COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/doorbell_model/check_doorbell)
 set_tests_properties(DoorbellModel PROPERTIES TIMEOUT ${long_limit})
 add_test(NAME Snippets.AreInTheDocs COMMAND ${troupe_SOURCE_DIR}/docs/snippets/check)
 add_test(NAME Snippets.Run COMMAND troupe run --local --cpus 4 --gpus 2 $<TARGET_FILE:snippets>)

@@ -10,9 +10,9 @@
 #include <filesystem>
 #include <optional>
 
-#include "actors/folders/tree.h"
 #include "actors/jobs/job_keeper.h"
 #include "actors/jobs/output_relay.h"
+#include "actors/support/folders/tree.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
 #include "troupe/gang.h"

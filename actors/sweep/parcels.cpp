@@ -2,7 +2,7 @@
 
 #include <filesystem>
 
-#include "actors/folders/tree.h"
+#include "actors/support/folders/tree.h"
 
 namespace troupe::sweep {
 

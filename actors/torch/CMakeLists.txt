@@ -9,6 +9,8 @@ endif()
 troupe_includes(troupe_torch ${CMAKE_CURRENT_SOURCE_DIR})
 target_include_directories(troupe_torch SYSTEM PUBLIC ${TORCH_INCLUDE} ${TORCH_INCLUDE}/torch/csrc/api/include)
 target_link_libraries(troupe_torch PUBLIC troupe_core ${TORCH_LIBRARY} ${TORCH_CPU_LIBRARY} ${C10_LIBRARY})
+set_target_properties(troupe_torch PROPERTIES EXPORT_NAME torch)
+add_library(troupe::torch ALIAS troupe_torch)
 # No symbol of it is used: it registers its kernels when it is loaded.
 find_library(TORCH_CUDA_LIBRARY torch_cuda HINTS $ENV{TORCH_HOME}/lib)
 if(TORCH_CUDA_LIBRARY)

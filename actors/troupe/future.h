@@ -92,7 +92,7 @@ class LaterState final : public FutureState<R> {
   CallState* source_;
 };
 
-// Implemented in actors/future.cpp.
+// Implemented in actors/api/future.cpp.
 bool wait(CallState& state, std::int64_t limit_ns);  // limit: steady nanoseconds, 0: none
 bool look(CallState& state);                         // whether it is done; does not wait
 [[noreturn]] void throw_empty();

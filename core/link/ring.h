@@ -8,10 +8,10 @@
 // loaded once, checked, then used; what fails the check makes `broken()` say why, and nothing outside the
 // ring is touched.
 //
-// Sleep and wake (modelled in tests/models/doorbell.pml): who publishes stores its index and then looks at
-// the other side's flag; who goes to sleep stores its flag and then looks at the index again. All four are
-// sequentially consistent, so at least one of the two sees the other. Fences would do as well, but thread
-// sanitizer cannot see them.
+// Sleep and wake (modelled in tests/doorbell_model/doorbell.pml): who publishes stores its index and then
+// looks at the other side's flag; who goes to sleep stores its flag and then looks at the index again. All
+// four are sequentially consistent, so at least one of the two sees the other. Fences would do as well, but
+// thread sanitizer cannot see them.
 //
 // Owner and thread: each end belongs to one link, used by one thread at a time. The memory outlives both
 // ends.

@@ -24,7 +24,7 @@ namespace fs = std::filesystem;
 constexpr std::size_t kOldFolders = 8;
 constexpr const char *kPid = "/pid", *kLog = "/node.log";
 
-// A node locks its folder as long as it lives (tools/troupe/node.cpp).
+// A node locks its folder as long as it lives (tools/troupe/cluster/node.cpp).
 bool is_locked(const std::string& folder) {
   UniqueFd lock(::open((folder + "/lock").c_str(), O_RDWR | O_CLOEXEC));
   return lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0;

@@ -9,8 +9,8 @@
 #include <sstream>
 #include <thread>
 
-#include "runtime/agent/control_group.h"
-#include "runtime/agent/memory_use.h"
+#include "core/os/control_group.h"
+#include "core/os/memory_use.h"
 #include "runtime/agent/visible_gpus.h"
 
 namespace troupe {

@@ -9,14 +9,12 @@
 #include <vector>
 
 #include "core/base/error.h"
+#include "core/os/memory_use.h"
 
 namespace troupe {
 
 struct MemoryReading {
-  // Bytes; `total` 0: not known.
-  struct Machine {
-    std::uint64_t total = 0, available = 0;
-  };
+  using Machine = MachineMemory;
   struct Worker {
     std::uint64_t process = 0;
     std::uint64_t used = 0;   // private memory of the process and its children

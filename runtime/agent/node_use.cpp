@@ -8,10 +8,10 @@
 #include <fstream>
 #include <sstream>
 
+#include "core/os/memory_use.h"
 #include "core/telemetry/notes.h"
 #include "core/telemetry/text.h"
 #include "runtime/agent/gpu_use.h"
-#include "runtime/agent/memory_use.h"
 
 namespace troupe {
 namespace {

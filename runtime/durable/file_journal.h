@@ -8,9 +8,9 @@
 #include <memory>
 #include <string>
 
+#include "core/os/journal_thread.h"
 #include "runtime/durable/journal.h"
 #include "runtime/durable/journal_file.h"
-#include "runtime/durable/journal_thread.h"
 
 namespace troupe {
 

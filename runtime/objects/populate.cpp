@@ -15,7 +15,7 @@
 #include <cerrno>
 
 #include "core/base/log.h"
-#include "runtime/agent/memory_use.h"
+#include "core/os/memory_use.h"
 
 namespace troupe {
 namespace {

@@ -11,7 +11,7 @@
 
 #include "core/base/error.h"
 #include "core/control/executor.h"
-#include "runtime/durable/journal_thread.h"
+#include "core/os/journal_thread.h"
 #include "runtime/objects/object_id.h"
 
 namespace troupe {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include <filesystem>
-#include "actors/settings/section.h"
+#include "actors/support/settings/section.h"
 #include "core/os/open_files.h"
 #include "runtime/process/workers_folder.h"
 #include "runtime/worker/worker_start.h"

@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "actors/settings/section.h"
+#include "actors/support/settings/section.h"
 #include "troupe/errors.h"
 
 namespace troupe::serve {

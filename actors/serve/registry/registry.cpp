@@ -8,7 +8,7 @@
 #include <set>
 
 #include "actors/serve/registry/format.h"
-#include "actors/settings/section.h"
+#include "actors/support/settings/section.h"
 #include "troupe/errors.h"
 
 namespace troupe::serve {

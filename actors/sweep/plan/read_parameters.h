@@ -1,7 +1,7 @@
 // The `parameters` of a sweep file. Those within others get names with dots. Throws as Section does.
 #pragma once
 
-#include "actors/settings/section.h"
+#include "actors/support/settings/section.h"
 #include "actors/sweep/space/space.h"
 
 namespace troupe::sweep {

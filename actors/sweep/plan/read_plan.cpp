@@ -1,7 +1,7 @@
 // Sweep files: the keys of Weights & Biases, and our own under `troupe`.
 #include <cmath>
 
-#include "actors/settings/section.h"
+#include "actors/support/settings/section.h"
 #include "actors/sweep/plan/plan.h"
 #include "actors/sweep/plan/read_parameters.h"
 #include "troupe/errors.h"

@@ -2,7 +2,7 @@
 
 #include <cmath>
 
-#include "actors/settings/section.h"
+#include "actors/support/settings/section.h"
 #include "actors/sweep/space/value.h"
 #include "troupe/errors.h"
 

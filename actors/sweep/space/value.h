@@ -1,7 +1,7 @@
 // What sweeps and other libraries share with their settings' files.
 #pragma once
 
-#include "actors/settings/value.h"
+#include "actors/support/settings/value.h"
 
 namespace troupe::sweep {
 

@@ -6,8 +6,8 @@
 #include <optional>
 #include <thread>
 
-#include "actors/folders/temporary.h"
-#include "actors/folders/tree.h"
+#include "actors/support/folders/temporary.h"
+#include "actors/support/folders/tree.h"
 #include "actors/sweep/folder.h"
 #include "actors/sweep/parcels.h"
 #include "actors/sweep/trial/leaving.h"

@@ -1,4 +1,4 @@
-#include "actors/reservation.h"
+#include "actors/api/reservation.h"
 
 #include <gtest/gtest.h>
 

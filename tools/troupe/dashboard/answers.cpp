@@ -1,8 +1,8 @@
 #include "tools/troupe/dashboard/answers.h"
 
+#include "tools/troupe/client/views.h"
 #include "tools/troupe/dashboard/rows.h"
 #include "tools/troupe/observe/questions.h"
-#include "tools/troupe/views.h"
 
 namespace troupe::tools {
 namespace {

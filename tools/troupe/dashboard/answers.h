@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "tools/troupe/head_client.h"
+#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 

@@ -8,9 +8,9 @@
 
 #include "core/config/find_cluster.h"
 #include "core/protocol/fleet.capnp.h"
+#include "tools/troupe/client/head_client.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/dashboard/dashboard.h"
-#include "tools/troupe/head_client.h"
 
 namespace troupe::tools {
 namespace {

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "core/http/server.h"
-#include "tools/troupe/head_client.h"
+#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 

@@ -8,7 +8,7 @@
 #include "gcs/providers/node_command.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/fleet/kubernetes.h"
-#include "tools/troupe/queue_file.h"
+#include "tools/troupe/queue/queue_file.h"
 #include "troupe/errors.h"
 
 namespace troupe::tools {

@@ -3,7 +3,7 @@
 // Thread: one at a time. Errors: InvalidArgument, with file and line.
 #pragma once
 
-#include "actors/settings/section.h"
+#include "actors/support/settings/section.h"
 #include "tools/troupe/fleet/file.h"
 
 namespace troupe::tools {

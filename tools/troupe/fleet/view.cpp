@@ -3,8 +3,8 @@
 #include <ctime>
 #include <string_view>
 
-#include "tools/troupe/table.h"
-#include "tools/troupe/views.h"
+#include "tools/troupe/cli/table.h"
+#include "tools/troupe/client/views.h"
 
 namespace troupe::tools {
 namespace {

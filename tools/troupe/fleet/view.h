@@ -5,7 +5,7 @@
 #include <string>
 
 #include "core/protocol/fleet.capnp.h"
-#include "tools/troupe/head_client.h"
+#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 

@@ -6,9 +6,9 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/jobs/job_keeper.h"
-#include "tools/troupe/head_client.h"
+#include "tools/troupe/cli/table.h"
+#include "tools/troupe/client/head_client.h"
 #include "tools/troupe/job/visit.h"
-#include "tools/troupe/table.h"
 
 namespace troupe::tools {
 namespace {

@@ -7,9 +7,9 @@
 #include <thread>
 
 #include "actors/jobs/job_runner.h"
-#include "tools/troupe/head_client.h"
+#include "tools/troupe/client/head_client.h"
+#include "tools/troupe/client/log_news.h"
 #include "tools/troupe/job/visit.h"
-#include "tools/troupe/log_news.h"
 
 namespace troupe::tools {
 namespace {

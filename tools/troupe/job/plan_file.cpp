@@ -2,9 +2,9 @@
 
 #include <filesystem>
 
-#include "actors/settings/section.h"
+#include "actors/support/settings/section.h"
 #include "tools/troupe/command.h"
-#include "tools/troupe/queue_file.h"
+#include "tools/troupe/queue/queue_file.h"
 #include "troupe/errors.h"
 
 namespace troupe::tools {

@@ -6,10 +6,10 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "actors/folders/tree.h"
 #include "actors/jobs/job_keeper.h"
+#include "actors/support/folders/tree.h"
 #include "core/base/labels.h"
-#include "tools/troupe/duration_option.h"
+#include "tools/troupe/cli/duration_option.h"
 #include "tools/troupe/job/plan_file.h"
 #include "tools/troupe/job/visit.h"
 

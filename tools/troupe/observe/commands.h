@@ -1,7 +1,7 @@
 // troupe events, top, timeline
 #pragma once
 
-#include "tools/troupe/head_client.h"
+#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 

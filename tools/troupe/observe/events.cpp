@@ -1,10 +1,10 @@
 // troupe events
 #include <ctime>
 
-#include "tools/troupe/duration_option.h"
+#include "tools/troupe/cli/duration_option.h"
+#include "tools/troupe/client/views.h"
 #include "tools/troupe/observe/commands.h"
 #include "tools/troupe/observe/questions.h"
-#include "tools/troupe/views.h"
 
 namespace troupe::tools {
 namespace {

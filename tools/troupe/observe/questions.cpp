@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "tools/troupe/views.h"
+#include "tools/troupe/client/views.h"
 
 namespace troupe::tools {
 namespace {

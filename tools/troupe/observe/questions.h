@@ -5,7 +5,7 @@
 
 #include "core/protocol/telemetry.capnp.h"
 #include "gcs/observer/event_log.h"
-#include "tools/troupe/head_client.h"
+#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 

@@ -5,7 +5,7 @@
 #include <fstream>
 #include <thread>
 
-#include "tools/troupe/duration_option.h"
+#include "tools/troupe/cli/duration_option.h"
 #include "tools/troupe/observe/chrome_trace.h"
 #include "tools/troupe/observe/commands.h"
 #include "tools/troupe/observe/questions.h"

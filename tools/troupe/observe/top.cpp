@@ -4,10 +4,10 @@
 
 #include <sstream>
 
+#include "tools/troupe/cli/table.h"
+#include "tools/troupe/client/views.h"
 #include "tools/troupe/observe/commands.h"
 #include "tools/troupe/observe/questions.h"
-#include "tools/troupe/table.h"
-#include "tools/troupe/views.h"
 
 namespace troupe::tools {
 namespace {

@@ -5,9 +5,9 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/serve/registry/registry.h"
+#include "tools/troupe/cli/table.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/serve/facts.h"
-#include "tools/troupe/table.h"
 
 namespace troupe::tools {
 namespace {

@@ -19,10 +19,10 @@
 #include "actors/serve/plan/plan.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/worker/heritage.h"
+#include "tools/troupe/cli/table.h"
+#include "tools/troupe/client/head_client.h"
+#include "tools/troupe/cluster/local_cluster.h"
 #include "tools/troupe/command.h"
-#include "tools/troupe/head_client.h"
-#include "tools/troupe/local_cluster.h"
-#include "tools/troupe/table.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 

@@ -7,7 +7,7 @@
 #include <cmath>
 #include <cstdio>
 
-#include "tools/troupe/table.h"
+#include "tools/troupe/cli/table.h"
 
 namespace troupe::tools {
 namespace {

@@ -8,10 +8,10 @@
 
 #include "actors/sweep/folder.h"
 #include "actors/sweep/view.h"
+#include "tools/troupe/cli/table.h"
 #include "tools/troupe/serve/facts.h"
 #include "tools/troupe/sweep/display.h"
 #include "tools/troupe/sweep/sweep.h"
-#include "tools/troupe/table.h"
 #include "troupe/serve.h"
 
 namespace troupe::tools {

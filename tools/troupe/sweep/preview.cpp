@@ -6,8 +6,8 @@
 
 #include "actors/sweep/stopping/rules.h"
 #include "actors/sweep/view.h"
+#include "tools/troupe/cli/table.h"
 #include "tools/troupe/sweep/sweep.h"
-#include "tools/troupe/table.h"
 
 namespace troupe::tools {
 namespace {

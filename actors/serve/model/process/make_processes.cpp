@@ -8,11 +8,11 @@
 #include <filesystem>
 #include <fstream>
 
-#include "actors/folders/temporary.h"
 #include "actors/serve/model/process/model_process.h"
 #include "actors/serve/model/process/runner.h"
 #include "actors/serve/registry/format.h"
 #include "actors/serve/registry/registry.h"
+#include "actors/support/folders/temporary.h"
 #include "troupe/errors.h"
 #include "troupe/program.h"
 

@@ -10,10 +10,10 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "actors/folders/temporary.h"
 #include "actors/serve/model/plain.h"
 #include "actors/serve/model/process/shared_memory.h"
 #include "actors/serve/protocol/bad_request.h"
+#include "actors/support/folders/temporary.h"
 #include "troupe/errors.h"
 #include "troupe/metrics.h"
 #include "troupe/program.h"

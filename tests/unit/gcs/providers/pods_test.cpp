@@ -1,4 +1,4 @@
-// Answers that a real API server seldom gives; tests/fleet/kubernetes_test.py has the real one.
+// Answers that a real API server seldom gives; tests/autoscaler/kubernetes_test.py has the real one.
 #include "gcs/providers/kubernetes/pods.h"
 
 #include <gmock/gmock.h>

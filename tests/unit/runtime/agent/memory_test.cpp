@@ -6,8 +6,8 @@
 #include <cstring>
 #include <memory>
 
+#include "core/os/memory_use.h"
 #include "runtime/agent/memory_policy.h"
-#include "runtime/agent/memory_use.h"
 
 namespace troupe {
 namespace {

@@ -1,0 +1,190 @@
+#include "troupe/future.h"
+
+#include "actors/api/crew/lending.h"
+#include "core/base/clock.h"
+#include "runtime/call/actor_cell.h"
+#include "runtime/call/invocation.h"
+#include "runtime/call/route.h"
+#include "runtime/lane/lane.h"
+#include "runtime/lane/outside.h"
+#include "runtime/process/process.h"
+#include "troupe/stream.h"
+
+namespace troupe::detail {
+
+bool wait(CallState& state, std::int64_t limit_ns) {
+  if (state.lane().is_orphaned() && !state.done()) [[unlikely]]
+    throw_failure(Process::error_of_forks());
+  state.help(limit_ns);
+  if (state.done()) return true;
+  Inside inside;
+  ActorCell* cell = current().cell;
+  if (cell == nullptr) return state.lane().wait(state, limit_ns);
+  if (CallState* result = current().result) {
+    struct Beside {
+      Current here = current();
+      CallState& state;
+      ~Beside() {
+        here.cell->waited_beside(state);
+        here.result->follow(nullptr);
+        current() = here;
+      }
+    } waiting{.state = state};
+    if (limit_ns == 0) {
+      result->follow(&state);
+      if (cell->in_get) cell->waits_beside(state);
+    }
+    return state.lane().wait(state, limit_ns);
+  }
+  struct Wait {
+    Current here = current();
+    Wait() { here.cell->in_get = true; }
+    ~Wait() {
+      function_waits(*here.cell, false);
+      here.cell->in_get = false;
+      here.cell->waits_for(nullptr);
+      here.cell->call_waits_for(here.call, nullptr);
+      current() = here;  // others may have run on this thread meanwhile
+    }
+  } waiting;
+  cell->waits_for(&state, limit_ns == 0);
+  cell->call_waits_for(current().call, &state);
+  function_waits(*cell, true);
+  return state.lane().wait(state, limit_ns);
+}
+
+// Code on a lane is what would read of the end, and others there may have to run first. A light actor lends
+// its lane for that, now and then.
+bool look(CallState& state) {
+  constexpr std::int64_t kTurn = 50'000, kBetween = 200'000;
+  static thread_local std::int64_t lent = 0;
+  Inside inside;
+  Lane* here = Lane::current();
+  if (here == nullptr) return state.done();
+  if (!here->hands_off()) return wait(state, steady_ns());
+  here->look();
+  if (state.done() || !here->has_more_to_run() || steady_ns() - lent < kBetween) return state.done();
+  bool done = wait(state, steady_ns() + kTurn);
+  lent = steady_ns();
+  return done;
+}
+
+void cancel(CallState& state) {
+  Inside inside;
+  state.cancel(Error(ErrorKind::cancelled, "the caller cancelled the call"));
+  if (holds(state.lane())) state.lane().publish();
+}
+
+Lane& default_lane() { return Process::get().default_lane(); }
+
+void on_lane(Lane& lane, LaneTask* task) { lane.post(task); }
+
+bool holds(const Lane& lane) { return Lane::current() == &lane; }
+
+std::int64_t limit_after(std::chrono::nanoseconds time) { return deadline_after(time); }
+
+namespace {
+
+constinit thread_local CallState* suspended_on = nullptr;
+
+void note_waiting(const Current& who, CallState* state) {
+  if (who.cell == nullptr) {
+    if (who.result != nullptr) who.result->follow(state);  // of a coroutine of the program
+    return;
+  }
+  who.cell->waits_for(state);
+  who.cell->call_waits_for(who.call, state);
+  function_waits(*who.cell, state != nullptr);
+}
+
+}  // namespace
+
+void suspends_on(CallState* state) { suspended_on = state; }
+
+void Running::left() {
+  if (CallState* state = std::exchange(suspended_on, nullptr)) note_waiting(current(), state);
+}
+
+void throw_empty() {
+  throw_failure(
+      Error(ErrorKind::invalid_argument,
+            "this future is empty: get(), then() or co_await has taken its result, or it never had one"));
+}
+
+void throw_unanswered() {
+  throw_failure(Error(ErrorKind::cancelled, "the process ends, and nobody is left to answer"));
+}
+
+void expect_no_actor(const char* what) {
+  if (current().cell == nullptr) return;
+  throw_failure(Error(ErrorKind::invalid_argument,
+                      std::string(what) + " belongs to the program: an actor's method returns its Task"));
+}
+
+Lane* actors_lane_beside(const Lane& lane) {
+  ActorCell* cell = current().cell;
+  return cell == nullptr || &cell->lane() == &lane ? nullptr : &cell->lane();
+}
+
+void answer_waits_for(Invocation& call, CallState* state) {
+  if (call.cell->table().concurrency == 1) call.cell->answers_with(state);
+  call.cell->call_waits_for(&call, state);
+}
+
+Error failure_of(std::exception_ptr exception) {
+  try {
+    std::rethrow_exception(exception);
+  } catch (const ThrowsError& e) {
+    return e.error();
+  } catch (...) {
+    return current_error();
+  }
+}
+
+void Resume::run() {
+  std::coroutine_handle<> handle = handle_;
+  Current as = as_;
+  delete this;
+  if (!handle) return;
+  Current before = std::exchange(current(), as);
+  if (as.cell != nullptr) as.cell->enter();
+  note_waiting(as, nullptr);
+  Running().code([&] { handle.resume(); });
+  current() = before;
+  if (as.cell != nullptr) as.cell->leave();
+}
+
+void FinalAwaiter::schedule_here(Hook* hook) noexcept {
+  Inside inside;
+  hook->queued = true;
+  Lane::current()->schedule(hook);
+}
+
+void grant_credit(CallState& state, std::uint32_t items) {
+  Inside inside;
+  run_on(state.lane(), [state = Ref<CallState>::share(&state), items] {
+    if (state->done()) return;
+    state->lane().routes().grant(*state, items);
+    state->lane().publish();
+  });
+}
+
+void Readers::add(std::function<void()> reader) {
+  {
+    std::lock_guard lock(mutex_);
+    if (!done_) return waiting_.push_back(std::move(reader));
+  }
+  reader();
+}
+
+void Readers::tell() {
+  std::vector<std::function<void()>> all;
+  {
+    std::lock_guard lock(mutex_);
+    done_ = true;
+    all.swap(waiting_);
+  }
+  for (auto& reader : all) reader();
+}
+
+}  // namespace troupe::detail

@@ -1,0 +1,165 @@
+#include "troupe/gang.h"
+
+#include <atomic>
+
+#include "actors/api/answered.h"
+#include "actors/api/reservation.h"
+#include "core/base/log.h"
+#include "runtime/call/actor_cell.h"
+#include "runtime/lane/outside.h"
+#include "runtime/process/process.h"
+#include "runtime/process/warning.h"
+#include "troupe/errors.h"
+#include "troupe/runtime.h"
+
+namespace troupe {
+namespace {
+
+void refuse(const std::string& why) { throw_failure(Error(ErrorKind::invalid_argument, why)); }
+
+}  // namespace
+
+Bundle& Bundle::resource(const std::string& name, double amount) {
+  detail::set_resource(resources_, name, amount);
+  return *this;
+}
+
+// Of the process that made it: the last copy there takes the gang along.
+struct Gang::Held {
+  GangId id;
+  bool ends = false;  // with this
+  // Why the head would not have it. Written and read on the control thread.
+  std::shared_ptr<std::optional<Error>> refused = std::make_shared<std::optional<Error>>();
+  // Where its bundles are in what the job has reserved; empty: it has places of its own.
+  std::vector<std::uint32_t> seats;
+
+  Held() = default;
+  Held(const Held&) = delete;
+  ~Held() {
+    leave_reservation();
+    if (ends && Process::running()) Process::get().remove_gang(id);
+  }
+  // One gang at a time has it.
+  static std::atomic<bool> reservation_is_used;
+  mutable std::atomic<bool> uses_reservation = false;
+  bool take_reservation() { return uses_reservation = !reservation_is_used.exchange(true); }
+  void leave_reservation() const {
+    if (uses_reservation.exchange(false)) reservation_is_used = false;
+  }
+};
+std::atomic<bool> Gang::Held::reservation_is_used{false};
+
+Gang::Gang(int count, const Bundle& bundle, const GangOptions& options)
+    : Gang(options.request(), {{bundle.resources(), static_cast<std::uint32_t>(std::max(count, 0))}}) {}
+
+Gang::Gang(const std::vector<Bundle>& bundles, const GangOptions& options)
+    : Gang(options.request(), [&] {
+        std::vector<std::pair<Resources, std::uint32_t>> all;
+        all.reserve(bundles.size());
+        for (const Bundle& one : bundles) all.emplace_back(one.resources(), 1);
+        return all;
+      }()) {}
+
+Gang::Gang(GangRequest request, std::vector<std::pair<Resources, std::uint32_t>> bundles) {
+  for (const auto& [resources, count] : bundles) size_ += static_cast<int>(count);
+  if (size_ == 0) refuse("a gang needs at least one bundle");
+  request.bundles = std::move(bundles);
+  request.owner = detail::running_actor();
+  auto held = std::make_shared<Held>();
+  if (auto reserved = detail::reservation()) {
+    auto seats = detail::places_in(*reserved, request);
+    if (!seats.empty() && held->take_reservation()) {
+      held->id = reserved->gang;
+      held->seats = std::move(seats);
+      held_ = std::move(held);
+      return;
+    }
+  }
+  held->ends = !request.detached;
+  if (request.name.empty()) {
+    held->id =
+        Process::get().create_gang(std::move(request), [refused = held->refused](Result<GangNews> made) {
+          if (made) return;
+          log(Level::warning, "a gang was refused: " + made.error().message);
+          *refused = made.error();
+        });
+  } else {
+    GangId asked;
+    held->id = detail::answered<GangNews>([&](Answer<GangNews> answer) {
+                 asked = Process::get().create_gang(std::move(request), std::move(answer));
+               })
+                   .get()
+                   .gang;
+    held->ends = held->ends && held->id == asked;  // another's stays
+  }
+  held_ = std::move(held);
+}
+
+void Gang::adopt(GangId id) {
+  if (!id) return;
+  auto held = std::make_shared<Held>();
+  held->id = id;
+  held_ = std::move(held);
+}
+
+GangId Gang::id() const { return held_ ? held_->id : GangId{}; }
+
+ActorOptions Gang::seat(int bundle) const {
+  if (bundle < 0 || bundle >= size_)
+    refuse("the gang has " + std::to_string(size_) + " bundles, and none numbered " + std::to_string(bundle));
+  ActorOptions options;
+  auto place = static_cast<std::uint32_t>(bundle) + 1;
+  if (!held_->seats.empty()) {
+    place = held_->seats[static_cast<std::size_t>(bundle)];
+  } else if (auto reserved = detail::reservation();
+             reserved && reserved->gang == id() && place > reserved->places) {
+    place = 0;  // it has travelled: any of them
+  }
+  options.seat_ = {id(), place, false};
+  return options;
+}
+
+ActorOptions Gang::seat() const {
+  if (size_ == 0) refuse("this gang has no bundles");
+  ActorOptions options;
+  options.seat_ = {id(), 0, false};
+  return options;
+}
+
+Future<GangNews> Gang::news(std::optional<std::uint32_t> after) const {
+  if (!held_) refuse("this gang has no bundles");
+  return detail::answered<GangNews>([&](Answer<GangNews> answer) {
+    auto told = [refused = held_->refused, answer = std::move(answer)](Result<GangNews> found) {
+      answer(!found && *refused ? Result<GangNews>(**refused) : std::move(found));
+    };
+    Process::get().await_gang(id(), after, std::move(told));
+  });
+}
+
+Future<std::vector<std::string>> Gang::placed() const {
+  return news(0).then([held = held_](const GangNews& found) {
+    if (found.failure) throw_failure(*found.failure);
+    if (held->seats.empty()) return found.nodes;
+    std::vector<std::string> nodes;
+    for (std::uint32_t place : held->seats) nodes.push_back(found.nodes.at(place - 1));
+    return nodes;
+  });
+}
+
+Future<std::string> Gang::waiting() const {
+  return news(std::nullopt).then([](const GangNews& found) { return found.waiting; });
+}
+
+void Gang::remove() {
+  if (!held_) return;
+  if (held_->seats.empty())
+    Process::get().remove_gang(id());
+  else
+    held_->leave_reservation();
+}
+
+void on_preempt(std::function<void(std::chrono::milliseconds left)> handler) {
+  add_warning_handler(std::move(handler), Process::get().program().value != 0);
+}
+
+}  // namespace troupe

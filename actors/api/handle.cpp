@@ -1,0 +1,186 @@
+#include "troupe/handle.h"
+
+#include <limits>
+
+#include "actors/api/answered.h"
+#include "actors/api/built_in.h"
+#include "runtime/call/actor_cell.h"
+#include "runtime/call/route.h"
+#include "runtime/lane/lane.h"
+#include "runtime/lane/outside.h"
+#include "runtime/process/process.h"
+#include "troupe/runtime.h"
+
+namespace troupe::detail {
+
+ActorRef::~ActorRef() {
+  std::uint64_t lanes = lanes_.load(std::memory_order_acquire);
+  if (lanes == 0 || !Process::running()) return;
+  for (std::uint16_t i = 0; lanes != 0; ++i, lanes >>= 1) {
+    if (!(lanes & 1)) continue;
+    Lane* lane = Process::get().lane_at(i);
+    if (lane == nullptr) continue;
+    run_on(*lane, [lane, id = id_] { lane->routes().drop_handle(id); });
+  }
+}
+
+Route& ActorRef::route(Lane& lane) {
+  if (first_.load(std::memory_order_acquire) == &lane) return *first_route_;
+  std::uint64_t bit = std::uint64_t{1} << lane.index();
+  if (lanes_.fetch_or(bit, std::memory_order_acq_rel) & bit) return lane.routes().of(id_);
+  Route& route = lane.routes().add_handle(id_);
+  Lane* none = nullptr;
+  if (lanes_.load(std::memory_order_acquire) == bit) {
+    first_route_ = &route;
+    first_.compare_exchange_strong(none, &lane, std::memory_order_release);
+  }
+  return route;
+}
+
+Lane& calling_lane() { return Process::get().default_lane(); }
+
+namespace {
+
+// A call from a thread that could not get the baton: encoded, in the order of the lane's queue.
+class DeferredCall final : public LaneTask, public Pooled {
+ public:
+  DeferredCall(std::shared_ptr<ActorRef> actor, std::unique_ptr<QueuedCall> call)
+      : actor_(std::move(actor)), call_(std::move(call)) {}
+  void run_task() override {
+    Lane& lane = *Lane::current();
+    lane.routes().submit_encoded(actor_->route(lane), std::move(call_));
+    delete this;
+  }
+  void drop_task() override {
+    if (call_->state) call_->state->fail(Error(ErrorKind::cancelled, "the process ends"));
+    delete this;
+  }
+
+ private:
+  std::shared_ptr<ActorRef> actor_;
+  std::unique_ptr<QueuedCall> call_;
+};
+
+}  // namespace
+
+void submit(Lane& lane, const std::shared_ptr<ActorRef>& actor, CallSource& source,
+            const CallRequest& request, CallState* state) {
+  if (!actor) throw_failure(Error(ErrorKind::invalid_argument, "a call on an empty handle"));
+  Inside inside;
+  if (Lane::current() == &lane) {
+    Route& route = actor->route(lane);
+    lane.routes().submit(route, source, request, state);
+    if (!route.waiting.empty()) lane.hurry();
+    lane.publish();  // whoever calls may go on for long before it waits
+    return;
+  }
+  if (lane.try_enter()) {
+    struct Leave {
+      Lane& lane;
+      ~Leave() { lane.leave(); }
+    } leave{lane};
+    lane.routes().submit(actor->route(lane), source, request, state);
+    return;
+  }
+  Writer args;
+  source.encode(args);
+  auto call = std::make_unique<QueuedCall>();
+  call->request = request;
+  call->args.assign(args.bytes().begin(), args.bytes().end());
+  call->attachments = args.take_attachments();
+  call->state = Ref<CallState>::share(state);
+  lane.post(new DeferredCall(actor, std::move(call)));
+}
+
+namespace {
+
+template <class BuiltIn>
+struct EmptySource final : CallSource {
+  void encode(Writer&) override {}
+  Invocation* make_local() override { return new BuiltIn; }
+};
+
+}  // namespace
+
+Invocation* decode_ping(Reader&) { return new Ping; }
+Invocation* decode_vigil(Reader&) { return new Vigil; }
+
+WantedConstructor::WantedConstructor(Reader& args) {
+  decode(args, number);
+  if ((number & kByStructure) != 0) decode(args, structure);
+}
+WantedConstructor::~WantedConstructor() = default;
+
+void no_such_constructor(const char* class_name, const std::string& structure) {
+  throw DecodeError(std::string(class_name) + " has no constructor that takes " +
+                    (structure.empty() ? "what it was made with" : "(" + structure + ")"));
+}
+
+Future<void> ping(const std::shared_ptr<ActorRef>& actor) {
+  Lane& lane = calling_lane();
+  auto state = Ref<FutureState<void>>::adopt(new CallFutureState<void>(lane));
+  EmptySource<Ping> source;
+  CallRequest request;
+  request.method = kPing;
+  submit(lane, actor, source, request, state.get());
+  return Future<void>(std::move(state));
+}
+
+Future<Error> end_of(const std::shared_ptr<ActorRef>& actor) {
+  Lane& lane = calling_lane();
+  auto call = Ref<FutureState<void>>::adopt(new CallFutureState<void>(lane));
+  auto told = Ref<LaterState<Error>>::adopt(new LaterState<Error>(lane, call.get()));
+  EmptySource<Vigil> source;
+  CallRequest request;
+  request.method = kVigil;
+  request.retries = std::numeric_limits<int>::max();  // to the next incarnation
+  submit(lane, actor, source, request, call.get());
+  when_done(call, [told](const FutureState<void>& done) {
+    told->follow(nullptr);
+    if (told->done()) return;
+    if (done.error().kind != ErrorKind::actor_died) return told->fail(done.error());
+    told->value.emplace(done.error());
+    told->finish_value();
+  });
+  return Future<Error>(Ref<FutureState<Error>>::adopt(told.leave()));
+}
+
+void submit_encoded(const std::shared_ptr<ActorRef>& actor, const CallRequest& request,
+                    std::span<const std::byte> args, const Attachments* attachments, CallState* state) {
+  if (!actor) throw_failure(Error(ErrorKind::invalid_argument, "a call on an empty handle"));
+  auto call = std::make_unique<QueuedCall>();
+  call->request = request;
+  call->args.assign(args.begin(), args.end());
+  if (attachments != nullptr) call->attachments = std::make_unique<Attachments>(*attachments);
+  call->state = Ref<CallState>::share(state);
+  // A callback of its own is a message to itself too.
+  if (state == nullptr && running_actor() == actor->id()) call->chain.push_back({actor->id()});
+  Lane& lane = calling_lane();
+  run_on(lane, [&lane, actor, queued = call.release()] {
+    Route& route = actor->route(lane);
+    lane.routes().submit_encoded(route, std::unique_ptr<QueuedCall>(queued));
+    if (!route.waiting.empty()) lane.hurry();
+    lane.publish();
+  });
+}
+
+namespace {
+
+// Done when the control plane has answered.
+Future<void> when_answered(const std::function<void(Answer<bool>)>& ask) {
+  return answered<bool>(ask).then([](bool) {});
+}
+
+}  // namespace
+
+Future<void> kill(ActorId actor, bool no_restart) {
+  return when_answered(
+      [&](Answer<bool> answer) { Process::get().kill(actor, no_restart, std::move(answer)); });
+}
+
+Future<void> take_over(const ClassTable& table, ActorId actor) {
+  expect_registered(table);
+  return when_answered([&](Answer<bool> answer) { Process::get().take_over(actor, std::move(answer)); });
+}
+
+}  // namespace troupe::detail

@@ -1,0 +1,54 @@
+#include "troupe/pool.h"
+
+#include "actors/api/crew/crew.h"
+#include "runtime/process/process.h"
+
+namespace troupe::detail {
+
+PoolCrew::PoolCrew(const ClassTable& table, ActorOptions options, std::size_t members,
+                   Writer constructor_arguments)
+    : door_{calling_lane(), nullptr} {
+  const ActorOptions& asked = options;  // whose setters have the same names
+  if (!asked.name().empty() || asked.detached() || asked.durability()) {
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              "the actors of a pool have no names, are not durable, and end with it: use spawn for others"));
+  }
+  if (members == 0) throw_failure(Error(ErrorKind::invalid_argument, "a pool of no actors does nothing"));
+  if (!asked.on_failure())
+    options.on_failure([](const ActorFailure&) {});  // whoever waits for its calls is told
+  auto arguments = std::make_shared<const Writer>(std::move(constructor_arguments));
+  Crew::Trade trade;
+  trade.what = std::string("the pool of ") + table.name;
+  trade.spawn = [&table, options, arguments, owner = running_actor()] {
+    return spawn(table, options, *arguments, owner);
+  };
+  CrewRules rules;
+  rules.most = members;
+  rules.fixed = true;
+  door_.crew = std::make_shared<Crew>(door_.lane, rules, std::move(trade));
+  Inside inside;
+  if (OnLane here(door_.lane); here)
+    door_.crew->work();
+  else
+    door_.lane.post_function([crew = door_.crew] { crew->work(); });
+}
+
+PoolCrew::~PoolCrew() {
+  if (!Process::running()) return;
+  run_on(door_.lane,
+         [crew = std::move(door_.crew)] { crew->close(Error(ErrorKind::cancelled, "the pool has ended")); });
+}
+
+void PoolDoor::submit(const CallOptions& options, Piece* piece) const {
+  piece->retries = std::max(options.retries(), 0);
+  piece->after_exceptions = options.after_exceptions();
+  if (options.deadline().count() > 0) piece->deadline = limit_after(options.deadline());
+  Inside inside;
+  if (&calling_lane() == &lane) {
+    if (OnLane here(lane); here) return crew->submit(piece);
+  }
+  lane.post_function([crew = crew, piece] { crew->submit(piece); });
+}
+
+}  // namespace troupe::detail

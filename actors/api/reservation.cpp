@@ -1,0 +1,55 @@
+#include "actors/api/reservation.h"
+
+#include <cstdlib>
+#include <sstream>
+#include <string>
+
+#include "troupe/gang.h"
+
+namespace troupe {
+
+std::optional<detail::Reservation> detail::reservation() {
+  const char* told = std::getenv("TROUPE_GANG");
+  if (told == nullptr) return std::nullopt;
+  Reservation out{{parse_actor_id(told).value}, 0, {}};
+  const char* places = std::getenv("TROUPE_GANG_PLACES");
+  std::istringstream in(places == nullptr ? "" : places);
+  in >> out.places;
+  std::string name;
+  for (std::int64_t units = 0; in >> name >> units;) out.each.set_units(name, units);
+  return out;
+}
+
+bool has_reserved_places() { return detail::reservation().has_value(); }
+
+void detail::use_reservation(SpawnRequest& request) {
+  if (request.seat.gang || request.detached || request.resources.empty()) return;
+  if (auto found = reservation()) request.seat = {found->gang, 0, true};
+}
+
+// As many as there are places have one each; more of them share, the first that fits.
+std::vector<std::uint32_t> detail::places_in(const Reservation& reservation, const GangRequest& request) {
+  using Strategy = GangRequest::Strategy;
+  bool is_plain = request.name.empty() && request.queue.empty() && request.priority == 0 &&
+                  !request.notice_ms && !request.detached;
+  bool is_one_place = reservation.places == 1;
+  if (!is_plain || request.strategy == Strategy::strict_spread ||
+      (request.strategy == Strategy::strict_pack && !is_one_place))
+    return {};
+  std::vector<Resources> free(reservation.places, reservation.each);
+  std::size_t count = 0;
+  for (const auto& bundle : request.bundles) count += bundle.second;
+  std::vector<std::uint32_t> out;
+  for (const auto& [wanted, times] : request.bundles) {
+    for (std::uint32_t i = 0; i < times; ++i) {
+      std::size_t at = count <= free.size() ? out.size() : 0;
+      while (at < free.size() && !free[at].covers(wanted)) ++at;
+      if (at == free.size() || (count <= free.size() && at != out.size())) return {};
+      free[at].subtract(wanted);
+      out.push_back(static_cast<std::uint32_t>(at) + 1);
+    }
+  }
+  return out;
+}
+
+}  // namespace troupe

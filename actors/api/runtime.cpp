@@ -1,0 +1,255 @@
+#include "troupe/runtime.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <cstring>
+
+#include "actors/api/answered.h"
+#include "actors/api/crew/lending.h"
+#include "actors/api/reservation.h"
+#include "core/auth/random.h"
+#include "runtime/call/actor_cell.h"
+#include "runtime/objects/object_client.h"
+#include "runtime/process/process.h"
+#include "runtime/worker/worker_start.h"
+#include "troupe/detail/function_list.h"
+#include "troupe/object.h"
+#include "troupe/supervision.h"
+
+namespace troupe {
+namespace {
+
+// They travel through the control plane and lie in the control store.
+constexpr std::size_t kMostConstructorBytes = 8 << 20;
+
+ProcessOptions process_options(const RuntimeOptions& options) {
+  ProcessOptions out;
+  out.own_cluster = options.own_cluster();
+  out.in_process = options.in_process();
+  if (options.poll().count() >= 0) {
+    out.poll = options.poll();
+  } else if (const char* text = std::getenv("TROUPE_POLL_US")) {
+    char* end = nullptr;
+    long value = std::strtol(text, &end, 10);
+    if (end == text || *end != '\0' || value < 0 || value > 1'000'000) {
+      throw_failure(
+          Error(ErrorKind::invalid_argument,
+                std::string("TROUPE_POLL_US must be microseconds from 0 to 1000000, not \"") + text + "\""));
+    }
+    out.poll = std::chrono::microseconds(value);
+  }
+  return out;
+}
+
+std::vector<const ClassTable*>& library_classes() {
+  static std::vector<const ClassTable*> all;
+  return all;
+}
+
+// Waits for an answer of the control plane, driving the lane meanwhile.
+template <class T, class Ask>
+T wait_for_answer(Ask ask) {
+  return detail::answered<T>(ask).get();
+}
+
+}  // namespace
+
+Runtime::Runtime(int argc, char** argv, const std::span<const ClassTable* const>& classes,
+                 RuntimeOptions options) {
+  const ClassTable* functions[] = {&detail::function_table()};
+  for (std::span<const ClassTable* const> some :
+       {classes, std::span<const ClassTable* const>(library_classes()),
+        std::span<const ClassTable* const>(functions)}) {
+    if (auto registered = register_classes(some); !registered) throw_failure(registered.error());
+  }
+  for (const OwnException& exception : options.exception_types()) register_exception(exception);
+  ProcessOptions process = process_options(options);
+  if (auto worker = enter_worker_role()) Process::run_worker(*worker, process);
+  std::vector<std::string> arguments(argv + std::min(argc, 1), argv + argc);
+  auto started = Process::start_driver(options.head(), argc > 0 ? argv[0] : "driver", arguments, process);
+  if (!started && started.error().kind == ErrorKind::not_found) started.error().kind = ErrorKind::unavailable;
+  if (!started) throw_failure(started.error());
+  process_ = std::move(*started);
+}
+
+Runtime::~Runtime() = default;
+
+JobId Runtime::job() const { return process_->job(); }
+
+std::vector<NodeDescription> nodes() {
+  auto found = wait_for_answer<std::vector<NodeSummary>>(
+      [](Answer<std::vector<NodeSummary>> answer) { Process::get().nodes(std::move(answer)); });
+  std::vector<NodeDescription> out;
+  for (auto& node : found) {
+    out.push_back(
+        {node.id, std::move(node.name), node.alive, node.pid, std::move(node.total), std::move(node.free)});
+  }
+  return out;
+}
+
+void on_failure(FailureHandler handler) {
+  ActorCell* cell = current().cell;
+  Process::get().on_failure(cell != nullptr ? cell->identity().id : ActorId(), std::move(handler));
+}
+
+namespace detail {
+namespace {
+
+Durability checked(const ClassTable& table, Durability plan) {
+  if (table.save == nullptr || table.concurrency != 1) {
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        std::string("a durable actor's class has save and load, and is not concurrent: ") +
+                            table.name + " cannot be durable"));
+  }
+  if (plan.place == Durability::Place::shared && (plan.path.empty() || plan.path[0] != '/')) {
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              "JournalPlace::shared needs the absolute path of a folder that all nodes see, not \"" +
+                  plan.path + "\""));
+  }
+  if (plan.place == Durability::Place::store) {
+    plan.journal_limit = std::min(plan.journal_limit, kStoredJournalLimit);
+    plan.snapshot_bytes = std::min(plan.snapshot_bytes, kStoredSnapshotBytes);
+    if (plan.snapshot_bytes == 0) plan.snapshot_bytes = kStoredSnapshotBytes;
+  }
+  std::array<std::uint8_t, sizeof plan.key> key;
+  if (auto got = random_bytes(key); !got) throw_failure(got.error());
+  std::memcpy(&plan.key, key.data(), key.size());
+  return plan;
+}
+
+}  // namespace
+
+void add_library_classes(std::span<const ClassTable* const> classes) {
+  library_classes().insert(library_classes().end(), classes.begin(), classes.end());
+}
+
+ActorId running_actor() {
+  const ActorCell* cell = current().cell;
+  return cell != nullptr ? cell->identity().id : ActorId();
+}
+
+void expect_registered(const ClassTable& table) {
+  if (find_class(table.name) == &table) return;
+  throw_failure(Error(ErrorKind::invalid_argument, std::string("the class ") + table.name +
+                                                       " is not among those given to troupe::Runtime (" +
+                                                       class_names() + "): add it to troupe::classes<…>"));
+}
+
+ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer& args,
+              std::optional<ActorId> owner) {
+  expect_registered(table);
+  if (options.get_or_create() && options.name().empty()) {
+    throw_failure(
+        Error(ErrorKind::invalid_argument, "get_or_create needs a name: ActorOptions().name(\"…\")"));
+  }
+  if (options.max_restarts() < -1) {
+    throw_failure(Error(ErrorKind::invalid_argument, "max_restarts must be -1 (without limit), 0 or more"));
+  }
+  if (options.within().count() < 0) {
+    throw_failure(Error(ErrorKind::invalid_argument, "within: a negative time"));
+  }
+  if (options.pinned() && options.isolation() == Isolation::light) {
+    throw_failure(Error(ErrorKind::invalid_argument, "light actors share a process, which cannot be pinned"));
+  }
+  if (options.ends_with_handles() && (options.detached() || !options.name().empty())) {
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              "ends_with_handles: whoever knows the name of an actor may find it, and a detached one "
+              "lives on: it cannot end with its handles"));
+  }
+  if (options.detached() && options.on_failure()) {
+    throw_failure(Error(ErrorKind::invalid_argument, "a detached actor has no owner to tell of its failure"));
+  }
+  if (args.has_attachments()) {
+    throw_failure(Error(
+        ErrorKind::invalid_argument,
+        "a constructor's arguments cannot refer to objects or to actors that end with their handles, nor be "
+        "tensors of a GPU: pass them in a call"));
+  }
+  if (args.size() > kMostConstructorBytes) {
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        "constructor arguments of " + std::to_string(args.size()) +
+                            " bytes exceed the limit of " + std::to_string(kMostConstructorBytes) +
+                            " bytes: pass big data in a call"));
+  }
+  SpawnRequest request;
+  request.class_name = table.name;
+  request.shared = table.face != nullptr && table.face->interface != nullptr;
+  request.args.assign(args.bytes().begin(), args.bytes().end());
+  request.name = options.name();
+  request.detached = options.detached();
+  request.get_or_create = options.get_or_create();
+  request.light = options.isolation() == Isolation::light;
+  request.pinned = options.pinned();
+  request.resources = options.resources();
+  request.node = options.node();
+  request.max_restarts = options.max_restarts();
+  if (options.durability()) request.durability = checked(table, *options.durability());
+  request.restart_window = options.within().count();
+  request.on_failure = options.on_failure();
+  request.owner = owner.value_or(running_actor());
+  request.seat = options.seat();
+  use_reservation(request);
+  if (!request.resources.empty()) want_room(default_lane());
+  if (request.name.empty()) return Process::get().spawn(std::move(request));
+  return wait_for_answer<ActorId>(
+      [&](Answer<ActorId> answer) { Process::get().spawn_named(std::move(request), std::move(answer)); });
+}
+
+namespace {
+
+// Kept by an object that nobody reads: the store tells when no process holds it any more.
+struct Life {
+  ActorId actor;
+  ~Life() {
+    if (!actor || !Process::running()) return;
+    // What was called before is served first.
+    default_lane().post_function([actor = actor] {
+      when_done(ping(std::make_shared<ActorRef>(actor)).release(), [actor](const FutureState<void>&) {
+        if (Process::running()) Process::get().kill(actor, true, [](const Result<bool>&) {});
+      });
+    });
+  }
+};
+
+}  // namespace
+
+ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer& args) {
+  return spawn(table, options, args, std::nullopt);
+}
+
+std::shared_ptr<ActorRef> spawn_ref(const ClassTable& table, const ActorOptions& options,
+                                    const Writer& args) {
+  // A function's process goes on to others: what it spawned must not stay in their way.
+  const ActorCell* cell = current().cell;
+  bool of_function = cell != nullptr && &cell->table() == &function_table();
+  bool counts = options.ends_with_handles() || (of_function && !options.detached() && options.name().empty());
+  if (!counts) return std::make_shared<ActorRef>(spawn(table, options, args));
+  auto space = ObjectClient::get().reserve_now(1, kObjectPatience.count());
+  if (!space && !options.ends_with_handles()) return std::make_shared<ActorRef>(spawn(table, options, args));
+  if (!space) throw_failure(space.error());
+  auto life = std::make_shared<Life>();
+  auto object = space->seal(1, life);
+  life->actor = spawn(table, options, args);
+  return std::make_shared<ActorRef>(life->actor, std::move(object));
+}
+
+ActorId find(const char* class_name, const std::string& name) {
+  return wait_for_answer<ActorId>(
+      [&](Answer<ActorId> answer) { Process::get().find(name, class_name, std::move(answer)); });
+}
+
+}  // namespace detail
+// Not in the header, where every program would compile them.
+RuntimeOptions::RuntimeOptions() = default;
+RuntimeOptions::RuntimeOptions(const RuntimeOptions&) = default;
+RuntimeOptions::RuntimeOptions(RuntimeOptions&&) noexcept = default;
+RuntimeOptions& RuntimeOptions::operator=(const RuntimeOptions&) = default;
+RuntimeOptions& RuntimeOptions::operator=(RuntimeOptions&&) noexcept = default;
+RuntimeOptions::~RuntimeOptions() = default;
+
+RuntimeOptions& RuntimeOptions::head(std::string address) { return head_ = std::move(address), *this; }
+
+}  // namespace troupe

@@ -1,0 +1,163 @@
+#include "actors/support/folders/tree.h"
+
+#include <stdlib.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <optional>
+#include <set>
+#include <sstream>
+
+#include "troupe/errors.h"
+#include "troupe/http.h"
+#include "troupe/program.h"
+
+namespace troupe::folders {
+namespace {
+
+namespace fs = std::filesystem;
+using namespace std::chrono_literals;
+
+constexpr const char* kFormat = "troupe tree 1";
+
+[[noreturn]] void refuse(const std::string& why) { throw_failure(Error(ErrorKind::invalid_argument, why)); }
+
+std::string to_word(const std::string& path) {
+  std::string out;
+  for (std::size_t begin = 0; begin <= path.size();) {
+    std::size_t end = std::min(path.find('/', begin), path.size());
+    out += encode_url(std::string_view(path).substr(begin, end - begin));
+    if (end < path.size()) out += '/';
+    begin = end + 1;
+  }
+  return out;
+}
+
+// What `git` says about the folder; nothing: it cannot, or is not installed.
+std::optional<std::string> ask_git(const std::string& folder, const std::vector<std::string>& words) {
+  std::vector<std::string> command = {"git", "-C", folder};
+  command.insert(command.end(), words.begin(), words.end());
+  std::string text;
+  try {
+    ChildProgram git({.command = command});
+    while (git.runs(1s, [&](std::string_view more) { text += more; })) {
+    }
+    return git.status() == 0 ? std::optional(text) : std::nullopt;
+  } catch (const Failure&) {
+    return {};
+  }
+}
+
+// Paths that a .gitignore names, whether the folder is a repository or not.
+std::set<std::string> ignored_in(const std::string& folder) {
+  const std::vector<std::string> question = {"ls-files",           "-o",          "-i",
+                                             "--exclude-standard", "--directory", "-z"};
+  auto said = ask_git(folder, question);
+  if (!said) {
+    std::string empty = (fs::temp_directory_path() / "troupe-git-XXXXXX").string();
+    if (::mkdtemp(empty.data()) == nullptr)
+      throw_failure(system_error(errno, "cannot make the folder " + empty));
+    if (ask_git(empty, {"init", "-q", "--bare"})) {
+      std::vector<std::string> words = {"--git-dir=" + empty, "--work-tree=."};
+      words.insert(words.end(), question.begin(), question.end());
+      said = ask_git(folder, words);
+    }
+    std::error_code none;
+    fs::remove_all(empty, none);
+  }
+  std::set<std::string> out;
+  std::istringstream in(said.value_or(""));
+  for (std::string one; std::getline(in, one, '\0');) {
+    if (!one.empty() && one.back() == '/') one.pop_back();
+    out.insert(one);
+  }
+  return out;
+}
+
+std::vector<std::string> files_of(const std::string& folder, const std::set<std::string>& left_out) {
+  std::vector<std::string> out;
+  for (fs::recursive_directory_iterator at(folder), end; at != end; ++at) {
+    std::string path = at->path().lexically_relative(folder).generic_string();
+    if (at->path().filename() == ".git" || left_out.count(path) > 0) {
+      if (at->is_directory() && !at->is_symlink()) at.disable_recursion_pending();
+      continue;
+    }
+    if (at->is_symlink() || at->is_regular_file() || at->is_directory()) out.push_back(path);
+    if (out.size() > kMostFiles)
+      refuse(folder + " has more than " + std::to_string(kMostFiles) +
+             " files: name a smaller one, or ignore some in .gitignore");
+  }
+  return out;
+}
+
+Tree pack_files(Blobs& blobs, const std::string& folder, const std::vector<std::string>& files,
+                std::uint64_t most_bytes) {
+  Tree out;
+  std::string list = std::string(kFormat) + "\n";
+  for (const std::string& path : files) {
+    fs::path file = fs::path(folder) / path;
+    if (fs::is_symlink(file)) {
+      fs::path target = fs::read_symlink(file);
+      if (target.string().starts_with(folder + "/")) target = target.lexically_relative(file.parent_path());
+      list += "l " + to_word(target.string()) + " " + to_word(path) + "\n";
+      continue;
+    }
+    if (fs::is_directory(file)) {
+      list += "d - " + to_word(path) + "\n";
+      continue;
+    }
+    out.bytes += fs::file_size(file);
+    if (out.bytes > most_bytes)
+      refuse(folder + " has more than 2 GiB: name a smaller one, or ignore some files in .gitignore");
+    bool runs = (fs::status(file).permissions() & fs::perms::owner_exec) != fs::perms::none;
+    out.blobs.push_back(blobs.add_file(file.string()));
+    list += std::string(runs ? "x " : "- ") + out.blobs.back() + " " + to_word(path) + "\n";
+  }
+  out.blob = blobs.add(list);
+  out.blobs.insert(out.blobs.begin(), out.blob);
+  return out;
+}
+
+}  // namespace
+
+Tree pack(Blobs& blobs, const std::string& folder, const std::string& left_out) {
+  std::set<std::string> ignored = ignored_in(folder);
+  ignored.insert(left_out);
+  return pack_files(blobs, folder, files_of(folder, ignored), kMostBytes);
+}
+
+Tree pack_whole(Blobs& blobs, const std::string& folder) {
+  std::vector<std::string> files;
+  for (const auto& entry : fs::recursive_directory_iterator(folder)) {
+    if (entry.is_symlink() || entry.is_regular_file() || entry.is_directory())
+      files.push_back(entry.path().lexically_relative(folder));
+    if (files.size() > 10 * kMostFiles)
+      refuse(folder + " has more than " + std::to_string(10 * kMostFiles) +
+             " files: save an archive of them");
+  }
+  return pack_files(blobs, folder, files, UINT64_MAX);
+}
+
+void unpack(Blobs& blobs, const std::string& tree, const std::string& folder) {
+  std::istringstream in(blobs.read(tree));
+  std::string line;
+  if (!std::getline(in, line) || line != kFormat)
+    throw_failure(Error(ErrorKind::mismatch, "a newer version of Troupe has packed this folder"));
+  for (std::string kind, what, path; in >> kind >> what >> path;) {
+    fs::path place = fs::path(folder) / decode_url(path);
+    if (place.lexically_relative(folder).begin()->string() == "..")
+      refuse("a path leaves the folder: " + path);
+    fs::create_directories(kind == "d" ? place : place.parent_path());
+    if (kind == "d") continue;
+    if (kind == "l") {
+      fs::create_symlink(decode_url(what), place);
+      continue;
+    }
+    fs::copy_file(blobs.path(what), place);
+    fs::permissions(place,
+                    kind == "x" ? fs::perms::owner_all : fs::perms::owner_read | fs::perms::owner_write);
+  }
+}
+
+}  // namespace troupe::folders

@@ -1,0 +1,66 @@
+#include "actors/support/settings/value.h"
+
+#include <charconv>
+#include <cmath>
+#include <nlohmann/json.hpp>
+
+namespace troupe::settings {
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+std::string text_of(const Json& json) { return json.dump(-1, ' ', false, Json::error_handler_t::replace); }
+
+struct ToJson {
+  Json operator()(std::monostate) const { return nullptr; }
+  Json operator()(const JsonText& json) const { return Json::parse(json.text); }
+  // JSON has no other numbers.
+  Json operator()(double number) const {
+    return std::isfinite(number) ? Json(number) : Json(show_number(number));
+  }
+  template <class T>
+  Json operator()(const T& plain) const {
+    return plain;
+  }
+};
+
+Json json_of(const Value& value) { return std::visit(ToJson(), value); }
+
+}  // namespace
+
+std::string show_number(double number) {
+  char text[32];
+  return {text, std::to_chars(text, text + sizeof text, number).ptr};
+}
+
+std::string quote_json(const std::string& text) { return text_of(text); }
+
+std::string show(const Value& value) {
+  struct {
+    std::string operator()(std::monostate) const { return "None"; }
+    std::string operator()(bool truth) const { return truth ? "True" : "False"; }
+    std::string operator()(std::int64_t number) const { return std::to_string(number); }
+    std::string operator()(double number) const { return show_number(number); }
+    std::string operator()(const std::string& text) const { return text; }
+    std::string operator()(const JsonText& json) const { return json.text; }
+  } visitor;
+  return std::visit(visitor, value);
+}
+
+std::string to_json(const Value& value) { return text_of(json_of(value)); }
+
+std::string to_json(const Parameters& parameters) {
+  Json all = Json::object();
+  for (const auto& [name, value] : parameters) {
+    Json* at = &all;
+    std::size_t from = 0;
+    for (std::size_t dot; (dot = name.find('.', from)) != name.npos; from = dot + 1) {
+      at = &(*at)[name.substr(from, dot - from)];
+      if (!at->is_object()) *at = Json::object();
+    }
+    (*at)[name.substr(from)] = json_of(value);
+  }
+  return text_of(all);
+}
+
+}  // namespace troupe::settings

@@ -1,0 +1,146 @@
+#include "actors/support/settings/yaml_tree.h"
+
+#include <yaml.h>
+
+#include <map>
+#include <memory>
+
+#include "troupe/errors.h"
+
+namespace troupe::settings {
+namespace {
+
+constexpr std::size_t kMostNodes = 5'000'000;  // aliases can multiply a few lines without end
+constexpr int kDeepest = 200;
+
+using Kind = YamlNode::Kind;
+
+class Parser {
+ public:
+  Parser(const std::string& text, const std::string& name) : name_(name) {
+    yaml_parser_initialize(&parser_);
+    yaml_parser_set_input_string(&parser_, reinterpret_cast<const unsigned char*>(text.data()), text.size());
+    yaml_parser_set_encoding(&parser_, YAML_UTF8_ENCODING);
+  }
+  ~Parser() { yaml_parser_delete(&parser_); }
+  Parser(const Parser&) = delete;
+  Parser& operator=(const Parser&) = delete;
+
+  YamlNode document() {
+    expect_start(YAML_STREAM_START_EVENT);
+    auto first = next();
+    if (first->type == YAML_STREAM_END_EVENT) return {};
+    YamlNode out = node(*next(), 0);
+    expect_start(YAML_DOCUMENT_END_EVENT);
+    if (auto more = next(); more->type != YAML_STREAM_END_EVENT)
+      fail("there is a second document", more->start_mark.line);
+    return out;
+  }
+
+ private:
+  struct Delete {
+    void operator()(yaml_event_t* event) const {
+      yaml_event_delete(event);
+      delete event;
+    }
+  };
+  using Event = std::unique_ptr<yaml_event_t, Delete>;
+
+  [[noreturn]] void fail(const std::string& what, std::size_t line) const {
+    throw_failure(Error(ErrorKind::invalid_argument, name_ + ":" + std::to_string(line + 1) + ": " + what));
+  }
+  Event next() {
+    Event event(new yaml_event_t{});
+    if (yaml_parser_parse(&parser_, event.get()) != 0) return event;
+    std::string what = parser_.problem != nullptr ? parser_.problem : "this is no YAML";
+    if (what.find("cannot start any token") != what.npos) what += " (a tab, or a sign that needs quotes)";
+    fail(what, parser_.problem_mark.line);
+  }
+  void expect_start(yaml_event_type_t type) {
+    if (auto event = next(); event->type != type)
+      fail("the document does not end here", event->start_mark.line);
+  }
+  static std::string anchor(const unsigned char* text) {
+    return text != nullptr ? reinterpret_cast<const char*>(text) : "";
+  }
+  static std::size_t size(const YamlNode& of) {
+    std::size_t out = 1;
+    for (const YamlNode& one : of.items) out += size(one);
+    for (const auto& [key, value] : of.pairs) out += size(value) + 1;
+    return out;
+  }
+  void keep(const std::string& anchor, const YamlNode& node) {
+    if (!anchor.empty()) anchors_[anchor] = node;
+  }
+
+  YamlNode node(const yaml_event_t& event, int depth) {
+    auto line = event.start_mark.line;
+    if (depth > kDeepest || ++count_ > kMostNodes) fail("this is too much for a file of settings", line);
+    YamlNode out;
+    out.line = static_cast<int>(line) + 1;
+    if (event.type == YAML_ALIAS_EVENT) {
+      auto known = anchors_.find(anchor(event.data.alias.anchor));
+      if (known == anchors_.end()) fail("unknown alias *" + anchor(event.data.alias.anchor), line);
+      if (count_ += size(known->second); count_ > kMostNodes)
+        fail("this is too much for a file of settings", line);
+      return known->second;
+    }
+    if (event.type == YAML_SCALAR_EVENT) {
+      out.kind = Kind::scalar;
+      out.text.assign(reinterpret_cast<const char*>(event.data.scalar.value), event.data.scalar.length);
+      out.quoted = event.data.scalar.style != YAML_PLAIN_SCALAR_STYLE;
+      if (!out.quoted && (out.text.empty() || out.text == "~" || out.text == "null" || out.text == "None"))
+        out.kind = Kind::null;
+      keep(anchor(event.data.scalar.anchor), out);
+    } else if (event.type == YAML_SEQUENCE_START_EVENT) {
+      out.kind = Kind::list;
+      for (auto one = next(); one->type != YAML_SEQUENCE_END_EVENT; one = next())
+        out.items.push_back(node(*one, depth + 1));
+      keep(anchor(event.data.sequence_start.anchor), out);
+    } else if (event.type == YAML_MAPPING_START_EVENT) {
+      out.kind = Kind::map;
+      for (auto one = next(); one->type != YAML_MAPPING_END_EVENT; one = next()) {
+        YamlNode key = node(*one, depth + 1);
+        YamlNode value = node(*next(), depth + 1);
+        if (key.kind != Kind::scalar) fail("a key must be text", one->start_mark.line);
+        if (key.text == "<<" && value.kind == Kind::map) {  // what stands here goes before what is merged in
+          for (auto& pair : value.pairs)
+            if (out.find(pair.first.text) == nullptr) out.pairs.push_back(std::move(pair));
+          continue;
+        }
+        out.pairs.push_back({std::move(key), std::move(value)});
+      }
+      keep(anchor(event.data.mapping_start.anchor), out);
+    } else {
+      fail("a value is missing", line);
+    }
+    return out;
+  }
+
+  std::string name_;
+  yaml_parser_t parser_{};
+  std::map<std::string, YamlNode> anchors_;
+  std::size_t count_ = 0;
+};
+
+}  // namespace
+
+const YamlNode* YamlNode::find(const std::string& key) const {
+  for (const auto& [name, value] : pairs)
+    if (name.text == key) return &value;
+  return nullptr;
+}
+
+YamlNode& YamlNode::at(const std::string& key) {
+  if (kind != Kind::map) *this = YamlNode{Kind::map, {}, false, line, {}, {}};
+  for (auto& [name, value] : pairs)
+    if (name.text == key) return value;
+  pairs.push_back({YamlNode{Kind::scalar, key, true, line, {}, {}}, {}});
+  return pairs.back().second;
+}
+
+YamlNode parse_yaml(const std::string& text, const std::string& name) {
+  return Parser(text, name).document();
+}
+
+}  // namespace troupe::settings

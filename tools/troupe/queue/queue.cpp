@@ -1,0 +1,77 @@
+// troupe queue list, set
+#include <cstdio>
+#include <nlohmann/json.hpp>
+
+#include "gcs/head/wire.h"
+#include "tools/troupe/cli/table.h"
+#include "tools/troupe/client/head_client.h"
+#include "tools/troupe/client/views.h"
+#include "tools/troupe/queue/queue_file.h"
+#include "tools/troupe/queue/queue_table.h"
+
+namespace troupe::tools {
+namespace {
+
+using nlohmann::ordered_json;
+
+struct Options {
+  std::optional<std::string> head;
+  std::string file;
+  bool json = false;
+};
+
+int list(const Options& options) {
+  HeadClient client(options.head);
+  auto answer = client.wait(client.admin().queuesRequest().send());
+  if (options.json) {
+    for (auto view : answer.getQueues()) {
+      ordered_json line = {{"queue", view.getQueue().getName().cStr()},
+                           {"parent", view.getQueue().getParent().cStr()},
+                           {"weight", view.getQueue().getWeight()},
+                           {"waiting", view.getWaiting()},
+                           {"running", view.getRunning()},
+                           {"share", view.getShare()}};
+      std::printf("%s\n", line.dump(-1, ' ', false, ordered_json::error_handler_t::replace).c_str());
+    }
+    return kOk;
+  }
+  std::fputs(show_queues(answer).c_str(), stdout);
+  return kOk;
+}
+
+void send(const Options& options, const gcs::QueueTree& tree) {
+  HeadClient client(options.head);
+  auto request = client.admin().setQueuesRequest();
+  request.setHalfLifeMs(tree.half_life);
+  auto queues = request.initQueues(static_cast<unsigned>(tree.queues.size()));
+  for (unsigned i = 0; i < queues.size(); ++i) gcs::write(queues[i], tree.queues[i]);
+  client.wait(request.send());
+}
+
+int set(const Options& options) {
+  send(options, read_queues(options.file));
+  return list(options);
+}
+
+template <int (*F)(const Options&)>
+Run add_one(CLI::App& app) {
+  auto options = std::make_shared<Options>();
+  add_head_option(app, options->head);
+  if (F == set)
+    app.add_option("FILE", options->file, "YAML: all queues, with weights, quotas and limits")->required();
+  else
+    app.add_flag("--json", options->json, "a line of JSON for each queue");
+  return [options] { return F(*options); };
+}
+
+}  // namespace
+
+Run add_queue(CLI::App& app) {
+  constexpr Command kCommands[] = {
+      {"list", "show queues, their shares, and why what waits does", add_one<list>},
+      {"set", "give the cluster other queues", add_one<set>},
+  };
+  return add_family(app, kCommands);
+}
+
+}  // namespace troupe::tools

@@ -1,0 +1,134 @@
+#include "tools/troupe/queue/queue_file.h"
+
+#include <cerrno>
+#include <cstring>
+#include <fstream>
+#include <sstream>
+
+#include "core/base/labels.h"
+#include "tools/troupe/command.h"
+#include "troupe/errors.h"
+
+namespace troupe::tools {
+namespace {
+
+using settings::Section;
+
+constexpr std::int64_t kMostNodes = 1'000'000;
+
+void set(Resources& all, const Section& section, const char* key, const std::string& name, double amount) {
+  if (!section.has(key)) return;
+  if (auto done = all.set(name, amount); !done) section.fail(done.error().message, section.node(key));
+}
+
+}  // namespace
+
+Resources read_amounts(const Section& section) {
+  Resources all;
+  if (section.has("cpus")) set(all, section, "cpus", "cpu", section.number("cpus", 0));
+  if (section.has("gpus")) set(all, section, "gpus", "gpu", section.number("gpus", 0));
+  set(all, section, "memory", "memory", section.bytes("memory"));
+  if (section.has("resources")) {
+    Section others = section.section("resources", "resources");
+    for (const auto& [name, value] : others.all().pairs)
+      set(all, others, name.text.c_str(), name.text, others.number(name.text.c_str(), 0));
+  }
+  return all;
+}
+
+std::vector<std::string> read_labels(const Section& section) {
+  std::vector<std::string> all;
+  if (!section.has("labels")) return all;
+  Section labels = section.section("labels", "labels");
+  for (const auto& [key, value] : labels.all().pairs) {
+    all.push_back(key.text + "=" + value.text);
+    if (std::string fault = fault_of_label(all.back()); !fault.empty()) labels.fail(fault, key);
+  }
+  return all;
+}
+
+namespace {
+
+Resources read_bounds(const Section& queue, const char* key) {
+  if (!queue.has(key)) return {};
+  Section amounts = queue.section(key, std::string("the ") + key);
+  amounts.expect({"cpus", "gpus", "memory", "resources"});
+  for (const char* name : {"cpus", "gpus", "memory"}) {
+    if (amounts.has(name) && amounts.node(name).text == "0")
+      amounts.fail(std::string(name) + ": 0 is no " + key + "; leave it out", amounts.node(name));
+  }
+  return read_amounts(amounts);
+}
+
+void add_queues(const Section& above, const std::string& parent, gcs::QueueTree& tree) {
+  if (!above.has("queues")) return;
+  Section queues = above.section("queues", "queues");
+  for (const auto& [name, settings] : queues.all().pairs) {
+    tree.queues.push_back({.name = name.text, .parent = parent});
+    if (settings.kind == settings::YamlNode::Kind::null) continue;
+    Section section(settings, above.file(), "queue " + name.text);
+    section.expect({"weight", "quota", "limit", "borrows", "queues"});
+    gcs::Queue& queue = tree.queues.back();
+    queue.weight = section.number("weight", 1);
+    queue.quota = read_bounds(section, "quota");
+    queue.limit = read_bounds(section, "limit");
+    queue.borrows = section.truth("borrows", true);
+    add_queues(section, name.text, tree);
+  }
+}
+
+gcs::QueueTree read_tree(const Section& all) {
+  gcs::QueueTree tree;
+  if (all.has("half_life")) tree.half_life = static_cast<gcs::Time>(all.seconds("half_life") * 1000);
+  add_queues(all, "", tree);
+  if (auto checked = gcs::check_queues(tree); !checked)
+    all.fail(checked.error().message, all.has("queues") ? all.node("queues") : all.all());
+  return tree;
+}
+
+std::vector<Resources> read_nodes(const Section& all) {
+  if (all.node("nodes").items.empty())
+    all.fail("there are no nodes: name some, \"nodes: [{count: 4, gpus: 8}]\"");
+  std::vector<Resources> nodes;
+  for (const auto& item : all.node("nodes").items) {
+    Section node(item, all.file(), "a node");
+    node.expect({"count", "cpus", "gpus", "memory", "resources"});
+    std::int64_t count = node.integer("count", 1, 1, kMostNodes);
+    nodes.insert(nodes.end(), static_cast<std::size_t>(count), read_amounts(node));
+  }
+  return nodes;
+}
+
+template <class Read>
+auto read_file(const std::string& path, std::initializer_list<const char*> keys, Read read) {
+  try {
+    settings::YamlNode tree = settings::parse_yaml(read_text(path), path);
+    Section all(tree, path, "the file");
+    all.expect(keys);
+    return read(all);
+  } catch (const Failure& failure) {
+    throw Failed(failure.error());
+  }
+}
+
+}  // namespace
+
+std::string read_text(const std::string& path) {
+  std::ifstream in(path, std::ios::binary);
+  std::ostringstream text;
+  if (in.peek() != std::ifstream::traits_type::eof()) text << in.rdbuf();  // which fails for nothing
+  if (!in.is_open() || in.bad()) throw Failed("cannot read " + path + ": " + std::strerror(errno));
+  return settings::to_utf8(text.str());
+}
+
+gcs::QueueTree read_queues(const std::string& path) {
+  return read_file(path, {"half_life", "queues"}, read_tree);
+}
+
+ClusterPlan read_cluster(const std::string& path) {
+  return read_file(path, {"half_life", "queues", "nodes"}, [](const Section& all) {
+    return ClusterPlan{read_nodes(all), read_tree(all)};
+  });
+}
+
+}  // namespace troupe::tools

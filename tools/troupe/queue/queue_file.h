@@ -1,0 +1,36 @@
+// The queues of a cluster, and the nodes of an imagined one, as people write them in YAML:
+//
+//   half_life: 1d                            # after which past use counts half; 0: it does not count
+//   queues:
+//     vision: {weight: 2, quota: {gpus: 8}, limit: {gpus: 16}}
+//     speech:
+//       borrows: false                       # never has more than its quota
+//       quota: {gpus: 4, cpus: 64}
+//       queues: {training: {weight: 3}, tests: {}}
+//   nodes:                                   # for `troupe simulate` only
+//   - {count: 4, gpus: 8, cpus: 96, memory: 1TB, resources: {tpu: 2}}
+//
+// Thread: one at a time. Errors: Failed, with file and line.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "actors/support/settings/section.h"
+#include "gcs/queue/demand.h"
+
+namespace troupe::tools {
+
+struct ClusterPlan {
+  std::vector<Resources> nodes;
+  gcs::QueueTree queues;
+};
+
+gcs::QueueTree read_queues(const std::string& path);
+ClusterPlan read_cluster(const std::string& path);
+
+std::string read_text(const std::string& path);            // UTF-8, whatever it was saved in
+Resources read_amounts(const settings::Section& section);  // its cpus, gpus, memory and resources
+std::vector<std::string> read_labels(const settings::Section& section);  // as KEY=VALUE
+
+}  // namespace troupe::tools

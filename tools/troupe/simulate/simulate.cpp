@@ -1,0 +1,140 @@
+// troupe simulate: a trace of jobs under the scheduler's policies, in simulated time.
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <fstream>
+#include <nlohmann/json.hpp>
+
+#include "tools/troupe/cli/table.h"
+#include "tools/troupe/command.h"
+#include "tools/troupe/queue/queue_file.h"
+#include "tools/troupe/simulate/chart.h"
+
+namespace troupe::tools {
+namespace {
+
+struct Options {
+  std::string cluster, trace, chart;
+  std::vector<std::string> policies{"fair"};
+  double notice = 0;
+  bool json = false;
+};
+
+const std::map<std::string, gcs::Policy> kPolicies = {{"fifo", gcs::Policy::fifo},
+                                                      {"backfill", gcs::Policy::backfill},
+                                                      {"fair", gcs::Policy::fair},
+                                                      {"shortest", gcs::Policy::shortest},
+                                                      {"attained", gcs::Policy::attained}};
+
+double seconds(double milliseconds) { return milliseconds / 1000; }
+
+std::string in_seconds(double milliseconds) {
+  char text[32];
+  std::snprintf(text, sizeof text, "%.0f s", seconds(milliseconds));
+  return text;
+}
+
+std::size_t count_ended(const gcs::Replay& replay) {
+  return static_cast<std::size_t>(std::count_if(replay.jobs.begin(), replay.jobs.end(),
+                                                [](const gcs::ReplayedJob& job) { return job.ended >= 0; }));
+}
+
+nlohmann::json to_json(const std::string& policy, const gcs::Replay& replay,
+                       const std::vector<gcs::TraceJob>& trace) {
+  nlohmann::json jobs = nlohmann::json::array();
+  for (std::size_t i = 0; i < trace.size(); ++i) {
+    const gcs::ReplayedJob& job = replay.jobs[i];
+    nlohmann::json one{{"job_id", trace[i].name},
+                       {"submit_time", seconds(static_cast<double>(job.submitted))},
+                       {"preemptions", job.preempted}};
+    if (job.ended >= 0) {
+      one["start_time"] = seconds(static_cast<double>(job.started));
+      one["end_time"] = seconds(static_cast<double>(job.ended));
+    } else {
+      one["reason"] = job.reason;
+    }
+    jobs.push_back(std::move(one));
+  }
+  auto part = [&](double which) { return seconds(static_cast<double>(replay.percentile(which))); };
+  return {{"policy", policy},
+          {"ended", count_ended(replay)},
+          {"average_completion_s", seconds(replay.average())},
+          {"completion_s", {{"p50", part(0.5)}, {"p90", part(0.9)}, {"p99", part(0.99)}}},
+          {"makespan_s", seconds(static_cast<double>(replay.makespan()))},
+          {"utilisation", replay.utilisation()},
+          {"preemptions", replay.preemptions},
+          {"jobs", std::move(jobs)}};
+}
+
+void print_rest(const gcs::Replay& replay, const std::vector<gcs::TraceJob>& trace) {
+  std::size_t rest = trace.size() - count_ended(replay);
+  if (rest == 0) return;
+  for (std::size_t i = 0; i < trace.size(); ++i) {
+    if (replay.jobs[i].ended >= 0) continue;
+    std::printf("%zu of %zu jobs never run, the first of them job %s: %s\n", rest, trace.size(),
+                trace[i].name.c_str(), replay.jobs[i].reason.c_str());
+    return;
+  }
+}
+
+int simulate(const Options& options) {
+  ClusterPlan cluster = read_cluster(options.cluster);
+  auto trace = gcs::read_trace(read_text(options.trace), options.trace);
+  if (!trace) throw Failed(trace.error());
+  std::vector<gcs::Replay> replays;
+  Table table({"POLICY", "AVERAGE", "MEDIAN", "P90", "P99", "MAKESPAN", "IN USE", "PREEMPTIONS"});
+  for (const std::string& policy : options.policies) {
+    const auto& replay =
+        replays.emplace_back(gcs::replay(*trace, {kPolicies.at(policy), cluster.queues, cluster.nodes,
+                                                  static_cast<gcs::Time>(options.notice * 1000)}));
+    if (options.json) std::printf("%s\n", to_json(policy, replay, *trace).dump().c_str());
+    auto part = [&](double which) { return in_seconds(static_cast<double>(replay.percentile(which))); };
+    table.add({policy, in_seconds(replay.average()), part(0.5), part(0.9), part(0.99),
+               in_seconds(static_cast<double>(replay.makespan())),
+               std::to_string(std::lround(replay.utilisation() * 100)) + " %",
+               std::to_string(replay.preemptions)});
+  }
+  if (!options.json) {
+    std::printf("%s", table.text().c_str());
+    print_rest(replays.front(), *trace);
+  }
+  if (!trace->empty() && count_ended(replays.front()) == 0) return kFailed;
+  if (!options.chart.empty()) {
+    std::vector<Panel> panels;
+    for (std::size_t i = 0; i < replays.size(); ++i) panels.push_back({options.policies[i], &replays[i]});
+    bool gpus = std::any_of(cluster.nodes.begin(), cluster.nodes.end(),
+                            [](const Resources& node) { return node.units("gpu") > 0; });
+    std::ofstream out(options.chart);
+    if (!(out << draw_replays(panels, gpus ? "GPUs" : "CPUs") << std::flush))
+      throw Failed("cannot write " + options.chart + ": " + std::strerror(errno));
+  }
+  return kOk;
+}
+
+}  // namespace
+
+Run add_simulate(CLI::App& app) {
+  auto options = std::make_shared<Options>();
+  app.add_option("--cluster", options->cluster,
+                 "YAML: nodes: [{count: 4, gpus: 8, cpus: 96}], and queues if you like")
+      ->required();
+  app.add_option(
+         "--trace", options->trace,
+         "CSV with the columns job_id, num_gpu, submit_time and duration (seconds); also num_cpu, queue, "
+         "priority, estimate")
+      ->required();
+  std::vector<std::string> names;
+  names.reserve(std::size(kPolicies));
+  for (const auto& [name, policy] : kPolicies) names.push_back(name);
+  app.add_option("--policy", options->policies, "one or more of attained, backfill, fair, fifo, shortest")
+      ->check(CLI::IsMember(names))
+      ->expected(1, static_cast<int>(names.size()));
+  app.add_option("--notice", options->notice,
+                 "seconds that a job keeps its places when it makes room for others")
+      ->check(CLI::Range(0.0, 1e9));
+  app.add_option("--svg", options->chart, "write a chart of the load here");
+  app.add_flag("--json", options->json, "one JSON object for each policy, with every job");
+  return [options] { return simulate(*options); };
+}
+
+}  // namespace troupe::tools
