@@ -19,6 +19,7 @@
 #include "troupe/metrics.h"
 #include "troupe/program.h"
 #include "troupe/runtime.h"
+#include "troupe/text.h"
 
 namespace troupe::jobs {
 namespace {
@@ -33,8 +34,6 @@ constexpr auto kFarewell = 2000ms;  // of its notice, for this actor: to tell th
 constexpr int kNotFound = 127;      // as shells have it
 
 std::int64_t unix_now() { return std::time(nullptr); }
-
-std::string mebibytes(std::uint64_t bytes) { return std::to_string(bytes >> 20) + " MiB"; }
 
 // The shipped folder, as long as the command runs.
 class Copy {
@@ -212,8 +211,8 @@ std::int32_t JobRunner::run(std::string& how, OutputRelay& relay) {
       if (plan_.memory <= 0 || !too_much.empty()) continue;
       // Before the node ends this actor with it, and nobody could say why.
       if (std::uint64_t used = program.memory(); static_cast<double>(used) > plan_.memory) {
-        too_much = "used " + mebibytes(used) + " of memory, and had asked for " +
-                   mebibytes(static_cast<std::uint64_t>(plan_.memory)) + ": submit it with more --memory";
+        too_much = "used " + text::format_size(used) + " of memory, and had asked for " +
+                   text::format_size(plan_.memory) + ": submit it with more --memory";
         program.end(0ms);
       }
     }

@@ -18,7 +18,7 @@ void add_title(std::string& out, const Sample& of) {
   constexpr const char* kKinds[] = {" counter\n", " gauge\n", " histogram\n"};
   std::string help = of.help.empty() ? of.name : of.help;
   std::erase(help, '"');  // it is not escaped here
-  help = quote(help);
+  help = quote_label(help);
   out += "# HELP " + of.name + " " + help.substr(1, help.size() - 2) + "\n# TYPE " + of.name +
          kKinds[static_cast<int>(of.kind)];
 }
@@ -27,7 +27,7 @@ void add_histogram(std::string& out, const Sample& of) {
   double count = 0;
   for (std::size_t i = 0; i < of.counts.size(); ++i) {
     std::string labels = of.labels + (of.labels.empty() ? "le=" : ",le=");
-    labels += quote(i < of.bounds.size() ? number(of.bounds[i]) : "+Inf");
+    labels += quote_label(i < of.bounds.size() ? number(of.bounds[i]) : "+Inf");
     add_line(out, of.name + "_bucket", labels, count += static_cast<double>(of.counts[i]));
   }
   add_line(out, of.name + "_sum", of.labels, of.value);

@@ -85,7 +85,7 @@ std::string write_labels(Labels labels) {
   std::sort(labels.begin(), labels.end());
   std::string out;
   for (const auto& [name, value] : labels)
-    out.append(out.empty() ? "" : ",").append(name).append("=").append(quote(value, kLongestLabel));
+    out.append(out.empty() ? "" : ",").append(name).append("=").append(quote_label(value, kLongestLabel));
   return out;
 }
 

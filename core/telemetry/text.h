@@ -1,4 +1,4 @@
-// Texts and numbers as both Prometheus and JSON read them. Pure.
+// Formats strings and numbers for Prometheus and JSON. All functions are pure.
 #pragma once
 
 #include <string>
@@ -6,9 +6,11 @@
 
 namespace troupe::telemetry {
 
-// In quotes, of the first `most` bytes. Control characters but the line break become blanks, and what is no
-// UTF-8 a question mark: one odd name would else spoil a whole answer.
-std::string quote(std::string_view text, std::size_t most = 2000);
+// Returns the first `max_bytes` bytes as a JSON string.
+std::string quote(std::string_view text, std::size_t max_bytes = 2000);
+// Returns them as a Prometheus label value. That format has no escape for other control characters than the
+// newline, so they become spaces. Invalid UTF-8 becomes "?", because it would fail the whole scrape.
+std::string quote_label(std::string_view text, std::size_t max_bytes = 2000);
 std::string number(double value);  // the shortest that reads back; "inf" and "nan" are no JSON
 // Whether `words` occur, in small or capital letters.
 bool mentions(std::string_view text, std::string_view words);

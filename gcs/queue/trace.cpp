@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 
+#include "core/text/encoding.h"
 #include "gcs/queue/cells.h"
 
 namespace troupe::gcs {
@@ -21,7 +22,7 @@ class Reader {
   explicit Reader(std::string file) : file_(std::move(file)) {}
 
   Result<std::vector<TraceJob>> read(const std::string& text) {
-    std::size_t begin = text.rfind("\xEF\xBB\xBF", 0) == 0 ? 3 : 0;
+    std::size_t begin = text::detect_encoding(text).bom_size;
     while (begin < text.size() && !error_) {
       std::size_t end = std::min(text.find_first_of("\r\n", begin), text.size());
       ++line_;

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <string>
 
+#include "core/text/units.h"
+
 namespace troupe {
 namespace {
-
-std::string mebibytes(std::uint64_t bytes) { return std::to_string(bytes >> 20) + " MiB"; }
 
 std::uint64_t excess(const MemoryReading::Worker& worker) {
   std::uint64_t granted = worker.asked + MemoryPolicy::kRuntime;
@@ -15,17 +15,18 @@ std::uint64_t excess(const MemoryReading::Worker& worker) {
 
 Error above_limit(const MemoryReading::Worker& worker) {
   return Error(ErrorKind::resource_exhausted,
-               "worker process " + std::to_string(worker.process) + " used " + mebibytes(worker.used) +
-                   " of memory, and its actors had asked for " + mebibytes(worker.asked) +
+               "worker process " + std::to_string(worker.process) + " used " +
+                   text::format_size(worker.used) + " of memory, and its actors had asked for " +
+                   text::format_size(worker.asked) +
                    ": ask for more with ActorOptions().memory(bytes), or use less");
 }
 
 Error machine_full(const MemoryReading::Worker& worker, const MemoryReading::Machine& machine) {
   return Error(ErrorKind::resource_exhausted,
-               "the node has " + mebibytes(machine.available) + " of memory left of " +
-                   mebibytes(machine.total) + "; worker process " + std::to_string(worker.process) +
-                   ", which used " + mebibytes(worker.used) + " and had asked for " +
-                   mebibytes(worker.asked) +
+               "the node has " + text::format_size(machine.available) + " of memory left of " +
+                   text::format_size(machine.total) + "; worker process " + std::to_string(worker.process) +
+                   ", which used " + text::format_size(worker.used) + " and had asked for " +
+                   text::format_size(worker.asked) +
                    ", was ended: let actors ask for what they need with ActorOptions().memory(bytes), or "
                    "run fewer of them here");
 }

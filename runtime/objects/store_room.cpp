@@ -1,22 +1,20 @@
 // Room: who waits for it, what goes to disk for it, in the order of the last use.
 #include <algorithm>
 
+#include "core/text/units.h"
 #include "runtime/objects/store_core.h"
 
 namespace troupe {
-namespace {
-
-std::string mebibytes(std::uint64_t bytes) { return std::to_string((bytes + (1 << 20) - 1) >> 20) + " MiB"; }
-
-}  // namespace
+namespace {}  // namespace
 
 Error StoreCore::full(std::uint64_t size, const std::string& why) const {
   Usage now = usage();
   return Error(ErrorKind::object_store_full,
                "no room for an object of " + std::to_string(size) + " bytes on node " + to_string(node_) +
-                   ": " + why + " (memory: " + mebibytes(now.used) + " of " + mebibytes(now.capacity) +
-                   " in use, " + mebibytes(now.pinned) + " being read; disk: " + mebibytes(now.spilled) +
-                   " of " + mebibytes(now.disk) +
+                   ": " + why + " (memory: " + text::format_size(now.used) + " of " +
+                   text::format_size(now.capacity) + " in use, " + text::format_size(now.pinned) +
+                   " being read; disk: " + text::format_size(now.spilled) + " of " +
+                   text::format_size(now.disk) +
                    " in use). Drop references, or give the node more with --object-memory or "
                    "--object-disk; `troupe memory` shows what there is");
 }

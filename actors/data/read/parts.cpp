@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "troupe/errors.h"
+#include "troupe/text.h"
 
 namespace troupe::data {
 
@@ -84,7 +85,7 @@ std::string read_lines(const std::string& path, std::uint64_t begin, std::uint64
         path +
             " has become shorter while it was read: all nodes must see the same file, which nobody writes"));
   if (begin == 0) {
-    text.erase(0, encoding_of(text).mark);
+    text.erase(0, text::detect_encoding(text).bom_size);
   } else {
     std::size_t first = text.find('\n');
     if (first == text.npos || from + first + 1 >= end) return {};

@@ -20,10 +20,14 @@ TextFile::TextFile(const std::string& path, const std::string& encoding) : bytes
   if (size >= 512 && begin.compare(256, 6, "\0ustar", 6) == 0)
     throw_failure(
         Error(ErrorKind::invalid_argument, path + " is a tar archive: unpack it, and read its folder"));
-  Encoding found = encoding_of(begin);
-  if (found.mark == 0 && !encoding.empty()) found.name = encoding;
-  if (!found.name.empty()) converter_.emplace(found.name);
-  take(std::string_view(begin).substr(found.mark), begin_);
+  text::Encoding found = text::detect_encoding(begin);
+  if (found.bom_size == 0 && !encoding.empty()) found.name = encoding;
+  if (!found.name.empty()) {
+    auto converter = text::Converter::open(found.name);
+    if (!converter) throw_failure(converter.error());
+    converter_ = *std::move(converter);
+  }
+  take(std::string_view(begin).substr(found.bom_size), begin_);
   std::size_t first_return = begin_.find('\r');
   has_old_lines_ = begin_.find('\n') == begin_.npos && first_return != begin_.npos &&
                    (size < kSome || first_return + 1 < begin_.size());  // or its \n may be still to come

@@ -4,11 +4,10 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 #include <string>
 
 #include "actors/data/read/bytes.h"
-#include "actors/data/text/encoding.h"
+#include "troupe/text.h"
 
 namespace troupe::data {
 
@@ -25,7 +24,7 @@ class TextFile {
 
   std::unique_ptr<Bytes> bytes_;
   std::string begin_;  // was read already
-  std::optional<Converter> converter_;
+  std::unique_ptr<text::Converter> converter_;
   bool has_old_lines_ = false;  // that end with \r alone
 };
 

@@ -113,7 +113,8 @@ void Flow::show(bool is_end) {
   if (!is_end && Clock::now() - shown_ < kShow) return;
   shown_ = Clock::now();
   if (chain_.on_progress) return chain_.on_progress(report_);
-  show_progress(report_, std::chrono::duration<double>(shown_ - began_).count(), sources_.readers(), is_end);
+  show_progress(status_, report_, std::chrono::duration<double>(shown_ - began_).count(), sources_.readers(),
+                is_end);
 }
 
 std::optional<Block> Flow::next() {

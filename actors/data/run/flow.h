@@ -19,6 +19,7 @@
 #include "actors/data/run/sources.h"
 #include "troupe/data.h"
 #include "troupe/function.h"
+#include "troupe/text.h"
 
 namespace troupe::data {
 
@@ -56,6 +57,7 @@ class Flow {
   Sieve sieve_;
   std::ofstream aside_;
   Report report_;
+  text::StatusLine status_;
 };
 
 // The texts of a block.

@@ -1,29 +1,24 @@
 #include "actors/data/run/progress.h"
 
-#include <unistd.h>
+#include <fmt/core.h>
 
 #include <algorithm>
-#include <cinttypes>
-#include <cstdio>
 
 namespace troupe::data {
 
-void show_progress(const Report& report, double seconds, std::size_t readers, bool is_end) {
-  constexpr double kMiB = 1 << 20;
-  bool is_terminal = ::isatty(2) == 1;
-  double done = static_cast<double>(report.bytes) / kMiB;
-  if (is_terminal)
-    std::fprintf(stderr,
-                 "\r\033[Kdata: %.0f of %.0f MiB  %" PRIu64 " records, %" PRIu64 " broken  %" PRIu64
-                 " tokens  %.1f MiB/s  %zu reading%s",
-                 done, static_cast<double>(report.all_bytes) / kMiB, report.records, report.broken,
-                 report.tokens, done / std::max(seconds, 1e-3), readers, is_end ? "\n" : "");
-  if (is_end && report.broken > 0)
-    std::fprintf(stderr,
-                 "data: %" PRIu64 " of %" PRIu64 " records are broken and left out. The first, %s:%" PRIu64
-                 ": %s\n",
-                 report.broken, report.records, report.examples[0].file.c_str(), report.examples[0].line,
-                 report.examples[0].problem.c_str());
+void show_progress(text::StatusLine& status, const Report& report, double seconds, std::size_t readers,
+                   bool is_end) {
+  auto done = static_cast<double>(report.bytes);
+  std::string line = fmt::format(
+      "data: {}/{}  {} records, {} malformed  {} tokens  {}/s  {} readers", text::format_size(done),
+      text::format_size(static_cast<double>(report.all_bytes)), report.records, report.broken, report.tokens,
+      text::format_size(done / std::max(seconds, 1e-3)), readers);
+  if (!is_end) return status.update(line);
+  if (status.is_terminal()) status.print(line);
+  if (report.broken == 0) return;
+  const BrokenRecord& first = report.examples[0];
+  status.print(fmt::format("data: skipped {} malformed records of {}. The first is {}:{}: {}", report.broken,
+                           report.records, first.file, first.line, first.problem));
 }
 
 }  // namespace troupe::data

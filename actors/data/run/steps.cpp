@@ -11,12 +11,13 @@
 #include "actors/data/text/normalise.h"
 #include "actors/data/text/utf8.h"
 #include "troupe/errors.h"
+#include "troupe/text.h"
 
 namespace troupe::data {
 namespace {
 
 std::string not_utf8(std::string_view text) {
-  std::size_t at = utf8_until(text);
+  std::size_t at = text::valid_utf8_prefix(text);
   char byte[8];
   std::snprintf(byte, sizeof byte, "%02X", static_cast<unsigned>(static_cast<unsigned char>(text[at])));
   return "it is no UTF-8: its byte " + std::to_string(at + 1) + " is " + byte +

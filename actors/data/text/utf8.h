@@ -1,4 +1,4 @@
-// What is UTF-8, and how much of it is whole. Pure.
+// UTF-8 checks for bulk data. Both functions are pure.
 #pragma once
 
 #include <cstddef>
@@ -6,10 +6,9 @@
 
 namespace troupe::data {
 
+// Gives the same result as text::is_utf8, but uses SIMD instructions.
 bool is_utf8(std::string_view text);
-// The bytes before the first that is none.
-std::size_t utf8_until(std::string_view text);
-// The bytes at the end that begin a character and do not end it: 0 to 3.
+// Returns the number of bytes (0 to 3) of an incomplete character at the end.
 std::size_t unfinished(std::string_view text);
 
 }  // namespace troupe::data

@@ -12,6 +12,7 @@
 #include "actors/data/tokens/pattern.h"
 #include "actors/data/tokens/word_coder.h"
 #include "troupe/errors.h"
+#include "troupe/text.h"
 
 namespace troupe::data {
 
@@ -91,7 +92,7 @@ std::vector<Token> Tokeniser::encode(std::string_view text) const {
 void Tokeniser::encode(std::string_view text, std::vector<Token>& to) const {
   const bool is_whole = is_utf8(text);  // asked once: for each rest it would take quadratic time
   while (!text.empty()) {
-    std::size_t good = is_whole ? text.size() : utf8_until(text);
+    std::size_t good = is_whole ? text.size() : text::valid_utf8_prefix(text);
     std::string_view piece = text.substr(0, good);
     std::string normal;
     for (const std::string& form : state_->form.normal_forms) piece = normal = normal_form(piece, form);

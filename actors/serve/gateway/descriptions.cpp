@@ -2,6 +2,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "troupe/version.h"
+
 namespace troupe::serve {
 namespace {
 
@@ -46,7 +48,7 @@ ordered_json batch_statistics(const Host::Counts& counts) {
 
 std::string server_json() {
   return dump({{"name", "troupe"},
-               {"version", "0.1.0"},
+               {"version", troupe::version()},
                {"extensions",
                 {"classification", "model_repository", "model_configuration", "schedule_policy", "statistics",
                  "binary_tensor_data", "parameters"}}});

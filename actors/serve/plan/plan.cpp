@@ -64,7 +64,7 @@ std::string interpreter(const std::string& name, const std::string& file) {
 ServePlan read_plan(const std::string& text, const std::string& file) {
   if (text.size() > kLongestFile)
     throw_failure(Error(ErrorKind::invalid_argument, file + " has more than 1 MiB: that is no deployment"));
-  YamlNode tree = settings::parse_yaml(settings::to_utf8(text), file);
+  YamlNode tree = settings::parse_yaml(text::to_utf8(text), file);
   Section all(tree, file, "a deployment");
   all.expect({"name", "model", "traffic", "shadow", "replicas", "autoscaling", "batching", "queue", "timeout",
               "backend", "python", "cpus", "gpus", "memory", "node"});

@@ -11,6 +11,7 @@
 
 #include "actors/serve/model/values.h"
 #include "actors/serve/protocol/bad_request.h"
+#include "troupe/text.h"
 
 namespace troupe::serve {
 
@@ -48,6 +49,6 @@ InferAnswer write_answer(const InferRequest& request, const Values& outputs, std
                          std::uint32_t version);
 
 std::string error_json(std::string_view why);
-void append_json(std::string& out, std::string_view text);  // quoted
+using text::append_json;
 
 }  // namespace troupe::serve

@@ -98,29 +98,9 @@ Value classify(const Value& from, std::int64_t classes) {
 
 }  // namespace
 
-void append_json(std::string& out, std::string_view text) {
-  constexpr char kDigits[] = "0123456789abcdef";
-  out += '"';
-  for (char c : text) {
-    auto code = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\') {
-      (out += '\\') += c;
-    } else if (code < 0x20) {
-      (out += "\\u00") += kDigits[code >> 4];
-      out += kDigits[code & 15];
-    } else {
-      out += c;
-    }
-  }
-  out += '"';
-}
-
 std::string error_json(std::string_view why) {
   std::string out = "{\"error\":";
   append_json(out, why);
-  if (!simdjson::validate_utf8(out))  // it may quote the request
-    std::replace_if(
-        out.begin(), out.end(), [](unsigned char c) { return c >= 0x80; }, '?');
   return out += "}";
 }
 

@@ -1,5 +1,7 @@
 #include "actors/support/settings/section.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <cmath>
@@ -37,26 +39,10 @@ std::optional<T> whole(const std::string& text) {
   return out;
 }
 
-// "1h30m": a sum of numbers with units; none: it is something else.
-std::optional<double> sum_of(const std::string& text,
-                             const std::vector<std::pair<const char*, double>>& units) {
-  double sum = 0;
-  std::size_t at = 0;
-  while (at < text.size()) {
-    double number = 0;
-    auto [after, error] = std::from_chars(text.data() + at, text.data() + text.size(), number);
-    if (error != std::errc() || !(number >= 0)) return {};
-    at = static_cast<std::size_t>(after - text.data());
-    while (at < text.size() && text[at] == ' ') ++at;
-    std::size_t end = at;
-    while (end < text.size() && std::isalpha(static_cast<unsigned char>(text[end])) != 0) ++end;
-    std::string unit = text.substr(at, end - at);
-    auto known = std::find_if(units.begin(), units.end(), [&](const auto& one) { return one.first == unit; });
-    if (known == units.end()) return {};
-    sum += number * known->second;
-    for (at = end; at < text.size() && text[at] == ' ';) ++at;
-  }
-  return sum;
+std::string joined(std::initializer_list<const char*> names) {
+  std::string all;
+  for (const char* name : names) all += (all.empty() ? "" : ", ") + std::string(name);
+  return all;
 }
 
 }  // namespace
@@ -98,10 +84,10 @@ Value to_value(const YamlNode& node) {
 
 Section::Section(const YamlNode& node, std::string file, std::string where)
     : node_(node), file_(std::move(file)), where_(std::move(where)) {
-  if (node_.kind != Kind::map) fail(where_ + " must have keys, each with a value: \"key: value\"");
+  if (node_.kind != Kind::map) fail(fmt::format("{} must be a mapping of \"key: value\" pairs", where_));
   std::set<std::string> names;
   for (const auto& [key, value] : node_.pairs)
-    if (!names.insert(key.text).second) fail(where_ + " has " + key.text + " twice", key);
+    if (!names.insert(key.text).second) fail(fmt::format("{} has the key {} twice", where_, key.text), key);
 }
 
 void Section::fail(const std::string& message, const YamlNode& at) const {
@@ -110,12 +96,22 @@ void Section::fail(const std::string& message, const YamlNode& at) const {
                       file_ + (line != 0 ? ":" + std::to_string(line) : std::string()) + ": " + message));
 }
 
-void Section::expect(std::initializer_list<const char*> known) const {
+void Section::expect(std::initializer_list<const char*> known,
+                     std::initializer_list<const char*> aliases) const {
   for (const auto& [key, value] : node_.pairs) {
     if (std::find(known.begin(), known.end(), key.text) != known.end()) continue;
-    fail("unknown key " + key.text + " in " + where_ + suggestion(key.text, {known.begin(), known.end()}),
-         key);
+    if (std::find(aliases.begin(), aliases.end(), key.text) != aliases.end()) continue;
+    std::string hint = suggestion(key.text, {known.begin(), known.end()});
+    if (hint.empty()) hint = "; the valid keys are " + joined(known);
+    fail(fmt::format("unknown key {} in {}{}", key.text, where_, hint), key);
   }
+}
+
+const char* Section::key(const char* name, const char* alias) const {
+  if (!has(alias)) return name;
+  if (has(name))
+    fail(fmt::format("{0} sets both {1} and its alias {2}; keep only {1}", where_, name, alias), node(alias));
+  return alias;
 }
 
 const YamlNode& Section::node(const std::string& key) const {
@@ -128,7 +124,8 @@ bool Section::has(const char* key) const { return node(key).kind != Kind::null; 
 
 std::string Section::text(const char* key, std::string otherwise) const {
   if (!has(key)) return otherwise;
-  if (node(key).kind != Kind::scalar) fail(std::string(key) + " must be text", node(key));
+  if (node(key).kind != Kind::scalar)
+    fail(fmt::format("{} must be a single value, got a list or mapping", key), node(key));
   return node(key).text;
 }
 
@@ -137,7 +134,7 @@ std::optional<double> Section::number(const char* key) const {
   Value value = to_value(node(key));
   if (const auto* integer = std::get_if<std::int64_t>(&value)) return static_cast<double>(*integer);
   if (const auto* number = std::get_if<double>(&value)) return *number;
-  fail(std::string(key) + " must be a number, not \"" + show(value) + "\"", node(key));
+  fail(fmt::format("{} must be a number, got \"{}\"", key, show(value)), node(key));
 }
 
 std::int64_t Section::integer(const char* key, std::int64_t otherwise, std::int64_t least,
@@ -146,8 +143,10 @@ std::int64_t Section::integer(const char* key, std::int64_t otherwise, std::int6
   Value value = to_value(node(key));
   const auto* number = std::get_if<std::int64_t>(&value);
   if (number == nullptr || *number < least || *number > most)
-    fail(std::string(key) + " must be a whole number from " + std::to_string(least) +
-             (most == INT64_MAX ? " on" : " to " + std::to_string(most)) + ", not \"" + show(value) + "\"",
+    fail(fmt::format(
+             "{} must be an integer {}, got \"{}\"", key,
+             most == INT64_MAX ? fmt::format(">= {}", least) : fmt::format("from {} to {}", least, most),
+             show(value)),
          node(key));
   return *number;
 }
@@ -156,44 +155,28 @@ bool Section::truth(const char* key, bool otherwise) const {
   if (!has(key)) return otherwise;
   Value value = to_value(node(key));
   if (const bool* truth = std::get_if<bool>(&value)) return *truth;
-  fail(std::string(key) + " must be true or false, not \"" + show(value) + "\"", node(key));
+  fail(fmt::format("{} must be true or false, got \"{}\"", key, show(value)), node(key));
 }
 
 double Section::seconds(const char* key) const {
   if (!has(key)) return 0;
-  auto sum =
-      sum_of(text(key), {{"", 1}, {"ms", 1e-3}, {"s", 1}, {"m", 60}, {"min", 60}, {"h", 3600}, {"d", 86400}});
-  if (sum && *sum <= 1e9) return *sum;
-  fail(std::string(key) + " must be a time such as 90s, 10m or 1h30m, not \"" + text(key) + "\"", node(key));
+  Result<double> parsed = text::try_parse_seconds(text(key));
+  if (!parsed) fail(fmt::format("{}: {}", key, parsed.error().message), node(key));
+  return *parsed;
 }
 
 double Section::bytes(const char* key) const {
   if (!has(key)) return 0;
-  auto sum = sum_of(text(key), {{"", 1},
-                                {"B", 1},
-                                {"KB", 1e3},
-                                {"MB", 1e6},
-                                {"GB", 1e9},
-                                {"TB", 1e12},
-                                {"K", 0x1p10},
-                                {"M", 0x1p20},
-                                {"G", 0x1p30},
-                                {"KiB", 0x1p10},
-                                {"MiB", 0x1p20},
-                                {"GiB", 0x1p30},
-                                {"TiB", 0x1p40}});
-  if (sum) return *sum;
-  fail(std::string(key) + " must be a size such as 512MB or 2GB, not \"" + text(key) + "\"", node(key));
+  Result<std::int64_t> parsed = text::try_parse_size(text(key));
+  if (!parsed) fail(fmt::format("{}: {}", key, parsed.error().message), node(key));
+  return static_cast<double>(*parsed);
 }
 
 std::string Section::choice(const char* key, std::initializer_list<const char*> names) const {
-  std::string chosen = text(key, *names.begin()), all;
-  for (const char* name : names) {
-    if (chosen == name) return chosen;
-    all += (all.empty() ? "" : ", ") + std::string(name);
-  }
-  fail(std::string(key) + " must be one of " + all + ", not \"" + chosen + "\"" +
-           suggestion(chosen, {names.begin(), names.end()}),
+  std::string chosen = text(key, *names.begin());
+  if (std::find(names.begin(), names.end(), chosen) != names.end()) return chosen;
+  fail(fmt::format("{} must be one of {}, got \"{}\"{}", key, joined(names), chosen,
+                   suggestion(chosen, {names.begin(), names.end()})),
        node(key));
 }
 

@@ -13,9 +13,6 @@
 
 namespace troupe::settings {
 
-// UTF-8 of text in whatever encoding it was saved: UTF-8 and UTF-16, with a mark or without, else
-// Windows-1252.
-std::string to_utf8(const std::string& bytes);
 // As PyYAML reads it: 1e-3 is text to it, and a number to everybody else, so it is one here.
 Value to_value(const YamlNode& node);
 // The nearest of the candidates, if it is near: "; did you mean X?".
@@ -29,8 +26,11 @@ class Section {
 
   [[noreturn]] void fail(const std::string& message) const { fail(message, node_); }
   [[noreturn]] void fail(const std::string& message, const YamlNode& at) const;
-  // Throws when there is another key.
-  void expect(std::initializer_list<const char*> known) const;
+  // Throws if the map has a key that is in neither list. Messages mention only the `known` keys.
+  void expect(std::initializer_list<const char*> known,
+              std::initializer_list<const char*> aliases = {}) const;
+  // Returns `alias` if the map uses that older spelling, and `name` otherwise. Throws if it has both.
+  const char* key(const char* name, const char* alias) const;
 
   bool has(const char* key) const;
   const YamlNode& node(const std::string& key) const;  // one that is not there is null
@@ -46,8 +46,8 @@ class Section {
   // A whole number within bounds.
   std::int64_t integer(const char* key, std::int64_t otherwise, std::int64_t least, std::int64_t most) const;
   bool truth(const char* key, bool otherwise) const;
-  double seconds(const char* key) const;  // 90, 90s, 10m, 1h30m, 2d; 0: not there
-  double bytes(const char* key) const;    // 2GB, 512MiB; 0: not there
+  double seconds(const char* key) const;  // A duration (<troupe/text.h>), or 0 if the key is absent.
+  double bytes(const char* key) const;    // A size, or 0 if the key is absent.
   // One of the names; the first is the default.
   std::string choice(const char* key, std::initializer_list<const char*> names) const;
 

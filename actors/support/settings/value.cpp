@@ -33,8 +33,6 @@ std::string show_number(double number) {
   return {text, std::to_chars(text, text + sizeof text, number).ptr};
 }
 
-std::string quote_json(const std::string& text) { return text_of(text); }
-
 std::string show(const Value& value) {
   struct {
     std::string operator()(std::monostate) const { return "None"; }

@@ -9,6 +9,8 @@
 #include <variant>
 #include <vector>
 
+#include "troupe/text.h"
+
 namespace troupe::settings {
 
 struct JsonText {
@@ -23,7 +25,7 @@ std::string show_number(double number);
 // As people read it, and as an argument of a command has it: text without quotes, True and False.
 std::string show(const Value& value);
 std::string to_json(const Value& value);
-std::string quote_json(const std::string& text);
+using text::quote_json;
 
 // Names may have dots: those of one map stand in a map, {"optimizer": {"lr": 0.1}}.
 using Parameters = std::vector<std::pair<std::string, Value>>;

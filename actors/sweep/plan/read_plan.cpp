@@ -10,7 +10,7 @@ namespace troupe::sweep {
 namespace {
 
 using settings::parse_yaml;
-using settings::to_utf8;
+using text::to_utf8;
 
 constexpr std::size_t kLongestFile = 64U << 20;
 

@@ -1,13 +1,11 @@
 #include "core/blobs/s3/client.h"
 
-#include <curl/curl.h>
-#include <dlfcn.h>
-
 #include <algorithm>
 #include <chrono>
 #include <thread>
 
 #include "core/blobs/hash.h"
+#include "core/http/curl.h"
 
 namespace troupe::s3 {
 namespace {
@@ -16,46 +14,6 @@ constexpr long kConnect = 10, kSilence = 30;  // seconds
 constexpr int kTimes = 5;
 constexpr std::chrono::milliseconds kPause{200};  // doubled each time
 constexpr std::size_t kMostAnswer = std::size_t{6} << 30;
-
-// Programs that need no bucket do not pay for its twenty libraries.
-struct Curl {
-  decltype(&curl_easy_init) init = nullptr;
-  decltype(&curl_easy_setopt) set = nullptr;
-  decltype(&curl_easy_perform) perform = nullptr;
-  decltype(&curl_easy_getinfo) info = nullptr;
-  decltype(&curl_easy_reset) reset = nullptr;
-  decltype(&curl_easy_cleanup) cleanup = nullptr;
-  decltype(&curl_easy_strerror) describe = nullptr;
-  decltype(&curl_slist_append) append = nullptr;
-  decltype(&curl_slist_free_all) free = nullptr;
-  bool is_whole = false;
-
-  Curl() {
-    void* library = ::dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-    if (library == nullptr) return;
-    auto load = [&](auto& function, const char* name) {
-      function = reinterpret_cast<std::remove_reference_t<decltype(function)>>(::dlsym(library, name));
-      return function != nullptr;
-    };
-    is_whole = load(init, "curl_easy_init") && load(set, "curl_easy_setopt") &&
-               load(perform, "curl_easy_perform") && load(info, "curl_easy_getinfo") &&
-               load(reset, "curl_easy_reset") && load(cleanup, "curl_easy_cleanup") &&
-               load(describe, "curl_easy_strerror") && load(append, "curl_slist_append") &&
-               load(free, "curl_slist_free_all");
-  }
-};
-
-const Curl& curl() {
-  static const Curl loaded;
-  return loaded;
-}
-
-std::size_t take_body(char* bytes, std::size_t, std::size_t size, void* to) {
-  auto& body = *static_cast<std::string*>(to);
-  if (body.size() + size > kMostAnswer) return 0;
-  body.append(bytes, size);
-  return size;
-}
 
 std::size_t take_header(char* bytes, std::size_t, std::size_t size, void* to) {
   std::string line(bytes, size);
@@ -94,17 +52,16 @@ bool may_pass(int status) { return status == 0 || status == 409 || status == 429
 }  // namespace
 
 Result<std::shared_ptr<Client>> Client::connect(Address address) {
-  if (!curl().is_whole)
+  if (Curl::load() == nullptr)
     return Error(ErrorKind::unavailable, "S3 needs libcurl.so.4: install the package libcurl4");
   std::shared_ptr<Client> out(new Client(std::move(address)));
-  out->handle_ = curl().init();
+  out->handle_ = Curl::load()->init();
   if (out->handle_ == nullptr) return Error(ErrorKind::resource_exhausted, "libcurl has no memory");
   return out;
 }
 
 Client::~Client() {
-  const Curl& c = curl();
-  if (handle_ != nullptr && c.cleanup != nullptr) c.cleanup(handle_);
+  if (handle_ != nullptr) Curl::load()->cleanup(handle_);
 }
 
 Result<Answer> Client::ask(const Request& request) {
@@ -132,7 +89,7 @@ Result<Answer> Client::ask(const Request& request) {
 }
 
 Result<Answer> Client::ask_once(const Request& request, const std::string& hash) {
-  const Curl& c = curl();
+  const Curl& c = *Curl::load();
   c.reset(handle_);
   std::string url = address_.endpoint + "/" + encoded(address_.bucket, false);
   if (!request.key.empty())
@@ -158,8 +115,8 @@ Result<Answer> Client::ask_once(const Request& request, const std::string& hash)
   c.set(handle_, CURLOPT_LOW_SPEED_LIMIT, 1L);
   c.set(handle_, CURLOPT_LOW_SPEED_TIME, kSilence);
   c.set(handle_, CURLOPT_FILETIME, 1L);
-  c.set(handle_, CURLOPT_WRITEFUNCTION, &take_body);
-  c.set(handle_, CURLOPT_WRITEDATA, &answer.body);
+  Curl::Body body{answer.body, kMostAnswer};
+  c.receive_into(handle_, body);
   c.set(handle_, CURLOPT_HEADERFUNCTION, &take_header);
   c.set(handle_, CURLOPT_HEADERDATA, &answer.etag);
   std::string_view method = request.method;

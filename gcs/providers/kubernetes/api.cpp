@@ -1,43 +1,14 @@
 #include "gcs/providers/kubernetes/api.h"
 
-#include <curl/curl.h>
-#include <dlfcn.h>
-
 #include <fstream>
+
+#include "core/http/curl.h"
 
 namespace troupe::gcs::kubernetes {
 namespace {
 
 constexpr long kConnectSeconds = 5, kRequestSeconds = 20;
 constexpr std::size_t kMostBytes = std::size_t{256} << 20;
-
-struct Curl {
-  void* library = ::dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-  template <class F>
-  F* load(const char* name) const {
-    return library == nullptr ? nullptr : reinterpret_cast<F*>(::dlsym(library, name));
-  }
-  decltype(&curl_easy_init) init = load<decltype(curl_easy_init)>("curl_easy_init");
-  decltype(&curl_easy_setopt) set = load<decltype(curl_easy_setopt)>("curl_easy_setopt");
-  decltype(&curl_easy_perform) perform = load<decltype(curl_easy_perform)>("curl_easy_perform");
-  decltype(&curl_easy_getinfo) info = load<decltype(curl_easy_getinfo)>("curl_easy_getinfo");
-  decltype(&curl_easy_reset) reset = load<decltype(curl_easy_reset)>("curl_easy_reset");
-  decltype(&curl_easy_cleanup) cleanup = load<decltype(curl_easy_cleanup)>("curl_easy_cleanup");
-  decltype(&curl_slist_append) append = load<decltype(curl_slist_append)>("curl_slist_append");
-  decltype(&curl_slist_free_all) free = load<decltype(curl_slist_free_all)>("curl_slist_free_all");
-};
-
-const Curl& curl() {
-  static const Curl loaded;
-  return loaded;
-}
-
-std::size_t receive(char* bytes, std::size_t, std::size_t size, void* to) {
-  auto& body = *static_cast<std::string*>(to);
-  if (body.size() + size > kMostBytes) return 0;
-  body.append(bytes, size);
-  return size;
-}
 
 int should_end(void* flag, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
   return static_cast<std::atomic<bool>*>(flag)->load() ? 1 : 0;
@@ -46,13 +17,13 @@ int should_end(void* flag, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
 }  // namespace
 
 Api::~Api() {
-  if (handle_ != nullptr) curl().cleanup(handle_);
+  if (handle_ != nullptr) Curl::load()->cleanup(handle_);
 }
 
 Result<Answer> Api::ask(const Request& request) {
   if (is_cancelled_) return Error(ErrorKind::cancelled, "the head ends");
   if (std::chrono::steady_clock::now() < silent_until_) return Error(ErrorKind::internal, silence_);
-  if (handle_ == nullptr && curl().init != nullptr) handle_ = curl().init();
+  if (handle_ == nullptr && Curl::load() != nullptr) handle_ = Curl::load()->init();
   if (handle_ == nullptr)
     return Error(ErrorKind::not_found, "Kubernetes needs libcurl.so.4: install the package libcurl4");
   std::string token;
@@ -68,7 +39,7 @@ Result<Answer> Api::ask(const Request& request) {
 }
 
 Result<Answer> Api::send(const Request& request, const std::string& token) {
-  const Curl& c = curl();
+  const Curl& c = *Curl::load();
   Answer answer;
   char why[CURL_ERROR_SIZE] = "";
   std::string url = access_.server + "/api/v1/namespaces/" + access_.space + "/" + request.path;
@@ -90,8 +61,8 @@ Result<Answer> Api::send(const Request& request, const std::string& token) {
   c.set(handle_, CURLOPT_NOPROGRESS, 0L);
   c.set(handle_, CURLOPT_XFERINFOFUNCTION, &should_end);
   c.set(handle_, CURLOPT_XFERINFODATA, &is_cancelled_);
-  c.set(handle_, CURLOPT_WRITEFUNCTION, &receive);
-  c.set(handle_, CURLOPT_WRITEDATA, &answer.body);
+  Curl::Body body{answer.body, kMostBytes};
+  c.receive_into(handle_, body);
   c.set(handle_, CURLOPT_ERRORBUFFER, why);
   CURLcode code = c.perform(handle_);
   long sent = 0;

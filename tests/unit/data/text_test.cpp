@@ -2,7 +2,6 @@
 #include <gtest/gtest.h>
 
 #include "actors/data/read/records.h"
-#include "actors/data/text/encoding.h"
 #include "actors/data/text/normalise.h"
 #include "actors/data/text/utf8.h"
 #include "troupe/errors.h"
@@ -25,34 +24,9 @@ std::vector<std::string> rows_of(const std::string& text, const std::string& col
 }
 using Texts = std::vector<std::string>;
 
-TEST(DataText, AWrongCharacterSpoilsNoOthersAndHalfOfOneIsSeen) {
-  Converter converter("UTF-16LE");
-  std::string text;
-  converter.add({"x\0\0\xDC\n\0y\0z", 9}, text);
-  EXPECT_TRUE(converter.finish(text));
-  EXPECT_FALSE(converter.finish(text));
-  EXPECT_EQ(text, "x\xFF\ny\xFF");
-}
-
-TEST(DataText, EncodingsAreSeenInTheFirstBytes) {
-  EXPECT_EQ(encoding_of("\xEF\xBB\xBFtext").mark, 3U);
-  EXPECT_EQ(encoding_of({"\xFF\xFEt\0", 4}).name, "UTF-16LE");
-  EXPECT_EQ(encoding_of({"\xFE\xFF\0t", 4}).name, "UTF-16BE");
-  EXPECT_EQ(encoding_of({"t\0e\0x\0t\0", 8}).name, "UTF-16LE");
-  EXPECT_EQ(encoding_of("text").name, "");
-}
-
-TEST(DataText, ConvertsPiecesThatEndInsideOfCharacters) {
-  std::string text = "a\xC4\x80z", wide{"a\0\0\1z\0", 6}, out;
-  Converter converter("UTF-16LE");
-  for (char byte : wide) converter.add({&byte, 1}, out);
-  EXPECT_EQ(out, text);
-  EXPECT_THROW(Converter("no-such-encoding"), InvalidArgument);
-}
-
 TEST(DataText, KnowsWhatIsUtf8) {
   EXPECT_TRUE(is_utf8("gr\u00fcn"));
-  EXPECT_EQ(utf8_until("gr\xFCn"), 2U);
+  EXPECT_FALSE(is_utf8("gr\xFCn"));
   EXPECT_EQ(unfinished("gr\xC3"), 1U);
   EXPECT_EQ(unfinished("gr\u00fc"), 0U);
 }

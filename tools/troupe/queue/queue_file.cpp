@@ -118,7 +118,7 @@ std::string read_text(const std::string& path) {
   std::ostringstream text;
   if (in.peek() != std::ifstream::traits_type::eof()) text << in.rdbuf();  // which fails for nothing
   if (!in.is_open() || in.bad()) throw Failed("cannot read " + path + ": " + std::strerror(errno));
-  return settings::to_utf8(text.str());
+  return text::to_utf8(text.str());
 }
 
 gcs::QueueTree read_queues(const std::string& path) {

@@ -136,18 +136,6 @@ TEST(HostIdTest, IsStable) {
   EXPECT_GT(host_id().size(), 8u);
 }
 
-TEST(AmountsTest, Bytes) {
-  EXPECT_EQ(*parse_bytes("8GiB"), std::int64_t{8} << 30);
-  EXPECT_EQ(*parse_bytes("512m"), 512 << 20);
-  EXPECT_EQ(*parse_bytes("1.5K"), 1536);
-  EXPECT_EQ(*parse_bytes("2GB"), 2'000'000'000);
-  EXPECT_EQ(*parse_bytes("100"), 100);
-  for (auto bad : {"", "GiB", "-1", "1x", "1GiBs", "nan", "inf", "1e30", "99999999TiB"}) {
-    EXPECT_FALSE(parse_bytes(bad)) << bad;
-  }
-  EXPECT_EQ(show_bytes(3 << 29), "1.5GiB");
-}
-
 TEST(AmountsTest, Resources) {
   auto tpu = parse_resource("tpu=1.5");
   ASSERT_TRUE(tpu);

@@ -41,8 +41,8 @@ TEST(Metrics, WhatPrometheusWouldRefuseIsRefusedAndTheirNumberIsBounded) {
 }
 
 TEST(Metrics, AnyBytesBecomeText) {
-  EXPECT_EQ(quote("a\"\\\n\t€\xc0\x80\xed\xa0\x80"), "\"a\\\"\\\\\\n €" + std::string(5, '?') + '"');
-  EXPECT_EQ(quote("aä", 2), "\"a?\"");
+  EXPECT_EQ(quote_label("a\"\\\n\t€\xc0\x80\xed\xa0\x80"), "\"a\\\"\\\\\\n €" + std::string(5, '?') + '"');
+  EXPECT_EQ(quote_label("aä", 2), "\"a?\"");
 }
 
 TEST(Metrics, FewAreChosenAndStandForAll) {

@@ -1,0 +1,7 @@
+#include "core/base/version.h"
+
+namespace troupe {
+
+const char* version() { return TROUPE_VERSION; }
+
+}  // namespace troupe
