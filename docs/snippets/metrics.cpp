@@ -1,10 +1,10 @@
-// docs/operations/metrics.md: metrics and spans of one's own.
+// docs/operations/metrics.md: custom metrics and timeline spans.
 #include <troupe/metrics.h>
 #include <troupe/troupe.h>
 
 int decode_images(int count) {
-  static auto images = troupe::counter("images_total", "Images that were decoded.", {{"format", "png"}});
-  static auto sizes = troupe::histogram("batch_images", "Images in a batch.", {}, {1, 10, 100});
+  static auto images = troupe::counter("images_total", "Number of decoded images.", {{"format", "png"}});
+  static auto sizes = troupe::histogram("batch_images", "Number of images per batch.", {}, {1, 10, 100});
   auto decoding = troupe::span("decode");
   images.add(count);
   sizes.observe(count);

@@ -1,4 +1,4 @@
-"""The dashboard in Chromium. It leaves pictures of the views in $TROUPE_PICTURES, if that names a folder."""
+"""The dashboard in Chromium. If $TROUPE_PICTURES names a directory, screenshots of the views are saved there."""
 
 import os
 import time
@@ -24,7 +24,7 @@ class Browser(InBrowser):
 
     def confirm(self, button: str) -> None:
         self.click(f'button[aria-label^="{button}"]')
-        self.shows("Leave it")
+        self.shows("Cancel")
         self.browser.find_element("css selector", "dialog .danger").click()
         self.shows(": done")
 
@@ -33,15 +33,15 @@ class Browser(InBrowser):
         Path("train").write_text("echo '<b>first</b>'; until [ -e on ]; do sleep 0.1; done; echo second; sleep 1000")
         troupe("job", "submit", "--gpus", "2", "--", "sh", "train")
         number = listed("list", "jobs")[-1]["job"]
-        self.shows(f"troupe.job/{number}")  # nobody has loaded the page again
+        self.shows(f"troupe.job/{number}")  # without a page reload
         self.browser.find_element("id", "search").send_keys(f"job/{number}")
-        self.shows("1 of them")
+        self.shows("1 result\n")
         self.click('td a[href*="log="]')
         self.shows("<b>first</b>")
         Path("on").touch()
         self.shows("second")
         troupe("job", "submit", "--gpus", "1", "--", "true")
-        for name, words in (("nodes", "85 %"), ("queues", "default"), ("gangs", "2 of them"), ("jobs", "true\twaiting")):
+        for name, words in (("nodes", "85 %"), ("queues", "default"), ("gangs", "2 results"), ("jobs", "true\twaiting")):
             self.go(name)
             self.view(name, words)
         self.confirm(f"Stop {number}")
@@ -50,17 +50,17 @@ class Browser(InBrowser):
     def failures_are_explained(self) -> None:
         self.start("watched", "loop", "3")
         self.go("actors")
-        self.shows("Reserved\tNote")
+        self.shows("Reserved\tDetails")
         self.view("actors", "restarts in a loop")
         self.go("actors?q=loop")
-        self.shows("1 of them")
+        self.shows("1 result\n")
         self.go("actors?q=loop&sort=actor")
         self.soon(lambda: self.browser.execute_script("return document.querySelector('td a').href.includes('sort')"))
         self.browser.execute_script("document.querySelector('td button').focus()")
         self.start("watched", "loop <i>too</i>")
         self.shows("<i>too</i>")
-        self.assertEqual(self.browser.switch_to.active_element.text, "End")
-        self.confirm("End")
+        self.assertEqual(self.browser.switch_to.active_element.text, "Kill")
+        self.confirm("Kill")
         self.go("ends?q=Model+loop")
         self.shows("it was killed")
         self.view("events", "exited with status 7")
@@ -78,7 +78,7 @@ class Browser(InBrowser):
         self.shows("interrupted")
 
     def deployments_have_their_requests(self) -> None:
-        troupe("sweep", "best", "sweep", "--push", "digits", "--fact", "data=handwritten")
+        troupe("sweep", "best", "sweep", "--push", "digits", "--metadata", "data=handwritten")
         self.assertIn("handwritten", troupe("model", "show", "digits"))
         address = support.deploy("digits", "--port", "0") + "/infer"
         self.go("deployments")
@@ -89,7 +89,7 @@ class Browser(InBrowser):
         self.view("deployments", f"\t{requests}\t0\thttp")
 
     def test_a_cluster_at_work(self) -> None:
-        self.shows("1 nodes")
+        self.shows("1 node,")
         self.node("gpus", "--cpus", "4", "--gpus", "2", **WITH_GPUS)
         self.jobs_are_followed_and_stopped()
         self.sweeps_have_their_curves()

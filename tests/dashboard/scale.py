@@ -1,4 +1,4 @@
-"""Measures the dashboard with 10,000 actors and a sweep of 5,000 trials that goes on:
+"""Measures the dashboard with 10,000 actors and a running sweep that has completed 5,000 trials:
 
     tests/serve/run "$PWD/build/release/bin" ../dashboard/scale.py
 """
@@ -39,11 +39,11 @@ class Scale(InBrowser):
             self.browser.switch_to.new_window("window")
             self.browser.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": OBSERVE})
             self.browser.get(f"{place}/#{view}")
-            self.shows("of them")
+            self.shows(" result")
             windows[view] = self.browser.current_window_handle
         before = processor_seconds(head)
         time.sleep(SECONDS)
-        print(f"the head takes {(processor_seconds(head) - before) / SECONDS:.1%} of a core")
+        print(f"the head uses {(processor_seconds(head) - before) / SECONDS:.1%} of a core")
         for view, window in windows.items():
             self.browser.switch_to.window(window)
             first, *later = self.browser.execute_script("return shown")

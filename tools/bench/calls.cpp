@@ -135,13 +135,13 @@ int second_driver() {
 
 std::vector<Case> call_cases() {
   std::vector<Case> out;
-  out.push_back({"actor_sync", "µs", "one call after the other, actor in its own process",
+  out.push_back({"actor_sync", "µs", "sequential call latency, actor in its own process",
                  [] { return sync_us(200'000); }, raw_socket_us});
-  Case sleeping{"actor_sync_sleeping", "µs", "the same with polling off", [] { return sync_us(20'000); },
-                raw_socket_us};
+  Case sleeping{"actor_sync_sleeping", "µs", "sequential call latency, polling disabled",
+                [] { return sync_us(20'000); }, raw_socket_us};
   sleeping.poll_us = "0";
   out.push_back(sleeping);
-  out.push_back({"actor_sync_busy", "µs", "the same beside two processes that use up both cores",
+  out.push_back({"actor_sync_busy", "µs", "sequential call latency while two processes saturate both cores",
                  [] {
                    Burners burners;
                    return sync_us(20'000);
@@ -150,16 +150,18 @@ std::vector<Case> call_cases() {
                    Burners burners;
                    return raw_socket_us();
                  }});
-  out.push_back({"actor_async", "1/s", "1,000 calls outstanding", async, {}});
-  out.push_back({"actor_n_n", "1/s", "two drivers, two actor processes, 1,000 outstanding each", n_n, {}});
-  out.push_back({"actor_local", "1/s", "two light actors in one worker, 1,000 outstanding", local, {}});
-  out.push_back({"actor_args_64k", "µs", "one call after the other with a 64 KiB argument", args_us, {}});
-  Case remote{"actor_remote_sync", "µs", "one call after the other between two hosts, polling off",
+  out.push_back({"actor_async", "1/s", "call throughput, 1,000 calls in flight", async, {}});
+  out.push_back(
+      {"actor_n_n", "1/s", "two drivers, two actor processes, 1,000 calls in flight each", n_n, {}});
+  out.push_back({"actor_local", "1/s", "two light actors in one worker, 1,000 calls in flight", local, {}});
+  out.push_back({"actor_args_64k", "µs", "sequential call latency with a 64 KiB argument", args_us, {}});
+  Case remote{"actor_remote_sync", "µs", "sequential call latency between two hosts, polling disabled",
               [] { return sync_us(20'000); }, raw_tcp_us};
   remote.poll_us = "0";
   remote.remote = true;
   out.push_back(remote);
-  Case remote_async{"actor_remote_async", "1/s", "1,000 calls outstanding between two hosts", async, {}};
+  Case remote_async{
+      "actor_remote_async", "1/s", "throughput between two hosts, 1,000 calls in flight", async, {}};
   remote_async.remote = true;
   out.push_back(remote_async);
   return out;

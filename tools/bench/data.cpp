@@ -107,10 +107,10 @@ double memory() {
 }  // namespace
 
 std::vector<Case> data_cases() {
-  return {{"data_tokenise", "MiB/s", "text to tokens on two threads", tokenise, nullptr, nullptr, false},
-          {"data_pipeline", "MiB/s", "files are read, cleaned, filtered, tokenised and packed into batches",
-           pipeline},
-          {"data_memory", "MiB", "the most that the program holds meanwhile, its text among it", memory}};
+  return {
+      {"data_tokenise", "MiB/s", "tokenizer throughput on two threads", tokenise, nullptr, nullptr, false},
+      {"data_pipeline", "MiB/s", "read, clean, filter, tokenize and pack files into batches", pipeline},
+      {"data_memory", "MiB", "peak driver memory in data_pipeline, including the input text", memory}};
 }
 
 }  // namespace troupe::bench

@@ -1,4 +1,4 @@
-"""What versus_data measures beside us: data_peers.py data_tokenise|data_pipeline TEXT TOKENISER. Prints MiB/s."""
+"""The baselines for versus_data: data_peers.py data_tokenise|data_pipeline TEXT TOKENIZER. Prints MiB/s."""
 
 import functools
 import importlib
@@ -14,44 +14,44 @@ ALL, PIECE, LENGTH = 1_000_000_000, 1 << 16, 512  # as in data.cpp
 
 
 @functools.cache
-def compiled(tokeniser: Path) -> Any:
+def compiled(tokenizer: Path) -> Any:
     import tokenizers
 
-    return tokenizers.Tokenizer.from_file(str(tokeniser)).compile()
+    return tokenizers.Tokenizer.from_file(str(tokenizer)).compile()
 
 
-def tokenise(text: Path, tokeniser: Path) -> float:
+def tokenize(text: Path, tokenizer: Path) -> float:
     os.environ.update(RAYON_NUM_THREADS="2", TOKENIZERS_PARALLELISM="true")
     whole = text.read_text()
     pieces = [whole[at : at + PIECE] for at in range(0, len(whole), PIECE)]
-    compiled(tokeniser).encode_batch(pieces[:2], add_special_tokens=False)  # its threads start
+    compiled(tokenizer).encode_batch(pieces[:2], add_special_tokens=False)  # its threads start
     begin = time.monotonic()
-    compiled(tokeniser).encode_batch(pieces, add_special_tokens=False)
+    compiled(tokenizer).encode_batch(pieces, add_special_tokens=False)
     return text.stat().st_size / 2**20 / (time.monotonic() - begin)
 
 
-def rows_of(table: Any, tokeniser: Path) -> dict[str, Any]:
+def rows_of(table: Any, tokenizer: Path) -> dict[str, Any]:
     """All steps in one function of whole batches."""
     import numpy
     from pyarrow import compute
 
     texts = compute.ascii_ltrim(table["text"], " ")
     texts = texts.filter(compute.greater_equal(compute.binary_length(texts), 20))
-    made = compiled(tokeniser)
+    made = compiled(tokenizer)
     end = [made.token_to_id("<|endoftext|>")]
     encoded = made.encode_batch(texts.to_pylist(), add_special_tokens=False)
     tokens = numpy.fromiter(itertools.chain.from_iterable(one.ids + end for one in encoded), numpy.int32)
     return {"tokens": tokens[: len(tokens) // LENGTH * LENGTH].reshape(-1, LENGTH)}
 
 
-def pipeline(text: Path, tokeniser: Path) -> float:
+def pipeline(text: Path, tokenizer: Path) -> float:
     os.environ.update(TOKENIZERS_PARALLELISM="false", RAY_USAGE_STATS_ENABLED="0", PYTHONPATH=str(Path(__file__).parent))
-    import data_peers  # by its name, so that a worker keeps its tokeniser
+    import data_peers  # by its name, so that a worker keeps its tokenizer
 
     ray = importlib.import_module("ray")  # mypy would take the folder beside this file for it
 
     def run(files: list[str]) -> None:
-        rows = ray.data.read_text(files).map_batches(data_peers.rows_of, fn_args=[tokeniser], batch_format="pyarrow", batch_size=8192)
+        rows = ray.data.read_text(files).map_batches(data_peers.rows_of, fn_args=[tokenizer], batch_format="pyarrow", batch_size=8192)
         for _ in rows.iter_batches(batch_size=32):
             pass
 
@@ -70,5 +70,5 @@ def pipeline(text: Path, tokeniser: Path) -> float:
 
 
 if __name__ == "__main__":
-    measure = {"data_tokenise": tokenise, "data_pipeline": pipeline}[sys.argv[1]]
+    measure = {"data_tokenise": tokenize, "data_pipeline": pipeline}[sys.argv[1]]
     print(measure(Path(sys.argv[2]), Path(sys.argv[3])))

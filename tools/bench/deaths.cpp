@@ -18,7 +18,7 @@ double time_to_fail(Future<void> call, double since) {
   } catch (const Failure&) {
     return seconds_now() - since;
   }
-  throw std::runtime_error("a call of a dead actor was answered");
+  throw std::runtime_error("a call to a dead actor succeeded");
 }
 
 double worker_death_ms() {
@@ -62,9 +62,9 @@ double silent_host_ms() {
 }  // namespace
 
 std::vector<Case> death_cases() {
-  return {{"worker_death", "ms", "SIGKILL of an actor's process until its caller has the error",
+  return {{"worker_death", "ms", "time from SIGKILL of an actor's process to the caller's error",
            worker_death_ms, nullptr},
-          {"silent_host", "ms", "all processes of another host are stopped, until the caller has the error",
+          {"silent_host", "ms", "time from pausing all processes of a remote host to the caller's error",
            silent_host_ms, nullptr}};
 }
 

@@ -68,10 +68,10 @@ double ideal_s() {
 }  // namespace
 
 std::vector<Case> function_cases() {
-  Case map{"pool_map", "s", "10,000 pieces of 1 ms, a pool of two actors", map_s, ideal_s};
+  Case map{"pool_map", "s", "10,000 tasks of 1 ms on a pool of two actors", map_s, ideal_s};
   map.runs = 3;
-  return {{"function_sync", "µs", "one small function after the other", sync_us, raw_socket_us},
-          {"function_async", "1/s", "1,000 small functions outstanding", async, {}},
+  return {{"function_sync", "µs", "sequential remote function latency", sync_us, raw_socket_us},
+          {"function_async", "1/s", "remote function throughput, 1,000 in flight", async, {}},
           map};
 }
 

@@ -26,13 +26,16 @@ double gang_rate(int at_once) {
 }  // namespace
 
 std::vector<Case> gang_cases() {
-  return {
-      {"placement_group",
-       "1/s",
-       "gangs of two places made, placed and removed, 100 at once; durable",
-       [] { return gang_rate(100); },
-       {}},
-      {"placement_group_single", "1/s", "the same, one after the other", [] { return gang_rate(1); }, {}}};
+  return {{"placement_group",
+           "1/s",
+           "create, schedule and remove two-bundle placement groups, 100 at a time, persisted",
+           [] { return gang_rate(100); },
+           {}},
+          {"placement_group_single",
+           "1/s",
+           "as placement_group, one at a time",
+           [] { return gang_rate(1); },
+           {}}};
 }
 
 }  // namespace troupe::bench

@@ -1,4 +1,4 @@
-// Collectives between processes of this machine, against a program that uses Gloo alone: the same
+// Collectives between processes of this machine, against a program that uses plain Gloo: the same
 // connections, the same sizes, Gloo's own all-reduce.
 #include <gloo/allreduce.h>
 #include <gloo/math.h>
@@ -33,7 +33,7 @@ class FolderExchange final : public Exchange {
     std::filesystem::rename(draft, folder_ / std::to_string(rank_));
     std::vector<std::string> all;
     while (all.size() < static_cast<std::size_t>(size_)) {
-      if (steady_ns() > deadline_ns) return Error(ErrorKind::deadline_exceeded, "not all ranks came");
+      if (steady_ns() > deadline_ns) return Error(ErrorKind::deadline_exceeded, "not all ranks joined");
       std::ifstream file(folder_ / std::to_string(all.size()), std::ios::binary);
       if (file)
         all.emplace_back(std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>());
@@ -151,10 +151,10 @@ Case all_reduce(const char* name, const char* what, int size, std::int64_t bytes
 
 std::vector<Case> group_cases() {
   return {
-      all_reduce("allreduce_4k", "sum of 4 KiB of f32, 2 ranks; floor: Gloo alone", 2, 4 << 10, 1000),
-      all_reduce("allreduce_4k_x4", "the same with 4 ranks", 4, 4 << 10, 600),
-      all_reduce("allreduce_64m", "sum of 64 MiB of f32, 2 ranks; floor: Gloo alone", 2, 64 << 20, 8),
-      all_reduce("allreduce_64m_x4", "the same with 4 ranks", 4, 64 << 20, 5),
+      all_reduce("allreduce_4k", "all-reduce of 4 KiB of f32, 2 ranks; floor: plain Gloo", 2, 4 << 10, 1000),
+      all_reduce("allreduce_4k_x4", "all-reduce of 4 KiB of f32, 4 ranks", 4, 4 << 10, 600),
+      all_reduce("allreduce_64m", "all-reduce of 64 MiB of f32, 2 ranks; floor: plain Gloo", 2, 64 << 20, 8),
+      all_reduce("allreduce_64m_x4", "all-reduce of 64 MiB of f32, 4 ranks", 4, 64 << 20, 5),
   };
 }
 

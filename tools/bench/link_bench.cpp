@@ -236,7 +236,7 @@ int main(int argc, char** argv) {
   int rounds = std::max(argc > 1 ? std::atoi(argv[1]) : 20'000, kBatch);
   std::chrono::microseconds none(0), poll = PollingPolicy::kDefaultBudget;
   double floor = floor_round_trip(rounds);
-  std::printf("%-34s %12s %10s\n", "64-byte round trip", "median", "to floor");
+  std::printf("%-34s %12s %10s\n", "64-byte round trip", "median", "vs. floor");
   auto row = [&](const char* name, double us) {
     std::printf("%-34s %9.2f us %10.3f\n", name, us, us / floor);
   };
@@ -245,7 +245,7 @@ int main(int argc, char** argv) {
   row("ring, polling", round_trip(make_ring, poll, rounds * 10));
   row("TCP loopback, sleeping", round_trip(make_tcp, none, rounds));
   row("TCP loopback, polling", round_trip(make_tcp, poll, rounds));
-  std::printf("\n%-34s %12s\n", "64-byte frames, 1,000 outstanding", "frames/s");
+  std::printf("\n%-34s %12s\n", "64-byte frames, 1,000 in flight", "frames/s");
   auto rate = [](const char* name, double a_second) {
     std::printf("%-34s %10.2f M\n", name, a_second / 1e6);
   };

@@ -62,7 +62,7 @@ double median(std::vector<double> values) {
 namespace {
 
 std::string machine() {
-  std::string model = "unknown processor";
+  std::string model = "unknown CPU";
   std::ifstream info("/proc/cpuinfo");
   for (std::string line; std::getline(info, line);) {
     if (line.rfind("model name", 0) == 0) {
@@ -160,13 +160,13 @@ int main(int argc, char** argv) {
   for (auto& name : names) {
     auto at = std::find_if(cases.begin(), cases.end(), [&](const Case& c) { return name == c.name; });
     if (at == cases.end()) {
-      std::fprintf(stderr, "troupe-bench: there is no case %s; --list shows them\n", name.c_str());
+      std::fprintf(stderr, "troupe-bench: unknown case %s; --list shows all cases\n", name.c_str());
       return 2;
     }
     chosen.push_back(&*at);
   }
   if (chosen.empty() && !second && !cold && held == 0) {
-    std::fprintf(stderr, "troupe-bench: name a case; --list shows them\n");
+    std::fprintf(stderr, "troupe-bench: a case name is required; --list shows all cases\n");
     return 2;
   }
   bool cluster = second || cold || held > 0;

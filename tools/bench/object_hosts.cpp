@@ -123,13 +123,13 @@ int serve_sink(int port) {
 }
 
 std::vector<Case> object_host_cases() {
-  Case pull{"object_pull", "GB/s", "an object of 1 GiB fetched by another host; floor: a TCP stream",
+  Case pull{"object_pull", "GB/s", "fetch of a 1 GiB object from another host; floor: a TCP stream",
             pull_gbps, stream_gbps};
   Case broadcast{"object_broadcast", "s",
-                 "1 GiB fetched by eight hosts at once, links of 1 Gbit/s; floor: by one of them",
+                 "eight hosts fetch 1 GiB concurrently over 1 Gbit/s links; floor: one host",
                  broadcast_seconds, pull_seconds};
   // All hosts share one machine's cores, so this measures how much they copy.
-  Case unlimited{"object_broadcast_unlimited", "s", "the same without a limit to the links",
+  Case unlimited{"object_broadcast_unlimited", "s", "as object_broadcast, without a bandwidth limit",
                  broadcast_seconds, pull_seconds};
   pull.remote = broadcast.remote = unlimited.remote = true;
   broadcast.runs = unlimited.runs = 3;

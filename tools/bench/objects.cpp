@@ -57,7 +57,7 @@ double put_cold_gbps() {
   FILE* out = ::popen(command.c_str(), "r");
   double rate = 0;
   if (out == nullptr || std::fscanf(out, "%lf", &rate) != 1 || ::pclose(out) != 0) {
-    std::fprintf(stderr, "bench: the cluster of the cold put failed\n");
+    std::fprintf(stderr, "bench: the cluster for object_put_cold failed\n");
     std::exit(1);
   }
   return rate;
@@ -119,17 +119,16 @@ int cold_put() {
 
 std::vector<Case> object_cases() {
   std::vector<Case> out;
-  out.push_back({"object_put", "GB/s", "put of 800 MB into memory that was used before; floor: memcpy",
-                 put_gbps, copy_gbps});
-  Case cold{"object_put_cold", "GB/s", "the first put of 800 MB, two seconds after the node joined",
+  out.push_back(
+      {"object_put", "GB/s", "put of 800 MB into reused memory; floor: memcpy", put_gbps, copy_gbps});
+  Case cold{"object_put_cold", "GB/s", "first put of 800 MB, two seconds after the node joined",
             put_cold_gbps, copy_gbps};
   cold.cluster = false;
   cold.runs = 3;
   out.push_back(cold);
-  out.push_back({"object_get", "µs", "get of 1 GiB that another process of the node has put", get_us, {}});
-  out.push_back({"actor_tensor_1m", "GB/s",
-                 "a call with a tensor of 1 MiB on its node; floor: memcpy of 1 MiB", tensor_gbps,
-                 copy_1m_gbps});
+  out.push_back({"object_get", "µs", "get of a 1 GiB object from another process on the node", get_us, {}});
+  out.push_back({"actor_tensor_1m", "GB/s", "same-node call with a 1 MiB tensor; floor: memcpy of 1 MiB",
+                 tensor_gbps, copy_1m_gbps});
   return out;
 }
 

@@ -44,7 +44,7 @@ double ping_pong_us(int fd) {
   char buffer[kMessage] = {};
   auto round = [&] {
     if (!write_all(fd, buffer) || !read_all(fd, buffer)) {
-      std::fprintf(stderr, "bench: the echo process ended\n");
+      std::fprintf(stderr, "bench: the echo process exited\n");
       std::exit(1);
     }
   };

@@ -54,7 +54,7 @@ double reform() {
   ranks.back().with(again).call<&Rank::join>(group).get();
   sums.push_back(ranks.back().call<&Rank::sum>());
   for (auto& one : sums)
-    if (one.get() != kRanks) throw std::runtime_error("a sum of the group that formed anew is wrong");
+    if (one.get() != kRanks) throw std::runtime_error("wrong all_reduce result after the group re-formed");
   double took = seconds_now() - begin;
   for (auto& rank : ranks) rank.kill().get();
   return took;
@@ -64,8 +64,8 @@ double reform() {
 
 std::vector<Case> reform_cases() {
   return {{"group_reform", "s",
-           "SIGKILL of one of 4 ranks to the next all_reduce of all 4, restarted one included", reform,
-           nullptr}};
+           "time from SIGKILL of one of 4 ranks to the next all_reduce of all 4, including the restart",
+           reform, nullptr}};
 }
 
 }  // namespace troupe::bench

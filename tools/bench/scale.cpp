@@ -107,13 +107,13 @@ double recovery_seconds() {
 std::vector<Case> scale_cases() {
   return {{.name = "head_scale",
            .unit = "GiB",
-           .what = "what 10,000 nodes and 1,000,000 actors take up in the head's tables",
+           .what = "memory of the head's tables with 10,000 nodes and 1,000,000 actors",
            .value = memory_gib,
            .cluster = false,
            .runs = 1},
           {.name = "head_scale_recovery",
            .unit = "s",
-           .what = "until a new head knows them all, once its store has given back the records",
+           .what = "time for a new head to restore those tables, excluding the read from the store",
            .value = recovery_seconds,
            .cluster = false,
            .runs = 1}};

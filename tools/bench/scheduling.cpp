@@ -137,13 +137,13 @@ double gang_ms() {
 std::vector<Case> scheduling_cases() {
   return {{.name = "schedule_admit",
            .unit = "1/s",
-           .what = "15,000 jobs in 30 queues get places on 1,000 hosts; floor: the places alone",
+           .what = "schedule 15,000 jobs from 30 queues on 1,000 hosts; floor: resource accounting only",
            .value = admit_rate,
            .floor = take_rate,
            .cluster = false},
           {.name = "schedule_gang",
            .unit = "ms",
-           .what = "a gang of 1,024 GPUs gets its places on 10,000 hosts, 99th percentile",
+           .what = "p99 time to schedule a gang of 1,024 GPUs on 10,000 hosts",
            .value = gang_ms,
            .cluster = false}};
 }

@@ -37,7 +37,7 @@ constexpr int kSaturating = 128;  // connections: with fewer than some batches t
 class ServeFolder {
  public:
   ServeFolder() : folder_((fs::temp_directory_path() / "troupe-bench-serve-XXXXXX").string()) {
-    if (::mkdtemp(folder_.data()) == nullptr) throw std::runtime_error("no temporary folder");
+    if (::mkdtemp(folder_.data()) == nullptr) throw std::runtime_error("cannot create a temporary directory");
     ::setenv("TROUPE_BLOBS", (folder_ + "/blobs").c_str(), 1);
   }
   ~ServeFolder() {
@@ -100,7 +100,7 @@ std::vector<std::string> pictures() {
   for (std::string line; std::getline(lines, line);)
     out.push_back(R"({"name":"input","datatype":"FP32","shape":[1,64],"data":[)" +
                   line.substr(0, line.rfind(',')) + "]}");
-  if (out.size() < 2) throw std::runtime_error(std::string("cannot read the pictures of ") + kDigitsFile);
+  if (out.size() < 2) throw std::runtime_error(std::string("cannot read the images in ") + kDigitsFile);
   return out;
 }
 
@@ -125,7 +125,7 @@ Answers ask(const ServeFolder& place, const std::string& address, int connection
   };
   double requests = std::atof(after("Requests/sec:"));
   double refused = std::atof(after("Non-2xx or 3xx responses:")) / std::atof(kSeconds);
-  if (requests == 0) throw std::runtime_error("wrk had no answers:\n" + all);
+  if (requests == 0) throw std::runtime_error("wrk received no responses:\n" + all);
   Answers out{requests - refused, microseconds(after(" 50%")), microseconds(after(" 99%")), 0,
               std::atof(after("Non-2xx or 3xx responses:"))};
   double connect = 0, read = 0, write = 0, timeout = 0;
@@ -290,7 +290,7 @@ double failures_while_it_changes() {
     std::this_thread::sleep_for(50ms);
     deployment.versions = std::move(to);
     if (gateway.change(deployment).empty() == (deployment.versions[0] == broken))
-      throw std::runtime_error("an update has ended otherwise than it should");
+      throw std::runtime_error("a deployment update had an unexpected outcome");
   };
   auto changes = std::async(std::launch::async, [&] {
     for (std::uint32_t n = 1; n <= 20; ++n) {
@@ -325,7 +325,7 @@ Answers overloaded() {
     Answers out = queued(connections, 10);
     if (out.refused >= 4 * out.per_second * std::atof(kSeconds)) return out;
   }
-  throw std::runtime_error("wrk cannot ask for five times as much as is answered");
+  throw std::runtime_error("wrk cannot generate five times the server's capacity");
 }
 
 }  // namespace
@@ -337,43 +337,42 @@ std::vector<Case> serve_cases() {
   };
   return {
       each(
-          "serve_digits", "1/s", "JSON infer of a 64-64-10 network, 32 connections; floor: nginx says ok",
+          "serve_digits", "1/s",
+          "JSON inference on a 64-64-10 network, 32 connections; floor: static nginx response",
           [] { return served(kDigits, {}, 32).per_second; }, [] { return nginx(32).per_second; }),
       each(
-          "serve_digits_128", "1/s", "the same with 128 connections",
+          "serve_digits_128", "1/s", "as serve_digits, with 128 connections",
           [] { return served(kDigits, {}, 128).per_second; }, [] { return nginx(128).per_second; }),
       each(
-          "serve_latency", "µs", "the median answer to one connection; floor: nginx",
+          "serve_latency", "µs", "median latency with one connection; floor: nginx",
           [] { return served(kDigits, {}, 1).p50_us; }, [] { return nginx(1).p50_us; }),
       each(
-          "serve_tail", "µs", "99th percentile with 128 connections; floor: nginx",
+          "serve_tail", "µs", "p99 latency with 128 connections; floor: nginx",
           [] { return served(kDigits, {}, 128).p99_us; }, [] { return nginx(128).p99_us; }),
       each(
-          "serve_batching", "1/s",
-          "a 64-1024-1024-10 network in batches of up to 32; floor: each request alone",
+          "serve_batching", "1/s", "a 64-1024-1024-10 network in batches of up to 32; floor: no batching",
           [] { return served(kLarge, batches(32), kSaturating).per_second; },
           [] { return served(kLarge, batches(1), kSaturating).per_second; }),
       each(
-          "serve_batching_tail", "µs", "99th percentile of the same",
+          "serve_batching_tail", "µs", "p99 latency of serve_batching",
           [] { return served(kLarge, batches(32), kSaturating).p99_us; },
           [] { return served(kLarge, batches(1), kSaturating).p99_us; }),
       each(
-          "serve_batching_python", "1/s",
-          "such a network in NumPy, in batches of up to 32; floor: each request alone",
+          "serve_batching_python", "1/s", "as serve_batching, with a NumPy model; floor: no batching",
           [] { return served_by_python(batches(32)).per_second; },
           [] { return served_by_python(batches(1)).per_second; }),
       each(
           "serve_overload", "1/s",
-          "useful answers where five times as many are asked for; floor: what it can give",
+          "successful responses under 5x overload; floor: throughput without overload",
           [] { return overloaded().per_second; }, [] { return queued(8, 0).per_second; }),
       each(
-          "serve_refusals", "µs", "the median answer there: most say that there is no room",
+          "serve_refusals", "µs", "median latency under 5x overload, where most requests are rejected",
           [] { return overloaded().p50_us; }, nullptr),
       each("serve_rollout", "",
-           "failed requests in 20 updates, 5 that fail, 10 changes of scale, 5 moves of a canary",
+           "failed requests during 20 updates, 5 failed updates, 10 scaling changes and 5 canary changes",
            failures_while_it_changes, nullptr),
       each(
-          "serve_kills", "", "requests without an answer while 20 replicas are killed",
+          "serve_kills", "", "requests without a response while 20 replicas are killed",
           [] { return served_by_mortals().lost; }, nullptr),
   };
 }

@@ -116,10 +116,10 @@ std::vector<Case> spawn_cases() {
   return {
       {"spawn_light",
        "1/s",
-       "light actors created with one call each, durable",
+       "create light actors and call each once, persisted",
        [] { return spawn_rate(5000, ActorOptions().light()); },
        {}},
-      {"spawn_process", "1/s", "actors with a process of their own, created with one call each",
+      {"spawn_process", "1/s", "create actors in their own processes and call each once",
        [] { return spawn_rate(200, ActorOptions()); }, start_and_reap_rate},
   };
 }
@@ -127,11 +127,11 @@ std::vector<Case> spawn_cases() {
 std::vector<Case> rest_cases() {
   Case memory{"memory_per_actor",
               "bytes",
-              "idle light actor: growth of all processes of the cluster",
+              "memory per idle light actor, summed over all cluster processes",
               memory_per_actor,
               {}};
   memory.runs = 3;
-  Case idle{"idle_cpu", "%", "cluster at rest with 1,000 connected actors", idle_cpu, {}};
+  Case idle{"idle_cpu", "%", "CPU usage of an idle cluster with 1,000 connected actors", idle_cpu, {}};
   idle.runs = 3;
   Case busy{"busy_control",
             "µs",
@@ -139,7 +139,11 @@ std::vector<Case> rest_cases() {
             busy_control,
             {}};
   busy.runs = 3;
-  Case growth{"churn", "%", "growth of head and agents while 100,000 light actors come and go", churn, {}};
+  Case growth{"churn",
+              "%",
+              "memory growth of head and agents after creating and destroying 100,000 light actors",
+              churn,
+              {}};
   growth.runs = 1;
   return {memory, idle, busy, growth};
 }

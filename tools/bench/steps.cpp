@@ -63,9 +63,9 @@ double Rank::reduce(int steps) {
 Tensor Rank::swap(Tensor theirs) { return std::exchange(last_, std::move(theirs)); }
 
 std::vector<Case> step_cases() {
-  return {{"group_exchange", "µs", "two ranks give each other 64 numbers; floor: the same by calls",
+  return {{"group_exchange", "µs", "two ranks exchange 64 floats; floor: exchange by actor calls",
            by_group<&Rank::exchange>, by_calls},
-          {"group_reduce", "µs", "two ranks add up 64 numbers; floor: giving them to each other by calls",
+          {"group_reduce", "µs", "two ranks all-reduce 64 floats; floor: exchange by actor calls",
            by_group<&Rank::reduce>, by_calls}};
 }
 

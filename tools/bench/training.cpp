@@ -112,7 +112,7 @@ double by_hand_us() {
   std::string folder = (fs::temp_directory_path() / "troupe_bench_XXXXXX").string();
   int answer[2];
   if (::mkdtemp(folder.data()) == nullptr || ::pipe(answer) != 0)
-    throw std::runtime_error("no folder for the ranks");
+    throw std::runtime_error("cannot create a temporary directory for the ranks");
   pid_t ranks[2] = {};
   for (int rank : {0, 1}) {
     if ((ranks[rank] = ::fork()) != 0) continue;
@@ -184,16 +184,16 @@ double copy_seconds() {
 std::vector<Case> train_cases() {
   return {{.name = "train_overhead",
            .unit = "µs",
-           .what = "a step of two ranks, fast; floor: the same loop by hand on Gloo",
+           .what = "training step with two ranks and Averaging::fast; floor: handwritten Gloo loop",
            .value = step_us,
            .floor = by_hand_us},
           {.name = "train_recovery",
            .unit = "s",
-           .what = "SIGKILL of one of four ranks to the next step of all",
+           .what = "time from SIGKILL of one of four ranks to the next step of all four",
            .value = recovery_seconds},
           {.name = "checkpoint_stall",
            .unit = "s",
-           .what = "how long a checkpoint of 1 GiB holds up its rank; floor: memcpy",
+           .what = "time that a 1 GiB checkpoint blocks its rank; floor: memcpy",
            .value = stall_seconds,
            .floor = copy_seconds,
            .cluster = false}};

@@ -1,4 +1,5 @@
-# The image of head and nodes. `context` makes the folder that it is built in, for the release that Troupe was built on.
+# The image for the head and the nodes. The `context` script creates the build context and fills in the Debian release
+# that Troupe was built on.
 FROM debian:@RELEASE@-slim
 COPY packages /tmp/packages
 RUN apt-get update && xargs apt-get install -y --no-install-recommends </tmp/packages && rm -r /var/lib/apt/lists/* /tmp/packages

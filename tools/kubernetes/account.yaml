@@ -1,4 +1,4 @@
-# What a head may do: start and end pods in one namespace, and give them the cluster's token.
+# RBAC rules for the head: it can create and delete pods in one namespace, and create the Secret for the cluster token.
 apiVersion: v1
 kind: Namespace
 metadata: {name: troupe}

@@ -1,4 +1,4 @@
-# A head with its node types. It needs account.yaml, and your image in place of troupe:1.
+# A head and its autoscaler node types. Apply account.yaml first, and replace troupe:1 with your image.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: troupe-fleet, namespace: troupe}
@@ -6,7 +6,7 @@ data:
   fleet.yaml: |
     kubernetes: {head: "troupe-head:7000"}
     types:
-      small: {engine: kubernetes, image: "troupe:1", cpus: 2, memory: 4GiB, most: 10}
+      small: {provider: kubernetes, image: "troupe:1", cpus: 2, memory: 4GiB, max: 10}
 ---
 apiVersion: v1
 kind: Service
@@ -30,7 +30,7 @@ spec:
     spec:
       serviceAccountName: troupe-head
       enableServiceLinks: false
-      # Otherwise each start would open the token to the group.
+      # Without OnRootMismatch, every pod start would make the token file accessible to the group.
       securityContext: {fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch}
       containers:
         - name: head
@@ -40,7 +40,7 @@ spec:
           resources:
             requests: {cpu: "1", memory: 1Gi}
           lifecycle:
-            # SIGTERM would end the cluster; so its nodes go on, and wait for the next head.
+            # SIGTERM would shut down the whole cluster. Stop only the head, so that the nodes wait for the next head.
             preStop:
               exec: {command: [troupe, down, --head-only]}
           volumeMounts:

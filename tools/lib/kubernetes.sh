@@ -27,7 +27,7 @@ fetch_kubernetes() {
   "${apt[@]}" update
   "${apt[@]}" source kubernetes
   [ -d kubernetes-1.20*/cmd/kube-apiserver ] ||
-    fail "the API server is built from Debian 12's source only: install micromamba, or put a kube-apiserver on the PATH"
+    fail "kube-apiserver can be built from source only on Debian 12: install micromamba, or add kube-apiserver to PATH"
   # The reflect2 that comes with it panics when it is built with Go 1.18 or later.
   apt-get -qq download golang-github-modern-go-reflect2-dev
   dpkg -x golang-github-modern-go-reflect2-dev_*.deb reflect2

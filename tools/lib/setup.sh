@@ -14,7 +14,7 @@ is_installed() { dpkg-query -W -f '${Status}' "$1" 2>/dev/null | grep -q '^insta
 as_root() {
   if [ "$(id -u)" = 0 ]; then "$@"
   elif command -v sudo >/dev/null; then sudo "$@"
-  else fail "packages are missing and there is no sudo: as root run: $*"
+  else fail "cannot install missing packages without sudo; run as root: $*"
   fi
 }
 
@@ -30,7 +30,7 @@ install_packages() {
     [ -n "$found" ] || missing+=("$line")
   done < <(cat "${@/#/tools/lib/}")
   [ ${#missing[@]} -gt 0 ] || { install_boost; return 0; }
-  command -v apt-get >/dev/null || fail "these are missing, and this is not Debian: ${missing[*]}"
+  command -v apt-get >/dev/null || fail "apt-get is not available; install these packages manually: ${missing[*]}"
   say "installing ${#missing[@]} packages"
   as_root apt-get update -qq
   local chosen=() pick
@@ -41,7 +41,7 @@ install_packages() {
       # A release may know a name that it cannot install.
       if [[ $(apt-cache policy "$name" 2>/dev/null) =~ Candidate:\ [^\(] ]]; then pick=$name; break; fi
     done
-    [ -n "$pick" ] || fail "this release has no package $line"
+    [ -n "$pick" ] || fail "package $line is not available in this Debian release"
     chosen+=("$pick")
   done
   # A running service is not wanted: each head starts a Redis of its own.
@@ -62,7 +62,7 @@ install_boost() {
     return
   fi
   fetched=$(mktemp -d)
-  (cd "$fetched" && apt-get download -qq libboost1.81-dev 2>/dev/null) || fail "the package libboost1.81-dev cannot be fetched"
+  (cd "$fetched" && apt-get download -qq libboost1.81-dev 2>/dev/null) || fail "cannot download the package libboost1.81-dev"
   rm -rf "$own" "$own.new"
   mkdir -p "$own.new"
   dpkg-deb -x "$fetched"/*.deb "$own.new" && mv "$own.new" "$own"
@@ -72,7 +72,7 @@ install_boost() {
 # configure PRESET
 configure() {
   say "configuring $1"
-  cmake --preset "$1" >"/tmp/troupe-configure.$$" 2>&1 || { cat "/tmp/troupe-configure.$$" >&2; fail "configuring failed"; }
+  cmake --preset "$1" >"/tmp/troupe-configure.$$" 2>&1 || { cat "/tmp/troupe-configure.$$" >&2; fail "CMake configuration failed"; }
   rm -f "/tmp/troupe-configure.$$"
 }
 

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Troupe's searchers beside Optuna's on nine functions, 100 trials and 20 seeds each: prints the medians of the best
-values and, over all functions together, how likely chance alone makes Troupe's ranks as bad as they are. Exit status 1
-when a searcher is significantly worse (1 %). Wants Debian's python3-optuna and python3-cmaes.
+"""Compares Troupe's search algorithms with Optuna's on nine functions, with 100 trials and 20 seeds each. Prints the
+medians of the best values, and the p-value of a one-sided rank test over all functions. Exits with status 1 if an
+algorithm is significantly worse (p < 0.01). Requires Debian's python3-optuna and python3-cmaes.
 
     compare.py PROGRAM [--reference FILE] [--seeds 20] [--trials 100]
 
-PROGRAM is built from compare.cpp, which has the same functions. FILE keeps what Optuna found, for the next time."""
+PROGRAM is built from compare.cpp, which has the same functions. FILE caches Optuna's results for later runs."""
 
 import argparse
 import concurrent.futures
@@ -152,10 +152,10 @@ def worse_by_chance(ours: dict[str, list[float]], theirs: dict[str, list[float]]
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("program")
-    parser.add_argument("--reference", type=pathlib.Path)
-    parser.add_argument("--seeds", type=int, default=20)
-    parser.add_argument("--trials", type=int, default=100)
+    parser.add_argument("program", help="binary built from compare.cpp")
+    parser.add_argument("--reference", type=pathlib.Path, help="cache file for Optuna's results (default: none)")
+    parser.add_argument("--seeds", type=int, default=20, help="number of seeds per function (default: 20)")
+    parser.add_argument("--trials", type=int, default=100, help="number of trials per seed (default: 100)")
     options = parser.parse_args()
     theirs = reference(options.reference, options.seeds, options.trials)
     ours = ask_troupe(options.program, options.seeds, options.trials)
@@ -168,7 +168,7 @@ def main() -> int:
             print(f"{name:12}{statistics.median(values):12.4g}{statistics.median(other):12.4g}{share:11.0%}")
         chance = worse_by_chance(ours[searcher], theirs[counterpart])
         bad |= chance < 0.01
-        print(f"together: {'WORSE' if chance < 0.01 else 'not worse'}, p = {chance:.3g}")
+        print(f"overall: {'WORSE' if chance < 0.01 else 'not worse'}, p = {chance:.3g}")
     return 1 if bad else 0
 
 

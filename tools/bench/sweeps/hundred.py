@@ -1,4 +1,4 @@
-"""How long Optuna takes for 100 trivial trials by TPE, in seconds; with its journal in the file that is named, if one is."""
+"""Prints the seconds that Optuna takes for 100 trivial TPE trials. The optional argument is the path of its journal file."""
 
 import sys
 import time

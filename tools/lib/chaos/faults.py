@@ -45,7 +45,7 @@ class Faults:
             self.note(f"{kind} is back")
             self.pending = None
         if self.pending and time.monotonic() - self.pending_since > PATIENCE:
-            raise Trouble(f"{self.pending_name} did not come back within {PATIENCE} s")
+            raise Trouble(f"{self.pending_name} did not recover within {PATIENCE} s")
         each_turn()
         time.sleep(0.01)
 
@@ -103,14 +103,14 @@ class Faults:
 
     def _head_listens(self):
         if self.cluster.head.status() is not None:
-            raise Trouble("the head does not start: " + open(self.cluster.head.err_path).read())
+            raise Trouble("the head failed to start: " + open(self.cluster.head.err_path).read())
         return self.cluster.head.says("listening on")
 
     def _kill_standby(self, fault):
         """Of the head while another stands by."""
         standby = self.cluster.start_head(standby=True)
         if wait(lambda: standby.says("standing by"), PATIENCE) is None:
-            raise Trouble("no standby comes up")
+            raise Trouble("the standby head failed to start")
         old = self.cluster.head
         old.kill()
         self._over(old)

@@ -32,31 +32,31 @@ def table(r):
     counts = lambda table: ", ".join(f"{name} {count}" for name, count in sorted(table.items())) or "none"
     calls = r["calls"]
     rows = [
-        ("seed", f"{r['seed']}, {r['hosts']} hosts" + ("" if r["namespaces"] else " (on one, without links)")),
+        ("seed", f"{r['seed']}, {r['hosts']} hosts" + ("" if r["namespaces"] else " (on one host, without network faults)")),
         ("kills", f"{r['kills_in_all']}: {counts(r['kills'])}"),
         ("other faults", counts(r["other_faults"])),
         ("slowest recovery", ", ".join(f"{name} {s} s" for name, s in r["slowest_recovery_s"].items()) or "none"),
     ]
     if r["drivers_ended_by_themselves"]:
-        rows.append(("victims that ended by themselves", counts(r["drivers_ended_by_themselves"])))
+        rows.append(("victim drivers that exited on their own", counts(r["drivers_ended_by_themselves"])))
     if calls:
         rows += [
-            ("calls", f"{calls['made']} made, {calls['acknowledged']} acknowledged, {calls['hung']} hung"),
+            ("calls", f"{calls['made']} sent, {calls['acknowledged']} acknowledged, {calls['hung']} hung"),
             ("failed", counts(calls["failed"])),
-            ("against the ledger", ", ".join(f"{kind} {calls[kind]}" for kind in ("lost", "twice", "disorder", "again"))),
+            ("ledger violations", ", ".join(f"{kind} {calls[kind]}" for kind in ("lost", "twice", "disorder", "again"))),
             ("longest call", f"{calls['longest_ms'] / 1000:.2f} s"),
         ]
     for sums in r["burst"]:
-        rows.append(("burst", f"{sums['made']} made, {sums['acknowledged']} acknowledged, failed: {counts(sums['failed'])}, "
+        rows.append(("burst", f"{sums['made']} sent, {sums['acknowledged']} acknowledged, failed: {counts(sums['failed'])}, "
                               f"hung {sums['hung']}, twice {sums['twice']}, disorder {sums['disorder']}"))
     rows += [
         ("orphans", r["orphans"]),
-        ("all returned after", f"{r['returned_s']} s (goal 5)"),
+        ("resources released after", f"{r['returned_s']} s (target: 5 s)"),
         ("times", ", ".join(f"{name} {s} s" for name, s in r["times_s"].items())),
     ]
     for text, count in sorted(r["errors_in_logs"].items(), key=lambda one: -one[1])[:10]:
         rows.append((f"in logs, {count} times", text))
-    rows += [("wrong", text) for text in r["wrong"]]
+    rows += [("violation", text) for text in r["wrong"]]
     rows.append(("verdict", f"{'failed' if r['wrong'] else 'ok'} after {r['seconds']} s"))
     width = max(len(name) for name, _ in rows)
     return "\n".join(f"{name:<{width}}  {value}" for name, value in rows)

@@ -44,7 +44,7 @@ class Verdict:
             if driver.status() is not None:
                 break
             time.sleep(0.01)
-        self.wrong(f"driver {driver.name}: no answer to {command} (status {driver.status()})")
+        self.wrong(f"driver {driver.name}: no response to {command} (status {driver.status()})")
         return None
 
     def nodes_back(self):
@@ -71,22 +71,22 @@ class Verdict:
                         self.wrong(f"driver {name}: {ledgers[name][kind]} calls {kind}")
         steady = self.cluster.drivers["steady"]
         if (answer := self.answer(steady, "probe", "probe", 150)) and answer["probe"] != "ok":
-            self.wrong(f"nodes that do not serve: {answer['probe']}")
+            self.wrong(f"unresponsive nodes: {answer['probe']}")
         burst = self.answer(steady, "burst", "burst", 300)
         for sums in burst["burst"] if burst else []:
             if sums["hung"] + sums["lost"] + sums["twice"] + sums["disorder"] + sums["again"]:
                 self.wrong(f"burst: {sums}")
             if sums["acknowledged"] + sum(sums["failed"].values()) != sums["made"]:
-                self.wrong(f"burst: not all ended: {sums}")
+                self.wrong(f"burst: some calls did not complete: {sums}")
         return ledgers, burst["burst"] if burst else []
 
     def drivers_end(self):
         for driver in self.cluster.drivers.values():
             driver.tell("end")
         for name, driver in self.cluster.drivers.items():
-            self._within(f"driver {name} ended", lambda: driver.status() is not None, lambda: "it runs")
+            self._within(f"driver {name} ended", lambda: driver.status() is not None, lambda: "it is still running")
             if driver.status() not in (0, None):
-                self.wrong(f"driver {name} ended with {driver.status()}")
+                self.wrong(f"driver {name} exited with status {driver.status()}")
 
     def resources(self):
         self._within("resources returned", lambda: not self._missing(), lambda: "; ".join(self._missing()))
@@ -94,7 +94,7 @@ class Verdict:
     def _missing(self):
         nodes = self.cluster.list("nodes")
         if nodes is None:
-            return ["the head does not answer"]
+            return ["the head is not responding"]
         alive = [node for node in nodes if node["alive"]]
         missing = [f"{node['name']} has {node['actors']} actors, free {node['free']} of {node['total']}"
                    for node in alive if node["actors"] or node["free"] != node["total"]]
@@ -135,9 +135,9 @@ class Verdict:
         self.figures["down"] = round(time.monotonic() - begin, 3)
         for program in [self.cluster.head, *self.cluster.agents]:
             if wait(lambda: program.status() is not None, PATIENCE) is None:
-                self.wrong(f"{program.name} does not end")
+                self.wrong(f"{program.name} did not exit")
             elif program.status() != 0:
-                self.wrong(f"{program.name} ended with {program.status()}")
+                self.wrong(f"{program.name} exited with status {program.status()}")
 
     def files(self):
         """In the run's folders only logs are left, and nothing in shared memory."""
@@ -175,5 +175,5 @@ class Verdict:
                                 errors[re.sub(r"\d+", "N", line[line.find(" error ") + 1:].strip())[:200]] += 1
         for program in self.cluster.ended + self.cluster.programs():
             if program.status() is not None and program.status() >= 128 and not program.killed:
-                self.wrong(f"{program.name} ended with {program.status()}, which chaos did not do")
+                self.wrong(f"{program.name} exited with status {program.status()} but was not killed by the test")
         return errors

@@ -6,6 +6,8 @@ import { lists } from "/lists.js";
 
 const find = (selector) => document.querySelector(selector);
 
+const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
+
 const view = () => {
   const [name, query] = location.hash.slice(1).split("?");
   return { name: Object.hasOwn(lists, name) ? name : "nodes", query: new URLSearchParams(query) };
@@ -52,7 +54,7 @@ const drawFrame = ({ name, query }) => {
     label.appendChild(make("select", "", { onchange: (event) => (location.hash = changed(key, event.target.value)) })).append(...options);
     return label;
   });
-  const only = ["node", "job"].filter((key) => query.has(key)).map((key) => make("a", `${key} ${query.get(key)} ×`, { href: changed(key, ""), title: "show all" }));
+  const only = ["node", "job"].filter((key) => query.has(key)).map((key) => make("a", `${key} ${query.get(key)} ×`, { href: changed(key, ""), title: "Remove this filter" }));
   update(find("#choices"), [...choices, ...only, make("strong", query.get("sweep"))]);
   const sort = query.get("sort");
   const titles = list.columns.map(([key, title]) => {
@@ -68,7 +70,7 @@ const cellsOf = (list, row) => {
     const text = String((write ? write(row[key], row) : row[key]) ?? "");
     return [key === "phase" || key === "alive" ? `state ${row.failed === true ? "failed" : text}` : key, text];
   });
-  const actions = list.log ? [["a", "Log", { href: changed("log", list.log(row)) }]] : [];
+  const actions = list.log ? [["a", "Logs", { href: changed("log", list.log(row)) }]] : [];
   for (const [words, to, filters] of list.links?.(row) ?? []) actions.push(["a", words, { href: address(to, new URLSearchParams(filters)) }]);
   for (const [what, words, target] of list.actions?.(row) ?? []) actions.push(["button", words, { type: "button", name: what, ariaLabel: `${words} ${target}`, onclick: () => act(what, words, target) }]);
   return [...cells, ["actions", actions]];
@@ -83,7 +85,7 @@ const drawLog = async (target) => {
   const log = find("#log");
   log.hidden = !target;
   if (!target) return;
-  log.querySelector("h2").textContent = `Log of ${target}`;
+  log.querySelector("h2").textContent = `Logs of ${target}`;
   const text = await ask(`/api/logs?${new URLSearchParams({ target })}`).catch((error) => error.message);
   const lines = log.querySelector("pre");
   const follows = lines.scrollTop + lines.clientHeight >= lines.scrollHeight - 4;
@@ -93,8 +95,8 @@ const drawLog = async (target) => {
 
 const drawSummary = (cluster) => {
   const { alive: actors, pending, restarting } = cluster.actors;
-  const waiting = [pending && `${pending} waiting`, restarting && `${restarting} restarting`].filter(Boolean).join(", ");
-  const text = `${cluster.nodes} nodes, ${cluster.jobs_running} jobs, ${actors} actors${waiting ? ` (${waiting})` : ""}`;
+  const waiting = [pending && `${pending} pending`, restarting && `${restarting} restarting`].filter(Boolean).join(", ");
+  const text = `${counted(cluster.nodes, "node")}, ${counted(cluster.jobs_running, "job")}, ${counted(actors, "actor")}${waiting ? ` (${waiting})` : ""}`;
   setText(find("#summary"), text);
   find("#summary").classList.remove("bad");
   update(find("#warnings"), [...cluster.alarms, ...cluster.warnings].slice(0, 30).map((warning) => make("li", warning)));
@@ -114,7 +116,7 @@ const show = async () => {
     updateCharts(find("#charts"), list.charts?.(found.all) ?? []);
     drawSummary(cluster);
     updateRows(find("tbody"), found.rows.map((row) => cellsOf(list, row)));
-    setText(find("#count"), `${found.total} of them`);
+    setText(find("#count"), counted(found.total, "result"));
     drawPages(found);
     requestAnimationFrame(() => setTimeout(() => performance.clearMeasures(performance.measure("shown", { start }).name))); // for whoever observes
   } catch (error) {
@@ -137,6 +139,6 @@ go();
 // Each event is the number of a new state. The browser connects again by itself.
 const events = new EventSource("/api/events");
 events.onmessage = () => document.hidden || show();
-events.onerror = () => complain(new Error("The head does not answer; trying again."));
+events.onerror = () => complain(new Error("The head is not responding. Reconnecting…"));
 document.addEventListener("visibilitychange", () => document.hidden || show());
 setInterval(() => document.hidden || (view().query.get("log") && drawLog(view().query.get("log"))), 1000);

@@ -40,7 +40,7 @@ export const updateCharts = (place, charts) => {
     if (!place.children[i]) place.appendChild(make("figure")).append(make("figcaption"), make("canvas", "", { role: "img" }));
     const [caption, canvas] = place.children[i].children;
     setText(caption, title);
-    canvas.ariaLabel = `${title}; the table below has the numbers`;
+    canvas.ariaLabel = `${title}; the values are in the table below`;
     const shown = JSON.stringify([numbers, devicePixelRatio, matchMedia("(prefers-color-scheme: dark)").matches]);
     if (canvas.shown !== shown) paint(Object.assign(canvas, { shown }), draw);
   });

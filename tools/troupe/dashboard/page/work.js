@@ -21,8 +21,8 @@ const trialCharts = (all) => {
   const { parameters, metric } = ranked[0];
   const names = Object.keys(parameters).filter((name) => drawn.some(({ trial }) => short(trial.parameters[name]) !== short(parameters[name])));
   return [
-    lines(`Learning curves: ${metric} by step, ${drawn.length} of ${ranked.length} trials; the best is thick`, drawn.map(({ trial, ...one }) => ({ ...one, points: trial.curve }))),
-    parallel("Parameters, and what they led to", [...names, metric], drawn.map(({ trial, ...one }) => ({ ...one, values: [...names.map((name) => trial.parameters[name]), trial.best] }))),
+    lines(`Learning curves: ${metric} by step, ${drawn.length} of ${ranked.length} trials (thick line: best trial)`, drawn.map(({ trial, ...one }) => ({ ...one, points: trial.curve }))),
+    parallel(`Parallel coordinates: hyperparameters and ${metric}`, [...names, metric], drawn.map(({ trial, ...one }) => ({ ...one, values: [...names.map((name) => trial.parameters[name]), trial.best] }))),
   ];
 };
 
@@ -48,8 +48,8 @@ const trafficCharts = (all) =>
   all.slice(0, 4).flatMap(({ name, version, history }) => {
     const points = (column, times) => history.map((one, i) => [i + 1 - history.length, one[column] === null ? null : times * one[column]]);
     return [
-      lines(`${name}, version ${version}: answers a second, by seconds ago`, [{ points: points(0, 1), colour: "mark", width: 2 }], [0]),
-      lines("Milliseconds: the median (thick) and the 99th percentile", [{ points: points(2, 1000), colour: "wait" }, { points: points(1, 1000), colour: "mark", width: 2 }], [0]),
+      lines(`${name}, version ${version}: throughput (requests/s) over time (s)`, [{ points: points(0, 1), colour: "mark", width: 2 }], [0]),
+      lines("Latency (ms): p50 (thick line) and p99", [{ points: points(2, 1000), colour: "wait" }, { points: points(1, 1000), colour: "mark", width: 2 }], [0]),
     ];
   });
 
@@ -59,8 +59,8 @@ export const work = {
   sweeps: {
     title: "Sweeps",
     rows: async () => (await board("sweeps")).map((sweep) => ({ ...sweep, phase: sweep.closed ? "ended" : sweep.lives ? "running" : "interrupted" })),
-    columns: [["key", "Folder"], ["phase", "State"], ["trials", "Trials"], ["complete", "Complete"], ["stopped", "Stopped early"], ["failed", "Failed"],
-      ["best", "Best", (best, row) => `${row.metric} ${short(best)}`], ["parameters", "With"]],
+    columns: [["key", "Directory"], ["phase", "State"], ["trials", "Trials"], ["complete", "Complete"], ["stopped", "Stopped early"], ["failed", "Failed"],
+      ["best", "Best", (best, row) => `${row.metric} ${short(best)}`], ["parameters", "Best parameters"]],
     links: (row) => [["Trials", "trials", { sweep: row.key }]],
     actions: (row) => (row.phase === "running" ? [["stop/sweep", "Stop", row.key]] : []),
   },
@@ -69,7 +69,7 @@ export const work = {
     rows: trials,
     charts: trialCharts,
     columns: [["trial", "Trial"], ["phase", "State"], ["best", "Best", short], ["step", "Step"],
-      ["parameters", "Parameters", (all) => Object.entries(all).map(([name, value]) => `${name}=${short(value)}`).join("  ")], ["note", "Note"]],
+      ["parameters", "Parameters", (all) => Object.entries(all).map(([name, value]) => `${name}=${short(value)}`).join("  ")], ["note", "Details"]],
     unsorted: ["parameters"],
     choices: { phase: ["running", "paused", "complete", "stopped", "failed"] },
   },
@@ -78,6 +78,6 @@ export const work = {
     rows: async () => (await board("deployments")).map((one) => ({ ...one, rate: one.history.at(-1)[0], median: one.history.at(-1)[1], tail: one.history.at(-1)[2] })),
     charts: trafficCharts,
     columns: [["name", "Name"], ["version", "Version"], ["percent", "Traffic", (percent, row) => `${percent} %${row.shadow ? ", shadow" : ""}`], ["replicas", "Replicas"],
-      ["rate", "A second"], ["median", "Median", milliseconds], ["tail", "99th percentile", milliseconds], ["answered", "Answered"], ["failed", "Failed"], ["address", "Gateway"]],
+      ["rate", "Requests/s"], ["median", "p50 latency", milliseconds], ["tail", "p99 latency", milliseconds], ["answered", "Succeeded"], ["failed", "Failed"], ["address", "Gateway"]],
   },
 };
