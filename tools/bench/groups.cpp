@@ -1,4 +1,4 @@
-// Collectives between processes of this machine, against a program that uses plain Gloo: the same
+// Collectives between processes of this machine, against a program that uses Gloo alone: the same
 // connections, the same sizes, Gloo's own all-reduce.
 #include <gloo/allreduce.h>
 #include <gloo/math.h>
