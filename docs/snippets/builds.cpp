@@ -1,4 +1,4 @@
-// What docs/concepts/builds.md and docs/concepts/calls.md quote.
+// Code examples for docs/concepts/builds.md and docs/concepts/calls.md.
 #include <troupe/troupe.h>
 
 #include <cstdio>
@@ -6,9 +6,12 @@
 #include <string>
 #include <vector>
 
-class Catalogue {
+class Catalog {
  public:
-  int add(const std::string& title) { return titles_.push_back(title), static_cast<int>(titles_.size()); }
+  int add(const std::string& title) {
+    titles_.push_back(title);
+    return static_cast<int>(titles_.size());
+  }
   std::string title(int number) const { return titles_.at(static_cast<std::size_t>(number - 1)); }
 
  private:
@@ -16,8 +19,8 @@ class Catalogue {
 };
 
 template <>
-inline constexpr auto troupe::actor<Catalogue> =
-    troupe::describe<Catalogue>("catalogue").methods<&Catalogue::add, &Catalogue::title>().shared();
+inline constexpr auto troupe::actor<Catalog> =
+    troupe::describe<Catalog>("catalog").methods<&Catalog::add, &Catalog::title>().shared();
 
 class Shape {
  public:
@@ -52,7 +55,7 @@ class Shop {
     return all;
   }
   int sell(int price) {
-    if (price > 100) throw OutOfStock("none is left");
+    if (price > 100) throw OutOfStock("out of stock");
     return price;
   }
 };
@@ -63,12 +66,12 @@ inline constexpr auto troupe::actor<Shop> = troupe::describe<Shop>("Shop").metho
 int price_of(int article) { return 10 * article; }
 
 int main(int argc, char** argv) {
-  troupe::Runtime runtime(argc, argv, troupe::classes<Catalogue, Square, Shop>,
+  troupe::Runtime runtime(argc, argv, troupe::classes<Catalog, Square, Shop>,
                           troupe::RuntimeOptions().exceptions<OutOfStock>());
-  auto options = troupe::ActorOptions().name("catalogue").detached().get_or_create();
-  auto catalogue = troupe::spawn<Catalogue>(options);
-  catalogue.take_over().get();  // made by an older build: this one goes on with it
-  std::printf("%d titles\n", catalogue.call<&Catalogue::add>("Emma").get());
+  auto options = troupe::ActorOptions().name("catalog").detached().get_or_create();
+  auto catalog = troupe::spawn<Catalog>(options);
+  catalog.take_over().get();  // if an older build created the actor, restart it with this build
+  std::printf("%d titles\n", catalog.call<&Catalog::add>("Emma").get());
 
   std::vector<troupe::Handle<Shape>> shapes{troupe::spawn<Square>(troupe::ActorOptions(), 2.0),
                                             troupe::spawn<Square>(troupe::ActorOptions(), 3.0)};
@@ -77,12 +80,12 @@ int main(int argc, char** argv) {
 
   auto shop = troupe::spawn<Shop>(troupe::ActorOptions());
   int sum = shop.call<&Shop::sum>({3, 4, 5}).get();
-  int paid = shop.call<&Shop::sell>(troupe::submit<&price_of>(7)).get();  // when the price is there
+  int paid = shop.call<&Shop::sell>(troupe::submit<&price_of>(7)).get();  // sent when the price is ready
   std::printf("%d, %d\n", sum, paid);
   try {
     shop.call<&Shop::sell>(101).get();
   } catch (const OutOfStock& e) {
     std::printf("%s\n", e.what());
   }
-  catalogue.kill().get();
+  catalog.kill().get();
 }

@@ -1,11 +1,10 @@
-// What docs/concepts/devices.md quotes: compiled here, run by the tests of the cluster on devices that are
-// none.
+// Code example for docs/concepts/devices.md. It needs a GPU, and exits with status 3 if there is none.
 #include <troupe/troupe.h>
 
 #include <cstdio>
 
 struct Trainer {
-  float loss(troupe::Tensor weights);  // of a GPU, on this actor's
+  float loss(troupe::Tensor weights);  // `weights` is on this actor's GPU
 };
 
 template <>
@@ -19,7 +18,7 @@ int main(int argc, char** argv) {
   auto on_cpu = troupe::Tensor::zeros(troupe::DType::f32, {1024, 1024});
   auto trainer = troupe::spawn<Trainer>(troupe::ActorOptions().gpus(0.5));
   auto weights = troupe::to_device(on_cpu, troupe::Device::cuda(0));
-  float loss = trainer.call<&Trainer::loss>(weights).get();  // on one node: the memory itself
+  float loss = trainer.call<&Trainer::loss>(weights).get();  // zero-copy within a node
   troupe::Tensor back = troupe::to_cpu(weights);
   std::printf("%f %s\n", loss, back.describe().c_str());
 }

@@ -7,6 +7,6 @@ long square(long n) { return n * n; }
 
 int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv);
-  troupe::Future<long> there = troupe::submit<&square>(12);
-  std::printf("%ld\n", there.get());
+  troupe::Future<long> result = troupe::submit<&square>(12);
+  std::printf("%ld\n", result.get());
 }

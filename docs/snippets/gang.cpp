@@ -1,4 +1,4 @@
-// What docs/concepts/placement.md quotes on gangs.
+// Code examples for the placement group sections of docs/concepts/placement.md.
 #include <troupe/troupe.h>
 
 #include <cstdio>
@@ -17,10 +17,11 @@ void save_checkpoint() {}
 
 int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv, troupe::classes<Trainer>);
-  troupe::Gang gang(4, troupe::Bundle().cpus(0.25), troupe::GangOptions().pack());
+  troupe::PlacementGroup placement_group(4, troupe::Bundle().cpus(0.25),
+                                         troupe::PlacementGroupOptions().pack());
   std::vector<troupe::Handle<Trainer>> trainers;
   trainers.reserve(4);
-  for (int i = 0; i < 4; ++i) trainers.push_back(troupe::spawn<Trainer>(gang.seat(i), i));
+  for (int i = 0; i < 4; ++i) trainers.push_back(troupe::spawn<Trainer>(placement_group.bundle(i), i));
 
   troupe::on_preempt([](std::chrono::milliseconds left) {
     std::printf("%lld ms left\n", static_cast<long long>(left.count()));

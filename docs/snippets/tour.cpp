@@ -96,17 +96,17 @@ namespace {
 void handles_and_futures() {
   auto statistics = troupe::spawn<Statistics>(troupe::ActorOptions(), 2.0);
 
-  // Returns at once. The call travels while this thread goes on.
+  // Calls are asynchronous: each one returns a future immediately.
   troupe::Future<void> added = statistics.call<&Statistics::add>(Sample{"height", {1.0, 2.0, 3.0}});
   troupe::Future<int> counted = statistics.call<&Statistics::count>();
 
-  added.get();                  // waits; throws if the call failed
-  int count = counted.get(1s);  // waits at most so long, then throws DeadlineExceeded
+  added.get();                  // blocks; throws if the call failed
+  int count = counted.get(1s);  // throws DeadlineExceeded after waiting for 1 s
 
-  // One way: no answer comes back.
+  // A one-way (fire-and-forget) call has no result.
   statistics.tell<&Statistics::add>(Sample{"weight", {5.0}});
 
-  // Calls of one handle run in the order they were made, so this one sees the weight.
+  // Calls run in the order they were made, so this call sees the "weight" sample.
   constexpr auto mean_of = troupe::overload<double(const std::string&) const>(&Statistics::mean);
   double mean = statistics.call<mean_of>("weight").get();
   std::printf("handles: count %d, mean %g\n", count, mean);
@@ -166,20 +166,20 @@ void streams() {
 void names() {
   auto options = troupe::ActorOptions().name("statistics").get_or_create();
   auto made = troupe::spawn<Statistics>(options, 1.0);
-  auto same = troupe::spawn<Statistics>(options, 1.0);  // the actor that exists
-  auto found = troupe::find<Statistics>("statistics");  // NotFound when there is none
+  auto same = troupe::spawn<Statistics>(options, 1.0);  // returns the existing actor
+  auto found = troupe::find<Statistics>("statistics");  // throws NotFound if there is no such actor
   std::printf("names: %s\n", made == same && same == found ? "one actor" : "several actors");
 
-  // Outlives this program, until somebody kills it or the cluster ends.
+  // A detached actor runs until it is killed or the cluster shuts down.
   auto kept = troupe::spawn<Statistics>(troupe::ActorOptions().name("kept").detached(), 1.0);
-  kept.ready().get();  // waits until it has been constructed
+  kept.ready().get();  // blocks until the constructor has finished
   kept.kill().get();
 }
 
 void resources() {
   auto half = troupe::ActorOptions().cpus(0.5).gpus(0.5).memory(64 << 20);
   auto one = troupe::spawn<Probe>(half);
-  auto two = troupe::spawn<Probe>(half);  // shares the GPU with the first
+  auto two = troupe::spawn<Probe>(half);  // shares a GPU with the first actor
   std::printf("resources: %s; %s\n", one.call<&Probe::where>().get().c_str(),
               two.call<&Probe::where>().get().c_str());
 
@@ -207,7 +207,7 @@ void exceptions() {
     statistics.call<mean_of>("nothing").get();
   } catch (const troupe::ActorError& failure) {
     const troupe::Error& error = failure.error();
-    std::printf("exceptions: %s says: %s\n", error.type.c_str(), error.message.c_str());
+    std::printf("exceptions: %s: %s\n", error.type.c_str(), error.message.c_str());
     for (const std::string& frame : error.backtrace) std::fprintf(stderr, "  %s\n", frame.c_str());
   }
 }
@@ -225,25 +225,25 @@ void restarts() {
   } catch (const troupe::ActorDied& failure) {
     std::printf("restarts: %s\n", troupe::to_string(failure.kind()));
   }
-  std::printf("restarts: incarnation %d answered\n", retried.get());
+  std::printf("restarts: incarnation %d responded\n", retried.get());
 }
 
 void deadlines() {
   auto probe = troupe::spawn<Probe>(troupe::ActorOptions());
   probe.ready().get();
-  auto slow = probe.with(troupe::CallOptions().deadline(50ms)).call<&Probe::work>(60'000);
+  auto slow = probe.with(troupe::CallOptions().timeout(50ms)).call<&Probe::work>(60'000);
   try {
     slow.get();
   } catch (const troupe::DeadlineExceeded&) {
-    std::printf("deadlines: passed\n");
+    std::printf("timeouts: deadline exceeded\n");
   }
 
   auto unwanted = probe.call<&Probe::work>(100);
-  unwanted.cancel();  // the wait ends with Cancelled, and the actor is told
+  unwanted.cancel();  // fails the future with Cancelled and notifies the actor
   try {
     unwanted.get();
   } catch (const troupe::Cancelled&) {
-    std::printf("deadlines: cancelled\n");
+    std::printf("timeouts: canceled\n");
   }
   probe.call<&Probe::pid>().get();
 }
@@ -256,14 +256,14 @@ void concurrency() {
 }
 
 void owners() {
-  auto options = troupe::ActorOptions().max_restarts(3).within(10min);
+  auto options = troupe::ActorOptions().max_restarts(3).restart_window(10min);
   options.on_failure([](const troupe::ActorFailure& failure) {
-    std::printf("owners: %s is gone: %s\n", failure.class_name.c_str(), failure.error.message.c_str());
+    std::printf("owners: %s died: %s\n", failure.class_name.c_str(), failure.error.message.c_str());
   });
   auto watched = troupe::spawn<Probe>(options);
   watched.ready().get();
 
-  troupe::on_failure([](const troupe::ActorFailure&) { std::printf("owners: another one is gone\n"); });
+  troupe::on_failure([](const troupe::ActorFailure&) { std::printf("owners: another actor died\n"); });
   auto other = troupe::spawn<Probe>(troupe::ActorOptions());
   other.ready().get();
 }
@@ -279,15 +279,15 @@ void tensors() {
   auto weights = troupe::Tensor::zeros(troupe::DType::f32, {128, 10});
   auto w = weights.view<float, 2>();
   w(3, 4) = 0.5f;
-  auto row = weights.select(0, 3);     // shares the memory
-  auto columns = weights.transpose();  // so does this
+  auto row = weights.select(0, 3);     // a view: shares memory with weights
+  auto columns = weights.transpose();  // also a view
   std::printf("tensors: %s, %g\n", columns.describe().c_str(), row.view<float, 1>()(4));
 }
 
 void objects() {
   auto batch = troupe::Tensor::zeros(troupe::DType::f32, {1000, 64});
-  troupe::ObjectRef<troupe::Tensor> ref = troupe::put(batch);  // one copy, into shared memory
-  troupe::Object<troupe::Tensor> there = ref.get();            // none
+  troupe::ObjectRef<troupe::Tensor> ref = troupe::put(batch);  // copies once, into shared memory
+  troupe::Object<troupe::Tensor> there = ref.get();            // zero-copy read
   float first = there->view<float, 2>()(0, 0);
   std::printf("objects: %s, %g\n", there->describe().c_str(), first);
 }

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-// A plain aggregate travels as it is: nothing need be written for it.
+// Plain aggregates are serialized automatically.
 struct Sample {
   std::string name;
   std::vector<double> values;
@@ -19,8 +19,8 @@ class Statistics {
   explicit Statistics(double scale) : scale_(scale) {}
 
   void add(const Sample& sample);
-  double mean(const std::string& name) const;  // throws when nothing of that name was added
-  double mean() const;                         // of all
+  double mean(const std::string& name) const;  // throws if no sample has this name
+  double mean() const;                         // mean over all names
   int count() const noexcept;
 
  private:
@@ -118,7 +118,7 @@ class Trainer {
  public:
   void enter(troupe::Group group) {
     group_ = group;
-    group_.join().get();  // waits for all
+    group_.join().get();  // blocks until every member has joined
   }
   float step(float loss) {
     auto gradients = troupe::Tensor::from(std::vector<float>(1000, loss));

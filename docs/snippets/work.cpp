@@ -1,4 +1,4 @@
-// What docs/concepts/functions.md quotes.
+// Code examples for docs/concepts/functions.md.
 #include <troupe/troupe.h>
 
 #include <chrono>
@@ -33,7 +33,7 @@ class Publisher {
  public:
   void subscribe(const troupe::ActorCallback<void(std::string)>& reader) { readers_.push_back(reader); }
   void publish(const std::string& news) const {
-    for (auto& reader : readers_) reader(news);  // one that has ended is passed by
+    for (auto& reader : readers_) reader(news);  // dead subscribers are skipped
   }
 
  private:
@@ -72,9 +72,9 @@ inline constexpr auto troupe::actor<Cache> = troupe::describe<Cache>("Cache").me
 namespace {
 
 void functions() {
-  auto one = troupe::submit<&draw>(1U);
-  auto other = troupe::submit<&on_a_gpu>(troupe::FunctionOptions().gpus(0.5).retries(0), 0.5);
-  auto third = troupe::submit<[](double a, double b) { return a + b; }>(one.get(), other.get());
+  auto first = troupe::submit<&draw>(1U);
+  auto second = troupe::submit<&on_a_gpu>(troupe::FunctionOptions().gpus(0.5).retries(0), 0.5);
+  auto third = troupe::submit<[](double a, double b) { return a + b; }>(first.get(), second.get());
   std::printf("functions: %.3f\n", third.get());
 
   double sum = 0;
@@ -86,7 +86,7 @@ void waiting() {
   std::vector<troupe::Future<double>> running;
   for (unsigned seed = 1; seed <= 8; ++seed) running.push_back(troupe::submit<&draw>(seed));
 
-  std::size_t first = troupe::wait_any(running);  // its place; the others go on
+  std::size_t first = troupe::wait_any(running);  // index of a completed future; the others keep running
   double sum = running[first].get();
 
   for (troupe::Future<double>& done : troupe::as_completed(running)) sum += done.get();
@@ -94,7 +94,7 @@ void waiting() {
 }
 
 void pool() {
-  troupe::ActorPool<Sampler> pool(troupe::ActorOptions().cpus(0.5), 4, 2.0);  // four, each Sampler(2.0)
+  troupe::ActorPool<Sampler> pool(troupe::ActorOptions().cpus(0.5), 4, 2.0);  // four Sampler(2.0) actors
 
   double one = pool.call<&Sampler::sample>(7U).get();
   double sum = 0;
@@ -112,13 +112,13 @@ void news() {
 
   troupe::Future<troupe::Error> end = reader.ended();
   reader.kill().get();
-  std::printf("news: the reader has ended: %s\n", end.get().message.c_str());
+  std::printf("news: the reader has exited: %s\n", end.get().message.c_str());
 }
 
 void time() {
   auto cache = troupe::spawn<Cache>(troupe::ActorOptions());
   while (cache.call<&Cache::age>().get() < 3) troupe::sleep_for(5ms).get();
-  std::printf("time: it ages\n");
+  std::printf("time: the timer fired\n");
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// The smallest program: a plain class, made an actor.
+// The smallest Troupe program: it runs a plain class as an actor and calls it twice.
 #include <troupe/troupe.h>
 
 #include <cstdio>

@@ -1,6 +1,8 @@
-// How warm does a plate get whose upper edge is kept at 100 degrees? Each of four actors has a strip of its
-// rows. In every step a point takes the mean of its four neighbours, so those who share a border first give
-// each other the rows beside it. halo_exchange ROWS STEPS
+// Simulates heat diffusion in a square plate whose top edge is held at 100 degrees. Each of four actors owns
+// a strip of rows. Every step sets each point to the mean of its four neighbors, so adjacent actors first
+// exchange their boundary rows (a halo exchange).
+//
+// Usage: halo_exchange [ROWS [STEPS]]
 #include <troupe/troupe.h>
 
 #include <cstdio>
@@ -9,7 +11,7 @@
 
 class Strip {
  public:
-  // The mean of the whole plate after so many steps.
+  // Returns the mean temperature of the whole plate after `steps` steps.
   double heat(troupe::Group group, int rows, int steps) {
     group.join().get();
     int rank = group.rank(), size = group.size();
@@ -17,7 +19,7 @@ class Strip {
     int below = rank + 1 < size ? rank + 1 : troupe::Group::nobody;
     int mine = rows * (rank + 1) / size - rows * rank / size;
 
-    // A row more on each side: the neighbour's, or the edge of the plate.
+    // One halo row on each side holds the neighbor's boundary row or the edge of the plate.
     auto now = troupe::Tensor::zeros(troupe::DType::f64, {mine + 2, rows}), next = now.clone();
     for (auto& plate : {now, next})
       for (int j = 0; rank == 0 && j < rows; ++j) plate.view<double, 2>()(0, j) = 100;
@@ -25,7 +27,8 @@ class Strip {
     for (int step = 0; step < steps; ++step) {
       auto upwards = group.send_recv(now.select(0, 1), above, now.select(0, mine + 1), below);
       auto downwards = group.send_recv(now.select(0, mine), below, now.select(0, 0), above);
-      upwards.get(), downwards.get();
+      upwards.get();
+      downwards.get();
       auto from = now.view<double, 2>(), to = next.view<double, 2>();
       for (int i = 1; i <= mine; ++i)
         for (int j = 1; j + 1 < rows; ++j)
@@ -52,6 +55,6 @@ int main(int argc, char** argv) {
   std::vector<troupe::Future<double>> heat(strips.size());
   for (std::size_t i = 0; i < strips.size(); ++i) heat[i] = strips[i].call<&Strip::heat>(group, rows, steps);
   double mean = 0;
-  for (auto& one : heat) mean = one.get();  // all say the same
+  for (auto& one : heat) mean = one.get();  // every rank returns the same value
   std::printf("%.6f degrees after %d steps\n", mean, steps);
 }

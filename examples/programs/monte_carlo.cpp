@@ -1,5 +1,5 @@
-// Pi by chance: how many of many points in a square lie in its quarter circle? Pieces are drawn on all
-// processors of the cluster until there are enough.
+// Estimates pi with the Monte Carlo method: the fraction of random points in the unit square that fall inside
+// the quarter circle is pi / 4. Tasks run on all CPUs of the cluster until the estimate is accurate enough.
 #include <troupe/troupe.h>
 
 #include <cmath>
@@ -16,8 +16,8 @@ double inside(unsigned seed) {
 
 int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv);
-  double sum = 0, pieces = 0;
+  double sum = 0, tasks = 0;
   for (double part : troupe::results_of<&inside>(troupe::numbers_from(1U)))
-    if (sum += part; 1.6 / std::sqrt(++pieces) < 0.2) break;  // thousandths that it may be off
-  std::printf("%.3f\n", 4 * sum / pieces);
+    if (sum += part; 1.6 / std::sqrt(++tasks) < 0.2) break;  // standard error, in thousandths
+  std::printf("%.3f\n", 4 * sum / tasks);
 }

@@ -1,5 +1,7 @@
-// Takes goods from the service of warehouse.cpp: order chair 4. This program does not have its class, only
-// what it calls: methods are found by name.
+// A client of the service in warehouse.cpp. It does not need the service's implementation: it declares only
+// the methods that it calls, and Troupe matches them by name.
+//
+// Usage: order [ITEM [COUNT]], for example `order chair 4`
 #include <troupe/troupe.h>
 
 #include <cstdio>

@@ -1,5 +1,5 @@
-// A market tells its prices to whoever has subscribed, without knowing them; a subscriber that ends does it
-// no harm.
+// Publish/subscribe with callbacks: a market publishes prices to subscribers without knowing their class. The
+// market is not affected when a subscriber dies.
 #include <troupe/troupe.h>
 
 #include <algorithm>
@@ -20,13 +20,16 @@ class Market {
 
 class Lowest {
  public:
-  void hear(double price) { lowest_ = std::min(lowest_, price), ++heard_; }
+  void on_price(double price) {
+    lowest_ = std::min(lowest_, price);
+    ++received_;
+  }
   double price() const { return lowest_; }
-  int heard() const { return heard_; }
+  int received() const { return received_; }
 
  private:
   double lowest_ = std::numeric_limits<double>::max();
-  int heard_ = 0;
+  int received_ = 0;
 };
 
 template <>
@@ -34,7 +37,7 @@ inline constexpr auto troupe::actor<Market> =
     troupe::describe<Market>("Market").methods<&Market::subscribe, &Market::trade>();
 template <>
 inline constexpr auto troupe::actor<Lowest> =
-    troupe::describe<Lowest>("Lowest").methods<&Lowest::hear, &Lowest::price, &Lowest::heard>();
+    troupe::describe<Lowest>("Lowest").methods<&Lowest::on_price, &Lowest::price, &Lowest::received>();
 
 int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv, troupe::classes<Market, Lowest>);
@@ -42,13 +45,14 @@ int main(int argc, char** argv) {
   auto first = troupe::spawn<Lowest>(troupe::ActorOptions()),
        second = troupe::spawn<Lowest>(troupe::ActorOptions());
   for (auto& listener : {first, second})
-    market.call<&Market::subscribe>(listener.bind<&Lowest::hear>()).get();
+    market.call<&Market::subscribe>(listener.bind<&Lowest::on_price>()).get();
 
   constexpr int kTrades = 1000;
   for (int i = 0; i < kTrades; ++i) {
     if (i == kTrades / 2) second.kill().get();
     market.call<&Market::trade>(100.0 + i * 37 % 101).get();
   }
-  while (first.call<&Lowest::heard>().get() < kTrades) troupe::sleep_for(std::chrono::milliseconds(1)).get();
+  while (first.call<&Lowest::received>().get() < kTrades)
+    troupe::sleep_for(std::chrono::milliseconds(1)).get();
   std::printf("%d trades, the lowest at %.2f\n", kTrades, first.call<&Lowest::price>().get());
 }

@@ -1,5 +1,7 @@
-// The sum of the square roots of 1 to N, as a tree: a function that has much to add hands each half to
-// another one, and waits for both. It runs them itself when no other process is free. tree_reduction N
+// Sums the square roots of 1 to N with nested tasks. A task with a large range submits one task for each half
+// and waits for both. If no other worker is free, the waiting task runs them itself.
+//
+// Usage: tree_reduction [N]
 #include <troupe/troupe.h>
 
 #include <cmath>

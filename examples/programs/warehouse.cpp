@@ -1,5 +1,6 @@
-// A service: it goes on when this program has ended, keeps its stock whatever happens to its process or node,
-// and serves other programs, such as order.cpp. Started again after a change, the new build goes on with it.
+// A long-running service, implemented as a detached durable actor. It keeps running after this program exits,
+// recovers its stock after a restart, and serves other programs such as order.cpp. To upgrade the service,
+// rebuild this program and run it again: the new build takes over the actor and its state.
 #include <troupe/troupe.h>
 
 #include <cstdio>
@@ -10,7 +11,7 @@ class Warehouse {
  public:
   int store(const std::string& item, int count) { return stock_[item] += count; }
   int left(const std::string& item) const { return stock_.count(item) ? stock_.at(item) : 0; }
-  // False, and nothing is taken: there are not as many.
+  // Returns false and leaves the stock unchanged if fewer than `count` items are available.
   bool take(const std::string& item, int count) {
     if (left(item) < count) return false;
     stock_[item] -= count;

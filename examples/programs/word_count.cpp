@@ -1,5 +1,7 @@
-// How often does each word occur in these files? Each file is read where there is room, and the program adds
-// up what comes back, in whatever order it does: word_count FILE…
+// Counts the words in a list of files, MapReduce style. One task reads each file, and the driver merges the
+// counts in completion order.
+//
+// Usage: word_count FILE…
 #include <troupe/troupe.h>
 
 #include <algorithm>
@@ -32,7 +34,7 @@ int main(int argc, char** argv) try {
     return 2;
   }
   Counts all;
-  for (const Counts& some : troupe::results_of<&count>(paths, troupe::ResultOrder::as_done))
+  for (const Counts& some : troupe::results_of<&count>(paths, troupe::ResultOrder::completion))
     for (const auto& [word, times] : some) all[word] += times;
   for (const auto& [word, times] : all) std::printf("%ld %s\n", times, word.c_str());
 } catch (const troupe::Failure& failure) {
