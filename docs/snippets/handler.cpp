@@ -1,4 +1,4 @@
-// docs/guides/serving.md: a program that answers at a plain route.
+// The custom HTTP handler in docs/guides/serving.md.
 #include <troupe/serve.h>
 
 troupe::serve::Response greet(const troupe::serve::Request& request) {

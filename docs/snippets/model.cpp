@@ -1,4 +1,4 @@
-// The program of docs/guides/serving.md that is a model itself.
+// The C++ model in docs/guides/serving.md.
 #include <troupe/serve.h>
 
 #include <stdexcept>
@@ -8,7 +8,7 @@ class Scale : public troupe::serve::Model {
   const troupe::serve::Signature& signature() const override { return signature_; }
   troupe::serve::Values predict(const troupe::serve::Values& inputs) override {
     troupe::Tensor out = inputs[0].numbers.clone();
-    for (float& number : out.span<float>()) number *= 2;
+    for (float& value : out.span<float>()) value *= 2;
     return {{"scaled", inputs[0].shape, out, {}}};
   }
 

@@ -1,4 +1,4 @@
-// The C++ of docs/guides/sweeps.md; compiled and run by a test.
+// The code in docs/guides/sweeps.md. A test compiles and runs it.
 #include <troupe/sweep.h>
 #include <troupe/troupe.h>
 
@@ -16,8 +16,8 @@ int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv);
   troupe::sweep::Sweep sweep;
   sweep.uniform("x", 0, 1).minimize("loss").searcher("tpe").trials(50);
-  if (argc > 1) sweep.folder(argv[1]);
-  troupe::sweep::Outcome outcome = sweep.run<&train>();
-  std::printf("x near 0.3: %s\n", outcome.best.parameters.c_str());
-  return outcome.complete == 50 && std::abs(outcome.best.value - 0.2) < 0.01 ? EXIT_SUCCESS : EXIT_FAILURE;
+  if (argc > 1) sweep.directory(argv[1]);
+  troupe::sweep::Result result = sweep.run<&train>();
+  std::printf("best parameters (expected x near 0.3): %s\n", result.best.parameters.c_str());
+  return result.complete == 50 && std::abs(result.best.value - 0.2) < 0.01 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,4 +1,4 @@
-// The libtorch module of docs/guides/training.md; compiled where libtorch is.
+// The libtorch model in docs/guides/training.md. It is built only if libtorch is installed.
 #include <troupe/torch_model.h>
 #include <troupe/troupe.h>
 
@@ -22,7 +22,7 @@ class Waves : public troupe::train::TorchModel {
 
 int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv);
-  double loss = troupe::train::Trainer().ranks(2).batch(64).epochs(60).adamw(1e-2).run<Waves>().loss;
+  double loss = troupe::train::Trainer().ranks(2).batch_size(64).epochs(60).adamw(1e-2).run<Waves>().loss;
   std::printf("loss: %.4f\n", loss);
   return loss < 0.05 ? 0 : 1;
 }

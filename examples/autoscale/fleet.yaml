@@ -1,4 +1,4 @@
-# Nodes that may come: three at most, of two CPUs each, as processes of this machine.
-idle: 3s
+# The autoscaler may launch up to three nodes with two CPUs each, as processes on this machine.
+idle_timeout: 3s
 types:
-  small: {engine: local, cpus: 2, memory: 1GB, most: 3, options: [--object-memory, 64MiB]}
+  small: {provider: local, cpus: 2, memory: 1GB, max: 3, options: [--object-memory, 64MiB]}

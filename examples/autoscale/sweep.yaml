@@ -1,8 +1,8 @@
-# Trials that only take their time, six at once: more than a node has room for.
+# Dummy trials that only sleep. Six run concurrently, which is more than one node can hold.
 program: trial.py
 method: random
 metric: {name: loss, goal: minimize}
 run_cap: 200
 parameters:
-  rate: {min: 0.0, max: 1.0}
+  lr: {min: 0.0, max: 1.0}
 troupe: {concurrency: 6, cpus: 1}

@@ -59,7 +59,7 @@ class Digits : public troupe::train::TorchModel {
     return F::cross_entropy(scores, rows_.labels.index_select(0, samples),
                             F::CrossEntropyFuncOptions().reduction(torch::kSum));
   }
-  troupe::train::Numbers evaluate() override {
+  troupe::train::Metrics evaluate() override {
     torch::NoGradGuard no_gradients;
     layers_->eval();
     auto right = layers_->forward(test_.images).argmax(1).eq(test_.labels).sum();
@@ -88,7 +88,7 @@ int main(int argc, char** argv) {
   }
   try {
     auto trainer = troupe::train::Trainer().ranks(static_cast<std::uint32_t>(ranks)).cpus(0.5);
-    trainer.epochs(static_cast<std::uint64_t>(epochs)).batch(32).adamw(2e-3).evaluate_every(280);
+    trainer.epochs(static_cast<std::uint64_t>(epochs)).batch_size(32).adamw(2e-3).evaluate_every(280);
     trainer.schedule(troupe::train::Schedule::cosine);
     trainer.averaging(troupe::train::Averaging::fast);
     double accuracy = trainer.run<Digits>(kDigitsFile).evaluation[0].second;

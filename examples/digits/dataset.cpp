@@ -23,7 +23,7 @@ std::string read_text(const std::string& path) {
   char buffer[1 << 16];
   for (int n; (n = gzread(file.get(), buffer, sizeof buffer)) != 0;) {
     if (n < 0 || text.size() > kMostBytes)
-      throw std::runtime_error(path + " is not a gzip file of this size");
+      throw std::runtime_error(path + " is not a valid gzip file, or is larger than 64 MiB uncompressed");
     text.append(buffer, static_cast<std::size_t>(n));
   }
   return text;

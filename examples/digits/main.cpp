@@ -26,31 +26,34 @@ int usage(const std::string& problem) {
                problem.empty() ? "" : "\n");
   std::fprintf(
       stderr,
-      "usage: digits [--sync allreduce|ps] [--data FILE] [--steps N] [--seed N] [--ranks N] [--most N]\n"
-      "              [--kill] [--kill-node] [--verify] [--save FILE] [--checkpoint FOLDER]\n"
-      "  --most        as many ranks as that, when there are places for them\n"
-      "  --sync        who adds up the gradients: all ranks (the default), or the first, a parameter server\n"
-      "  --kill        kill a rank's process half way\n"
-      "  --kill-node   and later a node, with all that runs on it\n"
-      "  --verify      train undisturbed first and compare the parameters bit by bit\n"
-      "  --save        write the network to a file that `troupe model push` takes\n"
-      "  --checkpoint  keep checkpoints in this folder, and go on from there\n");
+      "usage: digits [OPTIONS]\n"
+      "  --data FILE       dataset (default: examples/data/digits.csv.gz)\n"
+      "  --steps N         number of training steps (default: 900)\n"
+      "  --seed N          random seed (default: 1)\n"
+      "  --ranks N         number of ranks (default: 4)\n"
+      "  --max-ranks N     maximum number of ranks, for elastic training (default: same as --ranks)\n"
+      "  --sync MODE       gradient averaging: allreduce, or ps for a parameter server (default: allreduce)\n"
+      "  --checkpoint DIR  checkpoint directory to save to and resume from (default: none)\n"
+      "  --save FILE       output file for the trained network, for `troupe model push` (default: none)\n"
+      "  --kill            kill one rank's process halfway through training\n"
+      "  --kill-node       kill one node three quarters of the way through training\n"
+      "  --verify          first train without failures, then check that the parameters are identical\n");
   return problem.empty() ? 0 : 2;
 }
 
-train::Outcome run(const Settings& settings, const std::string& title, bool kill, bool kill_node) {
+train::Result run(const Settings& settings, const std::string& title, bool kill, bool kill_node) {
   train::ProgressLine line(title);
   auto trainer =
       train::Trainer()
           .ranks(static_cast<std::uint32_t>(settings.ranks), static_cast<std::uint32_t>(settings.most))
           .cpus(0.25)
           .spread()
-          .batch(200)
+          .batch_size(200)
           .steps(settings.steps)
           .adamw(1e-3);
   trainer.seed(settings.seed).evaluate_every(std::max<std::uint64_t>(settings.steps / 12, 1));
-  if (settings.sync == "ps") trainer.averaging(train::Averaging::server);
-  if (title == "training") trainer.folder(settings.checkpoint);
+  if (settings.sync == "ps") trainer.averaging(train::Averaging::parameter_server);
+  if (title == "training") trainer.checkpoint_dir(settings.checkpoint);
   trainer.on_progress([&](const train::Progress& now) {
     line(now);
     const train::RankView& last = now.ranks.back();
@@ -69,7 +72,7 @@ train::Outcome run(const Settings& settings, const std::string& title, bool kill
   return trainer.run<digits::Network>(settings.data, settings.seed);
 }
 
-bool same_bits(const train::Outcome& a, const train::Outcome& b) {
+bool same_bits(const train::Result& a, const train::Result& b) {
   return std::equal(a.parameters.begin(), a.parameters.end(), b.parameters.begin(),
                     [](auto& one, auto& other) {
                       return std::memcmp(one.value.data(), other.value.data(), one.value.nbytes()) == 0;
@@ -77,9 +80,9 @@ bool same_bits(const train::Outcome& a, const train::Outcome& b) {
 }
 
 int run(const Settings& settings) {
-  train::Outcome undisturbed;
-  if (settings.verify) undisturbed = run(settings, "undisturbed", false, false);
-  train::Outcome outcome = run(settings, "training", settings.kill, settings.kill_node);
+  train::Result undisturbed;
+  if (settings.verify) undisturbed = run(settings, "baseline", false, false);
+  train::Result outcome = run(settings, "training", settings.kill, settings.kill_node);
   bool ok = !settings.verify || same_bits(undisturbed, outcome);
   if (!settings.save.empty()) digits::save(outcome.parameters, settings.save);
   std::printf("digits: %s accuracy=%.4f restarts=%u identical=%s\n", ok ? "ok" : "failed",
@@ -98,16 +101,17 @@ int main(int argc, char** argv) {
   for (int i = 1; i < argc; ++i) {
     std::string arg = argv[i], value = i + 1 < argc ? argv[i + 1] : "";
     if (arg == "--help") return usage("");
+    if (arg == "--most") arg = "--max-ranks";  // the option's earlier name
     if (arg == "--kill" || arg == "--kill-node" || arg == "--verify") {
       (arg == "--kill" ? settings.kill : arg == "--verify" ? settings.verify : settings.kill_node) = true;
       continue;
     }
     ++i;
-    std::uint64_t* number = arg == "--steps"   ? &settings.steps
-                            : arg == "--seed"  ? &settings.seed
-                            : arg == "--ranks" ? &settings.ranks
-                            : arg == "--most"  ? &settings.most
-                                               : nullptr;
+    std::uint64_t* number = arg == "--steps"       ? &settings.steps
+                            : arg == "--seed"      ? &settings.seed
+                            : arg == "--ranks"     ? &settings.ranks
+                            : arg == "--max-ranks" ? &settings.most
+                                                   : nullptr;
     std::string* text = arg == "--save"         ? &settings.save
                         : arg == "--checkpoint" ? &settings.checkpoint
                         : arg == "--data"       ? &settings.data
@@ -120,7 +124,8 @@ int main(int argc, char** argv) {
     else
       return usage("unknown or incomplete option " + arg);
   }
-  if (settings.sync != "allreduce" && settings.sync != "ps") return usage("--sync is allreduce or ps");
+  if (settings.sync != "allreduce" && settings.sync != "ps")
+    return usage("--sync must be allreduce or ps, got " + settings.sync);
   if (settings.steps == 0) return usage("--steps must be at least 1");
   try {
     return run(settings);

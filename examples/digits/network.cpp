@@ -81,7 +81,7 @@ double Network::gradients(const troupe::train::Batch& batch, const std::vector<t
   return loss;
 }
 
-troupe::train::Numbers Network::evaluate() {
+troupe::train::Metrics Network::evaluate() {
   float hidden[kHidden], scores[kClasses];
   double right = 0;
   for (std::size_t row = 0; row < test_.size(); ++row) {

@@ -17,7 +17,7 @@ class Network : public troupe::train::Model {
   std::vector<troupe::train::Parameter> parameters() override;
   std::uint64_t samples() const override { return training_.size(); }
   double gradients(const troupe::train::Batch& batch, const std::vector<troupe::Tensor>& sums) override;
-  troupe::train::Numbers evaluate() override;  // the accuracy on the test rows, 0…1
+  troupe::train::Metrics evaluate() override;  // the accuracy on the test rows, 0…1
 
  private:
   void forward(const float* pixels, float* hidden, float* scores) const;

@@ -7,24 +7,24 @@
 namespace language_model {
 namespace {
 
-constexpr std::size_t kLeast = 12, kMost = 160;
+constexpr std::size_t kMinLength = 12, kMaxLength = 160;
 
-// Without what stands in brackets, which is about the word's history, and the marks of references.
+// Removes bracketed text (the etymology) and the braces around cross-references, and collapses whitespace.
 std::string plain(std::string_view text) {
   std::string out;
   int depth = 0;
   for (char one : text) {
     if (one == '[' || one == '(') ++depth;
     bool is_space = std::isspace(static_cast<unsigned char>(one)) != 0;
-    bool is_left_out =
+    bool is_skipped =
         depth > 0 || one == '{' || one == '}' || (is_space && (out.empty() || out.back() == ' '));
-    if (!is_left_out) out += is_space ? ' ' : one;
+    if (!is_skipped) out += is_space ? ' ' : one;
     if ((one == ']' || one == ')') && depth > 0) --depth;
   }
   return out;
 }
 
-// Where the definition begins: the first line that does, below the word and its history.
+// Returns the offset of the first definition after the headword and its etymology, or npos.
 std::size_t begin_of_definition(std::string_view text) {
   int depth = 0;
   for (std::size_t at = 0; at < text.size(); ++at) {
@@ -49,7 +49,7 @@ std::optional<std::string> definition_of(const std::string& paragraph) {
   text.erase(std::min({text.find(" --"), text.find(". ") == text.npos ? text.npos : text.find(". ") + 1,
                        text.find("; as, "), text.size()}));
   while (!text.empty() && (text.back() == ' ' || text.back() == ';')) text.pop_back();
-  if (text.size() < kLeast || text.size() > kMost) return std::nullopt;
+  if (text.size() < kMinLength || text.size() > kMaxLength) return std::nullopt;
   text[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(text[0])));
   if (text.back() != '.') text += '.';
   return paragraph.substr(0, word) + ": " + text;

@@ -1,5 +1,4 @@
-// The text that the model learns: each entry of an English dictionary as a line of its own, "Word: What it
-// is."
+// Extracts the training text from an English dictionary: one line per entry, "Word: Definition."
 #pragma once
 
 #include <optional>
@@ -7,7 +6,8 @@
 
 namespace language_model {
 
-// Of a paragraph of GCIDE; none: it is no entry, or one that says little.
+// Converts one paragraph of GCIDE. Returns nullopt if the paragraph is not an entry, or if its definition is
+// too short or too long.
 std::optional<std::string> definition_of(const std::string& paragraph);
 
 }  // namespace language_model

@@ -1,4 +1,5 @@
-// Prepares a dictionary's text, trains a small transformer on it, and keeps that as a model. See README.md.
+// Builds a dataset from a dictionary, trains a small transformer on it, and pushes the result to the model
+// registry. See README.md.
 #include <signal.h>
 #include <troupe/data.h>
 #include <troupe/runtime.h>
@@ -20,28 +21,28 @@ namespace train = troupe::train;
 namespace fs = std::filesystem;
 using language_model::kLength;
 
-constexpr std::uint64_t kHeldOut = 256;  // rows, to see how it does on what it has not read
+constexpr std::uint64_t kHeldOut = 256;  // rows in the validation set
 
 torch::Device device() { return torch::cuda::is_available() ? torch::kCUDA : torch::kCPU; }
 
-class Writer : public train::TorchModel {
+class LanguageModel : public train::TorchModel {
  public:
-  explicit Writer(const std::string& rows) : Writer(rows, make()) {}
+  explicit LanguageModel(const std::string& rows) : LanguageModel(rows, make()) {}
 
   std::uint64_t samples() const override { return rows_.rows() - kHeldOut; }
   torch::Tensor loss(const torch::Tensor& samples) override {
     const auto* first = samples.data_ptr<std::int64_t>();
     return loss_of({first, first + samples.numel()}) / static_cast<double>(kLength);
   }
-  train::Numbers evaluate() override {
+  train::Metrics evaluate() override {
     torch::NoGradGuard no_gradients;
     std::vector<std::uint64_t> held(kHeldOut);
     std::iota(held.begin(), held.end(), samples());
-    return {{"loss on other text", loss_of(held).item<double>() / static_cast<double>(kLength * kHeldOut)}};
+    return {{"val_loss", loss_of(held).item<double>() / static_cast<double>(kLength * kHeldOut)}};
   }
 
  private:
-  Writer(const std::string& rows, const language_model::Transformer& network)
+  LanguageModel(const std::string& rows, const language_model::Transformer& network)
       : TorchModel(network.ptr()), network_(network), rows_(rows) {}
   static language_model::Transformer make() {
     language_model::Transformer network;
@@ -61,17 +62,17 @@ class Writer : public train::TorchModel {
   data::Prepared rows_;
 };
 
-train::Outcome train_on(const data::Prepared& rows, std::uint64_t steps) {
+train::Result train_on(const data::Prepared& rows, std::uint64_t steps) {
   train::ProgressLine line;
   bool is_killed = false;
   return train::Trainer()
       .ranks(2)
-      .gpus(device().is_cuda() ? 0.25 : 0)  // one is enough for all
-      .batch(32)
+      .gpus(device().is_cuda() ? 0.25 : 0)  // all ranks share one GPU
+      .batch_size(32)
       .steps(steps)
       .adamw(3e-3)
       .schedule(train::Schedule::cosine, 50)
-      .clip(1)
+      .clip_grad_norm(1)
       .averaging(train::Averaging::fast)
       .evaluate_every(steps)
       .on_progress([&](const train::Progress& now) {
@@ -81,40 +82,40 @@ train::Outcome train_on(const data::Prepared& rows, std::uint64_t steps) {
         ::kill(now.ranks.back().pid, SIGKILL);
         line.note("killed a rank (process " + std::to_string(now.ranks.back().pid) + ")");
       })
-      .run<Writer>(rows.name());
+      .run<LanguageModel>(rows.name());
 }
 
-// What `troupe serve` needs: a program called "model", and what that reads.
-void save(const train::Outcome& outcome, const data::Tokeniser& tokeniser, const fs::path& folder) {
+// Writes the files that `troupe serve` needs: an executable named "model", the weights and the tokenizer.
+void save(const train::Result& result, const data::Tokenizer& tokenizer, const fs::path& directory) {
   language_model::Transformer network;
-  train::copy_into(*network, outcome);
-  torch::save(network, (folder / "weights").string());
-  tokeniser.save((folder / "tokenizer.json").string());
+  train::copy_into(*network, result);
+  torch::save(network, (directory / "weights").string());
+  tokenizer.save((directory / "tokenizer.json").string());
   fs::copy_file(fs::read_symlink("/proc/self/exe").parent_path() / "language_model_answers",
-                folder / "model");
+                directory / "model");
 }
 
 int run(const std::string& text, std::uint64_t steps) {
   if (!fs::exists(text))
-    throw std::runtime_error("there is no " + text + ": install the package dict-gcide, or name a text");
+    throw std::runtime_error(text + " does not exist: install the package dict-gcide, or pass another file");
   auto definitions = data::read(text, data::ReadOptions().unit(data::Unit::paragraph))
                          .map<&language_model::definition_of>()
                          .deduplicate();
-  data::Tokeniser tokeniser = definitions.learn_tokeniser(language_model::kTokens);
-  data::Prepared rows = definitions.tokenise(tokeniser).pack(kLength + 1).prepare();
-  if (rows.rows() < 2 * kHeldOut) throw std::runtime_error(text + " has too few definitions to learn from");
+  data::Tokenizer tokenizer = definitions.train_tokenizer(language_model::kTokens);
+  data::Prepared rows = definitions.tokenize(tokenizer).pack(kLength + 1).prepare();
+  if (rows.rows() < 2 * kHeldOut) throw std::runtime_error(text + " has too few definitions for training");
   std::printf("prepared %llu rows of %u tokens\n", static_cast<unsigned long long>(rows.rows()),
               rows.length());
 
-  train::Outcome outcome = train_on(rows, steps);
-  std::string folder = (fs::temp_directory_path() / "language-model-XXXXXX").string();
-  if (::mkdtemp(folder.data()) == nullptr) throw std::runtime_error("no temporary folder");
-  save(outcome, tokeniser, folder);
-  double loss = outcome.evaluation[0].second;
-  auto version = troupe::serve::push("dictionary", folder, {{"loss", std::to_string(loss)}});
-  fs::remove_all(folder);
-  std::printf("language_model: ok loss=%.3f restarts=%u; dictionary@%u can be served\n", loss,
-              outcome.restarts, version);
+  train::Result result = train_on(rows, steps);
+  std::string directory = (fs::temp_directory_path() / "language-model-XXXXXX").string();
+  if (::mkdtemp(directory.data()) == nullptr) throw std::runtime_error("cannot create a temporary directory");
+  save(result, tokenizer, directory);
+  double loss = result.evaluation[0].second;
+  auto version = troupe::serve::push("dictionary", directory, {{"loss", std::to_string(loss)}});
+  fs::remove_all(directory);
+  std::printf("language_model: ok loss=%.3f restarts=%u; pushed dictionary@%u\n", loss, result.restarts,
+              version);
   return 0;
 }
 
@@ -124,7 +125,7 @@ int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv);
   long steps = argc > 1 ? std::atol(argv[1]) : 1500;
   if (steps < 1 || argc > 3) {
-    std::fprintf(stderr, "usage: language_model [STEPS [TEXT]]\n");
+    std::fprintf(stderr, "usage: language_model [STEPS [FILE]]\n");
     return 2;
   }
   try {

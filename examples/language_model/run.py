@@ -1,4 +1,4 @@
-"""Prepares, trains, keeps and serves a small language model, and asks it for the meaning of some words.
+"""Trains a small language model, deploys it, and prompts it to define a few words.
 
 troupe run --nodes 2 --cpus 4 python3 examples/language_model/run.py [STEPS]
 """
@@ -11,20 +11,20 @@ import urllib.request
 WORDS = ("Philosopher", "Music", "Softly", "Teacher", "Goldfish", "Gladness")
 
 
-def write(address: str, beginning: str) -> str:
-    """Shows the text while it is written, and gives it back."""
-    asked = {"text_input": beginning, "parameters": {"temperature": 0.3}}
-    request = urllib.request.Request(f"{address}/generate_stream", json.dumps(asked).encode())
-    print(beginning, end="", flush=True)
+def generate(address: str, prompt: str) -> str:
+    """Prints the generated text as it is streamed, and returns it."""
+    body = {"text_input": prompt, "parameters": {"temperature": 0.3}}
+    request = urllib.request.Request(f"{address}/generate_stream", json.dumps(body).encode())
+    print(prompt, end="", flush=True)
     text = ""
-    with urllib.request.urlopen(request, timeout=60) as answer:
-        for line in answer:
+    with urllib.request.urlopen(request, timeout=60) as response:
+        for line in response:
             if line.startswith(b"data: "):
-                piece = json.loads(line[len("data: ") :])
-                if "text_output" not in piece:
-                    raise RuntimeError(str(piece))
-                text += piece["text_output"]
-                print(piece["text_output"], end="", flush=True)
+                chunk = json.loads(line[len("data: ") :])
+                if "text_output" not in chunk:
+                    raise RuntimeError(str(chunk))
+                text += chunk["text_output"]
+                print(chunk["text_output"], end="", flush=True)
     print()
     return text
 
@@ -33,7 +33,7 @@ def main() -> int:
     subprocess.run(["language_model", *sys.argv[1:]], check=True)
     deployed = subprocess.run(["troupe", "serve", "deploy", "dictionary", "--port", "0", "--json"], check=True, stdout=subprocess.PIPE)
     address = json.loads(deployed.stdout)["address"]
-    texts = [write(address, f"{word}:") for word in WORDS]
+    texts = [generate(address, f"{word}:") for word in WORDS]
     return 0 if any(texts) else 1
 
 

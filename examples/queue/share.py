@@ -1,5 +1,5 @@
-"""Two sweeps, a training job of two places and a Python script are submitted together, and share the cluster as the
-weights of their queues say. See README.md."""
+"""Submits two sweeps, a training job and a Python script at the same time, and checks that they share the cluster in
+proportion to the weights of their queues. See README.md."""
 
 import json
 import shutil
@@ -12,27 +12,27 @@ from pathlib import Path
 HERE = Path(__file__).parent
 
 
-def troupe(*words: str) -> str:
-    return subprocess.run(["troupe", *words], check=True, capture_output=True, text=True).stdout
+def troupe(*args: str) -> str:
+    return subprocess.run(["troupe", *args], check=True, capture_output=True, text=True).stdout
 
 
-def submit(name: str, queue: str, *words: str) -> int:
-    line = troupe("job", "submit", "--json", "--name", name, "--queue", queue, "--folder", str(HERE), *words)
+def submit(name: str, queue: str, *args: str) -> int:
+    line = troupe("job", "submit", "--json", "--name", name, "--queue", queue, "--workdir", str(HERE), *args)
     return int(json.loads(line)["job"])
 
 
 def main() -> int:
     digits = shutil.which("digits")
     if digits is None:
-        sys.exit("put the folder of the built programs into PATH: build/release/bin")
+        sys.exit("digits was not found: add build/release/bin to PATH")
     troupe("queue", "set", str(HERE / "queues.yaml"))
     sweep = ("troupe", "sweep", "run", "sweep.yaml", "--out")
     results = Path(tempfile.mkdtemp(prefix="troupe-queue-"))
     submitted = {
-        submit("wide", "research", "--", *sweep, str(results / "wide")): "a sweep",
-        submit("narrow", "students", "--", *sweep, str(results / "narrow")): "a sweep",
-        submit("train", "research", "--nodes", "2", "--", digits, "--steps", "300"): "training in two places",
-        submit("script", "students", "--", sys.executable, "-c", "print(sum(range(10**7)))"): "a script",
+        submit("wide", "research", "--", *sweep, str(results / "wide")): "sweep",
+        submit("narrow", "students", "--", *sweep, str(results / "narrow")): "sweep",
+        submit("train", "research", "--nodes", "2", "--", digits, "--steps", "300"): "training, --nodes 2",
+        submit("script", "students", "--", sys.executable, "-c", "print(sum(range(10**7)))"): "script",
     }
     used = {"research": 0.0, "students": 0.0}
     while True:
@@ -40,18 +40,18 @@ def main() -> int:
         if all(jobs[number]["ended"] for number in submitted):
             break
         queues = {view["queue"]: view for view in map(json.loads, troupe("queue", "list", "--json").splitlines())}
-        # The weights count where both want more than there is.
+        # The weights apply only while both queues have pending work.
         if all(queues[name]["waiting"] for name in used):
             for name in used:
                 used[name] += queues[name]["share"]
         time.sleep(0.1)
-    for number, what in submitted.items():
+    for number, kind in submitted.items():
         job = jobs[number]
-        print(f"{job['name']:8} {what:24} {job['state']}")
+        print(f"{job['name']:8} {kind:24} {job['state']}")
     shutil.rmtree(results)
     total = sum(used.values())
     for name, share in used.items():
-        print(f"queue {name}: {share / total:.0%} while both had work waiting" if total else f"queue {name}: never busy")
+        print(f"queue {name}: {share / total:.0%} while both queues had pending work" if total else f"queue {name}: never busy")
     good = all(jobs[number]["state"] == "succeeded" for number in submitted)
     good = good and 0.6 * total < used["research"] < 0.9 * total
     print("queue: ok" if good else "queue: failed")

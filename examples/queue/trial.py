@@ -1,13 +1,13 @@
-"""A trial that stands for real work: it takes half a second and reports how far its rate is from the best one."""
+"""A dummy trial: sleeps for half a second, then reports a loss that is lowest at lr=0.3."""
 
 import sys
 import time
 
 
 def main() -> None:
-    rate = float(sys.argv[1].split("=", 1)[1])
+    lr = float(sys.argv[1].split("=", 1)[1])
     time.sleep(0.5)
-    print(f"loss={(rate - 0.3) ** 2}")
+    print(f"loss={(lr - 0.3) ** 2}")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Asks a served digits model for all held-out pictures, and counts the right answers. Python's own library is enough."""
+"""Sends every test image to a deployed digits model and prints the accuracy. Needs only the standard library."""
 
 import csv
 import gzip
@@ -15,14 +15,14 @@ def main() -> None:
     data = Path(__file__).parent.parent / "data" / "digits.csv.gz"
     with gzip.open(data, "rt") as file:
         rows = [[int(float(field)) for field in row] for row in csv.reader(file)][TRAINING_ROWS:]
-    right = 0
+    correct = 0
     for *pixels, label in rows:
-        one = {"name": "pixels", "datatype": "FP32", "shape": [1, 64], "data": [pixel / 16 for pixel in pixels]}
-        request = urllib.request.Request(f"{address}/infer", json.dumps({"inputs": [one]}).encode())
-        with urllib.request.urlopen(request) as answer:
-            scores = json.load(answer)["outputs"][0]["data"]
-        right += scores.index(max(scores)) == label
-    print(f"accuracy over HTTP: {right / len(rows):.4f} ({right} of {len(rows)})")
+        tensor = {"name": "pixels", "datatype": "FP32", "shape": [1, 64], "data": [pixel / 16 for pixel in pixels]}
+        request = urllib.request.Request(f"{address}/infer", json.dumps({"inputs": [tensor]}).encode())
+        with urllib.request.urlopen(request) as response:
+            scores = json.load(response)["outputs"][0]["data"]
+        correct += scores.index(max(scores)) == label
+    print(f"accuracy over HTTP: {correct / len(rows):.4f} ({correct} of {len(rows)})")
 
 
 if __name__ == "__main__":

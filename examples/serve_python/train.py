@@ -1,4 +1,4 @@
-"""Trains scikit-learn's logistic regression on the digits, and saves it. It knows nothing of serving."""
+"""Trains a scikit-learn logistic regression on the digits dataset and saves it. The script has no serving code."""
 
 import sys
 from pathlib import Path

@@ -20,9 +20,9 @@ Perceptron::Perceptron(const Shape& shape, std::uint64_t seed) : shape_(shape), 
     double range = std::sqrt(6.0 / static_cast<double>(inputs + outputs));  // Glorot and Bengio 2010
     for (std::size_t n = 0; n < inputs * outputs; ++n)
       layer.weights.push_back(static_cast<float>((2 * uniform(random_) - 1) * range));
-    layer.weights_speed.resize(inputs * outputs);
-    layer.weights_slope.resize(inputs * outputs);
-    for (auto* one : {&layer.bias, &layer.bias_speed, &layer.bias_slope, &layer.out, &layer.error})
+    layer.weights_velocity.resize(inputs * outputs);
+    layer.weights_grad.resize(inputs * outputs);
+    for (auto* one : {&layer.bias, &layer.bias_velocity, &layer.bias_grad, &layer.out, &layer.error})
       one->resize(outputs);
     layers_.push_back(std::move(layer));
     inputs = outputs;
@@ -46,8 +46,8 @@ const std::vector<float>& Perceptron::forward(const float* pixels) {
 
 void Perceptron::backward(const float* pixels, std::uint8_t label) {
   Layer& last = layers_.back();
-  float most = *std::max_element(last.out.begin(), last.out.end()), sum = 0;
-  for (std::size_t o = 0; o < last.outputs; ++o) sum += last.error[o] = std::exp(last.out[o] - most);
+  float max_logit = *std::max_element(last.out.begin(), last.out.end()), sum = 0;
+  for (std::size_t o = 0; o < last.outputs; ++o) sum += last.error[o] = std::exp(last.out[o] - max_logit);
   for (float& one : last.error) one /= sum;
   last.error[label] -= 1;
   for (std::size_t l = layers_.size(); l-- > 0;) {
@@ -57,9 +57,9 @@ void Perceptron::backward(const float* pixels, std::uint8_t label) {
     for (std::size_t o = 0; o < layer.outputs; ++o) {
       float error = layer.error[o];
       if (error == 0) continue;
-      float* slope = &layer.weights_slope[o * layer.inputs];
-      for (std::size_t i = 0; i < layer.inputs; ++i) slope[i] += error * in[i];
-      layer.bias_slope[o] += error;
+      float* grad = &layer.weights_grad[o * layer.inputs];
+      for (std::size_t i = 0; i < layer.inputs; ++i) grad[i] += error * in[i];
+      layer.bias_grad[o] += error;
       if (l == 0) continue;
       const float* weights = &layer.weights[o * layer.inputs];
       float* before = layers_[l - 1].error.data();
@@ -73,18 +73,18 @@ void Perceptron::backward(const float* pixels, std::uint8_t label) {
 }
 
 void Perceptron::step(std::size_t rows) {
-  auto rate = static_cast<float>(shape_.rate / static_cast<double>(rows)),
+  auto lr = static_cast<float>(shape_.lr / static_cast<double>(rows)),
        momentum = static_cast<float>(shape_.momentum);
-  auto move = [&](std::vector<float>& values, std::vector<float>& speed, std::vector<float>& slope) {
+  auto move = [&](std::vector<float>& values, std::vector<float>& velocity, std::vector<float>& grad) {
     for (std::size_t i = 0; i < values.size(); ++i) {
-      speed[i] = momentum * speed[i] - rate * slope[i];
-      values[i] += speed[i];
-      slope[i] = 0;
+      velocity[i] = momentum * velocity[i] - lr * grad[i];
+      values[i] += velocity[i];
+      grad[i] = 0;
     }
   };
   for (Layer& layer : layers_) {
-    move(layer.weights, layer.weights_speed, layer.weights_slope);
-    move(layer.bias, layer.bias_speed, layer.bias_slope);
+    move(layer.weights, layer.weights_velocity, layer.weights_grad);
+    move(layer.bias, layer.bias_velocity, layer.bias_grad);
   }
 }
 
@@ -92,7 +92,7 @@ void Perceptron::train(const digits::Rows& rows) {
   std::vector<std::size_t> order(rows.size());
   for (std::size_t i = 0; i < order.size(); ++i) order[i] = i;
   for (std::size_t i = order.size(); i > 1; --i) std::swap(order[i - 1], order[random_() % i]);
-  auto batch = static_cast<std::size_t>(shape_.batch);
+  auto batch = static_cast<std::size_t>(shape_.batch_size);
   for (std::size_t at = 0; at < order.size(); at += batch) {
     std::size_t end = std::min(at + batch, order.size());
     for (std::size_t i = at; i < end; ++i) {
@@ -105,12 +105,12 @@ void Perceptron::train(const digits::Rows& rows) {
 }
 
 double Perceptron::accuracy(const digits::Rows& rows) {
-  std::size_t right = 0;
+  std::size_t correct = 0;
   for (std::size_t i = 0; i < rows.size(); ++i) {
     const auto& out = forward(&rows.pixels[i * digits::kInputs]);
-    right += std::max_element(out.begin(), out.end()) - out.begin() == rows.labels[i] ? 1 : 0;
+    correct += std::max_element(out.begin(), out.end()) - out.begin() == rows.labels[i] ? 1 : 0;
   }
-  return static_cast<double>(right) / static_cast<double>(rows.size());
+  return static_cast<double>(correct) / static_cast<double>(rows.size());
 }
 
 void Perceptron::save(const std::string& path) const {

@@ -1,5 +1,5 @@
-// A perceptron with as many hidden layers as asked for: rectified, softmax output, cross-entropy, SGD with
-// momentum. Deterministic for a seed.
+// A multilayer perceptron with a configurable number of ReLU hidden layers, a softmax output and
+// cross-entropy loss. It is trained by SGD with momentum, and is deterministic for a given seed.
 #pragma once
 
 #include <cstdint>
@@ -13,23 +13,23 @@ namespace sweep_digits {
 
 struct Shape {
   int layers = 1, width = 32;
-  double rate = 0.1, momentum = 0;
-  int batch = 16;
+  double lr = 0.1, momentum = 0;
+  int batch_size = 16;
 };
 
 class Perceptron {
  public:
   Perceptron(const Shape& shape, std::uint64_t seed);
-  void train(const digits::Rows& rows);  // one epoch, in an order of its own
+  void train(const digits::Rows& rows);  // trains for one epoch, in shuffled order
   double accuracy(const digits::Rows& rows);
-  void save(const std::string& path) const;  // as `troupe model push` takes it
+  void save(const std::string& path) const;  // writes a file for `troupe model push`
 
  private:
   struct Layer {
     std::size_t inputs, outputs;
-    std::vector<float> weights, bias;  // weights: a row for each output
-    std::vector<float> weights_speed, bias_speed, weights_slope, bias_slope;
-    std::vector<float> out, error;  // of the row at hand
+    std::vector<float> weights, bias;  // the weights have one row per output
+    std::vector<float> weights_velocity, bias_velocity, weights_grad, bias_grad;
+    std::vector<float> out, error;  // activations and their gradients for the current sample
   };
   const std::vector<float>& forward(const float* pixels);
   void backward(const float* pixels, std::uint8_t label);
