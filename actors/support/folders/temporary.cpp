@@ -1,5 +1,6 @@
 #include "actors/support/folders/temporary.h"
 
+#include <fmt/core.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -34,7 +35,7 @@ TemporaryFolder::TemporaryFolder() {
   remove_abandoned(above);
   path_ = (above / (std::string(kPrefix) + std::to_string(::getpid()) + "-XXXXXX")).string();
   if (::mkdtemp(path_.data()) == nullptr)
-    throw_failure(system_error(errno, "cannot make the folder " + path_));
+    throw_failure(system_error(errno, fmt::format("cannot create the directory {}", path_)));
 }
 
 TemporaryFolder::~TemporaryFolder() {

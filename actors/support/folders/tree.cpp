@@ -1,5 +1,6 @@
 #include "actors/support/folders/tree.h"
 
+#include <fmt/core.h>
 #include <stdlib.h>
 
 #include <algorithm>
@@ -57,7 +58,7 @@ std::set<std::string> ignored_in(const std::string& folder) {
   if (!said) {
     std::string empty = (fs::temp_directory_path() / "troupe-git-XXXXXX").string();
     if (::mkdtemp(empty.data()) == nullptr)
-      throw_failure(system_error(errno, "cannot make the folder " + empty));
+      throw_failure(system_error(errno, fmt::format("cannot create the directory {}", empty)));
     if (ask_git(empty, {"init", "-q", "--bare"})) {
       std::vector<std::string> words = {"--git-dir=" + empty, "--work-tree=."};
       words.insert(words.end(), question.begin(), question.end());
@@ -85,8 +86,8 @@ std::vector<std::string> files_of(const std::string& folder, const std::set<std:
     }
     if (at->is_symlink() || at->is_regular_file() || at->is_directory()) out.push_back(path);
     if (out.size() > kMostFiles)
-      refuse(folder + " has more than " + std::to_string(kMostFiles) +
-             " files: name a smaller one, or ignore some in .gitignore");
+      refuse(fmt::format("{} has more than {} files; use a smaller directory or exclude files in .gitignore",
+                         folder, kMostFiles));
   }
   return out;
 }
@@ -109,7 +110,8 @@ Tree pack_files(Blobs& blobs, const std::string& folder, const std::vector<std::
     }
     out.bytes += fs::file_size(file);
     if (out.bytes > most_bytes)
-      refuse(folder + " has more than 2 GiB: name a smaller one, or ignore some files in .gitignore");
+      refuse(fmt::format("{} is larger than 2GiB; use a smaller directory or exclude files in .gitignore",
+                         folder));
     bool runs = (fs::status(file).permissions() & fs::perms::owner_exec) != fs::perms::none;
     out.blobs.push_back(blobs.add_file(file.string()));
     list += std::string(runs ? "x " : "- ") + out.blobs.back() + " " + to_word(path) + "\n";
@@ -133,8 +135,8 @@ Tree pack_whole(Blobs& blobs, const std::string& folder) {
     if (entry.is_symlink() || entry.is_regular_file() || entry.is_directory())
       files.push_back(entry.path().lexically_relative(folder));
     if (files.size() > 10 * kMostFiles)
-      refuse(folder + " has more than " + std::to_string(10 * kMostFiles) +
-             " files: save an archive of them");
+      refuse(fmt::format("{} has more than {} files; store them in an archive instead", folder,
+                         10 * kMostFiles));
   }
   return pack_files(blobs, folder, files, UINT64_MAX);
 }
@@ -143,11 +145,11 @@ void unpack(Blobs& blobs, const std::string& tree, const std::string& folder) {
   std::istringstream in(blobs.read(tree));
   std::string line;
   if (!std::getline(in, line) || line != kFormat)
-    throw_failure(Error(ErrorKind::mismatch, "a newer version of Troupe has packed this folder"));
+    throw_failure(Error(ErrorKind::mismatch, "the directory was uploaded by a newer version of Troupe"));
   for (std::string kind, what, path; in >> kind >> what >> path;) {
     fs::path place = fs::path(folder) / decode_url(path);
     if (place.lexically_relative(folder).begin()->string() == "..")
-      refuse("a path leaves the folder: " + path);
+      refuse(fmt::format("the path {} is outside the uploaded directory", path));
     fs::create_directories(kind == "d" ? place : place.parent_path());
     if (kind == "d") continue;
     if (kind == "l") {

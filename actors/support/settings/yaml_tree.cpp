@@ -1,5 +1,6 @@
 #include "actors/support/settings/yaml_tree.h"
 
+#include <fmt/core.h>
 #include <yaml.h>
 
 #include <map>
@@ -33,7 +34,7 @@ class Parser {
     YamlNode out = node(*next(), 0);
     expect_start(YAML_DOCUMENT_END_EVENT);
     if (auto more = next(); more->type != YAML_STREAM_END_EVENT)
-      fail("there is a second document", more->start_mark.line);
+      fail("expected one YAML document, found a second", more->start_mark.line);
     return out;
   }
 
@@ -52,13 +53,14 @@ class Parser {
   Event next() {
     Event event(new yaml_event_t{});
     if (yaml_parser_parse(&parser_, event.get()) != 0) return event;
-    std::string what = parser_.problem != nullptr ? parser_.problem : "this is no YAML";
-    if (what.find("cannot start any token") != what.npos) what += " (a tab, or a sign that needs quotes)";
+    std::string what = parser_.problem != nullptr ? parser_.problem : "invalid YAML";
+    if (what.find("cannot start any token") != what.npos)
+      what += " (a tab, or a special character that must be quoted)";
     fail(what, parser_.problem_mark.line);
   }
   void expect_start(yaml_event_type_t type) {
     if (auto event = next(); event->type != type)
-      fail("the document does not end here", event->start_mark.line);
+      fail("expected the end of the YAML document", event->start_mark.line);
   }
   static std::string anchor(const unsigned char* text) {
     return text != nullptr ? reinterpret_cast<const char*>(text) : "";
@@ -75,14 +77,15 @@ class Parser {
 
   YamlNode node(const yaml_event_t& event, int depth) {
     auto line = event.start_mark.line;
-    if (depth > kDeepest || ++count_ > kMostNodes) fail("this is too much for a file of settings", line);
+    if (depth > kDeepest) fail(fmt::format("the file is nested more than {} levels deep", kDeepest), line);
+    if (++count_ > kMostNodes) fail(fmt::format("the file has more than {} YAML nodes", kMostNodes), line);
     YamlNode out;
     out.line = static_cast<int>(line) + 1;
     if (event.type == YAML_ALIAS_EVENT) {
       auto known = anchors_.find(anchor(event.data.alias.anchor));
       if (known == anchors_.end()) fail("unknown alias *" + anchor(event.data.alias.anchor), line);
       if (count_ += size(known->second); count_ > kMostNodes)
-        fail("this is too much for a file of settings", line);
+        fail(fmt::format("the file has more than {} YAML nodes after expanding aliases", kMostNodes), line);
       return known->second;
     }
     if (event.type == YAML_SCALAR_EVENT) {
@@ -102,7 +105,7 @@ class Parser {
       for (auto one = next(); one->type != YAML_MAPPING_END_EVENT; one = next()) {
         YamlNode key = node(*one, depth + 1);
         YamlNode value = node(*next(), depth + 1);
-        if (key.kind != Kind::scalar) fail("a key must be text", one->start_mark.line);
+        if (key.kind != Kind::scalar) fail("a key must be a string", one->start_mark.line);
         if (key.text == "<<" && value.kind == Kind::map) {  // what stands here goes before what is merged in
           for (auto& pair : value.pairs)
             if (out.find(pair.first.text) == nullptr) out.pairs.push_back(std::move(pair));
