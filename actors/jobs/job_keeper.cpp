@@ -1,5 +1,7 @@
 #include "actors/jobs/job_keeper.h"
 
+#include <fmt/core.h>
+
 #include <cstdio>
 #include <ctime>
 #include <set>
@@ -26,7 +28,7 @@ void forget_folder(std::uint64_t number) {
   try {
     Blobs().unshare("jobs/" + std::to_string(number));
   } catch (const Failure& failure) {
-    std::fprintf(stderr, "job %llu: its folder stays at the head: %s\n",
+    std::fprintf(stderr, "job %llu: cannot remove its uploaded working directory from the head: %s\n",
                  static_cast<unsigned long long>(number), failure.what());
   }
 }
@@ -42,7 +44,7 @@ void JobKeeper::submit(std::uint64_t number, const JobPlan& plan, std::int64_t n
 
 void JobKeeper::stop(std::uint64_t number) {
   if (table_.find(number) == nullptr)
-    throw_failure(Error(ErrorKind::not_found, "no job " + std::to_string(number) + " was submitted"));
+    throw_failure(Error(ErrorKind::not_found, fmt::format("no submitted job has the ID {}", number)));
   table_.stop(number);
 }
 
@@ -164,7 +166,7 @@ void JobKeeper::load(Reader& from) {
   std::uint32_t format = 0;
   decode(from, format);
   if (format > kFormat)
-    throw_failure(Error(ErrorKind::mismatch, "a newer version of Troupe has written the jobs"));
+    throw_failure(Error(ErrorKind::mismatch, "the job table was written by a newer version of Troupe"));
   decode(from, table_);
   if (format >= 2) decode(from, outputs_);
 }

@@ -29,7 +29,7 @@ std::string JobPlan::to_text() const {
 
 void JobPlan::from_text(const std::string& text) {
   json all = json::parse(text, nullptr, false);
-  if (!all.is_object()) throw_failure(Error(ErrorKind::mismatch, "what a job is to run cannot be read"));
+  if (!all.is_object()) throw_failure(Error(ErrorKind::mismatch, "cannot parse the job specification"));
   read(all, "name", name);
   read(all, "command", command);
   read(all, "folder", folder);

@@ -1,5 +1,6 @@
 #include "actors/jobs/job_runner.h"
 
+#include <fmt/core.h>
 #include <stdlib.h>
 
 #include <algorithm>
@@ -40,7 +41,7 @@ class Copy {
  public:
   explicit Copy(const std::string& tree) : path_((fs::temp_directory_path() / "troupe-job-XXXXXX").string()) {
     if (::mkdtemp(path_.data()) == nullptr)
-      throw_failure(system_error(errno, "cannot make the folder " + path_));
+      throw_failure(system_error(errno, fmt::format("cannot create the directory {}", path_)));
     Blobs blobs;
     folders::unpack(blobs, tree, path_);
   }
@@ -192,8 +193,11 @@ std::int32_t JobRunner::run(std::string& how, OutputRelay& relay) {
     if (!plan_.tree.empty()) copy.emplace(plan_.tree);
     std::string folder = copy ? copy->path() : plan_.folder;
     if (std::error_code none; !fs::is_directory(folder, none))
-      throw_failure(Error(ErrorKind::not_found, "node " + node_ + " has no folder " + folder +
-                                                    ": submit with --ship, which takes it along"));
+      throw_failure(Error(
+          ErrorKind::not_found,
+          fmt::format(
+              "the working directory {} does not exist on node {}; submit with --upload-workdir to copy it",
+              folder, node_)));
     ChildProgram program({.command = plan_.command,
                           .environment = environment(),
                           .folder = folder,
@@ -211,8 +215,9 @@ std::int32_t JobRunner::run(std::string& how, OutputRelay& relay) {
       if (plan_.memory <= 0 || !too_much.empty()) continue;
       // Before the node ends this actor with it, and nobody could say why.
       if (std::uint64_t used = program.memory(); static_cast<double>(used) > plan_.memory) {
-        too_much = "used " + text::format_size(used) + " of memory, and had asked for " +
-                   text::format_size(plan_.memory) + ": submit it with more --memory";
+        too_much =
+            fmt::format("ran out of memory: used {} but requested {}; submit the job with a larger --memory",
+                        text::format_size(used), text::format_size(plan_.memory));
         program.end(0ms);
       }
     }

@@ -1,5 +1,7 @@
 #include "actors/jobs/job_table.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace troupe::jobs {
@@ -8,7 +10,7 @@ namespace {
 constexpr std::ptrdiff_t kMostEnded = 1'000;
 
 const char* stopped_while_waiting(const JobState& job) {
-  return job.began == 0 ? "before it began" : "while it waited to run again";
+  return job.began == 0 ? "before it started" : "while waiting to restart";
 }
 
 }  // namespace
@@ -42,8 +44,9 @@ bool JobTable::begin(std::uint64_t number, const std::string& node, std::uint64_
   }
   // The last one who ran it did not come to its end.
   if (job.phase == JobPhase::running && job.attempts > job.plan.retries) {
-    std::string more = job.plan.memory > 0 ? ", or its memory did not suffice" : "";
-    close(job, JobPhase::failed, "node " + job.node + " was lost, or what ran it there" + more, now);
+    std::string more = job.plan.memory > 0 ? ", possibly because the job ran out of memory" : "";
+    close(job, JobPhase::failed, fmt::format("node {} or the job's runner on it was lost{}", job.node, more),
+          now);
     return false;
   }
   job.phase = JobPhase::running;
@@ -77,10 +80,9 @@ void JobTable::yield(std::uint64_t number, Time now) {
   auto found = jobs_.find(number);
   if (found == jobs_.end() || found->second.has_ended()) return;
   JobState& job = found->second;
-  if (job.phase == JobPhase::stopping)
-    return close(job, JobPhase::stopped, "while it made room for others", now);
+  if (job.phase == JobPhase::stopping) return close(job, JobPhase::stopped, "while being preempted", now);
   job.phase = JobPhase::waiting;
-  job.note = "made room for others on " + job.node + ", and runs again when it has places";
+  job.note = fmt::format("preempted on node {}; restarts when resources are available", job.node);
   job.node = "";
   if (job.attempts > 0) --job.attempts;  // nothing has failed
 }
@@ -93,7 +95,7 @@ void JobTable::lose_node(std::uint64_t number, Time now) {
   if (job.phase == JobPhase::stopping) return close(job, JobPhase::stopped, note, now);
   if (job.attempts > job.plan.retries) return close(job, JobPhase::failed, note, now);
   job.phase = JobPhase::waiting;
-  job.note = note + ", and it runs again when it has places";
+  job.note = note + "; restarts when resources are available";
   job.node = "";
 }
 

@@ -46,7 +46,7 @@ TEST_F(Jobs, ALostNodeCountsAsAFailure) {
   EXPECT_EQ(job().node, "n2");
   EXPECT_FALSE(table_.begin(7, "n3", 7, 3));
   EXPECT_EQ(job().phase, JobPhase::failed);
-  EXPECT_EQ(job().note, "node n2 was lost, or what ran it there");
+  EXPECT_EQ(job().note, "node n2 or the job's runner on it was lost");
 }
 
 TEST_F(Jobs, WhatRanOnANodeThatIsGoneWaitsOrFails) {
