@@ -27,7 +27,7 @@ constexpr std::array<std::pair<DType, at::ScalarType>, 10> kTypes = {{
 }  // namespace
 
 at::Tensor to_torch(const Tensor& tensor) {
-  if (!tensor.defined()) throw UndefinedTensor("a tensor for libtorch is undefined: make one first");
+  if (!tensor.defined()) throw UndefinedTensor("to_torch: the tensor is undefined; create it first");
   for (auto [dtype, type] : kTypes) {
     if (dtype != tensor.dtype()) continue;
     std::vector<std::int64_t> shape(tensor.shape().begin(), tensor.shape().end()),
@@ -35,7 +35,7 @@ at::Tensor to_torch(const Tensor& tensor) {
     for (std::int64_t stride : strides)
       if (stride < 0)
         throw WrongShape(tensor.describe() +
-                         " has a negative stride, which libtorch does not have: give it contiguous()");
+                         " has a negative stride, which libtorch does not support; call contiguous() first");
     Device device = tensor.device();
     auto options = at::TensorOptions(type).device(
         device.is_cpu() ? at::Device(at::kCPU)
@@ -45,17 +45,17 @@ at::Tensor to_torch(const Tensor& tensor) {
     return at::from_blob(
         tensor.data(), shape, strides, [owner = tensor](void*) {}, options);
   }
-  throw WrongDType(tensor.describe() + ": libtorch has no such type; convert it to a signed one");
+  throw WrongDType(tensor.describe() + ": libtorch does not support this dtype; convert to a signed dtype");
 }
 
 Tensor from_torch(const at::Tensor& tensor) {
   if (!tensor.defined())
-    throw UndefinedTensor("a tensor of libtorch is undefined: does that parameter have a gradient?");
+    throw UndefinedTensor("from_torch: the tensor is undefined; does the parameter have a gradient?");
   if (tensor.layout() != at::kStrided)
-    throw WrongShape("a tensor of libtorch does not lie in memory by strides: give it to_dense()");
+    throw WrongShape("from_torch: the tensor's layout must be strided; call to_dense() first");
   if (!tensor.device().is_cpu() && !tensor.device().is_cuda())
-    throw WrongDevice("a tensor of libtorch is on " + tensor.device().str() +
-                      ": copy it to the CPU or a GPU of CUDA");
+    throw WrongDevice("from_torch: the tensor must be on the CPU or a CUDA device, got " +
+                      tensor.device().str());
   for (auto [dtype, type] : kTypes) {
     if (type != tensor.scalar_type()) continue;
     // libtorch may only have noted that the elements are negated, or zero: the memory does not show it.
@@ -67,8 +67,8 @@ Tensor from_torch(const at::Tensor& tensor) {
     Device device = tensor.device().is_cpu() ? Device::cpu() : Device::cuda(tensor.device().index());
     return Tensor::over(owner->data_ptr(), dtype, shape, strides, device, owner);
   }
-  throw WrongDType(std::string("a tensor of libtorch has the type ") + at::toString(tensor.scalar_type()) +
-                   ": convert it to one that troupe::Tensor has");
+  throw WrongDType(std::string("from_torch: unsupported dtype ") + at::toString(tensor.scalar_type()) +
+                   "; convert to a dtype that troupe::Tensor supports");
 }
 
 }  // namespace troupe

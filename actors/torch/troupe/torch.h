@@ -7,7 +7,7 @@
 // u32, u64) throw WrongDType, negative strides and sparse tensors WrongShape, undefined ones UndefinedTensor.
 // GPUs keep their index. What gradients know of a tensor stays with libtorch. Any thread.
 //
-// Built where libtorch is found (TROUPE_TORCH); link troupe_torch.
+// Built where libtorch is found (TROUPE_TORCH); link troupe::torch.
 #pragma once
 
 #include <ATen/core/Tensor.h>
