@@ -12,7 +12,7 @@ namespace troupe::train {
 
 // Of a rank that was made again since it was prepared.
 struct BegunAnew : std::runtime_error {
-  BegunAnew() : std::runtime_error("this rank has begun anew") {}
+  BegunAnew() : std::runtime_error("the rank was restarted") {}
 };
 
 // None: it was lost. What a method throws goes on.

@@ -31,7 +31,7 @@ void tell_why_waiting(const Gang& gang) {
   std::string problem;
   auto asked = gang.waiting();
   std::string why = result_of(asked, problem).value_or("");
-  if (!why.empty()) std::fprintf(stderr, "training waits for its places: %s\n", why.c_str());
+  if (!why.empty()) std::fprintf(stderr, "training is waiting for resources: %s\n", why.c_str());
 }
 
 }  // namespace
@@ -159,7 +159,7 @@ Crew::State Crew::form(Formation formation) {
 template <class R>
 std::optional<R> Crew::answer_of(std::size_t rank, Future<R>& future, std::string& problem) {
   if (rank >= least_.size() && !future.wait_for(kAnswer)) {
-    if (problem.empty()) problem = "a rank has left";
+    if (problem.empty()) problem = "an elastic rank stopped responding";
     return std::nullopt;
   }
   std::string own;

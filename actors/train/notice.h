@@ -23,8 +23,7 @@ struct Notice {
     for (auto end = std::chrono::steady_clock::now() + left;
          !may_go && std::chrono::steady_clock::now() < end;)
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    std::fprintf(stderr, "the training makes room for others after %llu steps\n",
-                 static_cast<unsigned long long>(step));
+    std::fprintf(stderr, "training was preempted after %llu steps\n", static_cast<unsigned long long>(step));
   }
 };
 

@@ -1,5 +1,7 @@
 #include "troupe/detail/recipe.h"
 
+#include <fmt/core.h>
+
 #include <vector>
 
 #include "troupe/errors.h"
@@ -22,7 +24,8 @@ Recipe::Kind::Kind(const char* its_name, Make (*its_read)(Reader&)) : name(its_n
 const Recipe::Kind& Recipe::find(const std::string& name) {
   for (const Kind* kind : kinds())
     if (name == kind->name) return *kind;
-  throw_failure(Error(ErrorKind::invalid_argument, "this program trains no model of that class: " + name));
+  throw_failure(Error(ErrorKind::invalid_argument,
+                      fmt::format("the model class {} is not registered in this program", name)));
 }
 
 }  // namespace troupe::train::detail

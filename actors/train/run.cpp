@@ -1,7 +1,8 @@
 #include "actors/train/run.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <cstdio>
 #include <memory>
@@ -90,7 +91,8 @@ void Run::failed(const std::string& problem) {
   notice_->may_go = true;
   saves_.forget_parts();
   if (!course_.failed())
-    throw_failure(Error(ErrorKind::unavailable, "the training makes no progress any more: " + problem));
+    throw_failure(Error(ErrorKind::unavailable,
+                        fmt::format("training failed repeatedly without making progress: {}", problem)));
   std::this_thread::sleep_for(kAgain);
 }
 
@@ -99,7 +101,7 @@ void Run::form() {
   if (!state.problem.empty()) return failed(state.problem);
   formation_.goes_back = false;
   if (state.step < course_.step())
-    std::fprintf(stderr, "training goes back from step %llu to %llu\n",
+    std::fprintf(stderr, "training rolled back from step %llu to %llu\n",
                  static_cast<unsigned long long>(course_.step()),
                  static_cast<unsigned long long>(state.step));
   progress_.loss = state.loss;
@@ -133,9 +135,10 @@ bool Run::end_stretch() {
 
 void Run::go_back(const Report& report) {
   if (!std::exchange(formation_.goes_back, true) && ++setbacks_ >= kMostSetbacks)
-    throw_failure(Error(ErrorKind::unavailable, "the training has gone back " +
-                                                    std::to_string(kMostSetbacks) + " times, as " +
-                                                    report.problem + ": a smaller rate may help, or clip()"));
+    throw_failure(Error(
+        ErrorKind::unavailable,
+        fmt::format("training rolled back {} times because {}; try a lower learning rate or clip_grad_norm()",
+                    kMostSetbacks, report.problem)));
   formation_.position = std::max(formation_.position, report.position);
   went_back_at_ = std::max(went_back_at_, report.step);
 }
@@ -151,10 +154,9 @@ bool Run::save() {
 }
 
 std::string in_words(const Slow& slow, const RankView& rank) {
-  std::array<char, 32> times{};
-  std::snprintf(times.data(), times.size(), "%.1f", slow.times);
-  return "rank " + std::to_string(slow.rank) + " on " + rank.node + " (process " + std::to_string(rank.pid) +
-         ") holds up the others: it computes " + times.data() + " times as long";
+  return fmt::format(
+      "rank {} on {} (process {}) is a straggler: it takes {:.1f} times as long as the other ranks",
+      slow.rank, rank.node, rank.pid, slow.times);
 }
 
 void Run::note() {
@@ -197,7 +199,7 @@ void Run::train() {
 
 void Run::report() {
   auto found = crew_.evaluate_now();
-  if (!found) return failed("the first rank was lost");
+  if (!found) return failed("rank 0 was lost");
   note_evaluation(*found, course_.step());
   if (std::none_of(found->begin(), found->end(), [](const auto& one) { return one.first == "loss"; }))
     found->emplace(found->begin(), "loss", progress_.loss);
@@ -209,7 +211,7 @@ void Run::make_room() {
   if (!save()) return;
   if (notice_->is_given) {
     std::this_thread::sleep_for(kEndOfProgram);
-    throw_failure(Error(ErrorKind::cancelled, "the training has made room for others"));
+    throw_failure(Error(ErrorKind::cancelled, "training was preempted"));
   }
   must_leave_ = is_formed_ = false;
   saves_.forget_parts();
@@ -222,11 +224,11 @@ bool Run::finish(Outcome& out) {
   if (!save()) return false;
   if (settings_.evaluate_every > 0) {
     auto found = crew_.evaluate_now();
-    if (!found) return failed("the first rank was lost"), false;
+    if (!found) return failed("rank 0 was lost"), false;
     note_evaluation(std::move(*found), course_.step());
   }
   auto parameters = crew_.parameters();
-  if (!parameters) return failed("the first rank was lost"), false;
+  if (!parameters) return failed("rank 0 was lost"), false;
   progress_.step = course_.step();
   note();
   show();

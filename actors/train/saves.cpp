@@ -1,5 +1,7 @@
 #include "actors/train/saves.h"
 
+#include <fmt/core.h>
+
 #include <cstdio>
 #include <utility>
 
@@ -26,13 +28,15 @@ Saves::Saves(const Settings& settings)
   std::optional<Manifest> newest;
   checkpoints_->load_newest([&](const Manifest& found) { newest = found; });
   if (newest && newest->seed != seed_)
-    throw_failure(Error(
-        ErrorKind::invalid_argument,
-        folder_ + " has a training with the seed " + std::to_string(newest->seed) + ": name another folder"));
+    throw_failure(
+        Error(ErrorKind::invalid_argument, fmt::format("seed() is {}, but the checkpoints in {} use seed {}; "
+                                                       "use that seed or a different checkpoint_dir()",
+                                                       seed_, folder_, newest->seed)));
   if (newest && settings.epochs > 0 && newest->step > 0 && newest->batch > 0 && newest->batch != batch_)
     throw_failure(Error(ErrorKind::invalid_argument,
-                        folder_ + " has a training with batches of " + std::to_string(newest->batch) +
-                            ", by which its epochs are counted: keep that size, or say steps()"));
+                        fmt::format("batch_size() is {}, but the checkpoints in {} count epochs with batch "
+                                    "size {}; keep that batch size, or use steps() instead of epochs()",
+                                    batch_, folder_, newest->batch)));
 }
 
 void Saves::add(WrittenPart part) {
@@ -50,7 +54,7 @@ bool Saves::commit() {
     throw;
   } catch (const Failure& failure) {
     if (!has_committed_) throw;
-    std::fprintf(stderr, "a checkpoint was not written: %s\n", failure.what());
+    std::fprintf(stderr, "failed to write a checkpoint: %s\n", failure.what());
   }
   return true;
 }
@@ -60,8 +64,8 @@ Manifest Saves::manifest_of(std::vector<WrittenPart> parts) const {
                     parts[0].tensors, parts[0].loss,     batch_};
   for (WrittenPart& part : parts) {
     if (!part.problem.empty())
-      throw_failure(Error(ErrorKind::unavailable, "the checkpoint of step " + std::to_string(part.step) +
-                                                      " cannot be written: " + part.problem));
+      throw_failure(Error(ErrorKind::unavailable, fmt::format("cannot write the checkpoint for step {}: {}",
+                                                              part.step, part.problem)));
     for (WrittenChunk& chunk : part.chunks) {
       auto& chunks = manifest.tensors[chunk.tensor].chunks;
       if (chunks.size() <= chunk.place) chunks.resize(chunk.place + 1);

@@ -40,9 +40,9 @@ class Training(unittest.TestCase):
     def test_a_killed_program_goes_on_and_ends_with_the_same_model(self) -> None:
         run, alone, again = (str(self.folder / name) for name in ("run", "alone", "again"))
         digits("--steps", "3000", "--save", alone)
-        with subprocess.Popen(["digits", "--steps", "3000", "--checkpoint", run], stdout=subprocess.PIPE, text=True) as program:
-            assert program.stdout is not None
-            self.assertTrue(any("step" in line for line in program.stdout))
+        with subprocess.Popen(["digits", "--steps", "3000", "--checkpoint", run], stderr=subprocess.PIPE, text=True) as program:
+            assert program.stderr is not None
+            self.assertTrue(any("step" in line for line in program.stderr))
             self.assertTrue(eventually(lambda: len(list(Path(run, "names", "steps").glob("*"))) > 0))
             program.send_signal(signal.SIGKILL)
         # The lock is the dead program's no more.
@@ -51,7 +51,7 @@ class Training(unittest.TestCase):
         steps = re.findall(r"step (\d+)/", digits("--steps", "3000", "--checkpoint", run))
         self.assertEqual(steps, ["3000"])  # it was done already
         # Told before it waits for places, which this cluster does not have.
-        self.assertIn("another folder", digits("--seed", "2", "--ranks", "16", "--checkpoint", run, status=1))
+        self.assertIn("seed() is 2, but the checkpoints", digits("--seed", "2", "--ranks", "16", "--checkpoint", run, status=1))
 
     def test_a_longer_training_goes_on_where_the_shorter_one_ended(self) -> None:
         run, alone, longer = (str(self.folder / name) for name in ("run", "alone", "longer"))
@@ -60,7 +60,7 @@ class Training(unittest.TestCase):
         digits("--sync", "ps", "--steps", "400", "--checkpoint", run, "--save", longer)
         self.assertEqual(Path(longer).read_bytes(), Path(alone).read_bytes())
         other = subprocess.run(["trainee", f"folder={run}", "batch=200"], capture_output=True, text=True, check=False, timeout=100)
-        self.assertIn("another model", other.stdout)
+        self.assertIn("a different model", other.stdout)
 
     def test_what_cannot_be_says_why(self) -> None:
         self.assertIn("no-such-file", digits("--data", "no-such-file", status=1))

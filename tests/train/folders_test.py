@@ -28,7 +28,7 @@ class Folders(TraineeTest):
 
     def test_what_does_not_fit_is_refused(self) -> None:
         self.result(f"folder={self.folder}")
-        self.assertIn("batches of 48", self.failure(f"folder={self.folder}", "batch=96", "epochs=30"))
+        self.assertIn("with batch size 48", self.failure(f"folder={self.folder}", "batch=96", "epochs=30"))
         self.assertIn("s3://BUCKET", self.failure(f"in={self.folder}", "folder=gs://bucket/run"))
 
     def test_checkpoints_that_cannot_be_read_are_not_written_over(self) -> None:

@@ -16,6 +16,17 @@ class Models(TraineeTest):
         self.assertIn("slope=2.00 steps=300", spiked)
         self.assertNotEqual(spiked, well)  # it has gone past some samples
 
+    def test_an_invalid_setting_is_named_with_its_value(self) -> None:
+        for setting, message in {
+            "ranks=0": "ranks() must be from 1 to 65536, got 0",
+            "batch=2": "batch_size() must be at least the number of ranks (3), got 2",
+            "epochs=0": "set either steps() or epochs()",
+            "cpus=-0.1": "cpus() must be finite and >= 0, got -0.1",
+            "spike=1": "rollback_on_loss_spike() must be a finite factor > 1, or 0 to disable it, got 1",
+        }.items():
+            with self.subTest(setting):
+                self.assertIn(message, self.failure(setting))
+
     def test_faults_that_end_it(self) -> None:
         for how, cause in {
             "unborn": "there are no weights",
@@ -24,7 +35,7 @@ class Models(TraineeTest):
             "gpu": "parameters_changed",
             "throws": "sample 123 is broken",
             "odd": "exception",
-            "hopeless": "a smaller rate",
+            "hopeless": "a lower learning rate",
             "blind": "nothing to test on",
         }.items():
             with self.subTest(how):

@@ -43,7 +43,7 @@ class Places(TraineeTest):
         words = ["troupe", "run", "--local", "--nodes", "2", "--cpus", "1", sys.executable, __file__, "disturb", how, str(self.folder / "enough")]
         done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=250)
         self.assertIn("steps=", done.stdout, done.stderr)
-        self.assertNotIn("goes back", done.stderr)
+        self.assertNotIn("rolled back", done.stderr)
         epochs = int(done.stdout.split("steps=")[1].split()[0]) // 20
         self.assertIn(self.result(f"epochs={epochs}"), done.stdout)
 

@@ -1,5 +1,7 @@
 #include "actors/train/checkpoint/checkpoints.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cinttypes>
 #include <cstdio>
@@ -25,17 +27,19 @@ void Checkpoints::commit(Manifest manifest) {
   auto all = blobs_.list(kSteps);
   for (const auto& [name, found] : all)
     if (known_.count(found) == 0)
-      throw_failure(Error(ErrorKind::already_exists,
-                          "another program is training in " + folder_ + ": it has written " + name));
+      throw_failure(
+          Error(ErrorKind::already_exists,
+                fmt::format("another program is training in {}: it wrote the checkpoint {}", folder_, name)));
   if (!all.empty()) manifest.parent = all.back().second;
   std::string blob = blobs_.add(manifest.to_text());
   known_.insert(blob);  // it may get its name though the answer is lost
   try {
     blobs_.bind(name_of(manifest.step), blob, std::nullopt, manifest.blobs());
   } catch (const NotFound& missing) {
-    throw_failure(Error(ErrorKind::not_found, std::string(missing.what()) +
-                                                  ": checkpoints need a folder that all nodes see, is " +
-                                                  folder_ + " one?"));
+    throw_failure(Error(
+        ErrorKind::not_found,
+        fmt::format("{}: checkpoint_dir() must be shared by all nodes; check that every node can access {}",
+                    missing.what(), folder_)));
   }
   all = blobs_.list(kSteps);
   // Later ones could not be read, and training has gone back before them.
@@ -67,8 +71,8 @@ bool Checkpoints::load_newest(const std::function<void(const Manifest&)>& load) 
     } catch (const Unavailable&) {
       throw;
     } catch (const std::exception& error) {
-      std::fprintf(stderr, "the checkpoint %s/names/%s is left out: %s\n", folder_.c_str(), at->first.c_str(),
-                   error.what());
+      std::fprintf(stderr, "skipping the unreadable checkpoint %s/names/%s: %s\n", folder_.c_str(),
+                   at->first.c_str(), error.what());
     }
   }
   return false;

@@ -1,5 +1,7 @@
 #include "actors/train/checkpoint/manifest.h"
 
+#include <fmt/core.h>
+
 #include <nlohmann/json.hpp>
 
 #include "troupe/errors.h"
@@ -34,8 +36,9 @@ Manifest Manifest::parse(const std::string& text) {
     auto all = ordered_json::parse(text);
     if (all.at("format") != kFormat)
       throw OtherVersion(Error(ErrorKind::invalid_argument,
-                               "a checkpoint has the format " + all.at("format").dump() +
-                                   ": use the release of Troupe that wrote it, or name another folder"));
+                               fmt::format("unsupported checkpoint format {}; use the release of Troupe that "
+                                           "wrote it, or a different checkpoint_dir()",
+                                           all.at("format").dump())));
     Manifest out{all.at("step"), all.at("position"), all.at("seed"), all.at("digest"), all.at("parent"), {}};
     out.loss = all.value("loss", 0.0);
     out.batch = all.value("batch", 0U);
@@ -43,7 +46,8 @@ Manifest Manifest::parse(const std::string& text) {
       out.tensors.push_back({one.at("name"), one.at("shape"), one.at("chunks")});
     return out;
   } catch (const ordered_json::exception& error) {
-    throw_failure(Error(ErrorKind::invalid_argument, std::string("this is no checkpoint: ") + error.what()));
+    throw_failure(
+        Error(ErrorKind::invalid_argument, fmt::format("invalid checkpoint manifest: {}", error.what())));
   }
 }
 

@@ -1,4 +1,6 @@
 // How ranks come to stand at one step with one state.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <bit>
 #include <optional>
@@ -13,7 +15,7 @@
 namespace troupe::train {
 
 Formed Rank::join(const Group& group, const Formation& formation) {
-  if (!state_) return {0, "a rank has begun anew"};
+  if (!state_) return {0, "a rank was restarted"};
   try {
     sums_.reset();
     group_ = group;
@@ -61,7 +63,7 @@ void Rank::agree() {
   auto chosen = choose(votes);
   if (!chosen) {
     model_.reset();  // the next time it begins with the last checkpoint, or anew
-    throw_failure(Error(ErrorKind::mismatch, "the ranks have computed different parameters"));
+    throw_failure(Error(ErrorKind::mismatch, "the parameters diverged between ranks"));
   }
   const Vote &own_vote = votes[rank_], &best = votes[*chosen];
   // Until all has come; who has the same already stays whole.
@@ -109,10 +111,11 @@ void Rank::expect_own(const Manifest& manifest) const {
     is_own = manifest.tensors[i].name == tensors[i].name &&
              manifest.tensors[i].shape == shape_of(tensors[i].value);
   if (!is_own)
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              settings_.folder +
-                  " has checkpoints of another model, or of another optimizer: name another folder"));
+    throw_failure(Error(
+        ErrorKind::invalid_argument,
+        fmt::format(
+            "{} contains checkpoints of a different model or optimizer; use a different checkpoint_dir()",
+            settings_.folder)));
 }
 
 bool Rank::resume() {
@@ -123,8 +126,9 @@ bool Rank::resume() {
   if (newest) expect_own(*newest);
   if (!load_checkpoint())  // to begin anew would remove them
     throw_failure(Error(ErrorKind::mismatch,
-                        "none of the checkpoints in " + settings_.folder +
-                            " can be read: restore its files, or name another folder to begin anew"));
+                        fmt::format("none of the checkpoints in {} can be read; restore the files, or use a "
+                                    "different checkpoint_dir() to train from scratch",
+                                    settings_.folder)));
   return true;
 }
 
@@ -140,12 +144,13 @@ void Rank::load(const Manifest& manifest, Blobs& blobs) {
     for (const std::string& chunk : stored.chunks) {
       auto part = to.first(std::min(to.size(), kChunk));
       if (!unpack(blobs.read(chunk), part))
-        throw_failure(Error(ErrorKind::mismatch, "the blob " + chunk + " is no chunk of " + stored.name));
+        throw_failure(Error(ErrorKind::mismatch,
+                            fmt::format("blob {} is not a valid chunk of tensor {}", chunk, stored.name)));
       to = to.subspan(part.size());
     }
   }
   if (State::digest(std::span(found).first(state_->parameters().size())) != manifest.digest)
-    throw_failure(Error(ErrorKind::mismatch, "its numbers are not what they were"));
+    throw_failure(Error(ErrorKind::mismatch, "the parameters do not match the checkpoint's checksum"));
   take_over({manifest.step, manifest.position, manifest.loss, {std::move(found), {}}});
 }
 

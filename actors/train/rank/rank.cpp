@@ -1,5 +1,6 @@
 #include "actors/train/rank/rank.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <cmath>
@@ -29,7 +30,7 @@ struct Disagreement : std::runtime_error {
 
 // Nothing good comes of this batch: all ranks find so in the same step.
 struct BadLoss : std::runtime_error {
-  BadLoss() : std::runtime_error("the loss is no number, or far above the usual") {}
+  BadLoss() : std::runtime_error("the loss spiked, or the loss or gradient was NaN or infinite") {}
 };
 
 constexpr auto kLeaving = 60s;
@@ -39,7 +40,7 @@ constexpr double kUsual = 50;    // steps that the usual loss is the mean of
 // For the job that bears the cost: the submitted one, where there is one.
 void count_epochs(double epochs) {
   const char* submitted = std::getenv("TROUPE_JOB");
-  counter("troupe_train_epochs_total", "Epochs that ranks have computed.",
+  counter("troupe_train_epochs_total", "Training epochs completed by ranks.",
           {{"job_id", submitted != nullptr ? submitted : to_string(context().job())}})
       .add(epochs);
 }
@@ -120,7 +121,8 @@ void Rank::step(const Orders& orders) {
   Said said =
       sums_->run([this](Sums::Part part, const std::vector<Tensor>& sums) { return compute(part, sums); },
                  {0, wants_to_stop_ || leaving_->is_asked, state_->digest(), true});
-  if (!said.all_agree) throw Disagreement("the ranks differ after step " + std::to_string(state_->steps));
+  if (!said.all_agree)
+    throw Disagreement(fmt::format("the parameters diverged between ranks after step {}", state_->steps));
   double loss = said.loss / settings_.batch;
   all_stop_ = said.wants_to_stop;
   if (!std::isfinite(loss)) return pass_over();
@@ -166,19 +168,19 @@ void Rank::vote() {
   group_.all_reduce(least, ReduceOp::min).get();
   auto found = least.span<std::int64_t>();
   if (found[0] != digest || found[1] != ~digest)
-    throw Disagreement("the ranks differ after step " + std::to_string(state_->steps));
+    throw Disagreement(fmt::format("the parameters diverged between ranks after step {}", state_->steps));
 }
 
 Report Rank::train(const Orders& orders) {
   Report report;
-  if (!state_) return report.problem = "this rank has begun anew", report;
+  if (!state_) return report.problem = "the rank was restarted", report;
   auto begin = Clock::now();
   leaving_->is_needed = true;
   busy_ = {};
   samples_ = 0;
   wants_to_stop_ = all_stop_ = model_has_thrown_ = false;
   try {
-    if (!sums_) throw Disagreement("this rank has begun anew");
+    if (!sums_) throw Disagreement("the rank was restarted");
     bool at_first = settings_.averaging == Averaging::server;  // who alone has all
     if (orders.saves && (!at_first || rank_ == 0)) {
       saver_->begin(*state_, rank_, at_first ? 1 : ranks_);

@@ -1,6 +1,7 @@
 #include "actors/train/rank/state.h"
 
 #define XXH_INLINE_ALL
+#include <fmt/core.h>
 #include <xxhash.h>
 
 #include <algorithm>
@@ -18,16 +19,17 @@ Tensor zeros(std::size_t size) { return Tensor::zeros(DType::f32, {static_cast<s
 
 void expect_trainable(const Parameter& one, std::set<const void*>& seen) {
   auto refuse = [&](const std::string& why) {
-    throw_failure(Error(ErrorKind::invalid_argument, "the parameter " + one.name + " is " + why));
+    throw_failure(Error(ErrorKind::invalid_argument, fmt::format("parameter {} {}", one.name, why)));
   };
   const Tensor& value = one.value;
-  if (!value.defined()) refuse("undefined: make it in the model's constructor");
+  if (!value.defined()) refuse("is undefined; create it in the model's constructor");
   if (value.dtype() != DType::f32 || !value.device().is_cpu() || !value.is_contiguous())
-    refuse(value.describe() +
-           ": what is trained is contiguous, f32 and on the CPU. Give such a copy, and take its numbers over "
-           "in Model::parameters_changed()");
+    refuse(
+        fmt::format("must be a contiguous f32 tensor on the CPU, got {}; return such a copy from "
+                    "Model::parameters() and read its values back in Model::parameters_changed()",
+                    value.describe()));
   if (value.numel() > 0 && !seen.insert(value.data()).second)
-    refuse("the same tensor as another: give one that layers share once");
+    refuse("is the same tensor as another parameter; list a shared tensor only once");
 }
 
 }  // namespace
