@@ -1,4 +1,6 @@
 // <troupe/data.h>: chains, and what they do with texts.
+#include <fmt/core.h>
+
 #include <utility>
 #include <vector>
 
@@ -25,7 +27,7 @@ Function::Function(Apply apply) : number_(static_cast<std::uint16_t>(functions()
 Apply Function::find(std::uint16_t number) {
   if (number >= functions().size())
     throw_failure(Error(ErrorKind::invalid_argument,
-                        "this program has no step of the number " + std::to_string(number)));
+                        fmt::format("pipeline function {} is not registered in this program", number)));
   return functions()[number];
 }
 
@@ -41,9 +43,11 @@ Texts Texts::with(detail::Step step) const {
 }
 
 Texts Texts::deduplicate(double similarity, std::uint32_t words) const {
-  if (!(similarity > 0 && similarity <= 1) || words == 0)
+  if (!(similarity > 0 && similarity <= 1))
     throw_failure(Error(ErrorKind::invalid_argument,
-                        "a similarity is above 0 and at most 1, and a run has at least one word"));
+                        fmt::format("deduplicate(): similarity must be > 0 and <= 1, got {}", similarity)));
+  if (words == 0)
+    throw_failure(Error(ErrorKind::invalid_argument, "deduplicate(): words must be >= 1, got 0"));
   Bands bands = bands_for(similarity);
   return with({detail::StepKind::near, 0, bands.count, bands.rows, words, bands.equal});
 }

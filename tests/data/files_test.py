@@ -75,7 +75,7 @@ class Files(unittest.TestCase):
         for name, content, cause in (
             ("a.csv", b"id,body\n1,a\n", "id, body"),
             ("b.jsonl.bz2", bz2.compress(b"{}"), "bzip2"),
-            ("c.txt.gz", gzip.compress(LINES.encode() * 100)[:-20], "cut off"),
+            ("c.txt.gz", gzip.compress(LINES.encode() * 100)[:-20], "truncated"),
             ("d.csv", b"PK\3\4 and more", "ZIP"),
             ("e.json", json.dumps([{"text": "a"}], indent=1).encode(), "jq"),
             ("f.txt", "grün\nüber\n".encode("latin-1"), "windows-1252"),

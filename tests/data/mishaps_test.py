@@ -59,7 +59,7 @@ class Mishaps(unittest.TestCase):
         path = self.write("a", "one\ntrap\n")
         first, second = (records("--aside", f"{self.folder}/broken.jsonl", str(self.folder)) for _ in range(2))
         self.assertEqual(first, second)
-        self.assertIn("aside()", probe("records", "--aside", path, path, status=1))
+        self.assertIn("bad_records_path()", probe("records", "--aside", path, path, status=1))
         self.assertEqual(Path(path).read_text(), "one\ntrap\n")
 
     def test_archives_and_pipes_are_refused(self) -> None:

@@ -1,6 +1,7 @@
 #include "actors/data/curate/room.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -10,6 +11,7 @@
 #include <string>
 
 #include "troupe/errors.h"
+#include "troupe/text.h"
 
 namespace troupe::data {
 namespace {
@@ -27,14 +29,15 @@ void* room_for(std::size_t bytes) {
     // Its blocks are reserved: a disk that is full is told here, and not by a signal.
     if (int error = ::posix_fallocate(file, 0, static_cast<off_t>(bytes)); error != 0) {
       ::close(file);
-      throw_failure(system_error(error, "no room for " + std::to_string(bytes >> 20) + " MiB in " + path));
+      throw_failure(system_error(error, fmt::format("cannot allocate {} for deduplication in {}",
+                                                    text::format_size(static_cast<double>(bytes)), path)));
     }
   }
   void* out = ::mmap(nullptr, bytes, PROT_READ | PROT_WRITE,
                      file < 0 ? MAP_PRIVATE | MAP_ANONYMOUS : MAP_SHARED, file, 0);
   int error = errno;
   if (file >= 0) ::close(file);
-  if (out == MAP_FAILED) throw_failure(system_error(error, "no memory for the digests of texts"));
+  if (out == MAP_FAILED) throw_failure(system_error(error, "cannot allocate memory for deduplication"));
   return out;
 }
 

@@ -1,5 +1,6 @@
 #include "actors/data/read/bytes.h"
 
+#include <fmt/core.h>
 #include <zlib.h>
 #include <zstd.h>
 
@@ -20,14 +21,14 @@ namespace {
 
 // Others, by how they begin.
 constexpr std::pair<std::string_view, const char*> kOthers[] = {
-    {"PK\3\4", "is a ZIP archive, as spreadsheets and documents are: unpack it, or save it as CSV or text"},
+    {"PK\3\4", "is a ZIP archive or an office document; extract it, or export it as CSV or text"},
     {"\xFD"
      "7zXZ",
-     "is packed with xz: known are gzip and zstd"},
-    {"BZh", "is packed with bzip2: known are gzip and zstd"},
-    {"%PDF-", "is a PDF: save its text"},
-    {"PAR1", "is a Parquet file: save it as JSON lines"},
-    {"SQLite format 3", "is a database: save the table as CSV"}};
+     "is compressed with xz; only gzip and zstd are supported"},
+    {"BZh", "is compressed with bzip2; only gzip and zstd are supported"},
+    {"%PDF-", "is a PDF file; extract its text first"},
+    {"PAR1", "is a Parquet file; convert it to JSON Lines"},
+    {"SQLite format 3", "is an SQLite database; export the table as CSV"}};
 
 // gzip, and files that are not packed.
 class GzipBytes final : public Bytes {
@@ -42,9 +43,9 @@ class GzipBytes final : public Bytes {
     int size = ::gzread(file_, to, static_cast<unsigned>(std::min<std::size_t>(room, 1 << 30)));
     int error = Z_OK;
     const char* why = size > 0 ? "" : ::gzerror(file_, &error);
-    if (error == Z_BUF_ERROR) refuse(path_, "is cut off: its end is missing");
+    if (error == Z_BUF_ERROR) refuse(path_, "is truncated: unexpected end of file");
     if (error == Z_ERRNO) throw_failure(system_error(errno, "cannot read " + path_));
-    if (error != Z_OK && error != Z_STREAM_END) refuse(path_, std::string("is a damaged gzip file: ") + why);
+    if (error != Z_OK && error != Z_STREAM_END) refuse(path_, fmt::format("is a corrupt gzip file: {}", why));
     return size > 0 ? static_cast<std::size_t>(size) : 0;
   }
   bool is_packed() const override { return ::gzdirect(file_) == 0; }
@@ -70,12 +71,12 @@ class ZstdBytes final : public Bytes {
     while (out.pos == 0) {
       if (in_.pos == in_.size) {
         in_ = {packed_.data(), std::fread(packed_.data(), 1, packed_.size(), file_.get()), 0};
-        if (in_.size == 0 && !is_whole_) refuse(path_, "is cut off: its end is missing");
+        if (in_.size == 0 && !is_whole_) refuse(path_, "is truncated: unexpected end of file");
         if (in_.size == 0) return 0;
       }
       std::size_t left = ZSTD_decompressStream(state_.get(), &out, &in_);
       if (ZSTD_isError(left))
-        refuse(path_, std::string("is a damaged zstd file: ") + ZSTD_getErrorName(left));
+        refuse(path_, fmt::format("is a corrupt zstd file: {}", ZSTD_getErrorName(left)));
       is_whole_ = left == 0;
     }
     return out.pos;

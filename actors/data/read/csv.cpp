@@ -1,4 +1,6 @@
 // Cells and rows (RFC 4180), as spreadsheets write them.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cctype>
 
@@ -91,9 +93,9 @@ std::size_t read_header(std::string_view begin, Layout& layout) {
   }
   if (found == 0)
     throw_failure(Error(ErrorKind::invalid_argument,
-                        "has no column \"" + layout.column + "\" in its first " + std::to_string(kMostTitle) +
-                            " rows, which begin with: " + names.substr(0, kMostNames) +
-                            ". Name one with ReadOptions().column()"));
+                        fmt::format("has no column \"{}\" in its first {} rows, which start with: {}; select "
+                                    "a column with ReadOptions().column()",
+                                    layout.column, kMostTitle, names.substr(0, kMostNames))));
   return found;
 }
 
@@ -115,15 +117,14 @@ void each_row(std::string_view text, const Layout& layout, const OnRecord& on_re
     std::size_t end = read_row(text, at, layout.separator, cells);
     if (end == text.npos || cells.empty()) {  // or the whole rest would be one cell
       if (end == text.npos) end = std::min(text.find('\n', at), text.size() - 1) + 1;
-      on_record({std::string(text.substr(at, end - at)), line, "a quote begins in it that does not end"});
+      on_record({std::string(text.substr(at, end - at)), line, "the row has an unterminated quote"});
     } else if (std::any_of(cells.begin(), cells.end(), [](auto& cell) { return !is_blank(cell); })) {
       while (cells.size() > layout.cells && is_blank(cells.back())) cells.pop_back();
       if (layout.is_spaced && layout.cell < cells.size() && cells[layout.cell].starts_with(' '))
         cells[layout.cell].erase(0, 1);
       if (cells.size() != layout.cells)
         on_record({std::string(text.substr(at, end - at)), line,
-                   "it has " + std::to_string(cells.size()) + " cells, and the header " +
-                       std::to_string(layout.cells)});
+                   fmt::format("the row has {} fields, but the header has {}", cells.size(), layout.cells)});
       else
         on_record({std::move(cells[layout.cell]), line, {}});
     }

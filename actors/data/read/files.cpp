@@ -1,5 +1,6 @@
 #include "actors/data/read/files.h"
 
+#include <fmt/core.h>
 #include <glob.h>
 #include <sys/stat.h>
 
@@ -21,8 +22,9 @@ File described(const std::string& path) {
   if (::stat(path.c_str(), &found) != 0) throw_failure(system_error(errno, "cannot read " + path));
   if (!S_ISREG(found.st_mode))
     throw_failure(
-        Error(ErrorKind::invalid_argument,
-              path + " is a pipe or a device, which other processes cannot read again: write it to a file"));
+        Error(ErrorKind::invalid_argument, fmt::format("{} is a pipe or a device, which worker processes "
+                                                       "cannot reread; write the data to a regular file",
+                                                       path)));
   return {fs::absolute(path).string(), static_cast<std::uint64_t>(found.st_size),
           found.st_mtim.tv_sec * std::int64_t{1'000'000'000} + found.st_mtim.tv_nsec};
 }
@@ -70,18 +72,18 @@ std::vector<File> files_of(const std::vector<std::string>& places, const std::st
     for (const std::string& place : places) {
       std::vector<std::string> found;
       if (is_written(place))
-        throw_failure(
-            Error(ErrorKind::invalid_argument, place + " is to be read: name another file with aside()"));
+        throw_failure(Error(ErrorKind::invalid_argument,
+                            fmt::format("bad_records_path() must not be an input file, got {}", place)));
       add(place, found);
       std::erase_if(found, is_written);
-      if (found.empty()) throw_failure(Error(ErrorKind::not_found, "there are no files to read: " + place));
+      if (found.empty())
+        throw_failure(Error(ErrorKind::not_found, fmt::format("no input files found at {}", place)));
       for (const std::string& path : found) out.push_back(described(path));
     }
   } catch (const fs::filesystem_error& wrong) {
     throw_failure(Error(ErrorKind::not_found, wrong.what()));
   }
-  if (out.empty())
-    throw_failure(Error(ErrorKind::not_found, "there are no files to read: the list is empty"));
+  if (out.empty()) throw_failure(Error(ErrorKind::not_found, "no input files: the list of paths is empty"));
   return out;
 }
 

@@ -1,3 +1,4 @@
+#include <fmt/core.h>
 #include <simdjson.h>
 
 #include "actors/data/read/records.h"
@@ -13,19 +14,20 @@ std::string read_text(simdjson::dom::parser& parser, std::string_view line, cons
   if (!is_utf8(line)) return {};  // the record says so, as one of text does
   if (auto wrong = parser.parse(line.data(), line.size()).get(record); wrong != simdjson::SUCCESS) {
     bool is_part = line.find_first_not_of("[]{},") == line.npos;
-    return is_part ? "it is a part of JSON that goes over several lines: `jq -c` writes a record on each"
-                   : std::string("it is no JSON: ") + simdjson::error_message(wrong);
+    return is_part ? "the line is part of a multi-line JSON value; use `jq -c` to write one record per line"
+                   : fmt::format("invalid JSON: {}", simdjson::error_message(wrong));
   }
-  if (record.is_array()) return "it is an array: `jq -c .[]` writes each of its records on a line";
-  if (!record.is_object()) return "it is no JSON object";
+  if (record.is_array()) return "the line is a JSON array; use `jq -c .[]` to write one record per line";
+  if (!record.is_object()) return "the line is not a JSON object";
   if (record[column].get(value) != simdjson::SUCCESS) {
     std::string names;
     for (auto field : simdjson::dom::object(record)) (names += names.empty() ? "" : ", ") += field.key;
-    return "it has no \"" + column + "\", but " + (names.empty() ? "nothing" : names) +
-           ": name one with ReadOptions().column()";
+    return fmt::format(
+        "the record has no field \"{}\" (found: {}); select a field with ReadOptions().column()", column,
+        names.empty() ? "none" : names);
   }
   std::string_view found;
-  if (value.get(found) != simdjson::SUCCESS) return "its \"" + column + "\" is no text";
+  if (value.get(found) != simdjson::SUCCESS) return fmt::format("the field \"{}\" is not a string", column);
   text = found;
   return {};
 }

@@ -1,5 +1,7 @@
 #include "actors/data/read/parts.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <fstream>
@@ -80,10 +82,10 @@ std::string read_lines(const std::string& path, std::uint64_t begin, std::uint64
   in.read(text.data(), static_cast<std::streamsize>(text.size()));
   if (in.bad() || !in.is_open()) throw_failure(system_error(errno, "cannot read " + path));
   if (static_cast<std::size_t>(in.gcount()) < text.size())
-    throw_failure(Error(
-        ErrorKind::invalid_argument,
-        path +
-            " has become shorter while it was read: all nodes must see the same file, which nobody writes"));
+    throw_failure(
+        Error(ErrorKind::invalid_argument, fmt::format("{} shrank while it was being read; all nodes must "
+                                                       "see the same file, and it must not be modified",
+                                                       path)));
   if (begin == 0) {
     text.erase(0, text::detect_encoding(text).bom_size);
   } else {

@@ -1,5 +1,7 @@
 #include "actors/data/read/records.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -105,7 +107,7 @@ std::size_t end_of_records(std::string_view text, const Layout& layout) {
 void each_record(std::string_view text, const Layout& layout, const OnRecord& on_record) {
   auto checked = [&](Record&& record) {
     if (record.text.size() > kMostRecord) {
-      record.problem = "it is longer than " + std::to_string(kMostRecord >> 20) + " MiB";
+      record.problem = fmt::format("the record is larger than {}MiB", kMostRecord >> 20);
       record.text.resize(80);
     }
     on_record(std::move(record));

@@ -1,5 +1,7 @@
 #include "actors/data/read/text_file.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -18,8 +20,8 @@ TextFile::TextFile(const std::string& path, const std::string& encoding) : bytes
   while (std::size_t more = size < kSome ? bytes_->read(begin.data() + size, kSome - size) : 0) size += more;
   begin.resize(size);
   if (size >= 512 && begin.compare(256, 6, "\0ustar", 6) == 0)
-    throw_failure(
-        Error(ErrorKind::invalid_argument, path + " is a tar archive: unpack it, and read its folder"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("{} is a tar archive; extract it and read the directory", path)));
   text::Encoding found = text::detect_encoding(begin);
   if (found.bom_size == 0 && !encoding.empty()) found.name = encoding;
   if (!found.name.empty()) {

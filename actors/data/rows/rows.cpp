@@ -83,13 +83,15 @@ Batch Prepared::take(std::span<const std::uint64_t> rows) const {
 }
 
 Batch Prepared::batch(std::uint64_t seed, std::uint64_t number, std::uint32_t size) const {
-  if (rows() == 0) throw_failure(Error(ErrorKind::invalid_argument, "there are no rows to make a batch of"));
+  if (rows() == 0)
+    throw_failure(Error(ErrorKind::invalid_argument, "cannot create a batch: the dataset has no rows"));
   return take(order::samples_between(seed, number * size, (number + 1) * size, rows()));
 }
 
 Rows::Rows(detail::Chain chain, Tokeniser tokeniser, std::uint32_t length, bool pads)
     : chain_(std::move(chain)), tokeniser_(std::move(tokeniser)), length_(length), pads_(pads) {
-  if (length == 0) throw_failure(Error(ErrorKind::invalid_argument, "a row has at least one token"));
+  if (length == 0)
+    throw_failure(Error(ErrorKind::invalid_argument, "the row length must be >= 1 token, got 0"));
 }
 
 Rows Rows::shuffle(std::uint64_t seed) const {
@@ -100,7 +102,7 @@ Rows Rows::shuffle(std::uint64_t seed) const {
 }
 
 Batches Rows::batch(std::uint32_t rows) const {
-  if (rows == 0) throw_failure(Error(ErrorKind::invalid_argument, "a batch has at least one row"));
+  if (rows == 0) throw_failure(Error(ErrorKind::invalid_argument, "the batch size must be >= 1, got 0"));
   return {*this, rows};
 }
 

@@ -1,6 +1,7 @@
 #include "actors/data/rows/rows_file.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -82,7 +83,9 @@ RowsFile::RowsFile(const std::string& path) {
   if (is_known && size_ == sizeof header + rows_ * (std::uint64_t{length_} * width_ + sizeof(std::uint32_t)))
     return;
   if (bytes_ != nullptr) ::munmap(bytes, size_);
-  throw_failure(Error(ErrorKind::invalid_argument, path + " has no rows that this version can read"));
+  throw_failure(
+      Error(ErrorKind::invalid_argument,
+            fmt::format("{} is not a prepared dataset that this version of Troupe can read", path)));
 }
 
 RowsFile::~RowsFile() { ::munmap(const_cast<char*>(bytes_), size_); }
@@ -90,7 +93,7 @@ RowsFile::~RowsFile() { ::munmap(const_cast<char*>(bytes_), size_); }
 void RowsFile::add(std::uint64_t row, RowList& to) const {
   if (row >= rows_)
     throw_failure(Error(ErrorKind::invalid_argument,
-                        "there is no row " + std::to_string(row) + ": there are " + std::to_string(rows_)));
+                        fmt::format("row {} is out of range: the dataset has {} rows", row, rows_)));
   const char* tokens = bytes_ + sizeof(Header) + row * length_ * width_;
   if (width_ == 4) {
     const auto* from = reinterpret_cast<const std::uint32_t*>(tokens);

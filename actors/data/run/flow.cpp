@@ -1,5 +1,7 @@
 #include "actors/data/run/flow.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -125,14 +127,14 @@ std::optional<Block> Flow::next() {
     show(true);
     if (report_.records == 0 || report_.broken < report_.records) return std::nullopt;
     const BrokenRecord& first = report_.examples.front();
-    throw_failure(Error(ErrorKind::invalid_argument, "no record could be read. The first, " + first.file +
-                                                         ":" + std::to_string(first.line) + ": " +
-                                                         first.problem));
+    throw_failure(
+        Error(ErrorKind::invalid_argument, fmt::format("all records are malformed; the first is {}:{}: {}",
+                                                       first.file, first.line, first.problem)));
   }
   Flight flight = std::move(flights_.front());
   flights_.pop_front();
   if (flight.begins_file) line_ = 0;
-  std::string place = flight.path + " from line " + std::to_string(line_ + 1) + " on";
+  std::string place = fmt::format("{} from line {}", flight.path, line_ + 1);
   Worked worked = outcome_of(flight.block, place);
   Block block = std::move(worked.block);
   if (worked.too_large) {

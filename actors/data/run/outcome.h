@@ -17,8 +17,8 @@ R outcome_of(Future<R>& future, const std::string& place) {
     if (thrown.error().cause) throw_failure(*thrown.error().cause);
     throw;
   } catch (const ActorDied& died) {
-    throw_failure(Error(ErrorKind::actor_died, "each process that works on " + place +
-                                                   " dies: try the chain's functions on the records there")
+    throw_failure(Error(ErrorKind::actor_died, "every worker that processed " + place +
+                                                   " died; test the pipeline's functions on those records")
                       .because(died.error()));
   }
 }

@@ -1,9 +1,9 @@
 #include "actors/data/run/steps.h"
 
 #define XXH_INLINE_ALL
+#include <fmt/core.h>
 #include <xxhash.h>
 
-#include <cstdio>
 #include <exception>
 #include <utility>
 
@@ -18,10 +18,10 @@ namespace {
 
 std::string not_utf8(std::string_view text) {
   std::size_t at = text::valid_utf8_prefix(text);
-  char byte[8];
-  std::snprintf(byte, sizeof byte, "%02X", static_cast<unsigned>(static_cast<unsigned char>(text[at])));
-  return "it is no UTF-8: its byte " + std::to_string(at + 1) + " is " + byte +
-         ". If the file is in another encoding, name that: ReadOptions().encoding(\"windows-1252\")";
+  return fmt::format(
+      "invalid UTF-8: byte {} is 0x{:02X}; if the file uses another encoding, set it, for example with "
+      "ReadOptions().encoding(\"windows-1252\")",
+      at + 1, static_cast<unsigned>(static_cast<unsigned char>(text[at])));
 }
 
 }  // namespace
@@ -67,16 +67,16 @@ void Steps::take(Record& record, Block& out) {
     if (!is_utf8(record.text))
       record.problem = not_utf8(record.text);
     else if (record.text.find('\0') != record.text.npos)
-      record.problem = "it has a byte 0, which no text has";
+      record.problem = "the record contains a NUL byte";
   }
   bool stays = false;
   try {
     stays = record.problem.empty() && is_wanted(record.text);
   } catch (const std::exception&) {
     record.problem = exception_text();
-    if (record.problem.empty()) record.problem = "a function has thrown, and not said why";
+    if (record.problem.empty()) record.problem = "a pipeline function threw an exception without a message";
   } catch (...) {
-    record.problem = "a function has thrown what is no std::exception";
+    record.problem = "a pipeline function threw an exception that is not a std::exception";
   }
   if (stays) {
     out.text += record.text;

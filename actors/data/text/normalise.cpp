@@ -1,5 +1,6 @@
 #include "actors/data/text/normalise.h"
 
+#include <fmt/core.h>
 #include <utf8proc.h>
 
 #include <algorithm>
@@ -50,7 +51,7 @@ std::string normal_form(std::string_view text, std::string_view name) {
   std::unique_ptr<utf8proc_uint8_t, void (*)(void*)> owner(made, std::free);
   if (size < 0)
     throw_failure(Error(ErrorKind::invalid_argument,
-                        std::string("text that has no normal form: ") + utf8proc_errmsg(size)));
+                        fmt::format("cannot normalize the text: {}", utf8proc_errmsg(size))));
   return {reinterpret_cast<const char*>(made), static_cast<std::size_t>(size)};
 }
 

@@ -1,5 +1,7 @@
 // What pairs of tokens are worth one of their own: those that come most often, one after the other (Sennrich,
 // Haddow, Birch 2016).
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <queue>
 #include <unordered_map>
@@ -139,7 +141,8 @@ void TokeniserLearner::add(std::string_view text) {
 Tokeniser TokeniserLearner::learn(std::uint32_t size) const {
   if (size <= kBytes)
     throw_failure(
-        Error(ErrorKind::invalid_argument, "a tokeniser has more than 256 tokens: the bytes are among them"));
+        Error(ErrorKind::invalid_argument,
+              fmt::format("the vocabulary size must be > 256 because it includes all bytes, got {}", size)));
   return Tokeniser::parse(Learning(words_).learn(size));
 }
 

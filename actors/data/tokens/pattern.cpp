@@ -1,6 +1,7 @@
 #include "actors/data/tokens/pattern.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
+#include <fmt/core.h>
 #include <pcre2.h>
 
 #include "troupe/errors.h"
@@ -39,8 +40,9 @@ Pattern::Pattern(const std::string& expression) : is_of_words_(expression == kWo
   pcre2_code* code = pcre2_compile(reinterpret_cast<const unsigned char*>(expression.data()),
                                    expression.size(), PCRE2_UTF | PCRE2_UCP, &error, &where, nullptr);
   if (code == nullptr)
-    throw_failure(Error(ErrorKind::invalid_argument, "the expression " + expression + " is wrong at " +
-                                                         std::to_string(where) + ": " + explain(error)));
+    throw_failure(Error(
+        ErrorKind::invalid_argument,
+        fmt::format("invalid regular expression {} at offset {}: {}", expression, where, explain(error))));
   code_ = std::make_shared<const Code>(code);
   pcre2_jit_compile(code, PCRE2_JIT_COMPLETE);  // where it cannot, matching takes longer
 }
@@ -51,12 +53,13 @@ Pattern::Match Pattern::next(std::string_view text, std::size_t from) const {
                           PCRE2_NO_UTF_CHECK, match, nullptr);
   if (found == PCRE2_ERROR_NOMATCH) return {text.size(), text.size()};
   if (found < 0)
-    throw_failure(Error(ErrorKind::invalid_argument, "the tokeniser's expression fails at byte " +
-                                                         std::to_string(from) +
-                                                         " of a text: " + explain(found)));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("the tokenizer's regular expression failed at byte {} of the text: {}",
+                                    from, explain(found))));
   const std::size_t* at = pcre2_get_ovector_pointer(match);
   if (at[1] <= at[0])  // it would come again for ever
-    throw_failure(Error(ErrorKind::invalid_argument, "the tokeniser's expression matches an empty text"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        "the tokenizer's regular expression must not match an empty string"));
   return {at[0], at[1]};
 }
 

@@ -1,3 +1,4 @@
+#include <fmt/core.h>
 #include <simdjson.h>
 
 #include <algorithm>
@@ -19,7 +20,7 @@ using simdjson::dom::object;
 constexpr std::uint64_t kMostTokens = 1 << 24;
 
 [[noreturn]] void refuse(const std::string& why) {
-  throw_failure(Error(ErrorKind::invalid_argument, "this tokenizer.json cannot be used: " + why));
+  throw_failure(Error(ErrorKind::invalid_argument, fmt::format("cannot load tokenizer.json: {}", why)));
 }
 
 std::string text_of(element of, const char* key) {
@@ -52,11 +53,12 @@ class Form {
 
   TokeniserForm read() {
     if (text_of(model_, "type") != "BPE" && has(model_, "type"))
-      refuse("its model is " + text_of(model_, "type") + ", and known is BPE");
+      refuse(fmt::format("model.type must be BPE, got \"{}\"", text_of(model_, "type")));
     for (const char* key : {"dropout", "continuing_subword_prefix", "end_of_word_suffix"})
       if (has(model_, key) && text_of(model_, key).empty() == !model_[key].is_string())
-        refuse(std::string("its model has a ") + key);
-    if (is_true(model_, "byte_fallback")) refuse("its model is not of bytes: it has a byte_fallback");
+        refuse(fmt::format("model.{} is not supported", key));
+    if (is_true(model_, "byte_fallback"))
+      refuse("model.byte_fallback is not supported; only byte-level BPE is");
     out_.takes_whole_words = is_true(model_, "ignore_merges");
     read_vocabulary();
     read_merges();
@@ -64,16 +66,17 @@ class Form {
     each_part(root_, "normalizer", "normalizers", [this](element part) {
       out_.normal_forms.push_back(text_of(part, "type"));
       if (!knows_normal_form(out_.normal_forms.back()))
-        refuse("its normalizer is " + out_.normal_forms.back() + ", and known are NFC, NFD, NFKC and NFKD");
+        refuse(
+            fmt::format("normalizer must be NFC, NFD, NFKC or NFKD, got \"{}\"", out_.normal_forms.back()));
     });
     each_part(root_, "pre_tokenizer", "pretokenizers", [this](element part) { read_cut(part); });
-    if (!is_of_bytes_) refuse("its tokens are not of bytes: it has no pre_tokenizer ByteLevel");
+    if (!is_of_bytes_) refuse("pre_tokenizer must include ByteLevel; only byte-level BPE is supported");
     return std::move(out_);
   }
 
  private:
   void put(std::uint64_t token, std::string bytes) {
-    if (token >= kMostTokens) refuse("it has a token with the number " + std::to_string(token));
+    if (token >= kMostTokens) refuse(fmt::format("token IDs must be < {}, got {}", kMostTokens, token));
     if (token >= out_.tokens.size()) out_.tokens.resize(token + 1);
     out_.tokens[token] = std::move(bytes);
   }
@@ -87,12 +90,13 @@ class Form {
     if (!has(model_, "unk_token")) return;
     for (int byte = 0; byte < 256; ++byte)
       if (!numbers_.contains(written({reinterpret_cast<const char*>(&byte), 1})))
-        refuse("it has no token for the byte " + std::to_string(byte) + ", which texts may have");
+        refuse(fmt::format("the vocabulary must cover all bytes, but has no token for byte {}", byte));
   }
 
   Token number_of(const std::string& name) const {
     auto found = numbers_.find(name);
-    if (found == numbers_.end()) refuse("a merge needs the token " + name + ", which is not there");
+    if (found == numbers_.end())
+      refuse(fmt::format("a merge uses the token \"{}\", which is not in the vocabulary", name));
     return found->second;
   }
 
@@ -105,12 +109,13 @@ class Form {
       } else {
         std::string both{std::string_view(merge)};
         std::size_t space = both.find(' ');
-        if (space == both.npos) refuse("a merge is not of two tokens: " + both);
+        if (space == both.npos) refuse(fmt::format("a merge must have two tokens, got \"{}\"", both));
         left = both.substr(0, space);
         right = both.substr(space + 1);
       }
       out_.merges.push_back({number_of(left), number_of(right), number_of(left + right)});
-      if (out_.merges.size() >= kMostTokens) refuse("it has too many merges");
+      if (out_.merges.size() >= kMostTokens)
+        refuse(fmt::format("the model must have fewer than {} merges", kMostTokens));
     }
   }
 
@@ -122,7 +127,8 @@ class Form {
                        is_true(one, "special")};
       if (!token.is_special)
         for (const char* key : {"single_word", "lstrip", "rstrip"})
-          if (is_true(one, key)) refuse("its token " + token.text + " is " + key);
+          if (is_true(one, key))
+            refuse(fmt::format("the added token \"{}\" sets {}, which is not supported", token.text, key));
       put(token.token, token.text);
       out_.added.push_back(std::move(token));
     }
@@ -133,20 +139,22 @@ class Form {
     if (type == "ByteLevel") {
       is_of_bytes_ = true;
       if (is_true(part, "add_prefix_space", true)) {
-        if (!out_.expressions.empty()) refuse("its ByteLevel adds spaces to words");
+        if (!out_.expressions.empty())
+          refuse("ByteLevel with add_prefix_space is not supported after another pre_tokenizer");
         out_.begins_with_space = true;
       }
       if (is_true(part, "use_regex", true)) out_.expressions.emplace_back(kWords);
     } else if (type == "Split") {
       std::string how = text_of(part, "behavior"), expression = text_of(part["pattern"], "Regex");
       if (how != "Isolated" || is_true(part, "invert"))
-        refuse("its Split is " + how + ", and known is Isolated");
+        refuse(fmt::format("Split must have the behavior Isolated without invert, got \"{}\"{}", how,
+                           is_true(part, "invert") ? " with invert" : ""));
       out_.expressions.push_back(expression.empty() ? expression_of(text_of(part["pattern"], "String"))
                                                     : expression);
     } else if (type == "Digits") {
       out_.expressions.emplace_back(is_true(part, "individual_digits") ? R"(\p{N})" : R"(\p{N}+)");
     } else {
-      refuse("its pre_tokenizer is " + type + ", and known are ByteLevel, Split and Digits");
+      refuse(fmt::format("pre_tokenizer must be ByteLevel, Split or Digits, got \"{}\"", type));
     }
   }
 

@@ -1,5 +1,7 @@
 #include "troupe/tokeniser.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <fstream>
 #include <sstream>
@@ -70,7 +72,7 @@ Tokeniser Tokeniser::load(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
   std::ostringstream text;
   if (!in || !(text << in.rdbuf()))
-    throw_failure(Error(ErrorKind::not_found, "no tokeniser can be read from " + path));
+    throw_failure(Error(ErrorKind::not_found, fmt::format("cannot read a tokenizer from {}", path)));
   return parse(text.str());
 }
 
@@ -104,7 +106,9 @@ void Tokeniser::encode(std::string_view text, std::vector<Token>& to) const {
 
 void Tokeniser::encode(std::string_view texts, std::span<std::uint64_t> ends, std::vector<Token>& to) const {
   if (!std::is_sorted(ends.begin(), ends.end()) || (!ends.empty() && ends.back() > texts.size()))
-    throw_failure(Error(ErrorKind::invalid_argument, "the ends of texts lie within them, in their order"));
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("encode(): ends must be sorted and at most the size of texts ({})", texts.size())));
   auto splits_a_character = [&](std::uint64_t end) {
     return end < texts.size() && (texts[end] & 0xC0) == 0x80;
   };
@@ -120,8 +124,9 @@ void Tokeniser::encode(std::string_view texts, std::span<std::uint64_t> ends, st
 
 const std::string& Tokeniser::bytes(Token token) const {
   if (token >= size())
-    throw_failure(Error(ErrorKind::invalid_argument, "there is no token " + std::to_string(token) +
-                                                         ": the tokeniser has " + std::to_string(size())));
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("token ID {} is out of range: the vocabulary size is {}", token, size())));
   return state_->form.tokens[token];
 }
 
@@ -142,8 +147,8 @@ Token Tokeniser::end() const {
       if (one.text == name) return one.token;
   for (const AddedToken& one : state_->form.added)
     if (one.is_special) return one.token;
-  throw_failure(
-      Error(ErrorKind::invalid_argument, "this tokeniser has no special token to put between texts"));
+  throw_failure(Error(ErrorKind::invalid_argument,
+                      "the tokenizer has no special token to use as the end-of-sequence token"));
 }
 
 std::string TokenReader::add(Token token) {

@@ -48,8 +48,8 @@ TEST(DataRecords, CsvAsSpreadsheetsWriteIt) {
   EXPECT_EQ(rows_of("id,text\r\n1,\"a, \"\"b\"\"\nc\"\r\n2,d\r\n"), wanted);
   EXPECT_EQ(rows_of("id;text\n1;\"a, \"\"b\"\"\nc\"\n;\n2;d"), wanted);
   EXPECT_EQ(rows_of("Sales of May\n\nid\ttext\n1\t\"a, \"\"b\"\"\nc\"\n2\td\n"), wanted);
-  EXPECT_EQ(rows_of("id,text\n1,a,b\n2,d"), (Texts{"0 it has 3 cells, and the header 2", "d"}));
-  EXPECT_EQ(rows_of("id,text\n1,\"a\n2,d\n"), (Texts{"0 a quote begins in it that does not end", "d"}));
+  EXPECT_EQ(rows_of("id,text\n1,a,b\n2,d"), (Texts{"0 the row has 3 fields, but the header has 2", "d"}));
+  EXPECT_EQ(rows_of("id,text\n1,\"a\n2,d\n"), (Texts{"0 the row has an unterminated quote", "d"}));
   EXPECT_EQ(rows_of("ID, Text\n1,d\n"), Texts{"d"});
   EXPECT_THROW(rows_of("id,name\n1,a\n"), InvalidArgument);
 }
@@ -66,10 +66,10 @@ TEST(DataRecords, JsonLinesSayWhatIsWrong) {
   auto found = texts_of("{\"text\": \"a\\nb\"}\n{\"body\": 1}\n{\"text\": 1}\n[\n{\"text\"\n", layout);
   ASSERT_EQ(found.size(), 5U);
   EXPECT_EQ(found[0], "a\nb");
-  EXPECT_NE(found[1].find("1 it has no \"text\", but body"), std::string::npos) << found[1];
-  EXPECT_NE(found[2].find("is no text"), std::string::npos);
+  EXPECT_NE(found[1].find("1 the record has no field \"text\" (found: body)"), std::string::npos) << found[1];
+  EXPECT_NE(found[2].find("is not a string"), std::string::npos);
   EXPECT_NE(found[3].find("jq"), std::string::npos);
-  EXPECT_NE(found[4].find("no JSON"), std::string::npos);
+  EXPECT_NE(found[4].find("invalid JSON"), std::string::npos);
 }
 
 }  // namespace
