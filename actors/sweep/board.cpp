@@ -1,5 +1,7 @@
 #include "actors/sweep/board.h"
 
+#include <fmt/core.h>
+
 #include <charconv>
 #include <cmath>
 
@@ -63,8 +65,7 @@ void Board::show(const View& view) {
                       true);
   if (view.over && !std::exchange(has_ended_, true))
     telemetry::tell_end("the sweep in " + folder_,
-                        view.closed + "; " + std::to_string(view.failed) + " of " +
-                            std::to_string(view.begun) + " trials have failed",
+                        fmt::format("{}; {} of {} trials failed", view.closed, view.failed, view.begun),
                         view.failed > 0 && view.complete + view.stopped == 0);
   double best = view.best.trial != 0 ? view.best.best : NAN;
   gauge("troupe_sweep_best", "The best value of a sweep's metric.", {{"sweep", folder_}}).set(best);

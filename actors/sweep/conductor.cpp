@@ -1,5 +1,6 @@
 #include "actors/sweep/conductor.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -27,9 +28,10 @@ double now() {
 
 Conductor::Conductor(const std::string& folder, bool goes_on) : folder_(folder) {
   if (::access(journal_of(folder).c_str(), R_OK) != 0)
-    throw_failure(Error(ErrorKind::not_found, "there is no sweep in " + folder +
-                                                  ", as seen from here: a node must see its folder, such as "
-                                                  "`troupe node --cpus 0` on its machine"));
+    throw_failure(Error(ErrorKind::not_found,
+                        fmt::format("no sweep found in {}; a node must have access to the sweep directory, "
+                                    "for example one started with `troupe node --cpus 0` on the same machine",
+                                    folder)));
   journal_ = std::make_unique<RecordFile>(journal_of(folder), kJournalKind, [this](std::string_view text) {
     Record record = decode_record(text);
     if (record.kind == Record::Kind::plan && !plan_) {
@@ -42,7 +44,8 @@ Conductor::Conductor(const std::string& folder, bool goes_on) : folder_(folder) 
     board_->take(record);
   });
   if (!state_)
-    throw_failure(Error(ErrorKind::invalid_argument, folder + " has no plan: its sweep never began"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("{} contains no sweep configuration; the sweep never started", folder)));
   results_ = std::make_unique<Results>(folder, *plan_);
   // What ran when the last one ended runs again.
   for (std::size_t i = 0; i < state_->trials().size(); ++i) {
@@ -73,7 +76,7 @@ void Conductor::end(std::uint32_t trial, std::uint32_t attempt, Ending ending, c
   keep_files(after);
   if (after.standing != Standing::complete && !after.note.empty() && news_.size() < kMostNews)
     news_.push_back("trial " + std::to_string(trial) + ": " + after.note +
-                    (after.standing == Standing::waiting ? "\nit runs again" : ""));
+                    (after.standing == Standing::waiting ? "\nthe trial will be retried" : ""));
 }
 
 // Those of the best stay, and those that are needed again.
@@ -106,7 +109,8 @@ Answer Conductor::hear(const Message& message) {
   }
   // It asked before, and its answer was lost.
   if (auto lost = active_.find(message.worker); message.wants_next && lost != active_.end()) {
-    end(lost->second.trial, lost->second.attempt, Ending::interrupted, "its worker never heard of it");
+    end(lost->second.trial, lost->second.attempt, Ending::interrupted,
+        "its worker never received the assignment");
     active_.erase(lost);
   }
   if (message.wants_next) {
@@ -127,8 +131,9 @@ void Conductor::lost(std::uint32_t worker, const std::string& why, bool at_fault
   if (active == active_.end()) return;
   auto [trial, attempt, is_lent] = active->second;
   if (is_lent && news_.size() < kMostNews)
-    news_.push_back("trial " + std::to_string(trial) +
-                    ": what it has saved since it last began may not have come home");
+    news_.push_back(fmt::format(
+        "trial {}: files saved since its last start may not have been copied back to the sweep directory",
+        trial));
   active_.erase(active);
   curves_.end(trial);
   end(trial, attempt, at_fault ? Ending::failed : Ending::lost, why);

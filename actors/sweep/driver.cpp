@@ -1,5 +1,7 @@
 #include "actors/sweep/driver.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <thread>
@@ -52,10 +54,10 @@ std::string conductors_node(const std::string& folder, const Plan& plan) {
     }
   }
   if (seeing.empty() && !blind.empty())
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              "neither " + blind + " nor another node sees " + folder +
-                  ": start one on this machine (`troupe node --cpus 0`), then `troupe sweep resume`"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("neither {} nor any other node can access {}; start a node on this "
+                                    "machine (`troupe node --cpus 0`), then run `troupe sweep resume`",
+                                    blind, folder)));
   return blind.empty() ? plan.needs.node : seeing;
 }
 
@@ -147,7 +149,7 @@ View Driver::turn() {
   View view = conductor_.with(CallOptions().retries(5)).call<&Conductor::view>().get();
   has_run_ = has_run_ || !view.running.empty();
   if (plan_.time.count() > 0 && view.closed.empty() && Clock::now() - began_ > plan_.time) {
-    conductor_.call<&Conductor::close>("its time is over").get();
+    conductor_.call<&Conductor::close>("the time limit was reached").get();
   } else if (!view.over) {
     hire(view.wanted);
   }

@@ -1,5 +1,7 @@
 #include "actors/sweep/folder.h"
 
+#include <fmt/core.h>
+
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
@@ -19,9 +21,10 @@ void begin_sweep(const std::string& folder, const PlanSource& source) {
   std::error_code error;
   std::filesystem::create_directories(folder, error);
   if (error)
-    throw_failure(Error(ErrorKind::unavailable, "cannot make the folder " + folder + ": " + error.message()));
+    throw_failure(Error(ErrorKind::unavailable,
+                        fmt::format("cannot create the directory {}: {}", folder, error.message())));
   if (std::filesystem::exists(journal_of(folder)))
-    throw_failure(Error(ErrorKind::already_exists, folder + " has a sweep already"));
+    throw_failure(Error(ErrorKind::already_exists, fmt::format("{} already contains a sweep", folder)));
   RecordFile journal(journal_of(folder), kJournalKind, {});
   Record record;
   record.kind = Record::Kind::plan;
@@ -36,7 +39,8 @@ std::string plan_record(const std::string& folder) {
     if (out.empty()) out = text;
   });
   if (out.empty())
-    throw_failure(Error(ErrorKind::invalid_argument, folder + " has no plan: its sweep never began"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("{} contains no sweep configuration; the sweep never started", folder)));
   return out;
 }
 
@@ -45,8 +49,9 @@ RecordFile lock_sweep(const std::string& folder) {
     return {folder + "/driver", "troupe sweep driver 1", {}};
   } catch (const AlreadyExists&) {
     throw_failure(Error(ErrorKind::already_exists,
-                        "another program runs this sweep: see it with `troupe sweep status " + folder +
-                            "`, or stop it with `troupe sweep stop " + folder + "`"));
+                        fmt::format("another program is running this sweep; check it with `troupe sweep "
+                                    "status {0}`, or stop it with `troupe sweep stop {0}`",
+                                    folder)));
   }
 }
 

@@ -1,6 +1,8 @@
 // <troupe/sweep.h>: sweeps of a program's own functions.
 #include "troupe/sweep.h"
 
+#include <fmt/core.h>
+
 #include <cmath>
 #include <cstdlib>
 #include <filesystem>
@@ -27,7 +29,7 @@ Value value_of(const Plan& plan, const Point& at, const std::string& name) {
 
 [[noreturn]] void wrong_type(const std::string& name, const Value& value, const char* wanted) {
   throw_failure(Error(ErrorKind::invalid_argument,
-                      "the parameter " + name + " is " + to_json(value) + ", no " + wanted));
+                      fmt::format("the parameter {} must be {}, got {}", name, wanted, to_json(value))));
 }
 
 std::string usual_folder() {
@@ -43,7 +45,8 @@ Outcome drive(const std::string& folder, const detail::Launch& launch, bool is_w
     if (!is_watched && is_asked_to_stop(folder)) {
       driver.interrupt();
       throw_failure(
-          Error(ErrorKind::cancelled, "the sweep in " + folder + " was stopped: run this again to go on"));
+          Error(ErrorKind::cancelled,
+                fmt::format("the sweep in {} was stopped; run the program again to resume it", folder)));
     }
     std::this_thread::sleep_for(pause);
     pause = std::min(pause * 2, std::chrono::milliseconds(200));
@@ -66,7 +69,7 @@ double Trial::real(const std::string& name) const {
   Value value = value_of(plan_, assignment_.at, name);
   if (const auto* whole = std::get_if<std::int64_t>(&value)) return static_cast<double>(*whole);
   if (const auto* number = std::get_if<double>(&value)) return *number;
-  wrong_type(name, value, "number");
+  wrong_type(name, value, "a number");
 }
 
 std::int64_t Trial::whole(const std::string& name) const {
@@ -74,13 +77,13 @@ std::int64_t Trial::whole(const std::string& name) const {
   if (const auto* whole = std::get_if<std::int64_t>(&value)) return *whole;
   if (const auto* number = std::get_if<double>(&value); number != nullptr && *number == std::floor(*number))
     return static_cast<std::int64_t>(*number);
-  wrong_type(name, value, "whole number");
+  wrong_type(name, value, "an integer");
 }
 
 bool Trial::truth(const std::string& name) const {
   Value value = value_of(plan_, assignment_.at, name);
   if (const auto* truth = std::get_if<bool>(&value)) return *truth;
-  wrong_type(name, value, "truth value");
+  wrong_type(name, value, "a boolean");
 }
 
 std::string Trial::text(const std::string& name) const { return show(value_of(plan_, assignment_.at, name)); }
@@ -99,20 +102,21 @@ namespace detail {
 
 void run_functions(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
                    const std::string& folder, void (*function)(Trial&)) {
-  run_trials(conductor, worker, source, folder,
-             [&](const Plan& plan, const std::string& here, const Assignment& assignment, Link& link) {
-               Trial trial(plan, assignment, here, link);
-               try {
-                 function(trial);
-                 bool was_cut = must_end();
-                 link.ended(
-                     was_cut ? Ending::interrupted : Ending::complete,
-                     was_cut ? context().cancelled() ? "it was interrupted" : "its node is drained" : "");
-               } catch (const std::exception&) {
-                 if (link.is_broken()) throw;  // the conductor is gone: not the trial's fault
-                 link.ended(Ending::failed, "it threw: " + exception_text());
-               }
-             });
+  run_trials(
+      conductor, worker, source, folder,
+      [&](const Plan& plan, const std::string& here, const Assignment& assignment, Link& link) {
+        Trial trial(plan, assignment, here, link);
+        try {
+          function(trial);
+          bool was_cut = must_end();
+          link.ended(
+              was_cut ? Ending::interrupted : Ending::complete,
+              was_cut ? context().cancelled() ? "the trial was interrupted" : "its node is draining" : "");
+        } catch (const std::exception&) {
+          if (link.is_broken()) throw;  // the conductor is gone: not the trial's fault
+          link.ended(Ending::failed, fmt::format("the trial threw an exception: {}", exception_text()));
+        }
+      });
 }
 
 Outcome run(const std::string& text, const std::string& folder, const Launch& launch) {
@@ -123,8 +127,9 @@ Outcome run(const std::string& text, const std::string& folder, const Launch& la
     begin_sweep(path, source);
   else if (decode_record(plan_record(path)).source.text != text)
     throw_failure(
-        Error(ErrorKind::already_exists,
-              path + " has another sweep: name another folder with Sweep::folder(), or remove this one"));
+        Error(ErrorKind::already_exists, fmt::format("{} contains a different sweep; choose another "
+                                                     "directory with Sweep::directory(), or remove this one",
+                                                     path)));
   (void)is_asked_to_stop(path);  // of an earlier time
   return drive(path, launch, false);
 }

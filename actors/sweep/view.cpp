@@ -1,5 +1,7 @@
 #include "actors/sweep/view.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdio>
 
@@ -82,7 +84,8 @@ View view_of(const Plan& plan, const SweepState& state, const Curves& curves) {
 Onlooker::Onlooker(const std::string& folder) : journal_(journal_of(folder), kJournalKind) {
   look();
   if (!state_)
-    throw_failure(Error(ErrorKind::invalid_argument, folder + " has no plan: its sweep never began"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("{} contains no sweep configuration; the sweep never started", folder)));
 }
 
 void Onlooker::look() {

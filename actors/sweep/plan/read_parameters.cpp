@@ -1,6 +1,8 @@
 // The `parameters` of a sweep file.
 #include "actors/sweep/plan/read_parameters.h"
 
+#include <fmt/core.h>
+
 #include <cmath>
 #include <map>
 
@@ -45,8 +47,11 @@ const std::map<std::string, Named>& distributions() {
 
 std::vector<Value> values_of(const Section& from, const char* key) {
   const YamlNode& list = from.node(key);
-  if (list.kind != YamlNode::Kind::list) from.fail(std::string(key) + " must be a list: [1, 2, 3]", list);
-  if (list.items.size() > kMostValues) from.fail("more than a million values", list);
+  if (list.kind != YamlNode::Kind::list)
+    from.fail(fmt::format("{} must be a list, such as [1, 2, 3]", key), list);
+  if (list.items.size() > kMostValues)
+    from.fail(fmt::format("{} must have at most {} items, got {}", key, kMostValues, list.items.size()),
+              list);
   std::vector<Value> out;
   for (const YamlNode& one : list.items) out.push_back(to_value(one));
   return out;
@@ -63,12 +68,12 @@ std::string guess(const Section& from) {
   if (from.has("min") && from.has("max"))
     return is_whole(from, "min") && is_whole(from, "max") ? "int_uniform" : "uniform";
   if (from.has("mu") || from.has("sigma")) return "normal";
-  from.fail("it needs a value, values, or min and max");
+  from.fail("a parameter requires value, values, or min and max");
 }
 
 double needed(const Section& from, const char* key, const std::string& distribution) {
   if (auto number = from.number(key)) return *number;
-  from.fail(distribution + " needs " + key);
+  from.fail(fmt::format("the {} distribution requires {}", distribution, key));
 }
 
 Distribution read_one(const Section& from) {
@@ -88,14 +93,15 @@ Distribution read_one(const Section& from) {
   if (kind == Kind::constant) {
     out.values = {to_value(from.node("value"))};
   } else if (kind == Kind::categorical) {
-    if (!from.has("values")) from.fail(name + " needs values");
+    if (!from.has("values")) from.fail(fmt::format("the {} distribution requires values", name));
     out.values = values_of(from, "values");
     if (from.has("probabilities")) {
       for (const Value& one : values_of(from, "probabilities")) {
         const auto* number = std::get_if<double>(&one);
         const auto* whole = std::get_if<std::int64_t>(&one);
         if (number == nullptr && whole == nullptr)
-          from.fail("a probability is no number", from.node("probabilities"));
+          from.fail(fmt::format("probabilities must be numbers, got {}", settings::to_json(one)),
+                    from.node("probabilities"));
         out.probabilities.push_back(number != nullptr ? *number : static_cast<double>(*whole));
       }
     }
@@ -109,16 +115,18 @@ Distribution read_one(const Section& from) {
     out.low = needed(from, "min", name);
     out.high = needed(from, "max", name);
     if (kind == Kind::int_uniform && (!is_whole(from, "min") || !is_whole(from, "max")))
-      from.fail("min and max of int_uniform must be whole numbers");
+      from.fail(fmt::format("min and max of int_uniform must be integers, got {} and {}", from.text("min"),
+                            from.text("max")));
   }
   if (by_values) {
-    if (out.low <= 0) from.fail("min of " + name + " must be above 0", from.node("min"));
+    if (out.low <= 0)
+      from.fail(fmt::format("min of {} must be > 0, got {}", name, out.low), from.node("min"));
     out.low = std::log(out.low);
     out.high = std::log(out.high);
     if (kind == Kind::inv_log_uniform) std::tie(out.low, out.high) = std::pair(-out.high, -out.low);
   }
   if (rounded || from.has("q")) out.q = from.number("q", 1);
-  if (from.has("q") && out.q <= 0) from.fail("q must be above 0", from.node("q"));
+  if (from.has("q") && out.q <= 0) from.fail(fmt::format("q must be > 0, got {}", out.q), from.node("q"));
   if (std::string fault = out.fault(); !fault.empty()) from.fail(fault);
   return out;
 }
@@ -126,12 +134,12 @@ Distribution read_one(const Section& from) {
 }  // namespace
 
 void read_parameters(const Section& all, const std::string& before, Space& to, int depth) {
-  if (depth > kDeepest) all.fail("parameters within parameters, too deep");
+  if (depth > kDeepest) all.fail(fmt::format("parameters are nested more than {} levels deep", kDeepest));
   for (const auto& [at, given] : all.all().pairs) {
     const std::string& key = at.text;
     std::string name = before + key;
-    if (key.empty()) all.fail("a parameter has no name", at);
-    if (to.has(name)) all.fail("there are two parameters " + name, at);
+    if (key.empty()) all.fail("a parameter name must not be empty", at);
+    if (to.has(name)) all.fail(fmt::format("the parameter {} is defined twice", name), at);
     Distribution plain;
     if (given.kind != YamlNode::Kind::map) {  // "lr: 0.1", "lr: [0.1, 0.2]"
       bool is_list = given.kind == YamlNode::Kind::list;

@@ -1,4 +1,6 @@
 // Sweep files: the keys of Weights & Biases, and our own under `troupe`.
+#include <fmt/core.h>
+
 #include <cmath>
 
 #include "actors/support/settings/section.h"
@@ -18,7 +20,8 @@ constexpr std::size_t kLongestFile = 64U << 20;
 void change(YamlNode& all, const std::string& text) {
   auto equals = text.find('=');
   if (equals == text.npos || equals == 0)
-    throw_failure(Error(ErrorKind::invalid_argument, "a change reads key=value, not \"" + text + "\""));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("an override must have the form key=value, got \"{}\"", text)));
   std::string key = text.substr(0, equals);
   YamlNode* at = &all;
   std::size_t from = 0;
@@ -29,13 +32,15 @@ void change(YamlNode& all, const std::string& text) {
 
 YamlNode load(const PlanSource& source) {
   if (source.text.size() > kLongestFile)
-    throw_failure(
-        Error(ErrorKind::invalid_argument, source.file + " has more than 64 MiB: that is no sweep file"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("{} is too large for a sweep file (maximum: 64MiB)", source.file)));
   YamlNode all = parse_yaml(to_utf8(source.text), source.file);
   if (all.kind != YamlNode::Kind::map)
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              source.file + " is no sweep file: it has keys such as program, method and parameters"));
+    throw_failure(Error(
+        ErrorKind::invalid_argument,
+        fmt::format(
+            "{} is not a sweep file: expected a mapping with keys such as program, method and parameters",
+            source.file)));
   for (const std::string& one : source.changes) change(all, one);
   return all;
 }
@@ -44,7 +49,7 @@ Metric read_metric(const Section& from) {
   from.expect({"name", "goal", "target"});
   Metric out;
   out.name = from.text("name");
-  if (out.name.empty()) from.fail("the metric needs a name");
+  if (out.name.empty()) from.fail("metric.name is missing");
   out.maximize = from.choice("goal", {"minimize", "maximize"}) == "maximize";
   out.target = from.number("target");
   return out;
@@ -61,7 +66,7 @@ Stopping read_bands(const Section& from) {
   out.brackets = static_cast<int>(from.integer("s", 0, 1, 100));
   out.strict = from.truth("strict", false);
   if (out.min == 0 && (out.max == 0 || out.brackets == 0))
-    from.fail("early_terminate needs min_iter, or max_iter with s");
+    from.fail("early_terminate requires min_iter, or both max_iter and s");
   return out;
 }
 
@@ -80,9 +85,10 @@ Stopping read_stopping(const Section& troupe) {
   out.max = from.integer("max", 0, 1, INT64_MAX);
   out.eta = static_cast<int>(from.integer("eta", 3, 2, 1000));
   out.promote = from.truth("promote", false);
-  if (out.max != 0 && out.max < out.min) from.fail("max is below min", from.node("max"));
+  if (out.max != 0 && out.max < out.min)
+    from.fail(fmt::format("max must be >= min ({}), got {}", out.min, out.max), from.node("max"));
   if (out.kind == Stopping::Kind::hyperband && out.max == 0)
-    from.fail("hyperband needs max, the most steps of a trial");
+    from.fail("hyperband requires max, the maximum number of steps per trial");
   return out;
 }
 
@@ -92,7 +98,7 @@ std::vector<std::string> read_command(const Section& all, const std::string& pro
     const YamlNode& command = all.node("command");
     if (command.kind != YamlNode::Kind::list) all.fail("command must be a list", command);
     for (const YamlNode& one : command.items) {
-      if (one.kind != YamlNode::Kind::scalar) all.fail("each part of command must be text", one);
+      if (one.kind != YamlNode::Kind::scalar) all.fail("each item of command must be a string", one);
       out.push_back(one.text);
     }
     if (out.empty()) all.fail("command is empty", all.node("command"));
@@ -117,7 +123,8 @@ void read_own(const Section& from, Plan& to) {
   to.time = std::chrono::seconds(static_cast<std::int64_t>(std::ceil(from.seconds("time"))));
   to.needs.cpus = from.number("cpus", 1);
   to.needs.gpus = from.number("gpus", 0);
-  if (to.needs.cpus < 0 || to.needs.gpus < 0) from.fail("what a trial needs cannot be below 0");
+  if (to.needs.cpus < 0) from.fail(fmt::format("cpus must be >= 0, got {}", to.needs.cpus));
+  if (to.needs.gpus < 0) from.fail(fmt::format("gpus must be >= 0, got {}", to.needs.gpus));
   to.needs.memory = from.bytes("memory");
   to.needs.node = from.text("node");
   to.keep = static_cast<std::uint32_t>(from.integer("keep", 5, 0, 1'000'000));
@@ -142,22 +149,23 @@ Plan read_plan(const PlanSource& source) {
     if (all.has(key)) plan.unused.emplace_back(key);
   if (all.has("troupe")) read_own(all.section("troupe", "troupe"), plan);
   if (plan.searcher.empty()) {
-    if (!all.has("method")) all.fail("method is missing: grid, random or bayes");
+    if (!all.has("method")) all.fail("method is missing; set it to grid, random or bayes");
     plan.searcher = all.choice("method", {"random", "grid", "bayes"});
   }
   plan.trials = static_cast<std::uint32_t>(all.integer("run_cap", 0, 1, 1'000'000'000));
   if (all.has("metric")) plan.metric = read_metric(all.section("metric", "metric"));
-  if (!all.has("parameters")) all.fail("parameters is missing: what is to be tried");
+  if (!all.has("parameters")) all.fail("parameters is missing; list the hyperparameters to search");
   read_parameters(all.section("parameters", "parameters"), "", plan.space);
   if (all.has("early_terminate") && plan.stopping.kind == Stopping::Kind::none)
     plan.stopping = read_bands(all.section("early_terminate", "early_terminate"));
   bool learns = plan.searcher != "random" && plan.searcher != "grid" && plan.searcher != "sobol";
   if (plan.metric.name.empty() && (learns || plan.stopping.kind != Stopping::Kind::none))
-    all.fail("metric is missing: " + (learns ? plan.searcher : std::string("stopping early")) +
-             " needs to know which trials are good");
+    all.fail(fmt::format("metric is missing; {} requires a metric to compare trials",
+                         learns ? plan.searcher : std::string("early stopping")));
   if (plan.searcher == "grid") {
     if (std::string endless = plan.space.become_grid(); !endless.empty())
-      all.fail("a grid needs values for " + endless + ", or whole numbers, or q: it has a continuum");
+      all.fail(fmt::format(
+          "grid search requires discrete values for {}; set values, integer min and max, or q", endless));
   }
   return plan;
 }

@@ -1,5 +1,7 @@
 #include "actors/sweep/plan/typed_sweep.h"
 
+#include <fmt/core.h>
+
 #include <cmath>
 
 #include "actors/support/settings/section.h"
@@ -47,25 +49,28 @@ double number(const std::string& text, const std::string& parameter) {
   Value read = value(text, parameter);
   if (const auto* whole = std::get_if<std::int64_t>(&read)) return static_cast<double>(*whole);
   if (const auto* real = std::get_if<double>(&read)) return *real;
-  fail(parameter, "\"" + text + "\" is no number");
+  fail(parameter, fmt::format("expected a number, got \"{}\"", text));
 }
 
 std::string list(const std::vector<std::string>& parts, const std::string& parameter) {
   std::string out;
   for (const std::string& part : parts)
-    if (part.empty()) fail(parameter, "a value is missing between its commas");
+    if (part.empty()) fail(parameter, "the list has an empty value");
   for (const std::string& part : parts) out += (out.empty() ? "" : ", ") + to_json(value(part, parameter));
   return "{\"values\": [" + out + "]}";
 }
 
 std::string range(const std::vector<std::string>& parts, const std::string& parameter) {
   if (parts.empty() || parts.size() > 3)
-    fail(parameter, "range() takes an end, or a start, an end and a step");
+    fail(parameter,
+         fmt::format("range() takes 1 to 3 arguments ([start,] stop[, step]), got {}", parts.size()));
   double from = parts.size() > 1 ? number(parts[0], parameter) : 0,
          to = number(parts[parts.size() > 1 ? 1 : 0], parameter);
   double step = parts.size() > 2 ? number(parts[2], parameter) : 1;
   double count = std::ceil((to - from) / step - 1e-9);
-  if (!(count >= 1) || count > 1e6) fail(parameter, "this range has no values, or more than a million");
+  if (!(count >= 1) || count > 1e6)
+    fail(parameter,
+         fmt::format("range() must produce 1 to 1000000 values, got range({}, {}, {})", from, to, step));
   std::string out;
   bool is_whole = from == std::floor(from) && step == std::floor(step);
   for (int i = 0; i < count; ++i) {
@@ -93,10 +98,10 @@ std::string distribution(const std::string& text, const std::string& parameter) 
                      : name == "int" || name == "randint"    ? "int_uniform"
                                                              : "";
   if (kind.empty())
-    fail(parameter, "unknown " + name + "()" +
-                        suggestion(name, {"uniform", "loguniform", "choice", "range", "int"}) +
-                        " There are uniform, loguniform, int, choice and range");
-  if (parts.size() != 2) fail(parameter, name + "() takes the least and the most");
+    fail(parameter, fmt::format("unknown function {}() (valid: uniform, loguniform, int, choice, range){}",
+                                name, suggestion(name, {"uniform", "loguniform", "choice", "range", "int"})));
+  if (parts.size() != 2)
+    fail(parameter, fmt::format("{}() takes 2 arguments (min, max), got {}", name, parts.size()));
   return "{\"distribution\": \"" + kind + "\", \"min\": " + to_json(value(parts[0], parameter)) +
          ", \"max\": " + to_json(value(parts[1], parameter)) + "}";
 }
@@ -109,7 +114,8 @@ std::string sweep_file_of(const TypedSweep& typed) {
   for (const std::string& one : typed.parameters) {
     auto equals = one.find('=');
     if (equals == one.npos || equals == 0)
-      throw_failure(Error(ErrorKind::invalid_argument, "a parameter reads name=values, not \"" + one + "\""));
+      throw_failure(Error(ErrorKind::invalid_argument,
+                          fmt::format("a parameter must have the form name=values, got \"{}\"", one)));
     std::string name = one.substr(one.find_first_not_of('-'), equals - one.find_first_not_of('-'));
     std::string values = distribution(one.substr(equals + 1), name);
     is_grid = is_grid && values.find("\"distribution\"") == values.npos;

@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <boost/random/sobol.hpp>
 #include <stdexcept>
@@ -41,8 +43,8 @@ class SobolSearcher final : public Searcher {
 
 std::unique_ptr<Searcher> sobol_searcher(std::size_t dimensions, std::uint64_t seed, bool scrambled) {
   if (dimensions > BOOST_RANDOM_SOBOL_MAX_DIMENSION) {
-    throw std::invalid_argument("sobol: " + std::to_string(dimensions) + " parameters, at most " +
-                                std::to_string(BOOST_RANDOM_SOBOL_MAX_DIMENSION) + " are possible");
+    throw std::invalid_argument(fmt::format("sobol supports at most {} parameters, got {}",
+                                            BOOST_RANDOM_SOBOL_MAX_DIMENSION, dimensions));
   }
   return std::make_unique<SobolSearcher>(dimensions, seed, scrambled);
 }

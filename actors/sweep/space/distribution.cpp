@@ -1,5 +1,7 @@
 #include "actors/sweep/space/distribution.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <boost/math/special_functions/beta.hpp>
 #include <boost/math/special_functions/erf.hpp>
@@ -81,21 +83,27 @@ Value rounded(double value, double q) {
 
 std::string Distribution::fault() const {
   bool has_bounds = kind >= Kind::int_uniform && kind <= Kind::inv_log_uniform;
-  if (!std::isfinite(low) || !std::isfinite(high) || !std::isfinite(q)) return "its numbers must be finite";
-  if (q < 0) return "q must be above 0";
-  if (kind == Kind::categorical && values.empty()) return "it has no values";
+  if (!std::isfinite(low) || !std::isfinite(high) || !std::isfinite(q))
+    return fmt::format("the distribution's arguments must be finite, got {}", !std::isfinite(low)    ? low
+                                                                              : !std::isfinite(high) ? high
+                                                                                                     : q);
+  if (q < 0) return fmt::format("q must be > 0, got {}", q);
+  if (kind == Kind::categorical && values.empty()) return "values must not be empty";
   if (has_bounds && low > high)
-    return "min (" + show_number(low) + ") is above max (" + show_number(high) + ")";
-  if ((kind == Kind::normal || kind == Kind::log_normal) && high <= 0) return "sigma must be above 0";
-  if (kind == Kind::beta && (low <= 0 || high <= 0)) return "a and b must be above 0";
+    return fmt::format("min must be <= max ({}), got {}", show_number(high), show_number(low));
+  if ((kind == Kind::normal || kind == Kind::log_normal) && high <= 0)
+    return fmt::format("sigma must be > 0, got {}", high);
+  if (kind == Kind::beta && (low <= 0 || high <= 0))
+    return fmt::format("a and b must be > 0, got {} and {}", low, high);
   if (!probabilities.empty()) {
     if (probabilities.size() != values.size())
-      return "it has " + std::to_string(values.size()) + " values and " +
-             std::to_string(probabilities.size()) + " probabilities";
+      return fmt::format("probabilities must have one item per value ({}), got {}", values.size(),
+                         probabilities.size());
     for (double one : probabilities)
-      if (!(one >= 0) || !std::isfinite(one)) return "a probability is below 0, or no number";
-    if (std::abs(std::accumulate(probabilities.begin(), probabilities.end(), 0.0) - 1) > 1e-6)
-      return "its probabilities do not add up to 1";
+      if (!(one >= 0) || !std::isfinite(one))
+        return fmt::format("probabilities must be finite and >= 0, got {}", one);
+    double sum = std::accumulate(probabilities.begin(), probabilities.end(), 0.0);
+    if (std::abs(sum - 1) > 1e-6) return fmt::format("probabilities must sum to 1, got {:.7g}", sum);
   }
   return {};
 }

@@ -1,5 +1,7 @@
 #include "actors/sweep/state/record.h"
 
+#include <fmt/core.h>
+
 #include <cmath>
 #include <nlohmann/json.hpp>
 #include <sstream>
@@ -133,8 +135,8 @@ Record decode_record(std::string_view text) {
     }
     return out;
   } catch (const std::exception& error) {
-    throw_failure(
-        Error(ErrorKind::internal, "a record of the sweep cannot be read: " + std::string(error.what())));
+    throw_failure(Error(ErrorKind::internal,
+                        fmt::format("cannot parse a record of the sweep's journal: {}", error.what())));
   }
 }
 

@@ -1,5 +1,7 @@
 #include "actors/sweep/state/sweep_state.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <limits>
@@ -208,11 +210,11 @@ void SweepState::end(const Record& record) {
   Ending ending = record.ending;
   if (ending == Ending::complete && std::isnan(trial.best) && !plan_.metric.name.empty()) {
     ending = Ending::failed;
-    trial.note = trial.step > 0 ? plan_.metric.name + " was never a number"
-                                : "it ended without reporting " + plan_.metric.name;
+    trial.note = trial.step > 0 ? fmt::format("the trial never reported a finite {}", plan_.metric.name)
+                                : fmt::format("the trial finished without reporting {}", plan_.metric.name);
     std::string others;
     for (std::size_t i = 0; i < trial.metrics.size() && i < 5 && trial.step == 0; ++i)
-      others += (i == 0 ? ", but " : ", ") + names_[trial.metrics[i].first];
+      others += (i == 0 ? "; it reported " : ", ") + names_[trial.metrics[i].first];
     trial.note += others;
     if (!record.note.empty()) trial.note += ":\n" + record.note;
   }

@@ -28,7 +28,7 @@ void BoundedLog::write(std::string_view text) {
 }
 
 void BoundedLog::close() {
-  if (left_out_ > 0) out_ << "\n[" << left_out_ << " bytes are left out here]\n";
+  if (left_out_ > 0) out_ << "\n[" << left_out_ << " bytes omitted]\n";
   out_ << end_;
   out_.close();
   end_.clear();

@@ -1,5 +1,6 @@
 #include "actors/sweep/trial/command_line.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <cstdlib>
@@ -54,13 +55,16 @@ std::string text_of(const std::string& name, const Plan& plan, const Parameters&
   if (name.rfind("envvar:", 0) == 0) {
     const char* value = std::getenv(name.c_str() + 7);
     if (value != nullptr) return value;
-    throw_failure(
-        Error(ErrorKind::invalid_argument, "command names ${" + name + "}, which is not set on this node"));
+    throw_failure(Error(
+        ErrorKind::invalid_argument,
+        fmt::format("command uses ${{{}}}, but that environment variable is not set on this node", name)));
   }
-  throw_failure(Error(ErrorKind::invalid_argument,
-                      "command has ${" + name +
-                          "}; there are env, interpreter, program, args, args_no_equals, args_no_hyphens, "
-                          "args_no_boolean_flags, args_json, args_json_file and envvar:NAME"));
+  throw_failure(Error(
+      ErrorKind::invalid_argument,
+      fmt::format(
+          "unknown macro ${{{}}} in command; the valid macros are env, interpreter, program, args, "
+          "args_no_equals, args_no_hyphens, args_no_boolean_flags, args_json, args_json_file and envvar:NAME",
+          name)));
 }
 
 }  // namespace

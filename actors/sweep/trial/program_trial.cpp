@@ -1,5 +1,7 @@
 #include "actors/sweep/trial/program_trial.h"
 
+#include <fmt/core.h>
+
 #include <filesystem>
 #include <fstream>
 
@@ -105,7 +107,7 @@ void run_program(const Plan& plan, const std::string& folder, const Assignment& 
       results.read(reader);
       goes_on = link.flush() && goes_on;
       if (plan.trial_time.count() > 0 && Clock::now() > limit && why.empty())
-        why = "it ran for longer than trial_time, " + std::to_string(plan.trial_time.count()) + " s";
+        why = fmt::format("the trial exceeded trial_time ({}s)", plan.trial_time.count());
       cancelled = cancelled || must_end();
       if (!goes_on || !why.empty() || cancelled) program.end();
     }
@@ -113,7 +115,7 @@ void run_program(const Plan& plan, const std::string& folder, const Assignment& 
     reader.end();
     std::string last = log.last_lines(kLastLines);
     if (goes_on && why.empty() && program.status() != 0)
-      why = "it " + program.ending() + (last.empty() ? "" : ":\n" + last);
+      why = fmt::format("the program {}{}", program.ending(), last.empty() ? "" : ":\n" + last);
     if (reports == 0) silence = last;  // says why, if there should have been some
   } catch (const Failure& failure) {
     if (link.is_broken()) throw;    // the conductor is gone
@@ -121,10 +123,13 @@ void run_program(const Plan& plan, const std::string& folder, const Assignment& 
   }
   log.close();
   if (!why.empty() && !std::filesystem::exists(journal_of(folder)))
-    why += "\nit ran on " + context().node_name() +
-           ", in a copy without what .gitignore names or lies outside of its folder";
+    why += fmt::format(
+        "\nthe trial ran on {} in a copy of the program's directory, which omits files listed in .gitignore "
+        "and files outside that directory",
+        context().node_name());
   if (cancelled)
-    link.ended(Ending::interrupted, context().cancelled() ? "it was interrupted" : "its node is drained");
+    link.ended(Ending::interrupted,
+               context().cancelled() ? "the trial was interrupted" : "its node is draining");
   else
     link.ended(why.empty() ? Ending::complete : Ending::failed, why.empty() ? silence : why);
 }

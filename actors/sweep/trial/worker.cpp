@@ -1,5 +1,6 @@
 #include "actors/sweep/trial/worker.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -38,8 +39,8 @@ class Copies {
     } catch (const ActorError& refusal) {
       throw_failure(
           Error(ErrorKind::invalid_argument,
-                "the node " + context().node_name() +
-                    " does not see the sweep's folders, and cannot get a copy: " + refusal.error().message));
+                fmt::format("node {} cannot access the sweep's directories and cannot get a copy: {}",
+                            context().node_name(), refusal.error().message)));
     }
     if (plan.program.starts_with(plan.folder + "/")) plan.program.replace(0, plan.folder.size(), copy);
     plan.folder = copy;
@@ -59,8 +60,8 @@ class Copies {
         break;
       } catch (const Failure& failure) {
         if (tries < kMostHomecomings && failure.error().kind != ErrorKind::invalid_argument) continue;
-        std::string why =
-            "its files cannot come home from node " + context().node_name() + ": " + failure.error().message;
+        std::string why = fmt::format("cannot copy the trial's files back from node {}: {}",
+                                      context().node_name(), failure.error().message);
         std::fprintf(stderr, "trial %u: %s\n", trial.trial,
                      why.c_str());  // one that was judged stays as it is
         link.ended(Ending::failed, why);

@@ -96,7 +96,7 @@ TEST_F(SweepTest, KilledAtAnyMomentItGoesOnToTheSameResult) {
   ASSERT_TRUE(eventually([&] { return read(path("cut/journal")).find("\"end\"") != std::string::npos; }));
   Outcome second = scene.run(sweep({"resume", path("cut")}));
   EXPECT_NE(second.status, 0);
-  EXPECT_THAT(second.output, HasSubstr("another program runs this sweep"));
+  EXPECT_THAT(second.output, HasSubstr("another program is running this sweep"));
   ::kill(running.pid, SIGKILL);
   running.finish();
   ASSERT_TRUE(scene.all_gone()) << scene.describe_processes();
@@ -164,7 +164,7 @@ TEST_F(SweepTest, TrialsThatCrashEndItWithTheirLastWords) {
         "5}\n");
   Outcome outcome = scene.run(sweep({"run", path("sweep.yaml"), "--out", path("out")}));
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_THAT(outcome.output, HasSubstr("it exited with status 3:\nno such thing as --x="));
+  EXPECT_THAT(outcome.output, HasSubstr("the program exited with status 3:\nno such thing as --x="));
   EXPECT_THAT(outcome.output, HasSubstr("the first 5 trials have all failed"));
 }
 

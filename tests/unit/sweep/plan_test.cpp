@@ -77,14 +77,14 @@ TEST(SweepFile, ErrorsNameTheLineAndTheNearestKey) {
               HasSubstr("sweep.yaml:10: unknown key metod in a sweep file; did you mean method?"));
   EXPECT_THAT(error_of(with("troupe: {retrys: 2}")), HasSubstr("did you mean retries?"));
   EXPECT_THAT(error_of("program: a.py\nmethod: random\nparameters:\n  lr: {min: 2, max: 1}\n"),
-              HasSubstr("sweep.yaml:4: min (2) is above max (1)"));
+              HasSubstr("sweep.yaml:4: min must be <= max (1), got 2"));
   EXPECT_THAT(error_of("program: a.py\n\tmethod: random\n"), HasSubstr("sweep.yaml:2: "));
   EXPECT_THAT(error_of("program: a.py\nmethod: grid\nparameters:\n  lr: {min: 0.1, max: 0.2}\n"),
-              HasSubstr("a grid needs values for lr"));
+              HasSubstr("grid search requires discrete values for lr"));
   EXPECT_THAT(error_of("program: a.py\nmethod: bayes\nparameters:\n  lr: {min: 0.1, max: 0.2}\n"),
               HasSubstr("metric is missing"));
-  EXPECT_THAT(error_of("just words"), HasSubstr("is no sweep file"));
-  EXPECT_THAT(error_of(""), HasSubstr("is no sweep file"));
+  EXPECT_THAT(error_of("just words"), HasSubstr("is not a sweep file"));
+  EXPECT_THAT(error_of(""), HasSubstr("is not a sweep file"));
   EXPECT_THAT(error_of("x: &a [*a]\n"), HasSubstr("unknown alias"));
 }
 
@@ -96,7 +96,7 @@ TEST(SweepFile, ALaughMultipliedIsRefused) {
     for (int n = 0; n < 9; ++n) text += "," + last;
     text += "]\n";
   }
-  EXPECT_THAT(error_of(text), HasSubstr("too much"));
+  EXPECT_THAT(error_of(text), HasSubstr("more than 5000000 YAML nodes"));
 }
 
 TEST(SweepFile, ChangesOfTheCommandLine) {

@@ -105,7 +105,7 @@ TEST(TrialLog, KeepsItsBeginningAndItsEnd) {
   std::string text((std::istreambuf_iterator<char>(in)), {});
   EXPECT_LE(text.size(), BoundedLog::kBeginning + 2 * BoundedLog::kEnd + 100);
   EXPECT_EQ(text.substr(text.size() - 9), "the last\n");
-  EXPECT_NE(text.find("bytes are left out here"), text.npos);
+  EXPECT_NE(text.find("bytes omitted"), text.npos);
 }
 
 }  // namespace

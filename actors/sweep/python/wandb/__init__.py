@@ -20,7 +20,7 @@ class Config(dict[str, Any]):
         try:
             return self[name]
         except KeyError:
-            raise AttributeError(f"the sweep has no parameter {name}, and wandb.init() no default for it") from None
+            raise AttributeError(f"the sweep has no parameter {name}, and wandb.init() sets no default") from None
 
     def __setattr__(self, name: str, value: Any) -> None:
         self[name] = value
@@ -92,7 +92,7 @@ def _as_dict(values: Any) -> dict[str, Any]:
 def _unknown(name: str) -> Nothing:
     if name not in _told:
         _told.add(name)
-        print(f"wandb.{name} does nothing in a sweep of Troupe", file=sys.stderr)
+        print(f"wandb.{name} has no effect in a Troupe sweep", file=sys.stderr)
     return Nothing()
 
 
