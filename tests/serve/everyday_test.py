@@ -51,7 +51,7 @@ class Everyday(unittest.TestCase):
     def test_a_model_that_cannot_answer_takes_nobodys_place(self) -> None:
         support.push("typo", {"model.py": "def predictt(model, inputs): return inputs"})
         failed = support.run("serve", "deploy", support.python_plan("typo"), "--name", "talker", check=False)
-        self.assertIn("neither predict", failed.stderr)
+        self.assertIn("must define predict", failed.stderr)
         self.assertEqual(say(self.address, "x")[0], 200)
 
     def test_a_model_may_dislike_zeros(self) -> None:

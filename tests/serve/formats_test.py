@@ -55,7 +55,7 @@ class Formats(unittest.TestCase):
         file.with_name("save.py").write_text(SAVES_TWICE)
         subprocess.run([sys.executable, file.with_name("save.py"), file], check=True)
         support.run("model", "push", "twice", str(file))
-        for plan, refusal in (("twice", "not called as in forward"), (support.python_plan("twice", "backend: python"), "takes x, not z")):
+        for plan, refusal in (("twice", "do not match forward"), (support.python_plan("twice", "backend: python"), "takes the inputs x, got z")):
             address = support.deploy(plan, "--port", "0") + "/infer"
             answer = support.ask(address, {"inputs": [X]})[1]
             self.assertIn('"name":"output","datatype":"FP32","shape":[2,2],"data":[2,4,6,8]', answer)
@@ -82,7 +82,7 @@ class Formats(unittest.TestCase):
         self.assertIn("needs onnxruntime", refusal(support.python_plan("net")))
         self.assertIn("has the format onnx", refusal(support.python_plan("net", "backend: dense")))
         support.push("net", {"net.pt": "PK"})
-        self.assertIn("name an interpreter", refusal("net"))
+        self.assertIn("set a Python interpreter", refusal("net"))
 
 
 if __name__ == "__main__":

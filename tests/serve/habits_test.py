@@ -68,14 +68,14 @@ class Habits(unittest.TestCase):
 
     def test_whole_numbers_do_not_wrap(self) -> None:
         self.assertEqual(self.output("length", "x" * 255), [255])
-        self.assertIn("UINT8 cannot hold", self.output("length", "x" * 256))
+        self.assertIn("out of range for UINT8", self.output("length", "x" * 256))
 
     def test_a_masked_score_is_classified(self) -> None:
         self.assertEqual(self.output("scores", classification=2), ["1.000000:1", f"{-2.0**127:f}:0"])
 
     def test_answers_are_json_whatever_is_in_them(self) -> None:
         self.assertIn("binary_data_output", self.output(""))
-        self.assertIn("'usual?'", support.ask(self.address + "%FF")[1])
+        self.assertIn("'usual\ufffd'", support.ask(self.address + "%FF")[1])
         self.assertIn('"text_output":"?","logprob":null', support.ask(self.address + "/generate_stream", {"text_input": ""})[1])
 
     def test_a_file_is_posted_as_it_is(self) -> None:

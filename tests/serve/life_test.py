@@ -70,14 +70,14 @@ class Life(unittest.TestCase):
             support.push("echo", {"model.py": f"def predict(model, inputs): raise {why}"})
             failed = support.run("serve", "deploy", support.python_plan("echo"), check=False)
             self.assertIn("version", failed.stderr)
-            self.assertIn("fails on all requests that were answered lately", failed.stderr)
+            self.assertIn("fails on all replayed recent requests", failed.stderr)
             self.assertEqual(support.ask(address + "/infer", one)[0], 200)
         # Others may try it, and see how it does.
         support.deploy(support.python_plan("echo", "traffic: {1: 100}", "shadow: {2: 100}"))
         self.assertEqual(support.ask(address + "/infer", one)[0], 200)
         self.assertTrue(support.eventually(lambda: "0, shadows 1" in support.run("serve", "status").stdout))
         failed = support.run("serve", "deploy", support.python_plan("echo@2"), check=False)
-        self.assertIn("fails on all requests", failed.stderr)
+        self.assertIn("fails on all replayed recent requests", failed.stderr)
 
     def test_after_a_rollback_the_old_version_answers(self) -> None:
         for number in (1, 2):

@@ -31,7 +31,7 @@ class Setbacks(unittest.TestCase):
         needed.unlink()
         self.addCleanup(needed.touch)
         os.kill(support.pid_of("::Gateway"), signal.SIGKILL)
-        self.assertTrue(support.eventually(lambda: "keeps trying" in support.run("serve", "status").stdout))
+        self.assertTrue(support.eventually(lambda: "is retrying" in support.run("serve", "status").stdout))
         self.assertEqual(support.ask(address)[0], 503)
         index = address.split("/models/")[0] + "/repository/index"
         self.assertIn('"name":"needy","version":"","state":"UNAVAILABLE"', support.ask(index, b"")[1])
@@ -80,7 +80,7 @@ class Setbacks(unittest.TestCase):
         address = support.deploy(support.python_plan("once"), "--port", "0") + "/infer"
         self.addCleanup(support.run, "serve", "delete", "once")
         self.assertEqual(support.ask(address, {"inputs": []})[0], 500)
-        self.assertEqual(support.ask(address, {"inputs": []}), (503, '{"error":"no replica can be loaded now: the log says why"}'))
+        self.assertEqual(support.ask(address, {"inputs": []}), (503, '{"error":"no replica could be loaded; see the server log"}'))
 
     def test_a_deploy_that_is_overtaken_says_so(self) -> None:
         begun = support.scratch() / "begun"
@@ -96,7 +96,7 @@ class Setbacks(unittest.TestCase):
         key = support.scratch() / "key"
         key.write_text("word")
         again = (support.python_plan("secret"), "--port", "0")
-        self.assertIn("options of its own", support.run("serve", "deploy", *again, "--key-file", str(key), check=False).stderr)
+        self.assertIn("with different options", support.run("serve", "deploy", *again, "--key-file", str(key), check=False).stderr)
         self.assertIn("give --key-file", support.run("serve", "deploy", "secret", "--host", "0.0.0.0", check=False).stderr)
         self.assertEqual(support.deploy(*again, "--host", "127.0.0.1"), address)
 

@@ -18,7 +18,7 @@ int run_backend(const std::set<std::string>& endings, int argc, char** argv) try
     for (const auto& entry : std::filesystem::recursive_directory_iterator("."))
       if (endings.count(entry.path().extension()) > 0) files.insert(entry.path());
   if (files.empty()) {
-    std::fprintf(stderr, "%s is started by `troupe serve deploy`\n", argv[0]);
+    std::fprintf(stderr, "%s is a serving backend; it is started by `troupe serve deploy`\n", argv[0]);
     return 2;
   }
   Loaded model(*files.begin());
@@ -26,8 +26,8 @@ int run_backend(const std::set<std::string>& endings, int argc, char** argv) try
 } catch (const std::exception& failure) {
   std::string why = failure.what();
   std::fprintf(stderr,
-               "%s\nIf a newer library has saved it, name an interpreter that has that one in the "
-               "deployment's file (python: /path/to/python3)\n",
+               "%s\nIf the model was saved by a newer library version, set a Python interpreter that has "
+               "that version in the deployment file (python: /path/to/python3)\n",
                why.substr(0, why.find("\nException raised")).c_str());
   return 1;
 }

@@ -22,8 +22,8 @@ Port port_of(const std::string& name, const Ort::TypeInfo& type) {
   std::size_t kind =
       type.GetONNXType() == ONNX_TYPE_TENSOR ? type.GetTensorTypeAndShapeInfo().GetElementType() : 0;
   if (kind >= std::size(kDatatypes) || kDatatypes[kind].empty())
-    throw std::runtime_error(
-        name + " is of a type that no client knows: only tensors of numbers and texts can be served");
+    throw std::runtime_error(name +
+                             " has an unsupported type; only numeric and string tensors can be served");
   return {name, std::string(kDatatypes[kind]), type.GetTensorTypeAndShapeInfo().GetShape()};
 }
 

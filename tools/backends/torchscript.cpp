@@ -29,7 +29,7 @@ class TorchScript final : public troupe::serve::Model {
     torch::jit::Kwargs given;
     for (const auto& input : inputs) {
       if (!input.numbers.defined())
-        throw std::invalid_argument(input.name + " has texts: this model takes numbers");
+        throw std::invalid_argument("input " + input.name + " must be numeric, got BYTES");
       given[input.name] = troupe::to_torch(input.numbers).to(device_);
     }
     auto forward = module_.get_method("forward");
@@ -37,7 +37,7 @@ class TorchScript final : public troupe::serve::Model {
       std::vector<c10::IValue> self = {module_._ivalue()};
       forward.function().getSchema().checkAndNormalizeInputs(self, given);
     } catch (const std::exception&) {
-      throw std::invalid_argument("the inputs are not called as in " +
+      throw std::invalid_argument("the input names do not match " +
                                   c10::toString(forward.function().getSchema()));
     }
     Values out;
@@ -59,7 +59,7 @@ class TorchScript final : public troupe::serve::Model {
   torch::jit::Module load(const std::string& file) const try {
     return torch::jit::load(file, device_);
   } catch (const c10::Error& failure) {
-    throw std::runtime_error(file + " must be of torch.jit.save, not of torch.save: " + failure.msg());
+    throw std::runtime_error(file + " must be saved with torch.jit.save, not torch.save: " + failure.msg());
   }
 
   static void add(Values& to, const c10::IValue& found, std::string name = "") {
@@ -74,7 +74,7 @@ class TorchScript final : public troupe::serve::Model {
       at::Tensor numbers = found.toTensor().cpu().contiguous();
       to.push_back({name, numbers.sizes().vec(), troupe::from_torch(numbers), {}});
     } else {
-      throw std::runtime_error("forward gave a " + found.tagKind() + ": only tensors can be served");
+      throw std::runtime_error("forward() must return tensors, got " + found.tagKind());
     }
   }
 

@@ -1,5 +1,7 @@
 #include "actors/serve/controller/controller.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <iterator>
 
@@ -31,10 +33,9 @@ void Controller::open_gateway(const std::string& node, const std::optional<Gatew
   } else if (options && !(found->second.options == *options)) {
     throw_failure(
         Error(ErrorKind::invalid_argument,
-              "node " + node + " serves on " + found->second.options.host + ":" +
-                  std::to_string(found->second.options.port) +
-                  " already, with options of its own: leave --host, --port, --key-file, --certificate and "
-                  "--access-log away, or end that with `troupe serve stop`"));
+              fmt::format("node {} is already serving on {}:{} with different options; omit --host, --port, "
+                          "--key-file, --certificate and --access-log, or run `troupe serve stop` first",
+                          node, found->second.options.host, found->second.options.port)));
   }
 }
 
@@ -43,18 +44,20 @@ void Controller::close_gateway(const std::string& node) { gateways_.erase(node);
 std::uint64_t Controller::deploy(const Deployment& what) { return state_.deploy(what); }
 
 void Controller::remove(const std::string& name) {
-  if (!state_.remove(name)) throw_failure(Error(ErrorKind::not_found, "nothing is served as " + name));
+  if (!state_.remove(name))
+    throw_failure(Error(ErrorKind::not_found, fmt::format("no deployment is named {}", name)));
 }
 
 std::uint64_t Controller::roll_back(const std::string& name) {
   if (!state_.roll_back(name))
-    throw_failure(Error(ErrorKind::not_found, "there is nothing that " + name + " could go back to"));
+    throw_failure(
+        Error(ErrorKind::not_found, fmt::format("{} has no previous deployment to roll back to", name)));
   return state_.generation();
 }
 
 void Controller::scale(const std::string& name, std::uint32_t replicas) {
   if (!state_.scale(name, replicas))
-    throw_failure(Error(ErrorKind::not_found, "nothing is served as " + name));
+    throw_failure(Error(ErrorKind::not_found, fmt::format("no deployment is named {}", name)));
 }
 
 void Controller::confirm(const std::string& name, std::uint64_t generation) {
@@ -176,7 +179,7 @@ ControllerView Controller::view() const {
           is_live = one.is_live;
           if (one.failure.empty() || !state_.is_proven(name)) continue;
           status.note += (status.note.empty() ? "node " : "; node ") + out.gateways[i].node +
-                         " cannot load it, and keeps trying: " + one.failure;
+                         " cannot load the model and is retrying: " + one.failure;
           out.failures[name] = status.note;
         }
         for (const VersionCounts& one : view->counts)
@@ -200,7 +203,7 @@ void Controller::load(Reader& from) {
   std::uint32_t format = 0;
   decode(from, format);
   if (format != kFormat)
-    throw_failure(Error(ErrorKind::mismatch, "a newer version of Troupe has written what is to be served"));
+    throw_failure(Error(ErrorKind::mismatch, "the serving state was written by a newer version of Troupe"));
   decode(from, openings_);
   decode(from, gateways_);
   decode(from, state_);

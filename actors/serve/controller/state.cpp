@@ -1,5 +1,7 @@
 #include "actors/serve/controller/state.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 
 namespace troupe::serve {
@@ -90,7 +92,7 @@ void ServeState::give_up(const std::string& name, std::uint64_t generation, cons
     found->second.before.push_back(proven_.at(name));
   }
   if (roll_back(name)) {
-    found->second.note = "went back to what was served before: " + why;
+    found->second.note = fmt::format("rolled back to the previous deployment: {}", why);
     return;
   }
   remove(name);

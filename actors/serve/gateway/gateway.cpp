@@ -214,7 +214,8 @@ void Gateway::keep_files(const Loading& done, const Served* served) try {
   if (surplus > 0) blobs.collect();
 } catch (const Failure& failure) {
   // A full disk, perhaps: clients are served all the same.
-  std::printf("%s: its files are not kept: %s\n", done.deployment.name.c_str(), failure.what());
+  std::printf("%s: cannot cache the model's files on this node: %s\n", done.deployment.name.c_str(),
+              failure.what());
 }
 
 Served Gateway::load(const Deployment& deployment, const std::stop_token& unwanted) {

@@ -1,5 +1,7 @@
 #include "actors/serve/gateway/host.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <ctime>
 #include <numeric>
@@ -83,7 +85,7 @@ Host::~Host() {
   for (auto* all : {&has_work_, &has_deadline_, &has_replicas_}) all->notify_all();
   if (keeper_.joinable()) keeper_.join();
   for (std::thread& thread : threads_) thread.join();
-  for (auto& [ticket, work] : waiting_) finish(*work, {{}, 503, "the model was taken away; ask again"});
+  for (auto& [ticket, work] : waiting_) finish(*work, {{}, 503, "the model was unloaded; retry the request"});
 }
 
 void Host::scale(std::uint32_t replicas, const Scaling& scaling) {
@@ -135,13 +137,14 @@ void Host::warm_up() {
   try {
     Values outputs = model_->predict(inputs);
     if (std::string wrong = check(outputs); !wrong.empty())
-      throw_failure(Error(ErrorKind::invalid_argument, version_.name() + " was tried: " + wrong));
+      throw_failure(Error(ErrorKind::invalid_argument,
+                          fmt::format("{} failed its warmup request: {}", version_.name(), wrong)));
     samples_.keep(inputs, {});  // the first client's request comes beside it
   } catch (const Failure& failure) {
     if (failure.error().kind != ErrorKind::actor_error) throw;
-    std::printf("%s did not like zeros when it was tried: %s\n", version_.name().c_str(), failure.what());
+    std::printf("%s rejected the all-zero warmup request: %s\n", version_.name().c_str(), failure.what());
   } catch (const BadRequest& refusal) {
-    std::printf("%s did not like zeros when it was tried: %s\n", version_.name().c_str(), refusal.what());
+    std::printf("%s rejected the all-zero warmup request: %s\n", version_.name().c_str(), refusal.what());
   }
 }
 
@@ -165,7 +168,7 @@ void Host::try_with(const std::vector<Values>& samples) {
   }
   if (!why.empty())
     throw_failure(Error(ErrorKind::invalid_argument,
-                        version_.name() + " fails on all requests that were answered lately: " + why));
+                        fmt::format("{} fails on all replayed recent requests: {}", version_.name(), why)));
 }
 
 // What clients are told that it gives; empty: it did.
@@ -173,10 +176,10 @@ std::string Host::check(const Values& outputs) const {
   for (const Port& port : signature().outputs) {
     auto found =
         std::find_if(outputs.begin(), outputs.end(), [&](const Value& one) { return one.name == port.name; });
-    if (found == outputs.end()) return "the model gave no output '" + port.name + "'";
+    if (found == outputs.end()) return fmt::format("the model did not return the output '{}'", port.name);
     if (!fits(found->shape, port.shape) || datatype_of(*found) != port.datatype)
-      return "the model gave " + datatype_of(*found) + " " + to_string(found->shape) + " as output '" +
-             port.name + "', not " + port.datatype + " " + to_string(port.shape);
+      return fmt::format("the model's output '{}' must be {} {}, got {} {}", port.name, port.datatype,
+                         to_string(port.shape), datatype_of(*found), to_string(found->shape));
   }
   return "";
 }
@@ -242,7 +245,7 @@ void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseco
 
 void Host::generate(std::string request, OnPiece on_piece, std::function<bool()> is_unwanted,
                     OnOutcome on_outcome) {
-  if (computes_here_) return on_outcome({{}, 400, "this model writes no text"});
+  if (computes_here_) return on_outcome({{}, 400, "this model does not support text generation"});
   enqueue_task([this, request = std::move(request),
                 on_piece = std::move(on_piece)] { model_->generate(request, on_piece); },
                std::move(is_unwanted), std::move(on_outcome));
@@ -281,12 +284,12 @@ void Host::enqueue(const std::shared_ptr<Work>& work) {
                  "inference request batch-size must be <= " + std::to_string(deployment_.batch_rows) +
                      " for " + deployment_.name};
     } else if (queue_.is_full()) {
-      refused = {{}, 429, "too many requests wait for " + deployment_.name};
+      refused = {{}, 429, fmt::format("the request queue of {} is full", deployment_.name)};
     } else if (work->came + wait > work->deadline) {
-      refused = {{},
-                 429,
-                 "this would not be answered in time: requests wait for about " + std::to_string(wait / 1ms) +
-                     " ms"};
+      refused = {
+          {},
+          429,
+          fmt::format("the request would time out: the expected queue time is about {}ms", wait / 1ms)};
     } else {
       work->ticket = ++last_ticket_;
       queue_.add({work->ticket, work->rows, work->came}, work->priority);
@@ -348,7 +351,7 @@ void Host::compute(const std::vector<std::shared_ptr<Work>>& batch) {
   for (const auto& work : batch) {
     counts_.waited_ns += ns(now - work->came);
     if (work->has_left)
-      finish(*work, {{}, 499, "the client has gone"});
+      finish(*work, {{}, 499, "the client disconnected"});
     else
       together.push_back(work.get());
   }
@@ -428,7 +431,7 @@ void Host::end_late_ones(std::unique_lock<std::mutex>& lock) {
     if (waiting_.erase(work->ticket) > 0) queue_.remove(work->ticket, work->priority);
   is_full_ = queue_.is_full();
   lock.unlock();
-  for (const auto& work : late) finish(*work, {{}, 504, "the model did not answer in time"});
+  for (const auto& work : late) finish(*work, {{}, 504, "the request timed out waiting for the model"});
   lock.lock();
 }
 

@@ -34,7 +34,7 @@ void read(const json& from, const char* key, std::vector<VersionShare>& to) {
 
 json parse(const std::string& text) {
   json out = json::parse(text, nullptr, false);
-  if (!out.is_object()) throw_failure(Error(ErrorKind::mismatch, "what is to be served cannot be read"));
+  if (!out.is_object()) throw_failure(Error(ErrorKind::mismatch, "cannot parse the serving configuration"));
   return out;
 }
 

@@ -24,7 +24,8 @@ class Room {
   Share take(std::size_t bytes) {
     if (bytes < kSmall) return {};
     Share share(this, {bytes});
-    if ((taken_ += bytes) > most_) throw BadRequest("too many large requests are under way: ask again", 429);
+    if ((taken_ += bytes) > most_)
+      throw BadRequest("too many large requests are in progress; retry later", 429);
     return share;
   }
 

@@ -1,5 +1,7 @@
 #include "actors/serve/gateway/routes.h"
 
+#include <fmt/core.h>
+
 #include <optional>
 #include <random>
 
@@ -37,12 +39,13 @@ Target find_target(const Table& table, std::string_view path) {
     out.version = next_part(path);
     out.action = next_part(path);
   }
-  if (!path.empty() && path != "/") throw BadRequest("there is nothing at this address", 404);
+  if (!path.empty() && path != "/") throw BadRequest("no such route", 404);
   out.served = table.find(out.model);
   if (out.served == nullptr && table.failed.count(out.model) > 0)
-    throw BadRequest("'" + out.model + "' cannot be loaded here now: `troupe serve status` says why", 503);
+    throw BadRequest(
+        fmt::format("model '{}' failed to load on this node; see `troupe serve status`", out.model), 503);
   if (out.served == nullptr && (!table.is_told || table.coming.count(out.model) > 0))
-    throw BadRequest("'" + out.model + "' is being loaded: ask again", 503);
+    throw BadRequest(fmt::format("model '{}' is loading; retry later", out.model), 503);
   if (out.served == nullptr)
     throw BadRequest("Request for unknown model: '" + out.model + "' is not found", 404);
   out.chosen = out.version.empty() ? &out.served->any() : out.served->numbered(out.version);
@@ -54,7 +57,8 @@ Target find_target(const Table& table, std::string_view path) {
 
 void expect_method(const HttpRequest& request, std::string_view method) {
   if (request.method() != method && !(method == "GET" && request.method() == "HEAD"))
-    throw BadRequest("this address takes " + std::string(method) + " only", 405);
+    throw BadRequest(fmt::format("the method must be {} for this route, got {}", method, request.method()),
+                     405);
 }
 
 void send_refusal(HttpReply& reply, const Outcome& outcome) {
@@ -113,7 +117,7 @@ void infer(const Target& target, const HttpRequest& request, HttpReply& reply) {
   Host* host = target.chosen->host.get();
   if (host->is_full()) {
     host->count_failure();
-    return send_refusal(reply, {{}, 429, "too many requests wait for " + target.model});
+    return send_refusal(reply, {{}, 429, fmt::format("the request queue of {} is full", target.model)});
   }
   InferRequest asked;
   Room::Share room;
@@ -199,7 +203,7 @@ void answer_plainly(const Table& table, const HttpRequest& request, HttpReply& r
   std::string_view rest = request.path();
   std::string name = next_part(rest);
   if (table.is_told && table.find(name) == nullptr && table.coming.count(name) == 0)
-    throw BadRequest("there is nothing at this address; /v2 says what this is", 404);
+    throw BadRequest("no such route; see /v2 for server metadata", 404);
   const auto host = find_target(table, "/" + encode_url(name)).chosen->host;
   auto room = room_for_bodies.take(request.body().size());
   Request asked{std::string(request.method()), rest.empty() ? "/" : decode_url(rest),
@@ -238,7 +242,7 @@ void answer_for_model(const Table& table, std::string_view path, const HttpReque
   else if (target.action == "stats")
     reply.send(200, statistics_json(table, target.model, target.version));
   else
-    throw BadRequest("models have no " + target.action, 404);
+    throw BadRequest(fmt::format("unknown model endpoint '{}'", target.action), 404);
 }
 
 void answer_for_repository(const Table& table, std::string_view path, const HttpRequest& request,
@@ -249,10 +253,10 @@ void answer_for_repository(const Table& table, std::string_view path, const Http
   std::string models = next_part(rest);
   std::string model = next_part(rest);
   std::string action = next_part(rest);
-  if (models != "models" || (action != "load" && action != "unload"))
-    throw BadRequest("there is nothing at this address", 404);
+  if (models != "models" || (action != "load" && action != "unload")) throw BadRequest("no such route", 404);
   if (action == "load" && table.find(model) != nullptr) return reply.send(200, "");
-  throw BadRequest("failed to " + action + " '" + model + "': models come and go with `troupe serve`");
+  throw BadRequest(
+      fmt::format("failed to {} '{}': use `troupe serve` to deploy and remove models", action, model));
 }
 
 }  // namespace

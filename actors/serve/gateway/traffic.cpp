@@ -21,11 +21,11 @@ Traffic::Traffic(const std::string& name, std::uint32_t version)
 
 Traffic::Traffic(const telemetry::Labels& labels)
     : answered_(histogram("troupe_request_seconds",
-                          "Requests that were answered: in the queue and in the model.", labels)),
-      refused_(
-          counter("troupe_requests_refused_total", "Requests that were wrong, or found no room.", labels)),
-      failed_(counter("troupe_requests_failed_total", "Requests on which the model failed, or was late.",
-                      labels)),
+                          "Latency of successful requests, including queue time and model time.", labels)),
+      refused_(counter("troupe_requests_refused_total",
+                       "Requests rejected because they were invalid or the server was overloaded.", labels)),
+      failed_(
+          counter("troupe_requests_failed_total", "Requests that failed in the model or timed out.", labels)),
       seen_(answered_.read().counts) {}
 
 void Traffic::count(int status, std::chrono::nanoseconds time) const {

@@ -1,5 +1,7 @@
 #include "actors/serve/model/dense.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <bit>
 #include <cmath>
@@ -14,7 +16,7 @@ namespace {
 
 using nlohmann::ordered_json;
 
-static_assert(std::endian::native == std::endian::little, "the file's numbers have the lowest byte first");
+static_assert(std::endian::native == std::endian::little, "the dense model format is little-endian");
 
 constexpr std::size_t kQuickWeights = 20'000;  // about 10 µs a row
 constexpr std::size_t kMostWidth = std::size_t{1} << 24, kMostWeights = std::size_t{1} << 30;
@@ -26,7 +28,9 @@ constexpr const char* kActivations[] = {"none", "relu", "tanh", "sigmoid", "soft
 
 Activation activation_of(const std::string& name, const std::string& path) {
   const auto* found = std::find(std::begin(kActivations), std::end(kActivations), name);
-  if (found == std::end(kActivations)) refuse(path + " has an activation that is not known: " + name);
+  if (found == std::end(kActivations))
+    refuse(
+        fmt::format("{}: activation must be none, relu, tanh, sigmoid or softmax, got \"{}\"", path, name));
   return static_cast<Activation>(found - std::begin(kActivations));
 }
 
@@ -37,7 +41,9 @@ void check(const DenseNetwork& network, const std::string& path) {
     bool fits = layer.inputs > 0 && layer.outputs > 0 &&
                 layer.weights.size() == layer.inputs * layer.outputs && layer.biases.size() == layer.outputs;
     if (!fits || (i > 0 && layer.inputs != network.layers[i - 1].outputs))
-      refuse(path + ": the sizes of layer " + std::to_string(i + 1) + " do not fit");
+      refuse(
+          fmt::format("{}: the sizes of layer {} do not match its weights, its biases or the previous layer",
+                      path, i + 1));
   }
 }
 
@@ -66,9 +72,9 @@ DenseNetwork DenseNetwork::load(const std::string& path) {
   in.read(mark.data(), static_cast<std::streamsize>(mark.size()));
   if (!in) refuse("cannot read " + path);
   if (mark != kDenseMark)
-    refuse(path + " is no dense network of this version: it does not begin with \"troupe dense 1\"");
+    refuse(fmt::format("{} is not a supported dense network: it must start with \"troupe dense 1\"", path));
   if (!std::getline(in, line) || line.size() > kLongestHeader)
-    refuse(path + " has no description of its layers");
+    refuse(fmt::format("{} has no valid layer header", path));
   DenseNetwork out;
   try {
     auto header = ordered_json::parse(line);
@@ -80,17 +86,18 @@ DenseNetwork DenseNetwork::load(const std::string& path) {
           from.at("inputs"), from.at("outputs"), activation_of(from.at("activation"), path), {}, {}};
       if (layer.inputs > kMostWidth || layer.outputs > kMostWidth ||
           (all += layer.inputs * layer.outputs) > kMostWeights)
-        refuse(path + " is too large");
+        refuse(fmt::format("{} is too large: the limits are {} units per layer and {} weights in total", path,
+                           kMostWidth, kMostWeights));
       layer.weights.resize(layer.inputs * layer.outputs);
       layer.biases.resize(layer.outputs);
       for (auto* numbers : {&layer.weights, &layer.biases})
         in.read(reinterpret_cast<char*>(numbers->data()),
                 static_cast<std::streamsize>(numbers->size() * sizeof(float)));
-      if (!in) refuse(path + " is cut off: it has fewer numbers than its layers need");
+      if (!in) refuse(fmt::format("{} is truncated: it has fewer weights than its layers require", path));
       out.layers.push_back(std::move(layer));
     }
   } catch (const nlohmann::json::exception& error) {
-    refuse(path + " has a description that cannot be read: " + error.what());
+    refuse(fmt::format("{} has an invalid layer header: {}", path, error.what()));
   }
   check(out, path);
   return out;

@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include "actors/serve/model/dense.h"
 #include "actors/serve/model/process/make_processes.h"
 #include "actors/serve/protocol/bad_request.h"
@@ -13,7 +15,7 @@ std::uint32_t push(const std::string& model, const std::string& path,
 }
 
 void Model::generate(const std::string& /*request*/, const OnPiece& /*on_piece*/) {
-  throw BadRequest("this model writes no text");
+  throw BadRequest("this model does not support text generation");
 }
 
 std::unique_ptr<Model> load_model(const ModelVersion& version, Blobs& blobs, const ModelOptions& options,
@@ -24,11 +26,10 @@ std::unique_ptr<Model> load_model(const ModelVersion& version, Blobs& blobs, con
     if (version.format == format)
       return std::make_unique<WorkerPool>(make_processes(version, blobs, options), unwanted);
   throw_failure(Error(ErrorKind::invalid_argument,
-                      version.name() + " cannot be served: nothing here knows the format \"" +
-                          version.format +
-                          "\" (known are dense networks, folders with model.py, "
-                          "files of scikit-learn, ONNX and TorchScript, and programs "
-                          "that call troupe::serve::run_model)"));
+                      fmt::format("{} cannot be served: unsupported format \"{}\" (supported: dense "
+                                  "networks, directories with model.py, scikit-learn, ONNX and TorchScript "
+                                  "files, and programs that call troupe::serve::run_model)",
+                                  version.name(), version.format)));
 }
 
 }  // namespace troupe::serve

@@ -1,5 +1,7 @@
 #include "actors/serve/model/plain.h"
 
+#include <fmt/core.h>
+
 #include <stdexcept>
 
 namespace troupe::serve {
@@ -19,7 +21,7 @@ class Handler final : public Model {
   explicit Handler(std::function<Response(const Request&)> handler) : handler_(std::move(handler)) {}
   const Signature& signature() const override { return none_; }
   Values predict(const Values& /*inputs*/) override {
-    throw std::invalid_argument("this model takes no tensors: ask it at /NAME");
+    throw std::invalid_argument("this model does not accept tensors; send requests to /NAME");
   }
   Response handle(const Request& request) override { return handler_(request); }
 
@@ -48,15 +50,16 @@ Response to_response(Values values) {
   auto& texts = values.at(0).texts;
   Response out{std::move(texts.at(0)), texts.at(1), std::atoi(texts.at(2).c_str())};
   if (out.status < 200 || out.status > 599)
-    throw std::out_of_range("its status is " + texts[2] + ", not one from 200 to 599");
+    throw std::out_of_range(fmt::format("the response status must be from 200 to 599, got {}", texts[2]));
   if (out.type.find_first_of("\r\n") != std::string::npos)
-    throw std::out_of_range("its type has a line break");
+    throw std::out_of_range("the response content type must not contain a line break");
   if (out.status == 204 || out.status == 304) out.body.clear();  // clients would take it for the next answer
   return out;
 }
 
 Response Model::handle(const Request& /*request*/) {
-  return {R"({"error":"this model has no plain route: ask it under /v2/models"})", "application/json", 404};
+  return {R"({"error":"this model has no plain HTTP handler; use the routes under /v2/models"})",
+          "application/json", 404};
 }
 
 int run_handler(std::function<Response(const Request&)> handler, int argc, char** argv) {

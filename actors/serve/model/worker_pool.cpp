@@ -41,7 +41,7 @@ void WorkerPool::make_one() {
       has_failed = true;
       // Not for clients: it shows the model's code.
       if (!ending_.stop_requested())
-        std::fprintf(stderr, "a replica cannot be loaded: %s\n", exception_text().c_str());
+        std::fprintf(stderr, "failed to load a replica: %s\n", exception_text().c_str());
     }
     std::lock_guard lock(mutex_);
     --making_;
@@ -85,7 +85,7 @@ std::unique_ptr<Worker> WorkerPool::take() {
     }
     if (busy_ + making_ == 0) {
       if (has_tried && has_failed_)
-        throw_failure(Error(ErrorKind::unavailable, "no replica can be loaded now: the log says why"));
+        throw_failure(Error(ErrorKind::unavailable, "no replica could be loaded; see the server log"));
       has_failed_ = false;  // an old failure says nothing about the next
       make_one();
     }

@@ -16,7 +16,7 @@ void match_ports(InferRequest& request, const Signature& signature, const std::s
     auto found = std::find_if(request.inputs.begin(), request.inputs.end(),
                               [&](const Value& value) { return value.name == port.name; });
     if (found == request.inputs.end())
-      throw BadRequest("input " + in_quotes(port.name) + " is missing" + of_model() + "; there is " +
+      throw BadRequest("input " + in_quotes(port.name) + " is missing" + of_model() + "; got " +
                        in_quotes(request.inputs[i].name));
     if (&*found != &request.inputs[i]) std::swap(request.inputs[i], *found);
     Value& value = request.inputs[i];
@@ -37,7 +37,7 @@ void match_ports(InferRequest& request, const Signature& signature, const std::s
   // They are one batch.
   for (const Value& value : request.inputs)
     if (signature.takes_rows() && value.shape[0] != request.inputs[0].shape[0])
-      throw BadRequest("the inputs have different numbers of rows" + of_model());
+      throw BadRequest("the inputs have different batch sizes" + of_model());
   for (const WantedOutput& wanted : request.outputs) {
     bool is_there = std::any_of(signature.outputs.begin(), signature.outputs.end(),
                                 [&](const Port& port) { return port.name == wanted.name; });

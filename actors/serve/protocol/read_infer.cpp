@@ -1,3 +1,4 @@
+#include <fmt/core.h>
 #include <simdjson.h>
 
 #include <charconv>
@@ -18,7 +19,7 @@ constexpr std::int64_t kMostDimensions = 12;
 
 std::string text_of(const element& from, const char* what) {
   std::string_view text;
-  if (from.get(text) != simdjson::SUCCESS) throw BadRequest(std::string(what) + " must be text");
+  if (from.get(text) != simdjson::SUCCESS) throw BadRequest(fmt::format("{} must be a string", what));
   return std::string(text);
 }
 
@@ -31,7 +32,8 @@ Shape read_shape(const element& from, const std::string& name) {
   for (element one : sizes) {
     std::int64_t size = 0;
     if (one.get(size) != simdjson::SUCCESS || size < 0 || out.size() == kMostDimensions)
-      throw BadRequest("the shape of input " + name + " must have up to 12 whole numbers, from 0 on");
+      throw BadRequest(fmt::format("the shape of input {} must be a list of at most {} integers >= 0", name,
+                                   kMostDimensions));
     out.push_back(size);
   }
   return out;
@@ -50,16 +52,17 @@ class Filler {
     for (element one : simdjson::dom::array(from)) one.is_array() ? add(one) : put(one);
   }
   void finish() const {
-    if (at_ != end_) refuse("less data than its shape says");
+    if (at_ != end_) refuse("fewer values than its shape requires");
   }
 
  private:
-  [[noreturn, gnu::noinline]] void refuse(const char* what = "data that is not of its datatype") const {
+  [[noreturn, gnu::noinline]] void refuse(
+      const char* what = "a value that does not match its datatype") const {
     throw BadRequest("input " + name_ + " has " + what);
   }
 
   void put(const element& from) {
-    if (at_ == end_) refuse("more data than its shape says");
+    if (at_ == end_) refuse("more values than its shape allows");
     *at_++ = number(from);
   }
 
@@ -114,7 +117,7 @@ void add_texts(const element& from, std::vector<std::string>& out, std::int64_t 
     return;
   }
   if (static_cast<std::int64_t>(out.size()) == count)
-    throw BadRequest("input " + name + " has more data than its shape says");
+    throw BadRequest(fmt::format("input {} has more values than its shape allows", name));
   out.push_back(text_of(from, "BYTES data"));
 }
 
@@ -134,8 +137,8 @@ void expect_rows(const element& data, const Shape& shape, const std::string& nam
   std::int64_t wanted = count_of(shape) / shape[0];
   for (element row : rows)
     if (std::int64_t given = leaves_of(row); given != wanted)
-      throw BadRequest("input " + name + " has a row of " + std::to_string(given) +
-                       " values, but its shape " + to_string(shape) + " says " + std::to_string(wanted));
+      throw BadRequest(fmt::format("input {} has a row of {} values, but its shape {} requires {}", name,
+                                   given, to_string(shape), wanted));
 }
 
 void read_json_data(const element& data, const std::string& datatype, std::size_t length, Value& into) {
@@ -143,18 +146,18 @@ void read_json_data(const element& data, const std::string& datatype, std::size_
   std::int64_t count = count_of(into.shape);
   // Each takes two letters at least: what is too much is refused before there is memory for it.
   if (count < 0 || static_cast<std::size_t>(count) > length)
-    throw BadRequest("input " + name + " has less data than its shape says");
+    throw BadRequest(fmt::format("input {} has fewer values than its shape requires", name));
   expect_rows(data, into.shape, name);
   if (datatype == "BYTES") {
     add_texts(data, into.texts, count, name);
     if (static_cast<std::int64_t>(into.texts.size()) != count)
-      throw BadRequest("input " + name + " has less data than its shape says");
+      throw BadRequest(fmt::format("input {} has fewer values than its shape requires", name));
     return;
   }
   auto dtype = to_dtype(datatype);
   if (!dtype || *dtype == DType::bf16)
-    throw BadRequest("input " + name + " has the datatype " + in_quotes(datatype) +
-                     (dtype ? ", which travels in binary form only" : ", which is not known"));
+    throw BadRequest(fmt::format("input {} has the datatype {}, which is {}", name, in_quotes(datatype),
+                                 dtype ? "supported only as binary data" : "not supported"));
   into.numbers = Tensor::empty(*dtype, Dims(into.shape));
   with_type(*dtype, [&]<class T>(T) {
     Filler<T> filler(static_cast<T*>(into.numbers.data()), count, name);
@@ -168,7 +171,7 @@ void read_binary_data(std::string_view bytes, const std::string& datatype, Value
   std::int64_t count = count_of(into.shape);
   auto refuse = [&] {
     throw BadRequest("input " + name + " has " + std::to_string(bytes.size()) +
-                     " bytes, which do not fit its datatype and shape");
+                     " bytes, which do not match its datatype and shape");
   };
   if (datatype == "BYTES") {
     if (count < 0 || static_cast<std::size_t>(count) > bytes.size()) refuse();
@@ -186,7 +189,8 @@ void read_binary_data(std::string_view bytes, const std::string& datatype, Value
   }
   auto dtype = to_dtype(datatype);
   if (!dtype)
-    throw BadRequest("input " + name + " has the datatype " + in_quotes(datatype) + ", which is not known");
+    throw BadRequest(
+        fmt::format("input {} has the datatype {}, which is not supported", name, in_quotes(datatype)));
   if (count < 0 || static_cast<std::size_t>(count) != bytes.size() / size_of(*dtype) ||
       bytes.size() % size_of(*dtype) != 0)
     refuse();
@@ -202,7 +206,7 @@ std::uint64_t number_of(const element& from, const char* key) {
   if (found.get(text) == simdjson::SUCCESS) {
     std::from_chars(text.data(), text.data() + text.size(), number);
   } else if (found.get(number) != simdjson::SUCCESS) {
-    throw BadRequest("the parameter " + std::string(key) + " must be a whole number");
+    throw BadRequest(fmt::format("the parameter {} must be an integer >= 0", key));
   }
   return number;
 }
@@ -243,7 +247,8 @@ void read_input(const element& from, std::size_t length, std::string_view& binar
       parameters.at_key("binary_data_size").get(size) == simdjson::SUCCESS) {
     std::uint64_t bytes = number_of(parameters, "binary_data_size");
     if (bytes > binary.size())
-      throw BadRequest("input " + name + " says that it has more bytes than have come");
+      throw BadRequest(fmt::format("binary_data_size of input {} is {}, but only {} bytes remain in the body",
+                                   name, bytes, binary.size()));
     read_binary_data(binary.substr(0, bytes), datatype, into);
     binary.remove_prefix(bytes);
     return;
@@ -271,8 +276,8 @@ void read_outputs(const element& from, InferRequest& into) {
 }
 
 std::string why_unreadable(simdjson::error_code error) {
-  return "the body is no JSON: " + std::string(simdjson::error_message(error)) +
-         (error == simdjson::NUMBER_ERROR ? "; whole numbers have 64 bits at most" : "");
+  return fmt::format("the body is not valid JSON: {}{}", simdjson::error_message(error),
+                     error == simdjson::NUMBER_ERROR ? "; integers must fit in 64 bits" : "");
 }
 
 // All of the body is the only input, which has one open dimension at most.

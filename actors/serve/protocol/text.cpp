@@ -1,5 +1,7 @@
 #include "actors/serve/protocol/text.h"
 
+#include <fmt/core.h>
+
 #include <nlohmann/json.hpp>
 
 #include "actors/serve/protocol/bad_request.h"
@@ -26,7 +28,7 @@ void expect_shallow(const std::string& json) {
     if (c == ']' || c == '}') --depth;
     if (c == '[' || c == '{') ++depth;
     if (depth > kDeepest)
-      throw BadRequest("the body is nested more than " + std::to_string(kDeepest) + " deep");
+      throw BadRequest(fmt::format("the body is nested more than {} levels deep", kDeepest));
   }
 }
 
@@ -36,7 +38,7 @@ std::string check_json(const std::string& request) {
   expect_shallow(request);
   auto json = ordered_json::parse(request, nullptr, false);
   if (!json.is_object() || !json.contains("text_input") || !json["text_input"].is_string())
-    throw BadRequest("the body must be a JSON object with the text text_input");
+    throw BadRequest("the body must be a JSON object with the string field text_input");
   return dump(json);
 }
 

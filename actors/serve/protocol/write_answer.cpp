@@ -1,3 +1,4 @@
+#include <fmt/core.h>
 #include <simdjson.h>
 
 #include <algorithm>
@@ -37,8 +38,9 @@ void append_data(std::string& out, const Value& value) {
   };
   for (const std::string& text : value.texts) {
     if (!simdjson::validate_utf8(text))
-      throw BadRequest("output " + in_quotes(value.name) +
-                       " has bytes that are no text: ask for it with the parameter binary_data_output");
+      throw BadRequest(
+          fmt::format("output {} is not valid UTF-8; request it with the parameter binary_data_output",
+                      in_quotes(value.name)));
     separate();
     append_json(out, text);
   }
@@ -73,7 +75,8 @@ std::size_t binary_size(const Value& value) {
 // "0.93:7" for each row's highest: their value and place.
 Value classify(const Value& from, std::int64_t classes) {
   Value out{from.name, from.shape, {}, {}};
-  if (!from.numbers.defined() || from.shape.empty()) throw BadRequest("only numbers can be classified");
+  if (!from.numbers.defined() || from.shape.empty())
+    throw BadRequest("classification requires a numeric output with at least one dimension");
   Tensor numbers = from.numbers.to(DType::f32);
   std::int64_t width = out.shape.back();
   out.shape.back() = std::min(classes, width);

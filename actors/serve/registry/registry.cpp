@@ -1,5 +1,7 @@
 #include "actors/serve/registry/registry.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <ctime>
@@ -41,7 +43,8 @@ bool names(Blobs& blobs, const std::string& name, const std::string& blob) {
 [[noreturn]] void refuse(const std::string& why) { throw_failure(Error(ErrorKind::invalid_argument, why)); }
 
 [[noreturn]] void fail_without(const std::string& record, const std::string& model) {
-  throw_failure(Error(ErrorKind::mismatch, "the record " + record + " of " + model + " is lost"));
+  throw_failure(
+      Error(ErrorKind::mismatch, fmt::format("the registry record {} of {} is missing", record, model)));
 }
 
 }  // namespace
@@ -51,14 +54,16 @@ void check_name(const std::string& name, const char* what) {
       !name.empty() && name.size() <= 100 && name.find_first_of("/@%?#:") == name.npos &&
       std::none_of(name.begin(), name.end(), [](char c) { return static_cast<unsigned char>(c) < 0x20; });
   if (!is_plain)
-    refuse("\"" + name + "\" cannot be " + what +
-           ": it has 1 to 100 bytes, without / @ % ? # : and line breaks");
+    refuse(fmt::format(
+        "{} must be 1 to 100 bytes long, without control characters or any of \"/@%?#:\", got \"{}\"", what,
+        name));
 }
 
 std::string place_in(const std::string& folder, const ModelFile& file) {
   fs::path path(file.path);
   if (path.empty() || path.is_absolute() || std::find(path.begin(), path.end(), "..") != path.end())
-    refuse("the model's file \"" + file.path + "\" would lie outside of its folder: push the model again");
+    refuse(fmt::format("the model file \"{}\" is outside the model's directory; push the model again",
+                       file.path));
   return (folder / path).string();
 }
 
@@ -72,7 +77,8 @@ std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path) {
   };
   std::error_code none;
   if (!fs::is_directory(path, none)) {
-    if (!fs::exists(path, none)) throw_failure(Error(ErrorKind::not_found, "there is no " + path));
+    if (!fs::exists(path, none))
+      throw_failure(Error(ErrorKind::not_found, fmt::format("{} does not exist", path)));
     add(path, fs::path(path).filename().string());
   } else {
     for (fs::recursive_directory_iterator at(path), end; at != end; ++at) {
@@ -107,7 +113,7 @@ ModelVersion Registry::read(const std::string& record) const {
   try {
     auto json = ordered_json::parse(blobs_.read(record));
     if (json.at("troupe_model") != kRecordFormat)
-      throw_failure(Error(ErrorKind::mismatch, "a newer version of Troupe has written this model"));
+      throw_failure(Error(ErrorKind::mismatch, "the model was pushed by a newer version of Troupe"));
     out = {json.at("model"),
            json.at("number"),
            record,
@@ -121,15 +127,15 @@ ModelVersion Registry::read(const std::string& record) const {
       out.files.push_back({file.at("path"), file.at("blob"), file.at("size")});
     for (const auto& fact : json.at("facts")) out.facts.emplace_back(fact.at(0), fact.at(1));
   } catch (const nlohmann::json::exception& error) {
-    throw_failure(
-        Error(ErrorKind::mismatch, "the record " + record + " of a model cannot be read: " + error.what()));
+    throw_failure(Error(ErrorKind::mismatch,
+                        fmt::format("cannot parse the registry record {}: {}", record, error.what())));
   }
   return out;
 }
 
 ModelVersion Registry::push(const std::string& model, const std::string& path,
                             const std::vector<std::pair<std::string, std::string>>& facts) {
-  check_name(model, "the name of a model");
+  check_name(model, "a model name");
   for (int tries = 0;; ++tries) {
     auto files = add_files(blobs_, path);
     try {
@@ -211,8 +217,9 @@ ModelVersion Registry::find(const std::string& which) const {
     for (const std::string& name : names) known += (known.empty() ? "" : ", ") + name;
     throw_failure(Error(
         ErrorKind::not_found,
-        "there is no model " + model + settings::suggestion(model, names) +
-            (known.empty() ? ": push one with `troupe model push NAME FILE`" : "; there are " + known)));
+        fmt::format("unknown model {} ({}){}", model,
+                    known.empty() ? "push one with `troupe model push NAME FILE`" : "available: " + known,
+                    settings::suggestion(model, names))));
   }
   if (at == which.npos) return all.back();
   std::string wanted = which.substr(at + 1);
@@ -222,13 +229,15 @@ ModelVersion Registry::find(const std::string& which) const {
     bool is_id = wanted.size() >= 4 && one.id.compare(0, wanted.size(), wanted) == 0;
     if (std::to_string(one.number) == wanted || is_id) return one;
   }
-  throw_failure(Error(ErrorKind::not_found, model + " has no version or label " + wanted +
-                                                ": `troupe model list " + model + "` shows what it has"));
+  throw_failure(Error(
+      ErrorKind::not_found,
+      fmt::format("{0} has no version or label {1}; list them with `troupe model list {0}`", model, wanted)));
 }
 
 void Registry::label(const ModelVersion& version, const std::string& label) {
   check_name(label, "a label");
-  if (label.find_first_not_of("0123456789") == label.npos) refuse("a label is no number: those are versions");
+  if (label.find_first_not_of("0123456789") == label.npos)
+    refuse(fmt::format("a label must not be a number, because numbers identify versions, got \"{}\"", label));
   blobs_.bind(label_name(version.model, label), version.record);
 }
 

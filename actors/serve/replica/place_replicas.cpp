@@ -71,7 +71,8 @@ class PlacedReplica final : public Worker {
   template <class R>
   static R wait_for(Future<R> answer, const std::stop_token& unwanted) {
     while (!answer.wait_for(kLook))
-      if (unwanted.stop_requested()) throw_failure(Error(ErrorKind::cancelled, "it is no longer wanted"));
+      if (unwanted.stop_requested())
+        throw_failure(Error(ErrorKind::cancelled, "the replica is no longer needed"));
     return answer.get();
   }
 

@@ -56,7 +56,7 @@ TEST(Infer, ListsForSeveralRowsMustBeThoseRows) {
   for (const char* data : {"[1,2,3,4,5,6]", "[[1,2,3,4,5,6]]", "[[1,2],[3,4],[5,6]]"})
     EXPECT_EQ(three(data), "accepted");
   for (const char* data : {"[[1,3,5],[2,4,6]]", "[[1,2],[3,4,5],[6]]"})
-    EXPECT_THAT(three(data), HasSubstr("a row of 3 values, but its shape [3,2] says 2"));
+    EXPECT_THAT(three(data), HasSubstr("a row of 3 values, but its shape [3,2] requires 2"));
 }
 
 TEST(Infer, ReadsBinaryTensorsBesideJson) {
@@ -82,29 +82,30 @@ TEST(Infer, ReadsBinaryTensorsBesideJson) {
 
 TEST(Infer, SaysWhatIsWrong) {
   const std::pair<std::string, const char*> cases[] = {
-      {"{", "the body is no JSON"},
+      {"{", "the body is not valid JSON"},
       {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,-1e39])"), "too large for its datatype"},
       {with_a(R"("datatype":"FP16","shape":[1,2],"data":[1,70000])"), "too large for its datatype"},
-      {with_a(R"("datatype":"BOOL","shape":[1,2],"data":[1,-1])"), "not of its datatype"},
+      {with_a(R"("datatype":"BOOL","shape":[1,2],"data":[1,-1])"), "does not match its datatype"},
       {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,100000000000000000000])"), "64 bits"},
       {"[]", "must be a JSON object"},
       {"{}", "no list of inputs"},
       {R"({"inputs":[]})", "expected 2 inputs but got 0"},
       {R"({"inputs":[{}]})", "has no name"},
-      {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1])"), "less data"},
-      {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,2,3])"), "more data"},
-      {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,"x"])"), "not of its datatype"},
-      {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,NaN])"), "no JSON"},
+      {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1])"), "fewer values"},
+      {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,2,3])"), "more values"},
+      {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,"x"])"), "does not match its datatype"},
+      {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,NaN])"), "not valid JSON"},
       {with_a(R"("datatype":"FP32","shape":[1,3],"data":[1,2,3])"), "Expected [-1,2], got [1,3]"},
-      {with_a(R"("datatype":"FP99","shape":[1,2],"data":[1,2])"), "not known"},
+      {with_a(R"("datatype":"FP99","shape":[1,2],"data":[1,2])"), "not supported"},
       {with_a(R"("datatype":"INT32","shape":[1,2],"data":[1,2])"), "expected FP32"},
-      {with_a(R"("datatype":"UINT8","shape":[1,2],"data":[1,256])"), "not of its datatype"},
-      {with_a(R"("datatype":"INT32","shape":[1,2],"data":[1,2.5])"), "not of its datatype"},
-      {with_a(R"("datatype":"FP32","shape":[1,-2],"data":[1,2])"), "whole numbers, from 0 on"},
-      {with_a(R"("datatype":"FP32","shape":[4000000000,4000000000,4000000000],"data":[1,2])"), "less data"},
+      {with_a(R"("datatype":"UINT8","shape":[1,2],"data":[1,256])"), "does not match its datatype"},
+      {with_a(R"("datatype":"INT32","shape":[1,2],"data":[1,2.5])"), "does not match its datatype"},
+      {with_a(R"("datatype":"FP32","shape":[1,-2],"data":[1,2])"), "integers >= 0"},
+      {with_a(R"("datatype":"FP32","shape":[4000000000,4000000000,4000000000],"data":[1,2])"),
+       "fewer values"},
       {with_a(R"("datatype":"FP32","shape":[1,2],"parameters":{"binary_data_size":8})"),
-       "more bytes than have come"},
-      {with_a(R"("datatype":"FP32","shape":[2,2],"data":[1,2,3,4])"), "different numbers of rows"},
+       "is 8, but only 0 bytes remain"},
+      {with_a(R"("datatype":"FP32","shape":[2,2],"data":[1,2,3,4])"), "different batch sizes"},
   };
   for (const auto& [body, wrong] : cases) EXPECT_THAT(why(body), HasSubstr(wrong)) << body;
   EXPECT_THAT(why("{}", "3"), HasSubstr("Inference-Header-Content-Length"));
@@ -121,7 +122,7 @@ TEST(Infer, ClassifiesAndKeepsTexts) {
   EXPECT_THAT(
       write_answer(request, outputs, "m", 1).body,
       HasSubstr(R"("shape":[1,2],"data":["0.700000:1","0.200000:2"]},{"name":"text","datatype":"BYTES",)"
-                "\"shape\":[1],\"data\":[\"a\\\"\\u000a\xc3\xbc\"]}"));
+                "\"shape\":[1],\"data\":[\"a\\\"\\n\xc3\xbc\"]}"));
 }
 
 }  // namespace

@@ -57,7 +57,8 @@ TEST_F(RegistryTest, NoFileIsWrittenOutsideOfTheFolder) {
   auto version = registry_->push("digits", write("a", "one"), {});
   for (const std::string& path : {std::string("../b"), std::string("x/../../b"), (folder_ / "b").string()}) {
     version.files[0].path = path;
-    EXPECT_THAT(why([&] { registry_->pull(version, folder_ / "out"); }), HasSubstr("outside of its folder"));
+    EXPECT_THAT(why([&] { registry_->pull(version, folder_ / "out"); }),
+                HasSubstr("outside the model's directory"));
   }
   EXPECT_FALSE(fs::exists(folder_ / "b"));
 }
@@ -99,11 +100,11 @@ TEST_F(RegistryTest, SaysWhatIsWrong) {
   registry_->push("digits", write("a", "one"), {});
   EXPECT_THAT(why([&] { (void)registry_->find("digit"); }), HasSubstr("did you mean digits"));
   EXPECT_THAT(why([&] { (void)registry_->find("digits@7"); }), HasSubstr("no version or label 7"));
-  EXPECT_THAT(why([&] { registry_->push("a/b", write("a", "one"), {}); }), HasSubstr("cannot be the name"));
+  EXPECT_THAT(why([&] { registry_->push("a/b", write("a", "one"), {}); }), HasSubstr("a model name must be"));
   EXPECT_THAT(why([&] { registry_->push("..", write("a", "one"), {}); }), HasSubstr("nothing was thrown"));
-  EXPECT_THAT(why([&] { registry_->push("x", "/nowhere", {}); }), HasSubstr("there is no /nowhere"));
+  EXPECT_THAT(why([&] { registry_->push("x", "/nowhere", {}); }), HasSubstr("/nowhere does not exist"));
   EXPECT_THAT(why([&] { registry_->label(registry_->find("digits"), "3"); }),
-              HasSubstr("a label is no number"));
+              HasSubstr("a label must not be a number"));
 }
 
 // Files that lose their last name may be about to have another.

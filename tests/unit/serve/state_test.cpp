@@ -26,7 +26,7 @@ TEST(ServeState, GoesBackWhenTheNewVersionFails) {
   state.give_up("digits", generation, "it has no file");
   EXPECT_EQ(served(state), 1u);
   EXPECT_GT(state.generation(), generation);
-  EXPECT_EQ(state.entries().at("digits").note, "went back to what was served before: it has no file");
+  EXPECT_EQ(state.entries().at("digits").note, "rolled back to the previous deployment: it has no file");
   state.give_up("digits", generation, "again");  // it is late, and means nothing
   EXPECT_EQ(served(state), 1u);
 }

@@ -1,6 +1,7 @@
 #include "actors/serve/model/process/model_process.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -99,10 +100,10 @@ struct ModelProcess::State {
       pollfd ready{descriptor, POLLIN, 0};
       if (::poll(&ready, 1, static_cast<int>(kLook.count())) > 0) return;
       if (!runs()) ended("the model's process " + program->ending());
-      if (unwanted.stop_requested()) fail("it is no longer wanted");
+      if (unwanted.stop_requested()) fail("the replica is no longer needed");
       if (Clock::now() > limit) {
         program->end();
-        ended("the model's process did not answer in time");
+        ended("the model's process timed out");
       }
     }
   }
@@ -114,7 +115,7 @@ struct ModelProcess::State {
     std::string line = words + "\n";
     if (::send(link, line.data(), line.size(), MSG_NOSIGNAL) == static_cast<ssize_t>(line.size())) return;
     (void)runs();
-    ended("the model's process has gone");
+    ended("the model's process closed its connection");
   }
   ordered_json answer() {
     ordered_json out = hear(Clock::now() + patience);
@@ -142,7 +143,7 @@ struct ModelProcess::State {
     }
     auto out =
         ordered_json::parse(seen.begin(), seen.begin() + static_cast<std::ptrdiff_t>(end), nullptr, false);
-    if (out.is_discarded()) ended("the model has said something that is no JSON");
+    if (out.is_discarded()) ended("the model's process sent invalid JSON");
     seen.erase(0, end + 1);
     return out;
   }
@@ -178,8 +179,9 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
     now.signature = {read_ports(begun.at("inputs")), read_ports(begun.at("outputs")),
                      begun.value("parameters", false)};
   } catch (const nlohmann::json::exception& error) {
-    fail(std::string("INPUTS and OUTPUTS of the model read {\"name\": (\"FP32\", [-1, 64])}: ") +
-         error.what());
+    fail(fmt::format(
+        "the model's INPUTS and OUTPUTS must have the form {{\"name\": (\"FP32\", [-1, 64])}}: {}",
+        error.what()));
   }
 }
 

@@ -91,8 +91,8 @@ int run_model(Model& model, int argc, char** argv) {
   std::string place = argc == 2 ? argv[1] : "";
   if (::access((place + "/socket").c_str(), F_OK) != 0) {
     std::fprintf(stderr,
-                 "%s is a model: keep it with `troupe model push NAME %s`, and serve it with `troupe serve "
-                 "deploy NAME`\n",
+                 "%s is a model; register it with `troupe model push NAME %s`, and serve it with `troupe "
+                 "serve deploy NAME`\n",
                  argv[0], argv[0]);
     return 2;
   }

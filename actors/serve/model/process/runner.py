@@ -36,7 +36,7 @@ try:
     import numpy as np
     from numpy.typing import NDArray
 except ImportError:
-    sys.exit(f"{sys.executable} has no NumPy: install it there, or name another interpreter in the deployment's file"
+    sys.exit(f"{sys.executable} cannot import NumPy; install it, or set another interpreter in the deployment file"
              " (python: /path/to/python3)")
 
 NAMES = {
@@ -72,8 +72,8 @@ def need(module: str) -> Any:
     try:
         return importlib.import_module(module)
     except ImportError as missing:
-        sys.exit(f"this model needs {module}, which {sys.executable} cannot import ({missing}): install it there, or"
-                 " name another interpreter in the deployment's file (python: /path/to/python3)")  # fmt: skip
+        sys.exit(f"this model needs {module}, which {sys.executable} cannot import ({missing}); install it, or"
+                 " set another interpreter in the deployment file (python: /path/to/python3)")  # fmt: skip
 
 
 def load_onnx(file: pathlib.Path) -> Any:
@@ -85,7 +85,7 @@ def load_onnx(file: pathlib.Path) -> Any:
         for value in values:
             name = re.fullmatch(r"tensor\((.*)\)", value.type)
             if name is None:
-                sys.exit(f"{file.name} has {value.name}, a {value.type}: only tensors can be served")
+                sys.exit(f"{file.name}: {value.name} must be a tensor, got {value.type}")
             datatype = types.get(name[1]) or DATATYPES.get(name[1]) or str(name[1]).upper()
             out[value.name] = (datatype, [size if isinstance(size, int) else -1 for size in value.shape])
         return out
@@ -105,7 +105,7 @@ def load_torch(file: pathlib.Path) -> Any:
 
     def predict(_: Any, given: dict[str, NDArray[Any]]) -> dict[str, Any]:
         if unknown := set(given) - set(names):
-            raise ValueError(f"{file.name} takes {', '.join(names)}, not {', '.join(unknown)}")
+            raise ValueError(f"{file.name} takes the inputs {', '.join(names)}, got {', '.join(unknown)}")
         device = next(iter(module.parameters()), torch.empty(0)).device
         try:
             with torch.inference_mode():
@@ -211,7 +211,7 @@ class Memory:
         elif array.dtype.name in DATATYPES:
             data, datatype = np.ascontiguousarray(array).reshape(-1).view(np.uint8).data, DATATYPES[array.dtype.name]
         else:
-            raise TypeError(f"output {name} is of type {array.dtype}, which no client knows")
+            raise TypeError(f"output {name} has the unsupported dtype {array.dtype}")
         size = len(data)
         self.hold(at + size)
         self.map[at : at + size] = data
@@ -228,7 +228,7 @@ def as_array(value: Any, datatype: str) -> NDArray[Any]:
     if datatype in NAMES and "INT" in datatype and array.dtype.kind in "iu":
         cast = array.astype(NAMES[datatype], copy=False)
         if cast is not array and (cast != array).any():
-            raise OverflowError(f"an output has numbers that {datatype} cannot hold")
+            raise OverflowError(f"an output has values that are out of range for {datatype}")
         return cast
     if datatype in NAMES and np.can_cast(array.dtype, NAMES[datatype], "same_kind"):
         return array.astype(NAMES[datatype], copy=False)
@@ -242,12 +242,12 @@ def as_json(value: Any) -> Any:
 
 def handle(code: Any, model: Any, texts: NDArray[Any]) -> list[Any]:
     """The plain route: body, type and status."""
-    found, status = {"error": "this model has no plain route: ask it under /v2/models"}, 404
+    found, status = {"error": "this model has no plain HTTP handler; use the routes under /v2/models"}, 404
     if hasattr(code, "handle"):
         method, path, query, kind = (text.decode(errors="replace") for text in texts[:4])
         said = awaited(code.handle(model, {"method": method, "path": path, "query": query, "type": kind, "body": texts[4]}))
         if isinstance(said, tuple) and len(said) != 2:
-            raise TypeError("handle returns a body, or a body and a status")
+            raise TypeError(f"handle() must return a body or a (body, status) tuple, got a tuple of {len(said)} items")
         found, status = said if isinstance(said, tuple) else (said, 200)
     if isinstance(found, (str, bytes)):
         return [found, "text/plain; charset=utf-8" if isinstance(found, str) else "application/octet-stream", int(status)]
@@ -268,7 +268,7 @@ def answer(code: Any, model: Any, memory: Memory, question: dict[str, Any]) -> d
     outputs, at = [], question["end"]
     for name, array in found.items():
         if array is None:
-            raise TypeError(f"predict gave None as {name}: is a return missing?")
+            raise TypeError(f"predict() returned None for output {name}; is a return statement missing?")
         datatype = getattr(code, "OUTPUTS", {}).get(name, ("",))[0]
         said, at = memory.put(name, as_array(array, datatype), at)
         outputs.append(said)
@@ -298,7 +298,7 @@ def main() -> None:
 
     code = load_code(folder)
     if not any(hasattr(code, name) for name in ("predict", "generate", "handle")):
-        sys.exit("model.py has neither predict(model, inputs) nor generate(model, request) nor handle(model, request)")
+        sys.exit("model.py must define predict(model, inputs), generate(model, request) or handle(model, request)")
     model = awaited(code.load(folder)) if hasattr(code, "load") else None
     memory = Memory(place + "/memory")
     say({"inputs": getattr(code, "INPUTS", {}), "outputs": getattr(code, "OUTPUTS", {}), "parameters": takes_parameters(code)})
@@ -307,7 +307,7 @@ def main() -> None:
         try:
             needed = "generate" if "generate" in question else "predict"
             if "plain" not in question and not hasattr(code, needed):
-                raise ValueError(f"this model has no {needed}()")
+                raise ValueError(f"this model does not define {needed}()")
             if "generate" not in question:
                 say(answer(code, model, memory, question))
                 continue

@@ -59,10 +59,11 @@ void SharedMemory::hold(std::size_t size) {
   // Without holes: on a full disk, writing into one would end this process.
   if (int error = now < size ? ::posix_fallocate(file_, 0, static_cast<off_t>(now = 2 * size)) : 0;
       error != 0)
-    throw_failure(system_error(error, "no room in the temporary folder for what is shared with the model"));
+    throw_failure(
+        system_error(error, "cannot allocate the model's shared memory in the temporary directory"));
   if (memory_ != nullptr) ::munmap(std::exchange(memory_, nullptr), std::exchange(size_, 0));
   void* at = ::mmap(nullptr, now, PROT_READ | PROT_WRITE, MAP_SHARED, file_, 0);
-  if (at == MAP_FAILED) throw_failure(system_error(errno, "no memory to share with the model"));
+  if (at == MAP_FAILED) throw_failure(system_error(errno, "cannot map the model's shared memory"));
   memory_ = static_cast<char*>(at);
   size_ = now;
 }
