@@ -76,7 +76,7 @@ class Doors(unittest.TestCase):
         (self.folder / "empty.pem").touch()
         doors = ("--port", port, "--certificate", "empty.pem")
         failed = support.run("serve", "deploy", support.python_plan("echo"), *doors, check=False)
-        self.assertIn("empty.pem holds no certificate", failed.stderr)
+        self.assertIn("empty.pem does not contain a certificate", failed.stderr)
         doors = ("--port", port, "--certificate", "own.pem", "--certificate-key", "own.key", "--access-log", "access.log")
         support.deploy(support.python_plan("echo"), *doors)
 

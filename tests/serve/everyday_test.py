@@ -114,7 +114,7 @@ class Alone(unittest.TestCase):
             port = str(taken.getsockname()[1])
             begun = time.monotonic()
             failed = support.run("serve", "deploy", support.python_plan("talker"), "--port", port, check=False)
-            self.assertIn(f"port {port} is taken", failed.stderr)
+            self.assertIn(f"port {port} is already in use", failed.stderr)
             self.assertLess(time.monotonic() - begun, 60)
 
 

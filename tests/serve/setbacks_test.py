@@ -89,7 +89,7 @@ class Setbacks(unittest.TestCase):
             first = shell.submit(support.run, "serve", "deploy", support.python_plan("slow"), "--port", "0", check=False)
             self.assertTrue(support.eventually(begun.exists))
             serve("slow")
-        self.assertIn("changed again meanwhile", first.result().stderr)
+        self.assertIn("updated by another command", first.result().stderr)
 
     def test_a_key_is_not_passed_over(self) -> None:
         address = serve("secret")[0]
@@ -97,7 +97,7 @@ class Setbacks(unittest.TestCase):
         key.write_text("word")
         again = (support.python_plan("secret"), "--port", "0")
         self.assertIn("with different options", support.run("serve", "deploy", *again, "--key-file", str(key), check=False).stderr)
-        self.assertIn("give --key-file", support.run("serve", "deploy", "secret", "--host", "0.0.0.0", check=False).stderr)
+        self.assertIn("--key-file with an API key is required", support.run("serve", "deploy", "secret", "--host", "0.0.0.0", check=False).stderr)
         self.assertEqual(support.deploy(*again, "--host", "127.0.0.1"), address)
 
     def test_links_are_kept_as_files_and_the_job_is_named(self) -> None:

@@ -67,11 +67,11 @@ class Bucket(unittest.TestCase):
         self.store.ask("PUT", "/runs/names/names/some/100%25sure", b"foreign", {})
         self.store.loses_answers = True
         self.assertEqual(bind().splitlines(), ["some/100%sure", "some/name"])
-        self.assertIn("somebody else", bind())
+        self.assertIn("modified concurrently", bind())
 
     def test_what_is_wrong_is_said(self) -> None:
         self.assertIn("AWS_ACCESS_KEY_ID", self.digits("--checkpoint", "s3://runs/x", AWS_ACCESS_KEY_ID="").stderr)
-        self.assertIn("no bucket none", self.digits("--checkpoint", "s3://none/x").stderr)
+        self.assertIn("bucket none not found", self.digits("--checkpoint", "s3://none/x").stderr)
         self.assertIn("the signature is wrong", self.digits("--checkpoint", "s3://runs/x", AWS_SECRET_ACCESS_KEY="no").stderr)
 
 

@@ -77,7 +77,7 @@ TEST_F(SweepTest, AnUnmodifiedScriptFromASweepFile) {
   Outcome outcome = scene.run(sweep({"run", path("sweep.yaml"), "--out", path("out")}));
   ASSERT_EQ(outcome.status, 0) << outcome.output;
   EXPECT_THAT(outcome.output, HasSubstr("12 trials: 12 complete, 0 stopped early, 0 failed"));
-  EXPECT_THAT(outcome.output, HasSubstr("project means nothing here"));
+  EXPECT_THAT(outcome.output, HasSubstr("ignoring the key project"));
   std::string csv = read(path("out/trials.csv"));
   EXPECT_THAT(csv, HasSubstr("trial,state,x,kind,best_loss,step,loss,seconds,note\n1,complete,"));
   EXPECT_EQ(std::count(csv.begin(), csv.end(), '\n'), 13);
