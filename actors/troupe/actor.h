@@ -10,10 +10,13 @@
 // troupe::overload. The classes a program uses are handed to troupe::Runtime: troupe::classes<Counter, …>.
 #pragma once
 
+#include <cstdint>
 #include <string_view>
 #include <tuple>
 #include <type_traits>
 #include <utility>
+
+#include "core/base/ids.h"
 
 namespace troupe {
 
@@ -82,16 +85,78 @@ constexpr Description<T> describe(const char* name) {
 
 struct NotDescribed {};
 
-template <class T>
-inline constexpr auto actor = NotDescribed{};
-
-template <class T>
-inline constexpr bool is_described = !std::is_same_v<std::remove_const_t<decltype(actor<T>)>, NotDescribed>;
-
 // Picks one of several overloads: overload<int(int)>(&Counter::add), overload<int() const>(&Counter::value).
 template <class Signature, class T>
 constexpr auto overload(Signature T::*method) {
   return method;
 }
+
+template <class T>
+class Handle;
+template <class T>
+class Object;
+template <class T>
+class ObjectRef;
+template <class T>
+class Future;
+template <class T>
+class SharedFuture;
+template <class T>
+class Task;
+template <class T>
+class Stream;
+template <class Signature>
+class ActorCallback;
+class Group;
+class Tensor;
+struct Device;
+enum class DType : std::uint8_t;
+
+}  // namespace troupe
+
+// C++ looks up the names in a description in the namespace of the template `actor` first. In namespace
+// troupe, each of Troupe's names would hide the program's class of the same name. The template therefore has
+// its own namespace, with only the names that descriptions may use without `troupe::`. Never add to this
+// list.
+//
+// Only GCC can specialize a template through a using-declaration, and only from outside namespace troupe.
+// With another compiler, or with TROUPE_ACTOR_IN_NAMESPACE defined, write ::Name for a class that shares its
+// name with one of Troupe's.
+#if defined(__GNUC__) && !defined(__clang__) && !defined(TROUPE_ACTOR_IN_NAMESPACE)
+namespace troupe_descriptions {
+using troupe::ActorCallback;
+using troupe::ActorId;
+using troupe::describe;
+using troupe::Device;
+using troupe::DType;
+using troupe::Future;
+using troupe::Group;
+using troupe::Handle;
+using troupe::Object;
+using troupe::ObjectRef;
+using troupe::overload;
+using troupe::SharedFuture;
+using troupe::Stream;
+using troupe::Task;
+using troupe::Tensor;
+
+template <class T>
+inline constexpr auto actor = troupe::NotDescribed{};
+}  // namespace troupe_descriptions
+
+namespace troupe {
+using troupe_descriptions::actor;
+}  // namespace troupe
+#else
+namespace troupe {
+template <class T>
+inline constexpr auto actor = NotDescribed{};
+}  // namespace troupe
+#endif
+
+namespace troupe {
+
+template <class T>
+inline constexpr bool is_described = !std::is_same_v<std::remove_const_t<decltype(actor<T>)>, NotDescribed>;
 
 }  // namespace troupe

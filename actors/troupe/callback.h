@@ -84,8 +84,8 @@ auto Handle<T>::bind() const {
   using Outcome = detail::Outcome<typename Traits::Returned>;
   static_assert(detail::ordinal_in<M>(typename detail::DescriptionOf<T>::Listed{}) >= 0,
                 "this method is not in the class's list: add it to .methods<…>() of troupe::actor<T>");
-  static_assert(!Outcome::streams, "a callback gives one result, not a stream");
-  if (!actor_) throw_failure(Error(ErrorKind::invalid_argument, "a callback of an empty handle"));
+  static_assert(!Outcome::streams, "a method that returns a stream cannot be a callback");
+  if (!actor_) throw_failure(Error(ErrorKind::invalid_argument, "bind() was called on an empty handle"));
   static_cast<void>(&detail::Named<T>::entry);
   static const std::uint64_t key = detail::signature_of<M>().key();
   return typename detail::CallbackOf<typename Outcome::Value, typename Traits::Arguments>::type(id(), key);

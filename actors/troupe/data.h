@@ -1,16 +1,16 @@
-// Data: from files to batches of tokens. Needs the library troupe::data.
+// Distributed data pipelines from text files to batches of tokens. Link troupe::data.
 //
 //   auto batches = troupe::data::read("books/*.txt.gz").map<&clean>().filter<&good>().deduplicate()
-//                      .tokenise(tokeniser).pack(512).shuffle(seed).batch(32);
+//                      .tokenize(tokenizer).pack(512).shuffle(seed).batch(32);
 //   for (const troupe::data::Batch& batch : batches) train(batch.tokens, batch.mask);
 //
-// A chain says what is to be done, and may be copied and used again; the last call, or the loop, does it: on
-// all CPUs of the cluster that are free, in blocks of 2 MiB, a few of which are under way at a time, whatever
-// the size of the files. All nodes must see those. A process that dies meanwhile costs time, but no record,
-// and none comes twice. Records keep the order of the files.
+// A pipeline is lazy and can be copied and reused. Its last call, or the loop, runs it on all free CPUs of
+// the cluster. Only a few blocks of 2 MiB are in flight at a time, regardless of the file sizes. All nodes
+// must see the input files. If a worker dies, no record is lost or duplicated. Records keep their order in
+// the files.
 //
-// Thread: any, a loop belongs to one. Errors: NotFound, InvalidArgument, which name the file and the line;
-// those of functions.
+// Any thread may use a pipeline, but each loop belongs to one thread. NotFound and InvalidArgument name the
+// file and line. The errors of remote functions can also occur.
 #pragma once
 
 #include <cstdint>
@@ -24,47 +24,70 @@
 
 #include "troupe/detail/data_chain.h"
 #include "troupe/tensor.h"
-#include "troupe/tokeniser.h"
+#include "troupe/tokenizer.h"
 
 namespace troupe::data {
 
 struct BrokenRecord {
   std::string file;
-  std::uint64_t line = 0;  // from 1; of a packed file: once it is unpacked
+  std::uint64_t line = 0;  // Starts at 1, and refers to the decompressed text.
   std::string problem, text;
 };
 
 struct Report {
-  std::uint64_t bytes = 0, all_bytes = 0;  // of the files
-  std::uint64_t records = 0;               // that were read; these of them were left out:
+  std::uint64_t bytes = 0, all_bytes = 0;  // Input bytes read so far, and in total.
+  std::uint64_t records = 0;               // Records read, including the dropped records counted below.
   std::uint64_t filtered = 0, duplicates = 0, broken = 0;
   std::uint64_t tokens = 0;
-  std::vector<BrokenRecord> examples;  // the first broken ones
+  std::vector<BrokenRecord> examples;  // The first malformed records.
 };
 
-// How files are read. Each call sets one thing.
+// Configures how files are read.
 class ReadOptions {
  public:
-  // Default: by the name, with .gz, .zst or .dz behind it or not: .csv and .tsv, .json, .jsonl and .ndjson,
-  // all others text.
-  ReadOptions& format(Format value) { return settings_.format = value, *this; }
-  // What a record of text is. Default: a line. Empty ones are none.
-  ReadOptions& unit(Unit value) { return settings_.unit = value, *this; }
-  // Of CSV and JSON: what the text is called. Default: "text".
-  ReadOptions& column(std::string value) { return settings_.column = std::move(value), *this; }
-  // As iconv calls it: "windows-1252". Default: what the file's mark says, else UTF-8.
-  ReadOptions& encoding(std::string value) { return settings_.encoding = std::move(value), *this; }
-  // A broken record is an error. Default: it is counted and left out.
-  ReadOptions& strict() { return settings_.is_strict = true, *this; }
-  // Writes broken records to this file, each as a line of JSON with its place.
-  ReadOptions& aside(std::string path) { return settings_.aside = std::move(path), *this; }
-  // That each block reserves. With 2 or more as many threads of one process share it, and call the functions
-  // at the same time. Default: 1.
-  ReadOptions& cpus(double value) { return settings_.cpus = value, *this; }
-  // Called about every half second and at the end. Default: a line on a terminal, and a warning of broken
-  // records.
+  // By default, the extension before any .gz, .zst or .dz selects the format: .csv and .tsv are CSV; .json,
+  // .jsonl and .ndjson are JSON Lines; all other files are text.
+  ReadOptions& format(Format value) {
+    settings_.format = value;
+    return *this;
+  }
+  // Sets what one record of a text file is (default: a line). Empty records are skipped.
+  ReadOptions& unit(Unit value) {
+    settings_.unit = value;
+    return *this;
+  }
+  // Names the CSV column or JSON field that holds the text (default: "text").
+  ReadOptions& column(std::string value) {
+    settings_.column = std::move(value);
+    return *this;
+  }
+  // Takes an iconv name such as "windows-1252" (default: detected from the BOM, otherwise UTF-8).
+  ReadOptions& encoding(std::string value) {
+    settings_.encoding = std::move(value);
+    return *this;
+  }
+  // Makes a malformed record an error. By default, it is counted and skipped.
+  ReadOptions& strict() {
+    settings_.is_strict = true;
+    return *this;
+  }
+  // Writes each malformed record and its location to this file as JSON Lines.
+  ReadOptions& bad_records_path(std::string path) {
+    settings_.aside = std::move(path);
+    return *this;
+  }
+  ReadOptions& aside(std::string path) { return bad_records_path(std::move(path)); }  // An alias.
+  // Sets the CPUs that each block reserves (default: 1). With 2 or more, that many threads share the block
+  // and call the map and filter functions concurrently.
+  ReadOptions& cpus(double value) {
+    settings_.cpus = value;
+    return *this;
+  }
+  // Calls the function about twice a second and at the end. The default shows a status line on a terminal and
+  // warns about malformed records.
   ReadOptions& on_progress(std::function<void(const Report&)> value) {
-    return on_progress_ = std::move(value), *this;
+    on_progress_ = std::move(value);
+    return *this;
   }
 
  private:
@@ -75,20 +98,20 @@ class ReadOptions {
 
 struct Batch {
   Tensor tokens;  // i32 [rows, length]
-  Tensor mask;    // boolean, of the same shape: false behind the end of a text
+  Tensor mask;    // A boolean tensor of the same shape, which is false for padding.
 };
 
-// Rows of tokens that lie in a file, which is kept once: a blob, named by the files that it is made from, by
-// the program and by what was asked for. The last 32 stay.
+// A tokenized dataset that is cached as a blob. The cache key covers the input files, the program and the
+// pipeline. The cache keeps the last 32 datasets.
 class Prepared {
  public:
-  // On any node: what name() says. Fetches the file if it is not here. NotFound.
+  // Opens a dataset by its name() on any node, and fetches it if necessary. Throws NotFound.
   explicit Prepared(const std::string& name);
   const std::string& name() const { return name_; }
   std::uint64_t rows() const;
   std::uint32_t length() const;
   Batch take(std::span<const std::uint64_t> rows) const;
-  // The batch of that number, over all epochs: a function of the seed and the number, whoever asks.
+  // Returns a batch by its index over all epochs. The result depends only on the arguments.
   Batch batch(std::uint64_t seed, std::uint64_t number, std::uint32_t size) const;
 
  private:
@@ -101,23 +124,23 @@ class Batches;
 
 class Rows {
  public:
-  Rows(detail::Chain chain, Tokeniser tokeniser, std::uint32_t length, bool pads);
-  // In an order of their own, as Trainer has it: prepares the rows first.
+  Rows(detail::Chain chain, Tokenizer tokenizer, std::uint32_t length, bool pads);
+  // Shuffles the rows in the same order as Trainer does. This prepares the dataset first.
   Rows shuffle(std::uint64_t seed) const;
-  Batches batch(std::uint32_t rows) const;  // the last one may have fewer
-  // Does all the work, unless it was done before.
+  Batches batch(std::uint32_t rows) const;  // The last batch may be smaller.
+  // Runs the pipeline, unless its result is cached.
   Prepared prepare() const;
 
  private:
   friend class Batches;
   detail::Chain chain_;
-  Tokeniser tokeniser_;
+  Tokenizer tokeniser_;
   std::uint32_t length_ = 0;
   bool pads_ = false, is_shuffled_ = false;
   std::uint64_t seed_ = 0;
 };
 
-// A range for one loop: the batches of one epoch.
+// A single-pass range over the batches of one epoch.
 class Batches {
  public:
   class Iterator {
@@ -150,61 +173,66 @@ class Batches {
 
 class Tokens {
  public:
-  Tokens(detail::Chain chain, Tokeniser tokeniser)
-      : chain_(std::move(chain)), tokeniser_(std::move(tokeniser)) {}
-  // One text after the other, with the tokeniser's end() behind each; the last row has what is left.
+  Tokens(detail::Chain chain, Tokenizer tokenizer)
+      : chain_(std::move(chain)), tokeniser_(std::move(tokenizer)) {}
+  // Concatenates the texts, each followed by eos_id(). The last row holds the remainder.
   Rows pack(std::uint32_t length) const { return {chain_, tokeniser_, length, false}; }
-  // Each text in rows of its own, filled up with end().
+  // Starts each text in a new row, and pads with eos_id().
   Rows pad(std::uint32_t length) const { return {chain_, tokeniser_, length, true}; }
 
  private:
   detail::Chain chain_;
-  Tokeniser tokeniser_;
+  Tokenizer tokeniser_;
 };
 
-// Texts that come from files, one record each.
+// A dataset with one text per record.
 class Texts {
  public:
   Texts(std::vector<std::string> places, const ReadOptions& options);
 
-  // F takes a text and gives another, or an optional one: none is left out. What it throws makes the record a
-  // broken one. F must depend on its text alone.
+  // F takes a string and returns a string or an optional string; an empty optional drops the record. An
+  // exception marks the record as malformed. F must depend only on its argument.
   template <auto F>
   Texts map() const {
     return with(detail::known<&detail::map_text<F>>.step());
   }
-  // Leaves out those for which F is false.
+  // Keeps the records for which F returns true.
   template <auto F>
   Texts filter() const {
     return with(detail::known<&detail::filter_text<F>>.step());
   }
-  // NFC; one space between words, none at the ends of lines, and no more than one empty line.
-  Texts normalise() const { return with({detail::StepKind::tidy}); }
-  // Leaves out texts that are equal, as they are here, to one before.
+  // Applies Unicode NFC, collapses spaces, trims each line, and collapses runs of empty lines.
+  Texts normalize() const { return with({detail::StepKind::tidy}); }
+  // Drops exact duplicates of earlier texts, compared at this stage of the pipeline.
   Texts deduplicate() const { return with({detail::StepKind::deduplicate}); }
-  // Leaves out texts that are much like one before: those that have so much in common of their runs
-  // of some words (1: all of them), as far as 128 hashes can tell.
+  // Drops near duplicates: texts whose n-grams of `words` words have at least this Jaccard similarity to an
+  // earlier text, as estimated by MinHash with 128 hashes.
   Texts deduplicate(double similarity, std::uint32_t words = 3) const;
 
-  Tokens tokenise(const Tokeniser& tokeniser) const { return {chain_, tokeniser}; }
-  // With that many tokens at most.
-  Tokeniser learn_tokeniser(std::uint32_t size) const;
-  // Gives the texts to a function of this process, in their order.
+  Tokens tokenize(const Tokenizer& tokenizer) const { return {chain_, tokenizer}; }
+  // Trains a tokenizer with at most `vocab_size` tokens.
+  Tokenizer train_tokenizer(std::uint32_t vocab_size) const { return learn_tokeniser(vocab_size); }
+  // Calls a function in this process for each text, in order.
   Report for_each(const std::function<void(std::string_view)>& use) const;
+
+  // Aliases; see docs/reference/aliases.md.
+  Texts normalise() const { return normalize(); }
+  Tokens tokenise(const Tokenizer& tokenizer) const { return tokenize(tokenizer); }
+  Tokenizer learn_tokeniser(std::uint32_t size) const;
 
  private:
   Texts with(detail::Step step) const;
   detail::Chain chain_;
 };
 
-// Files, folders with all that is in them, and patterns such as "books/*.txt".
-inline Texts read(std::vector<std::string> places, const ReadOptions& options = {}) {
-  return {std::move(places), options};
+// Reads files, directories (recursively) and glob patterns such as "books/*.txt".
+inline Texts read(std::vector<std::string> paths, const ReadOptions& options = {}) {
+  return {std::move(paths), options};
 }
-template <class Place>
-requires std::is_convertible_v<Place, std::string> Texts read(const Place& place,
-                                                              const ReadOptions& options = {}) {
-  return {std::vector<std::string>{place}, options};
+template <class Path>
+requires std::is_convertible_v<Path, std::string> Texts read(const Path& path,
+                                                             const ReadOptions& options = {}) {
+  return {std::vector<std::string>{path}, options};
 }
 
 }  // namespace troupe::data

@@ -53,6 +53,7 @@ class JournalPlace {
   Durability::Place place_;
   std::string path_;
 };
+using JournalLocation = JournalPlace;
 
 class Durable {
  public:

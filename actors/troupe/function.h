@@ -41,20 +41,34 @@ class FunctionOptions {
   FunctionOptions& memory(double bytes) { return resource("memory", bytes); }
   FunctionOptions& resource(const std::string& name, double amount);
   // Only on the node of this name. Default: any node.
-  FunctionOptions& node(std::string name) { return node_ = std::move(name), *this; }
+  FunctionOptions& node(std::string name) {
+    node_ = std::move(name);
+    return *this;
+  }
   // How often it runs again when its process or node died. 0: at most once, -1: without limit. Default: 3.
-  FunctionOptions& retries(int n) { return retries_ = n < 0 ? std::numeric_limits<int>::max() : n, *this; }
+  FunctionOptions& retries(int n) {
+    retries_ = n < 0 ? std::numeric_limits<int>::max() : n;
+    return *this;
+  }
   // Also when it has thrown. Default: an exception is its result.
-  FunctionOptions& after_exceptions(bool value = true) { return after_exceptions_ = value, *this; }
+  FunctionOptions& retry_exceptions(bool value = true) { return after_exceptions(value); }
+  FunctionOptions& after_exceptions(bool value = true) {
+    after_exceptions_ = value;
+    return *this;
+  }
   // Fails with DeadlineExceeded this long after it was submitted. Default: none.
+  FunctionOptions& timeout(std::chrono::nanoseconds value) { return deadline(value); }
   FunctionOptions& deadline(std::chrono::nanoseconds value) {
-    return deadline_ = std::max(value, std::chrono::nanoseconds(1)), *this;
+    deadline_ = std::max(value, std::chrono::nanoseconds(1));
+    return *this;
   }
 
   const Resources& resources() const;
   const std::string& node() const { return node_; }
   int retries() const { return retries_; }
+  bool retry_exceptions() const { return after_exceptions_; }
   bool after_exceptions() const { return after_exceptions_; }
+  std::chrono::nanoseconds timeout() const { return deadline_; }
   std::chrono::nanoseconds deadline() const { return deadline_; }
 
  private:
@@ -131,13 +145,13 @@ requires(!detail::begins_with_options<A...>) auto submit(A&&... arguments) {
 //   for (long hits : troupe::results_of<&sample>(troupe::numbers_from(1)))
 //     if (enough(sum += hits)) break;  // what runs for later elements is cancelled
 template <auto F, class Range>
-auto results_of(const FunctionOptions& options, Range&& pieces, ResultOrder order = ResultOrder::of_pieces) {
+auto results_of(const FunctionOptions& options, Range&& pieces, ResultOrder order = ResultOrder::input) {
   auto call = [options](auto&& piece) { return submit<F>(options, std::forward<decltype(piece)>(piece)); };
   return detail::Mapped<Range, decltype(call)>(std::forward<Range>(pieces), call, order);
 }
 template <auto F, class Range>
 requires(!detail::begins_with_options<Range>) auto results_of(Range&& pieces,
-                                                              ResultOrder order = ResultOrder::of_pieces) {
+                                                              ResultOrder order = ResultOrder::input) {
   return results_of<F>(FunctionOptions(), std::forward<Range>(pieces), order);
 }
 

@@ -250,8 +250,7 @@ class [[nodiscard]] Future {
   }
 
   R get(std::chrono::nanoseconds limit) {
-    if (!wait_for(limit))
-      throw DeadlineExceeded(Error(ErrorKind::deadline_exceeded, "get() waited to its limit"));
+    if (!wait_for(limit)) throw DeadlineExceeded(Error(ErrorKind::deadline_exceeded, "get() timed out"));
     return get();
   }
 
@@ -277,7 +276,7 @@ class [[nodiscard]] Future {
         return;
       }
       Acting acting(whose, *target);
-      if (!acting) return target->fail(Error(ErrorKind::cancelled, "the actor that waited has ended"));
+      if (!acting) return target->fail(Error(ErrorKind::cancelled, "the waiting actor has exited"));
       try {
         if constexpr (detail::IsFuture<Returned>::value) {
           Returned next = detail::apply_value(from, f);
@@ -348,7 +347,7 @@ class Promise {
     ~Holder() {
       if (state->done()) return;
       detail::run_on(state->lane(), [s = state] {
-        s->fail(Error(ErrorKind::cancelled, "the promise was dropped unanswered"));
+        s->fail(Error(ErrorKind::cancelled, "the promise was destroyed without a result"));
       });
     }
   };

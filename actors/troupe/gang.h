@@ -1,19 +1,18 @@
-// Gang: places for several actors that are had together or not at all.
+// Placement groups (gangs): resource bundles for several actors that are reserved atomically.
 //
-//   troupe::Gang gang(4, troupe::Bundle().gpus(1).cpus(2), troupe::GangOptions().pack());
-//   for (int i = 0; i < 4; ++i) trainers.push_back(troupe::spawn<Trainer>(gang.seat(i), …));
+//   troupe::PlacementGroup group(4, troupe::Bundle().gpus(1).cpus(2), troupe::PlacementGroupOptions().pack());
+//   for (int i = 0; i < 4; ++i) trainers.push_back(troupe::spawn<Trainer>(group.bundle(i), …));
 //
-// While the cluster has no room for all of it, it holds nothing, and its actors wait. Should one of its nodes
-// be lost, it leaves the others as well, and takes new places when there are some: its actors are made again
-// there, if they may restart.
+// Until all bundles fit, the group holds no resources and its actors wait. If one of its nodes is lost, the
+// group releases all bundles and is scheduled again. Its actors restart there if their options allow it.
 //
-// In a program of a submitted job a gang takes the places that the job has reserved, if it fits there,
-// another gang does not have them, and no queue, priority or name is asked for; else it waits for places of
-// its own. The actors in a job's places end with the program, or when they are killed.
+// Inside a submitted job, a group uses the job's reservation if it fits, no other group uses it, and the
+// options set no queue, priority or name. Otherwise, it waits for its own resources. Actors in a job's
+// reservation live until the program exits or they are killed.
 //
-// A Gang is a value; copies are the same gang, also those that travel in messages. It ends with its actors
-// when the last copy of the process that made it is gone, with remove(), or with the actor or program that
-// made it; a detached one with remove() alone. Any thread.
+// Copies of a PlacementGroup, including serialized copies, refer to the same group. The group and its actors
+// are removed by remove(), when the creating process drops its last copy, or when the creating actor or
+// program exits. Only remove() removes a detached group. All methods are thread-safe.
 #pragma once
 
 #include <chrono>
@@ -31,14 +30,14 @@
 
 namespace troupe {
 
-// What one place has. What its actors ask for is taken from that; one that asks for no GPU of its own sees
-// all of its bundle.
+// The resources of one bundle, from which its actors take theirs. An actor that requests no GPU sees all GPUs
+// of its bundle.
 class Bundle {
  public:
   Bundle& cpus(double value) { return resource("cpu", value); }
   Bundle& gpus(double value) { return resource("gpu", value); }
   Bundle& memory(double bytes) { return resource("memory", bytes); }
-  Bundle& resource(const std::string& name, double amount);  // InvalidArgument when negative
+  Bundle& resource(const std::string& name, double amount);  // Throws InvalidArgument if negative.
 
   const Resources& resources() const { return resources_; }
 
@@ -48,36 +47,53 @@ class Bundle {
 
 class GangOptions {
  public:
-  // On as few nodes as it goes; the default.
+  // Uses as few nodes as possible. This is the default.
   GangOptions& pack() { return strategy(GangRequest::Strategy::pack); }
-  // On as many as it goes.
+  // Uses as many nodes as possible.
   GangOptions& spread() { return strategy(GangRequest::Strategy::spread); }
-  // All on one node.
+  // Requires all bundles to be on one node.
   GangOptions& strict_pack() { return strategy(GangRequest::Strategy::strict_pack); }
-  // Each bundle on a node of its own.
+  // Requires a different node for each bundle.
   GangOptions& strict_spread() { return strategy(GangRequest::Strategy::strict_spread); }
 
-  // The queue it waits in. Default: the one of the job that it belongs to.
-  GangOptions& queue(std::string name) { return request_.queue = std::move(name), *this; }
-  // Inside of its queue; higher ones come first. Default: 0.
-  GangOptions& priority(int value) { return request_.priority = value, *this; }
-  // How long it will be needed: small ones that are sure to end in time go ahead of large ones that wait.
-  // Default: nobody knows.
+  // Sets the queue (default: the job's queue).
+  GangOptions& queue(std::string name) {
+    request_.queue = std::move(name);
+    return *this;
+  }
+  // Sets the priority within the queue. Higher values are scheduled first (default: 0).
+  GangOptions& priority(int value) {
+    request_.priority = value;
+    return *this;
+  }
+  // Estimates the run time, which lets the scheduler backfill short groups (default: unknown).
   GangOptions& estimate(std::chrono::milliseconds value) {
-    return request_.estimate_ms = value.count(), *this;
+    request_.estimate_ms = value.count();
+    return *this;
   }
-  // It makes room for more important ones, and its actors have so long to save their work (on_preempt). They
-  // are made again when it has places again, if they may restart. Default: it keeps its places.
-  GangOptions& preemptible(std::chrono::milliseconds notice) {
-    return request_.notice_ms = notice.count(), *this;
+  // Allows higher-priority work to preempt the group (default: not preemptible). Its actors get the grace
+  // period to save their work; see on_preempt(). They restart when the group is scheduled again, if their
+  // options allow it.
+  GangOptions& preemptible(std::chrono::milliseconds grace_period) {
+    request_.notice_ms = grace_period.count();
+    return *this;
   }
-  // AlreadyExists when there is a gang of that name. Default: none.
-  GangOptions& name(std::string value) { return request_.name = std::move(value), *this; }
-  // The one of that name, if there is one.
-  GangOptions& get_or_create(bool value = true) { return request_.get_or_create = value, *this; }
-  // Ends with remove() alone.
-  GangOptions& detached(bool value = true) { return request_.detached = value, *this; }
-  // Ends when all actors that were spawned into it have ended, and not before. Default: as above.
+  // Sets a cluster-wide name. Creation fails with AlreadyExists if the name is taken (default: none).
+  GangOptions& name(std::string value) {
+    request_.name = std::move(value);
+    return *this;
+  }
+  // Returns the existing group with that name, if there is one.
+  GangOptions& get_or_create(bool value = true) {
+    request_.get_or_create = value;
+    return *this;
+  }
+  // Keeps the group until remove() is called.
+  GangOptions& detached(bool value = true) {
+    request_.detached = value;
+    return *this;
+  }
+  // Keeps the group until all actors that were spawned into it have exited.
   GangOptions& ends_with_actors(bool value = true) {
     request_.detached = request_.ends_with_actors = value;
     return *this;
@@ -86,28 +102,35 @@ class GangOptions {
   const GangRequest& request() const { return request_; }
 
  private:
-  GangOptions& strategy(GangRequest::Strategy value) { return request_.strategy = value, *this; }
+  GangOptions& strategy(GangRequest::Strategy value) {
+    request_.strategy = value;
+    return *this;
+  }
   GangRequest request_;
 };
 
 class Gang {
  public:
-  Gang() = default;  // of nothing
+  Gang() = default;  // Refers to no group.
   Gang(int count, const Bundle& bundle, const GangOptions& options = {});
   explicit Gang(const std::vector<Bundle>& bundles, const GangOptions& options = {});
 
-  int size() const { return size_; }  // bundles
+  int size() const { return size_; }  // Returns the number of bundles.
   GangId id() const;
 
-  // Options of an actor that belongs in that bundle, or in any that has room for it.
+  // Returns the options for an actor in the given bundle, or in any bundle with enough free resources.
+  ActorOptions bundle(int index) const { return seat(index); }
+  ActorOptions bundle() const { return seat(); }
+
+  // Aliases of bundle().
   ActorOptions seat(int bundle) const;
   ActorOptions seat() const;
 
-  // Ready when it has its places: the names of their nodes, one for each bundle. Infeasible when no cluster
-  // like this one could hold it; then it waits on, for other nodes. InvalidArgument, AlreadyExists: as it was
-  // asked for.
+  // Resolves to the node name of each bundle once the group is scheduled. It fails with InvalidArgument or
+  // AlreadyExists for an invalid request, and with Infeasible if the current nodes could never hold the
+  // group. An infeasible group keeps waiting for new nodes.
   Future<std::vector<std::string>> placed() const;
-  // Why it has none, in words; empty: it has.
+  // Resolves to the reason why the group is pending, or to an empty string if it is scheduled.
   Future<std::string> waiting() const;
   void remove();
 
@@ -131,14 +154,18 @@ class Gang {
   int size_ = 0;
 };
 
-// Whether this program belongs to a submitted job that has places (`troupe job submit --nodes 4`): its actors
-// take those first, without a Gang. Any thread.
-bool has_reserved_places();
+using PlacementGroup = Gang;
+using PlacementGroupOptions = GangOptions;
 
-// Runs when whoever calls this is to leave its place for others, or its node is going: it saves its work, and
-// has so long for it. In an actor: it ends when the handler has returned, and is made again elsewhere if it
-// may restart. In a program: on SIGTERM, of which it ends then. The handler runs on a thread of its own
-// beside the actor's methods; handlers stay until the process ends.
+bool has_reserved_places();  // An alias of has_reserved_bundles().
+// Returns whether this program runs in a submitted job with a reservation (`troupe job submit --nodes 4`).
+// Its actors use that reservation first, without a PlacementGroup. Thread-safe.
+inline bool has_reserved_bundles() { return has_reserved_places(); }
+
+// Registers a handler that saves work before a preemption or node drain. It receives the remaining grace
+// period. An actor exits when the handler returns, and restarts elsewhere if its options allow it. In a
+// driver, the handler runs on SIGTERM, after which the process exits. The handler runs on its own thread,
+// concurrently with the actor's methods, and stays registered until the process exits.
 void on_preempt(std::function<void(std::chrono::milliseconds left)> handler);
 
 }  // namespace troupe

@@ -275,11 +275,11 @@ class Handle {
                     "this method is not in the class's list: add it to .methods<…>() of troupe::actor<T>");
       using Traits = detail::MethodTraits<decltype(M)>;
       static_assert(sizeof...(A) == Traits::arity,
-                    "wrong number of arguments for this method; default arguments are given too");
+                    "wrong number of arguments for this method; pass default arguments explicitly");
       if constexpr (sizeof...(A) == Traits::arity) {
         static_assert(
             detail::takes<typename Traits::Parameters, detail::ValueOf<A&&>...>,
-            "an argument does not convert to the method's parameter, or only explicitly: make the value "
+            "an argument does not convert to the method's parameter, or only explicitly: construct the value "
             "in the call");
       }
     }
@@ -365,7 +365,7 @@ Future<void> take_over(const ClassTable& table, ActorId actor);
 template <class T>
 Future<void> Handle<T>::take_over() const {
   static_assert(detail::is_shared<T>,
-                "only a shared class can go on in another build: add .shared() to its description");
+                "take_over() requires a shared class: add .shared() to its description");
   return detail::take_over(detail::TableOf<T>::table, id());
 }
 

@@ -1,13 +1,13 @@
-// Metrics, spans and alarms of one's own, for Prometheus, `troupe timeline` and the dashboard.
+// Custom metrics, spans and alerts for Prometheus, `troupe timeline` and the dashboard.
 //
 //   static auto images = troupe::counter("images_total", "Images that were decoded.");
 //   auto decoding = troupe::span("decode");
 //   images.add(batch.size());
 //
-// Thread: any. To find a metric takes a lock: keep what is returned, which may be copied and lives as long as
-// the process. The head hears each second and adds up all processes: give them a label to keep them apart. A
-// process has 1,000 series; more are dropped. InvalidArgument: Prometheus allows no such name, or it is used
-// for another kind. Names that begin with `troupe_` are those of Troupe's libraries.
+// All functions are thread-safe. Looking up a metric takes a lock, so keep the result; it is copyable and
+// valid until the process exits. Processes report to the head every second, which sums their values, so use a
+// label to keep them apart. Series beyond 1,000 per process are dropped. A name that Prometheus does not
+// allow, or that has another metric type, throws InvalidArgument. The prefix `troupe_` is reserved.
 #pragma once
 
 #include <cmath>
@@ -29,7 +29,7 @@ namespace telemetry {
 class Counter {
  public:
   explicit Counter(Series& series) : series_(&series) {}
-  void add(double amount = 1) const {  // what is below 0, or not finite, does not count
+  void add(double amount = 1) const {  // Ignores negative and non-finite amounts.
     if (amount > 0 && std::isfinite(amount)) series_->add(amount);
   }
 
@@ -40,7 +40,7 @@ class Counter {
 class Gauge {
  public:
   explicit Gauge(Series& series) : series_(&series) {}
-  void set(double value) const { series_->set(value); }  // until its process ends; NaN: it has none
+  void set(double value) const { series_->set(value); }  // NaN removes the value.
 
  private:
   Series* series_;
@@ -50,18 +50,18 @@ class Histogram {
  public:
   explicit Histogram(Series& series) : series_(&series) {}
   void observe(double value) const { series_->observe(value); }
-  Sample read() const { return series_->read(); }  // what this process has observed
+  Sample read() const { return series_->read(); }  // Returns this process's observations.
 
  private:
   Series* series_;
 };
 
-// For libraries. What the dashboard shows under a key of a board; no text takes it away. It goes with this
-// process, unless it `lasts`.
+// Publishes a status record for the dashboard; empty JSON removes it. The record disappears when this process
+// exits, unless `lasts` is set. This is meant for libraries.
 void show(const std::string& board, const std::string& key, const std::string& json, bool lasts = false);
-// A line of `troupe events`.
+// Adds an entry to `troupe events`.
 void tell_end(const std::string& what, const std::string& why, bool has_failed);
-// Answers with this process's metrics: whoever shows the cluster's token, or `is_admitted` already.
+// Responds with this process's metrics if the request has the cluster token or `is_admitted` is set.
 void answer_scrape(const HttpRequest& request, HttpReply& reply, bool is_admitted);
 
 }  // namespace telemetry
@@ -71,16 +71,17 @@ telemetry::Counter counter(const std::string& name, const std::string& help = ""
                            const telemetry::Labels& labels = {});
 telemetry::Gauge gauge(const std::string& name, const std::string& help = "",
                        const telemetry::Labels& labels = {});
-// Up to 64 rising bounds; the usual ones are for seconds, from a microsecond to 1,000.
+// Takes up to 64 increasing bucket bounds. The default covers 1 microsecond to 1,000 seconds.
 telemetry::Histogram histogram(const std::string& name, const std::string& help = "",
                                const telemetry::Labels& labels = {},
                                const std::vector<double>& bounds = telemetry::usual_seconds());
 
-// In the timeline from now until what is returned is destroyed.
+// Records a timeline span that lasts until the result is destroyed.
 inline telemetry::Span span(std::string_view name) { return {name, "own"}; }
 
-// Stands in `troupe status` and on the dashboard until it is called without words, or this process ends.
-// `cause`: one word, the label of `troupe_alarms`.
-void raise_alarm(const std::string& cause, const std::string& words);
+void raise_alarm(const std::string& cause, const std::string& words);  // An alias of raise_alert().
+// Shows an alert in `troupe status` and on the dashboard until it is raised again with an empty message or
+// this process exits. `cause` is one word, and becomes the label of the metric `troupe_alarms`.
+inline void raise_alert(const std::string& cause, const std::string& message) { raise_alarm(cause, message); }
 
 }  // namespace troupe

@@ -61,6 +61,7 @@ class ActorOptions {
   // How often it is made again after its process or node died; -1: without limit. Default: 0; durable: -1.
   ActorOptions& max_restarts(int value);
   // Only restarts in any span of this length count against max_restarts. Default: all of the actor's life.
+  ActorOptions& restart_window(std::chrono::milliseconds value) { return within(value); }
   ActorOptions& within(std::chrono::milliseconds value) { return restart_window_ = value, *this; }
   // Told when the actor is dead for good and was not told to end: troupe/supervision.h. It runs where the
   // spawner does. Default: the owner's own handler.
@@ -77,6 +78,7 @@ class ActorOptions {
   bool detached() const { return detached_; }
   int max_restarts() const;
   const std::optional<Durability>& durability() const { return durability_; }
+  std::chrono::milliseconds restart_window() const { return restart_window_; }
   std::chrono::milliseconds within() const { return restart_window_; }
   const FailureHandler& on_failure() const { return on_failure_; }
   Isolation isolation() const { return isolation_; }
@@ -112,6 +114,7 @@ class DurableActorOptions : public ActorOptions {
   }
   DurableActorOptions& node(std::string name) { return ActorOptions::node(std::move(name)), *this; }
   DurableActorOptions& max_restarts(int value) { return ActorOptions::max_restarts(value), *this; }
+  DurableActorOptions& restart_window(std::chrono::milliseconds value) { return within(value); }
   DurableActorOptions& within(std::chrono::milliseconds value) { return ActorOptions::within(value), *this; }
   DurableActorOptions& on_failure(FailureHandler handler);
   DurableActorOptions& isolation(Isolation value) { return ActorOptions::isolation(value), *this; }
@@ -122,7 +125,8 @@ class DurableActorOptions : public ActorOptions {
   DurableActorOptions& light() { return ActorOptions::light(), *this; }
   using ActorOptions::get_or_create, ActorOptions::detached, ActorOptions::name, ActorOptions::node,
       ActorOptions::max_restarts, ActorOptions::isolation, ActorOptions::pinned,
-      ActorOptions::ends_with_handles, ActorOptions::within, ActorOptions::on_failure;
+      ActorOptions::ends_with_handles, ActorOptions::within, ActorOptions::restart_window,
+      ActorOptions::on_failure;
 
  private:
   friend class ActorOptions;
@@ -133,6 +137,7 @@ class CallOptions {
  public:
   // The call fails with DeadlineExceeded this long after it was made; at once when nothing is left. Default:
   // none.
+  CallOptions& timeout(std::chrono::nanoseconds value) { return deadline(value); }
   CallOptions& deadline(std::chrono::nanoseconds value) {
     return deadline_ = std::max(value, std::chrono::nanoseconds(1)), *this;
   }
@@ -141,6 +146,7 @@ class CallOptions {
   CallOptions& retries(int n) { return retries_ = n < 0 ? std::numeric_limits<int>::max() : n, *this; }
 
   // Also when the method has thrown. Default: an exception is the call's result.
+  CallOptions& retry_exceptions(bool value = true) { return after_exceptions(value); }
   CallOptions& after_exceptions(bool value = true) { return after_exceptions_ = value, *this; }
 
   // Of a method that returns an ObjectRef: when the object is lost with its node, the call is made again, up
@@ -148,8 +154,10 @@ class CallOptions {
   // that are themselves references that can be recomputed are, first. Default: 0, ObjectLost.
   CallOptions& recompute(int n) { return recompute_ = n < 0 ? std::numeric_limits<int>::max() : n, *this; }
 
+  std::chrono::nanoseconds timeout() const { return deadline_; }
   std::chrono::nanoseconds deadline() const { return deadline_; }
   int retries() const { return retries_; }
+  bool retry_exceptions() const { return after_exceptions_; }
   bool after_exceptions() const { return after_exceptions_; }
   int recompute() const { return recompute_; }
 

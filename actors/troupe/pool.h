@@ -59,7 +59,7 @@ class ActorPool {
   // The results for all elements of a range, in their order. What a piece throws is thrown when its turn
   // comes.
   template <auto M, class Range>
-  auto map(Range&& pieces, ResultOrder order = ResultOrder::of_pieces) const {
+  auto map(Range&& pieces, ResultOrder order = ResultOrder::input) const {
     return map_with<M>(CallOptions(), std::forward<Range>(pieces), order);
   }
 
@@ -73,7 +73,7 @@ class ActorPool {
       return pool_.template call_with<M>(options_, std::forward<A>(arguments)...);
     }
     template <auto M, class Range>
-    auto map(Range&& pieces, ResultOrder order = ResultOrder::of_pieces) const {
+    auto map(Range&& pieces, ResultOrder order = ResultOrder::input) const {
       return pool_.template map_with<M>(options_, std::forward<Range>(pieces), order);
     }
 

@@ -1,14 +1,13 @@
-// ChildProgram: a program that an actor or a function runs, in any language. Its output comes as it is
-// written, and when it has ended nothing that it started is left.
+// Runs an external program from an actor or function and streams its output. When the program has exited,
+// none of its descendants is left running.
 //
-//   troupe::ChildProgram program({.command = {"python3", "train.py", "--lr=0.1"}, .folder = "/home/me/model"});
+//   troupe::ChildProgram program({.command = {"python3", "train.py", "--lr=0.1"}});
 //   while (program.runs(100ms, [](std::string_view text) { std::cout << text; })) {
-//     if (troupe::context().cancelled()) program.end();
+//     if (troupe::context().cancelled()) program.terminate();
 //   }
 //   std::cout << program.ending();  // "exited with status 0"
 //
-// Owner: the code that runs it. Thread: one at a time; it becomes the reaper of what its process's children
-// leave behind.
+// The caller owns the object, and one thread at a time may use it. The calling process becomes a subreaper.
 #pragma once
 
 #include <chrono>
@@ -22,39 +21,43 @@
 namespace troupe {
 
 struct ProgramOptions {
-  std::vector<std::string>
-      command{};  // the program, looked up as a shell does in `folder`, and its arguments
-  std::vector<std::string> environment{};  // NAME=value, over this process's own
-  std::string folder{};                    // that it runs in; empty: this process's own
-  bool ends_with_thread = false;  // killed when the thread that made it ends, with its process for example
-  std::chrono::milliseconds grace{5000};  // between being asked to end and being killed
+  // The program, which is looked up as a shell in the working directory would, and its arguments.
+  std::vector<std::string> command{};
+  std::vector<std::string> environment{};  // NAME=value entries that override the inherited variables.
+  std::string folder{};                    // The working directory (default: inherited).
+  bool ends_with_thread = false;           // Kills the program when the creating thread exits.
+  std::chrono::milliseconds grace{5000};   // The grace period between SIGTERM and SIGKILL.
 };
 
 class ChildProgram {
  public:
-  using OnOutput =
-      std::function<void(std::string_view)>;  // what it writes on standard output and standard error
+  // Receives standard output and standard error.
+  using OnOutput = std::function<void(std::string_view)>;
 
-  explicit ChildProgram(
-      const ProgramOptions& options);  // NotFound: no such program; Failure: it could not start
-  ~ChildProgram();                     // kills it, and all that it started
+  // Throws NotFound if the program does not exist, and Failure if it cannot start.
+  explicit ChildProgram(const ProgramOptions& options);
+  ~ChildProgram();  // Kills the program and its descendants.
   ChildProgram(const ChildProgram&) = delete;
   ChildProgram& operator=(const ChildProgram&) = delete;
 
-  // Waits until it has written something or has ended, at most for `limit`. False: it has ended, and all its
-  // output has come.
+  // Waits at most `limit` for output or for the exit. Returns false once the program has exited and all its
+  // output has been delivered.
   bool runs(std::chrono::milliseconds limit, const OnOutput& on_output);
-  // SIGTERM for it and what it started. runs() goes on until all of them have ended, and sends SIGKILL when
-  // `grace` has passed: the one of the options, if none is given.
+  // Sends SIGTERM to the program and its descendants. runs() returns true until all have exited, and sends
+  // SIGKILL after the grace period (default: ProgramOptions::grace).
+  void terminate() { end(); }
+  void terminate(std::chrono::milliseconds grace_period) { end(grace_period); }
+
+  // Aliases of terminate().
   void end();
   void end(std::chrono::milliseconds grace);
 
   int pid() const;
-  std::uint64_t memory() const;  // bytes that it and its children have for themselves; 0: it has ended
-  // Of one that has ended. Its exit status, or 128 and the signal's number.
+  std::uint64_t memory() const;  // Returns the private bytes of the process tree, or 0 after the exit.
+  // After the exit, returns the exit status, or 128 plus the signal number.
   int status() const;
   std::string ending() const;       // "was killed by signal 9 (SIGKILL)"
-  bool left_others_behind() const;  // it had ended, and others that it had started had not
+  bool left_others_behind() const;  // Returns whether descendants outlived the program.
 
  private:
   struct State;

@@ -184,7 +184,7 @@ Writer constructor_arguments(A&&... arguments) {
   static_assert(is_described<T>,
                 "describe the class: template <> inline constexpr auto troupe::actor<T> = …");
   using Constructors = typename DescriptionOf<T>::ConstructorList;
-  static_assert(!std::is_abstract_v<T>, "an abstract class has no actors of its own: spawn a derived one");
+  static_assert(!std::is_abstract_v<T>, "cannot spawn an abstract class: spawn a derived class");
   constexpr int which = constructor_for<A&&...>(static_cast<Constructors*>(nullptr));
   static_assert(which >= 0,
                 "no constructor in troupe::actor<T> takes these arguments: list it with .constructor<…>()");

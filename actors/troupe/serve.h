@@ -1,4 +1,4 @@
-// Serving: trained models become versioned services over HTTP. Needs the library troupe::serve.
+// Serves trained models as versioned HTTP services. Link troupe::serve.
 //
 //   troupe::serve::DenseNetwork network;
 //   network.layers.push_back({64, 32, troupe::serve::Activation::relu, weights, biases});
@@ -6,7 +6,7 @@
 //   network.save("digits.model");
 //   troupe::serve::push("digits", "digits.model", {{"accuracy", "0.95"}});
 //
-// `troupe serve deploy digits` answers with it from then on.
+// `troupe serve deploy digits` then serves the model.
 #pragma once
 
 #include <cstddef>
@@ -20,39 +20,41 @@
 
 namespace troupe::serve {
 
-// What models take and give.
-using Shape = std::vector<std::int64_t>;  // -1: any number
+// The inputs and outputs of models.
+using Shape = std::vector<std::int64_t>;  // A dimension of -1 is dynamic.
 
 struct Port {
   std::string name;
-  std::string datatype;  // as the protocol has it: FP32, INT64, BYTES
-  Shape shape;           // with that of the batch, if it takes any number of rows
+  std::string datatype;  // An Open Inference Protocol type, such as FP32, INT64 or BYTES.
+  Shape shape;           // Includes the batch dimension, if the model has one.
 };
 
 struct Signature {
-  std::vector<Port> inputs, outputs;  // none: the model does not say, and looks at what it gets
-  // A last input follows the others, whose first text is the request's "parameters", an object in JSON.
+  std::vector<Port> inputs, outputs;  // If these are empty, the model validates its inputs itself.
+  // If true, the model receives an extra last input, whose first string is the "parameters" object of the
+  // request as JSON.
   bool takes_parameters = false;
-  // Whether the first dimension of all is the rows, which do not know of each other.
+  // Returns whether the first dimension of all inputs and outputs is a batch of independent rows.
   bool takes_rows() const;
 };
 
 struct Value {
   std::string name;
   Shape shape;
-  Tensor numbers;                  // contiguous, on the CPU; undefined: it has texts
-  std::vector<std::string> texts;  // BYTES
+  Tensor numbers;                  // A contiguous CPU tensor, or undefined for BYTES.
+  std::vector<std::string> texts;  // The elements of a BYTES value.
 };
 using Values = std::vector<Value>;
 
-// A piece of text, as JSON: {"text_output": "…"}. False: nobody wants more.
-using OnPiece = std::function<bool(const std::string&)>;
+// Receives a streamed chunk as JSON: {"text_output": "…"}. It returns false if the client is gone.
+using OnChunk = std::function<bool(const std::string&)>;
+using OnPiece = OnChunk;
 
-// What a client asks at /NAME or below it, outside of the protocol, and what it gets.
+// A plain HTTP request at /NAME or below, outside the inference protocol.
 struct Request {
   std::string method;
-  std::string path;   // below the deployment's name, decoded: "/" at least
-  std::string query;  // as it was sent
+  std::string path;   // The decoded path after the deployment's name; at least "/".
+  std::string query;  // The raw query string.
   std::string type, body;
 };
 struct Response {
@@ -61,8 +63,8 @@ struct Response {
   int status = 200;  // 200 to 599
 };
 
-// A model that is loaded. InvalidArgument and std::invalid_argument are the client's fault, other exceptions
-// its own.
+// A loaded model. InvalidArgument and std::invalid_argument are reported as client errors, and other
+// exceptions as server errors.
 class Model {
  public:
   Model() = default;
@@ -71,26 +73,26 @@ class Model {
   Model& operator=(const Model&) = delete;
 
   virtual const Signature& signature() const = 0;
-  // Inputs that fit the signature, in its order. Throws what is wrong with them, or with itself.
+  // Runs inference. The inputs match the signature and are in its order.
   virtual Values predict(const Values& inputs) = 0;
-  // Writes text for a request, {"text_input": "…", "parameters": {…}}, piece by piece.
-  virtual void generate(const std::string& request, const OnPiece& on_piece);
-  // Answers at the plain route; without it there is nothing (404).
+  // Streams generated text for a request of the form {"text_input": "…", "parameters": {…}}.
+  virtual void generate(const std::string& request, const OnChunk& on_chunk);
+  // Handles plain HTTP requests. The default responds with 404.
   virtual Response handle(const Request& request);
-  // Takes microseconds for a row: not worth handing to another thread.
+  // Return true if a row takes only microseconds, so that the model runs on the calling thread.
   virtual bool is_quick() const { return false; }
-  // False while it cannot answer, and may soon.
+  // Return false while the model is temporarily unable to respond.
   virtual bool is_ready() const { return true; }
 };
 
-// Makes a program a model, which `troupe model push NAME PROGRAM` keeps and a process for each replica runs:
+// Turns a program into a model. `troupe model push NAME PROGRAM` registers it, and each replica runs it:
 //
 //   int main(int argc, char** argv) {
 //     MyModel model;
 //     return troupe::serve::run_model(model, argc, argv);
 //   }
 int run_model(Model& model, int argc, char** argv);
-// The same for a program that has its plain route alone.
+// Does the same for a program that only handles plain HTTP requests.
 int run_handler(std::function<Response(const Request&)> handler, int argc, char** argv);
 
 enum class Activation : unsigned char { none, relu, tanh, sigmoid, softmax };
@@ -102,22 +104,20 @@ struct DenseLayer {
   std::vector<float> biases;   // [outputs]
 };
 
-// A network that needs no other library to be served.
+// A multilayer perceptron that is served without any other library.
 struct DenseNetwork {
-  std::string input = "input", output = "output";  // what clients call them
+  std::string input = "input", output = "output";  // The tensor names that clients use.
   std::vector<DenseLayer> layers;
 
-  // InvalidArgument: the sizes do not fit, or the file is no such network. The file opens in later versions
-  // too.
+  // These throw InvalidArgument for inconsistent sizes or an invalid file. Later releases can read the file.
   void save(const std::string& path) const;
   static DenseNetwork load(const std::string& path);
-  // `count` rows of the first layer's inputs; gives as many of the last one's outputs.
+  // Takes `count` input rows and returns `count` output rows.
   std::vector<float> compute(const float* rows, std::size_t count) const;
 };
 
-// Makes a file or a folder the next version of a model, and returns its number. `facts` say where it comes
-// from.
+// Adds a file or directory to the model registry as the next version of `model`, and returns the version.
 std::uint32_t push(const std::string& model, const std::string& path,
-                   const std::vector<std::pair<std::string, std::string>>& facts = {});
+                   const std::vector<std::pair<std::string, std::string>>& metadata = {});
 
 }  // namespace troupe::serve

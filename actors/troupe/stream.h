@@ -127,7 +127,7 @@ class StreamState final : public CallState, public Runnable {
   using Reading = LaterState<std::optional<T>>;
   bool waits() const { return reader_ && !reader_->done(); }
   static Error another_waits() {
-    return Error(ErrorKind::invalid_argument, "next() of a stream while another next() waits");
+    return Error(ErrorKind::invalid_argument, "next() was called while another next() is pending");
   }
   void wait_for_item(const Ref<Reading>& reader) {
     reader->follow(this);

@@ -1,5 +1,4 @@
-// Sweeps: a function of the program is tried with many parameters, on all nodes, and the best are found.
-// Needs the library troupe::sweep.
+// Hyperparameter sweeps that run a function of the program as trials on all nodes. Link troupe::sweep.
 //
 //   void train(troupe::sweep::Trial& trial) {
 //     Model model(trial.get<double>("lr"), trial.get<int>("layers"));
@@ -11,8 +10,7 @@
 //   sweep.log_uniform("lr", 1e-5, 0.1).integers("layers", 1, 4).minimize("loss").searcher("tpe").trials(200);
 //   auto best = sweep.run<&train>().best;
 //
-// All that happens is kept in a folder; run() goes on with what it finds there. `troupe sweep` shows it, from
-// any shell.
+// The sweep's state is stored in a directory, from which run() resumes. `troupe sweep` inspects it.
 #pragma once
 
 #include <cstdint>
@@ -33,25 +31,28 @@ struct Plan;
 struct PlanSource;
 struct Assignment;
 
-using Numbers = std::vector<std::pair<std::string, double>>;
+using Metrics = std::vector<std::pair<std::string, double>>;
+using Numbers = Metrics;
 
-// One try. Owner: the sweep; it lives while the function runs. Thread: the function's.
+// One trial. The sweep owns it while the function runs, and only the function's thread may use it.
 class Trial {
  public:
-  std::uint32_t number() const;  // from 1
-  // A parameter: double, int, std::int64_t, bool or std::string. NotFound: there is none of this name;
-  // InvalidArgument: it is of another type.
+  std::uint32_t number() const;  // Trial numbers start at 1.
+  // Returns a hyperparameter as double, int, std::int64_t, bool or std::string. Throws NotFound for an
+  // unknown name and InvalidArgument for another type.
   template <class T>
   T get(const std::string& name) const;
-  // The values of a step, from 1, the sweep's metric among them. False: the trial is to return now.
-  bool report(std::int64_t step, const Numbers& values);
-  // The step after which it will be told to return, if that is known; 0: none.
+  // Reports the metrics of a step (starting at 1), including the sweep's metric. If it returns false, the
+  // trial was stopped early or paused and must return.
+  bool report(std::int64_t step, const Metrics& values);
+  // Returns the step after which report() will return false, or 0 if that is not known.
   std::int64_t until() const;
-  // For what it saves; made when it is first asked for. A trial that runs again finds it there. Kept for the
-  // best.
-  std::string folder() const;
+  // Returns the directory for the trial's checkpoints, and creates it on first use. A retried or resumed
+  // trial gets the same directory. The directories of the best trials are kept.
+  std::string directory() const { return folder(); }
+  std::string folder() const;  // An alias of directory().
 
-  // For the library.
+  // Only the library constructs trials.
   Trial(const Plan& plan, const Assignment& assignment, std::string sweep, Link& link)
       : plan_(plan), assignment_(assignment), sweep_(std::move(sweep)), link_(link) {}
 
@@ -68,16 +69,20 @@ class Trial {
 };
 
 struct Best {
-  std::uint32_t trial = 0;  // 0: none has reported the metric
+  std::uint32_t trial = 0;  // It is 0 if no trial has reported the metric.
   double value = 0;
-  std::string parameters;  // as JSON
+  std::string parameters;  // The hyperparameters as JSON.
 };
 struct Outcome {
   Best best;
   std::uint32_t trials = 0, complete = 0, stopped = 0, failed = 0;
-  std::int64_t steps = 0;  // of all trials together
-  std::string folder;      // with trials.csv
+  std::int64_t steps = 0;  // The total over all trials.
+  std::string folder;      // See directory().
+
+  // Returns the sweep's directory, which contains trials.csv.
+  const std::string& directory() const { return folder; }
 };
+using Result = Outcome;
 
 namespace detail {
 
@@ -85,7 +90,7 @@ using Launch =
     std::function<Future<void>(const FunctionOptions&, const Handle<Conductor>&, std::uint32_t worker,
                                const std::string& source, const std::string& folder)>;
 Outcome run(const std::string& text, const std::string& folder, const Launch& launch);
-// Runs what `troupe sweep run` has started this program for; false: nothing.
+// Runs the sweep for which `troupe sweep run` started this program. Returns false if there is none.
 bool run_asked(const Launch& launch);
 void run_functions(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
                    const std::string& folder, void (*function)(Trial&));
@@ -103,8 +108,7 @@ Future<void> launch(const FunctionOptions& options, const Handle<Conductor>& con
 
 }  // namespace detail
 
-// What is to be tried, and how. Each call sets one thing; the defaults are those of sweep files
-// (docs/guides/sweeps.md).
+// Configures and runs a sweep. The defaults are those of sweep files (docs/guides/sweeps.md).
 class Sweep {
  public:
   Sweep& uniform(const std::string& name, double min, double max);
@@ -115,16 +119,20 @@ class Sweep {
   Sweep& minimize(const std::string& metric);
   Sweep& maximize(const std::string& metric);
   Sweep& searcher(const std::string& name);  // random (default), grid, sobol, tpe, bayes, cma-es
-  Sweep& trials(std::uint32_t most);
-  // Any other key of a sweep file, and its value as YAML: set("troupe.stopping", "{type: asha, max: 81}").
+  Sweep& trials(std::uint32_t max);
+  // Sets any other key of a sweep file to a YAML value: set("troupe.stopping", "{type: asha, max: 81}").
   Sweep& set(const std::string& key, const std::string& value);
-  // Where all is kept. Default: sweeps/PROGRAM.
-  Sweep& folder(std::string path) { return folder_ = std::move(path), *this; }
+  // Sets the directory for the sweep's state (default: sweeps/PROGRAM).
+  Sweep& directory(std::string path) {
+    folder_ = std::move(path);
+    return *this;
+  }
+  Sweep& folder(std::string path) { return directory(std::move(path)); }  // An alias.
 
-  // Returns when no trial is left. A folder with an unfinished sweep is gone on with; one with a finished one
-  // gives its outcome. InvalidArgument: what was set makes no sense.
+  // Returns when all trials have finished. It resumes an unfinished sweep in the directory, and returns the
+  // stored result of a finished sweep. Throws InvalidArgument for invalid settings.
   template <auto F>
-  Outcome run() const {
+  Result run() const {
     return detail::run(text(), folder_, detail::launch<F>);
   }
 
@@ -136,8 +144,8 @@ class Sweep {
   std::vector<std::pair<std::string, std::string>> parameters_, keys_;
 };
 
-// For programs that `troupe sweep run FILE` starts, where the file says `functions: true`: runs the sweep and
-// returns true. Started otherwise it returns false at once.
+// If `troupe sweep run FILE` started this program and the file sets `functions: true`, runs the sweep and
+// returns true. Otherwise, returns false immediately.
 template <auto F>
 bool run_when_asked() {
   return detail::run_asked(detail::launch<F>);

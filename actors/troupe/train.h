@@ -1,13 +1,12 @@
-// Training: data-parallel, with one state of the model whatever happens to the machines. Needs the library
-// troupe::train.
+// Fault-tolerant data-parallel training. Link troupe::train.
 //
-//   class Digits : public troupe::train::Model { … };  // its parameters, and their gradients for some samples
+//   class Digits : public troupe::train::Model { … };  // Has the parameters and computes their gradients.
 //
-//   auto outcome = troupe::train::Trainer().ranks(4).batch(200).steps(900).adamw(1e-3).run<Digits>(path);
+//   auto result = troupe::train::Trainer().ranks(4).batch_size(200).steps(900).adamw(1e-3).run<Digits>(path);
 //
-// Each rank is an actor that holds the whole model. One whose process dies is made again and takes over the
-// state of the others. When a machine is lost, or all ranks, training goes on from the last checkpoint, if
-// there is a folder for them, else it begins anew.
+// Each rank is an actor that holds the whole model. If its process dies, it restarts and copies the state
+// from the other ranks. If a node or all ranks are lost, training resumes from the last checkpoint, or starts
+// over if there is no checkpoint directory.
 #pragma once
 
 #include <algorithm>
@@ -25,126 +24,150 @@ namespace troupe::train {
 
 struct RankView {
   std::string node;
-  int pid = 0;  // on its host
+  int pid = 0;  // The process id on that node.
   std::uint32_t incarnation = 0;
-  double busy = 0;        // seconds that it has computed in the last stretch
-  double per_sample = 0;  // of those: the slow one has most
+  double busy = 0;        // Seconds of computation since the previous progress report.
+  double per_sample = 0;  // The same per sample. A straggler has the highest value.
 };
 
 struct Progress {
-  std::uint64_t step = 0, steps = 0, samples = 0;  // of this run
-  double loss = 0;                                 // of the last step, for each sample
-  Numbers evaluation;                              // the last one that has ended, and the step that it is of
-  std::uint64_t evaluated = 0;
+  std::uint64_t step = 0, steps = 0, samples = 0;  // `samples` counts only this run.
+  double loss = 0;                                 // The mean loss per sample in the last step.
+  Metrics evaluation;                              // The last completed evaluation.
+  std::uint64_t evaluated = 0;                     // The step of that evaluation.
   std::vector<RankView> ranks;
-  std::string slow;  // the rank that holds up the others, in words; empty: none does
+  std::string slow;  // Describes the straggler. It is empty if there is none.
 };
 
 struct Outcome {
   std::uint64_t step = 0;
   double loss = 0;
-  Numbers evaluation;
-  std::uint32_t restarts = 0;  // of ranks
+  Metrics evaluation;
+  std::uint32_t restarts = 0;  // The number of rank restarts.
   std::vector<Parameter> parameters;
 
-  // What is worth knowing of a model made from it: steps, loss, evaluation. For troupe::serve::push().
-  std::vector<std::pair<std::string, std::string>> facts() const;
+  // Returns the steps, loss and evaluation as model metadata for troupe::serve::push().
+  std::vector<std::pair<std::string, std::string>> metadata() const { return facts(); }
+  std::vector<std::pair<std::string, std::string>> facts() const;  // An alias of metadata().
 };
+using Result = Outcome;
 
-// Who adds up the gradients.
+// Selects how the gradients of the ranks are summed.
 enum class Averaging : std::uint8_t {
-  exact,  // along a fixed tree: the same bits with any number of ranks, and after any failure
-  fast,   // the group, in whatever order suits it
-  server  // the first rank, which alone steps and hands out the parameters; exact too
+  deterministic,     // A fixed tree: bitwise identical with any number of ranks and after any failure.
+  fast,              // An all-reduce in any order.
+  parameter_server,  // Rank 0 applies the update and broadcasts the parameters. This is also deterministic.
+  exact = deterministic,
+  server = parameter_server
 };
 enum class Schedule : std::uint8_t { constant, linear, cosine };
 
+// Holds the values that Trainer's setters store.
 struct Settings {
+  enum class Optimizer : std::uint8_t { adamw, sgd };
+  Optimizer optimizer() const { return has_second ? Optimizer::adamw : Optimizer::sgd; }
+
+  // `most_ranks` is the max number of ranks, and `pieces` is the number of micro-batches.
   std::uint32_t ranks = 1, most_ranks = 1, batch = 32, shards = 16, pieces = 1;
   std::uint64_t steps = 0, epochs = 0, seed = 1, evaluate_every = 0, report_every = 0;
-  Averaging averaging = Averaging::exact;
-  bool has_second = true;  // AdamW; else SGD
+  Averaging averaging = Averaging::deterministic;
+  bool has_second = true;  // True if the optimizer keeps a second moment; see optimizer().
+  // `rate` is the learning rate, and `decay` is the weight decay.
   double rate = 1e-3, momentum = 0.9, decay = 0.01, clip = 0, spike = 0;
   Schedule schedule = Schedule::constant;
   std::uint64_t warm_up = 0;
-  std::string folder;
+  std::string folder;  // The checkpoint directory.
   double cpus = 1, gpus = 0;
   bool spreads = false;
 };
 
-// Hears the loss of a step, and what Model::evaluate() says after it. False: the training is to end there.
-using OnReport = std::function<bool(std::int64_t step, const Numbers& values)>;
+// Receives the loss of a step and the metrics of Model::evaluate(). Returning false stops the training.
+using OnReport = std::function<bool(std::int64_t step, const Metrics& values)>;
 
-// What is to be trained, and how. Each call sets one thing. Any thread; run() blocks it.
+// Configures and runs a training. Any thread may use it, and run() blocks that thread.
 class Trainer {
  public:
-  // How many compute, and what each reserves. Defaults: 1, one CPU. With `most`, others join while there are
-  // places for them, and go when somebody else needs those.
-  Trainer& ranks(std::uint32_t least, std::uint32_t most = 0) {
-    settings_.ranks = least;
-    settings_.most_ranks = std::max(least, most);
+  // Sets the number of ranks (default: 1). A `max` enables elastic training: more ranks join while resources
+  // are free, and they leave when another job needs the resources.
+  Trainer& ranks(std::uint32_t min, std::uint32_t max = 0) {
+    settings_.ranks = min;
+    settings_.most_ranks = std::max(min, max);
     return *this;
   }
-  Trainer& cpus(double each) { return settings_.cpus = each, *this; }
-  Trainer& gpus(double each) { return settings_.gpus = each, *this; }
-  // Over as many nodes as it goes. Default: on few.
-  Trainer& spread() { return settings_.spreads = true, *this; }
+  // Set the resources of each rank (default: one CPU).
+  Trainer& cpus(double per_rank) { return set(settings_.cpus, per_rank); }
+  Trainer& gpus(double per_rank) { return set(settings_.gpus, per_rank); }
+  // Spreads the ranks over as many nodes as possible (default: as few as possible).
+  Trainer& spread() { return set(settings_.spreads, true); }
 
-  // How long: one of the two.
-  Trainer& steps(std::uint64_t count) { return settings_.steps = count, *this; }
-  Trainer& epochs(std::uint64_t count) { return settings_.epochs = count, *this; }
-  // Samples of a step, over all ranks. Default: 32.
-  Trainer& batch(std::uint32_t samples) { return settings_.batch = samples, *this; }
-  // A rank computes its part of a batch in so many pieces, which takes less memory. Default: 1.
-  Trainer& accumulate(std::uint32_t pieces) { return settings_.pieces = pieces, *this; }
-  // The order of the samples, and what is random in batches, follow from it. Default: 1.
-  Trainer& seed(std::uint64_t value) { return settings_.seed = value, *this; }
+  // Exactly one of these two must be set.
+  Trainer& steps(std::uint64_t count) { return set(settings_.steps, count); }
+  Trainer& epochs(std::uint64_t count) { return set(settings_.epochs, count); }
+  // Sets the global batch size, summed over all ranks (default: 32).
+  Trainer& batch_size(std::uint32_t samples) { return set(settings_.batch, samples); }
+  // Splits each rank's part of a batch into micro-batches, which need less memory (default: 1).
+  Trainer& gradient_accumulation(std::uint32_t micro_batches) { return set(settings_.pieces, micro_batches); }
+  // Determines the sample order and Batch::seed (default: 1).
+  Trainer& seed(std::uint64_t value) { return set(settings_.seed, value); }
 
-  // The default is exact, with 16 shards: the parts of a batch whose sums are added up; at least as many as
-  // ranks.
-  Trainer& averaging(Averaging value) { return settings_.averaging = value, *this; }
-  Trainer& shards(std::uint32_t count) { return settings_.shards = count, *this; }
+  // The default is Averaging::deterministic with 16 shards. Shards are the parts of a batch whose gradients
+  // are summed in a fixed order. There must be at least one shard per rank.
+  Trainer& averaging(Averaging value) { return set(settings_.averaging, value); }
+  Trainer& shards(std::uint32_t count) { return set(settings_.shards, count); }
 
   // The default is adamw(1e-3).
-  Trainer& adamw(double rate, double decay = 0.01);
-  Trainer& sgd(double rate, double momentum = 0.9, double decay = 0);
-  // How the rate goes to 0 at the last step, after it has come up from 0. Default: constant, from the start.
-  Trainer& schedule(Schedule value, std::uint64_t warm_up_steps = 0);
-  // The rate is for batches of that size, and grows with them.
-  Trainer& rate_for_batch(std::uint32_t samples) { return rate_batch_ = samples, *this; }
-  // The gradient's norm at most. Default: as it is.
-  Trainer& clip(double norm) { return settings_.clip = norm, *this; }
+  Trainer& adamw(double lr, double weight_decay = 0.01);
+  Trainer& sgd(double lr, double momentum = 0.9, double weight_decay = 0);
+  // After the warmup, the learning rate decays to 0 at the last step (default: constant, without warmup).
+  Trainer& schedule(Schedule value, std::uint64_t warmup_steps = 0);
+  // Multiplies the learning rate by the batch size divided by `base_batch_size`.
+  Trainer& scale_lr_from_batch(std::uint32_t base_batch_size) { return set(rate_batch_, base_batch_size); }
+  // Clips the global gradient norm (default: no clipping).
+  Trainer& clip_grad_norm(double max_norm) { return set(settings_.clip, max_norm); }
 
-  // A loss of so many times the usual one takes all back to the last checkpoint, and past the samples since
-  // then. Default: it does not. A batch whose loss or gradient is no number is passed over; ten in a row take
-  // all back.
-  Trainer& spike(double times) { return settings_.spike = times, *this; }
+  // If the loss exceeds `factor` times its usual value, training rolls back to the last checkpoint and skips
+  // the samples seen since (default: off). Independently of this option, a batch with a NaN or infinite loss
+  // or gradient is skipped, and ten such batches in a row cause a rollback.
+  Trainer& rollback_on_loss_spike(double factor) { return set(settings_.spike, factor); }
 
-  // For checkpoints: a folder that all nodes see, or s3://BUCKET/FOLDER. run() goes on with what it finds
-  // there. Default: none.
-  Trainer& folder(std::string path) { return settings_.folder = std::move(path), *this; }
-  // Calls Model::evaluate() beside training, after so many steps each, and at the end. Default: never.
-  Trainer& evaluate_every(std::uint64_t steps) { return settings_.evaluate_every = steps, *this; }
-  // After so many steps each and after the last, once for each of these, while the ranks wait: for a trial of
-  // a sweep, or to stop early.
+  // Saves checkpoints in a directory that all nodes share, or in s3://BUCKET/PREFIX. run() resumes from the
+  // latest checkpoint there (default: no checkpoints).
+  Trainer& checkpoint_dir(std::string path) { return set(settings_.folder, std::move(path)); }
+  // Calls Model::evaluate() at this interval and at the end, without pausing the training (default: never).
+  Trainer& evaluate_every(std::uint64_t steps) { return set(settings_.evaluate_every, steps); }
+  // Calls `callback` once at each interval and after the last step, while the ranks wait. Use it to report to
+  // a sweep or for early stopping.
   Trainer& report_every(std::uint64_t steps, OnReport callback) {
-    return settings_.report_every = steps, on_report_ = std::move(callback), *this;
+    settings_.report_every = steps;
+    return set(on_report_, std::move(callback));
   }
-  // Called between stretches of steps, while the next one runs. Default: a ProgressLine.
+  // Calls `callback` periodically while the ranks continue (default: a ProgressLine).
   Trainer& on_progress(std::function<void(const Progress&)> callback) {
-    return on_progress_ = std::move(callback), *this;
+    return set(on_progress_, std::move(callback));
   }
 
-  // Returns when the last step is done. InvalidArgument: what was set makes no sense; Infeasible: no cluster
-  // like this one could hold the ranks; what the model throws; or the last failure, when one follows the
-  // other.
+  // Returns after the last step. Throws InvalidArgument for invalid settings, Infeasible if the cluster could
+  // never hold the ranks, the model's own exception, or the last failure if recovery keeps failing.
   template <class M, class... A>
-  Outcome run(const A&... arguments) const {
+  Result run(const A&... arguments) const {
     return run(detail::Recipe::of<M>(arguments...));
   }
 
+  // Aliases; see docs/reference/aliases.md.
+  Trainer& batch(std::uint32_t samples) { return batch_size(samples); }
+  Trainer& accumulate(std::uint32_t micro_batches) { return gradient_accumulation(micro_batches); }
+  Trainer& rate_for_batch(std::uint32_t base_batch_size) { return scale_lr_from_batch(base_batch_size); }
+  Trainer& clip(double max_norm) { return clip_grad_norm(max_norm); }
+  Trainer& spike(double factor) { return rollback_on_loss_spike(factor); }
+  Trainer& folder(std::string path) { return checkpoint_dir(std::move(path)); }
+
  private:
-  Outcome run(const detail::Recipe& recipe) const;
+  Result run(const detail::Recipe& recipe) const;
+  template <class T>
+  Trainer& set(T& field, T value) {
+    field = std::move(value);
+    return *this;
+  }
 
   Settings settings_;
   std::uint32_t rate_batch_ = 0;
@@ -152,19 +175,18 @@ class Trainer {
   OnReport on_report_;
 };
 
-// Shows how training goes: rewritten in place on a terminal, now and then a line elsewhere.
+// Shows the progress on standard error: redrawn in place on a terminal, and as a few lines otherwise. Copies
+// share one display.
 class ProgressLine {
  public:
   explicit ProgressLine(std::string title = "training");
   void operator()(const Progress& progress);
-  void note(const std::string& text);  // an event, on a line of its own
+  void note(const std::string& text);  // Prints an event on its own line.
 
  private:
+  struct State;
   std::string title_;
-  bool is_terminal_;
-  std::int64_t began_;
-  std::uint64_t milestone_ = 0;
-  std::string slow_;
+  std::shared_ptr<State> state_;
 };
 
 }  // namespace troupe::train

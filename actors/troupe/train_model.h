@@ -1,4 +1,4 @@
-// What troupe::train trains: a class of the program's own.
+// The interface between troupe::train and the model that it trains.
 #pragma once
 
 #include <cstdint>
@@ -10,23 +10,26 @@
 
 namespace troupe::train {
 
-using Numbers = std::vector<std::pair<std::string, double>>;
+using Metrics = std::vector<std::pair<std::string, double>>;
+using Numbers = Metrics;
 
 struct Parameter {
   std::string name;
-  Tensor value;  // f32, contiguous, on the CPU; changed in place
-  // False: it is measured, as the running mean of a BatchNorm is. In place of a gradient each sample says how
-  // it is to change, and a step adds the mean of that.
+  Tensor value;  // A contiguous f32 CPU tensor, which the optimizer updates in place.
+  // False for a buffer, such as the running mean of a BatchNorm. For a buffer, each sample contributes a
+  // change instead of a gradient, and a step adds the mean change.
   bool is_learnt = true;
+
+  bool trainable() const { return is_learnt; }
 };
 
 struct Batch {
-  std::vector<std::uint64_t> samples;  // their numbers, from 0
-  std::uint64_t seed = 0;              // for what is random: the same whenever this batch is computed again
+  std::vector<std::uint64_t> samples;  // Sample indices, starting at 0.
+  std::uint64_t seed = 0;  // Seeds dropout and augmentation. It is the same when a batch is recomputed.
 };
 
-// What is trained. Each rank makes one, with the arguments of Trainer::run(), and calls it from one thread.
-// What it throws ends the training.
+// Each rank constructs one model from the arguments of Trainer::run() and calls it from one thread. An
+// exception from the model fails the training.
 class Model {
  public:
   Model() = default;
@@ -34,20 +37,20 @@ class Model {
   Model(const Model&) = delete;
   Model& operator=(const Model&) = delete;
 
-  // Called before the constructor, with Trainer::seed(). A class whose first parameters are random hides it.
+  // Receives Trainer::seed() before the constructor runs. Define it to seed random initial weights.
   static void seed_construction(std::uint64_t /*seed*/) {}
 
-  // The same tensors each time. All ranks begin with the numbers of the first.
+  // Must return the same tensors on every call. All ranks start with the values of rank 0.
   virtual std::vector<Parameter> parameters() = 0;
-  // They have other numbers than at the last gradients() or evaluate(), one of which comes next. A model that
-  // computes on a GPU copies them there.
+  // Called before gradients() or evaluate() if the parameter values have changed. A model that computes on a
+  // GPU copies them to the device here.
   virtual void parameters_changed() {}
-  virtual std::uint64_t samples() const = 0;  // that there are to train on
-  // Adds the gradients of each parameter, summed over the samples, to `sums`, which are shaped like them.
-  // Returns the sum of their losses.
+  virtual std::uint64_t samples() const = 0;  // Returns the size of the training set.
+  // Adds the gradients, summed over the samples, to `sums`, which have the shapes of the parameters. Returns
+  // the sum of the losses.
   virtual double gradients(const Batch& batch, const std::vector<Tensor>& sums) = 0;
-  // Of the parameters as they are, on data that is not trained on: accuracy, say.
-  virtual Numbers evaluate() { return {}; }
+  // Returns validation metrics, such as accuracy, for the current parameters.
+  virtual Metrics evaluate() { return {}; }
 };
 
 }  // namespace troupe::train

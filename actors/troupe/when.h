@@ -157,8 +157,9 @@ Future<First<R>> when_any(std::vector<Future<R>> futures) {
   Lane& lane = futures.empty() ? detail::default_lane() : futures.front().state()->lane();
   auto target = detail::combined<First<R>>(lane, futures.size(), false);
   if (futures.empty()) {
-    detail::run_on(lane,
-                   [target] { target->fail(Error(ErrorKind::invalid_argument, "when_any of no futures")); });
+    detail::run_on(lane, [target] {
+      target->fail(Error(ErrorKind::invalid_argument, "when_any() needs at least one future"));
+    });
   }
   for (std::size_t i = 0; i < futures.size(); ++i) {
     auto state = futures[i].release();
@@ -186,8 +187,9 @@ Future<First<R>> first_success(std::vector<Future<R>> futures) {
   Lane& lane = futures.empty() ? detail::default_lane() : futures.front().state()->lane();
   auto target = detail::combined<First<R>>(lane, futures.size(), false);
   if (futures.empty()) {
-    detail::run_on(
-        lane, [target] { target->fail(Error(ErrorKind::invalid_argument, "first_success of no futures")); });
+    detail::run_on(lane, [target] {
+      target->fail(Error(ErrorKind::invalid_argument, "first_success() needs at least one future"));
+    });
   }
   auto left = std::make_shared<std::size_t>(futures.size());  // under the baton of the lane
   for (std::size_t i = 0; i < futures.size(); ++i) {

@@ -73,8 +73,7 @@ std::tuple<Future<R>> taken(const SharedFuture<R>& future) {
 }
 template <class R>
 std::tuple<Future<R>> taken(const Future<R>&) {
-  static_assert(sizeof(R) == 0,
-                "a future that is an argument gives its result away: std::move it, or share()");
+  static_assert(sizeof(R) == 0, "passing a Future as an argument consumes it: use std::move() or share()");
   return {};
 }
 template <class A>
@@ -103,7 +102,7 @@ auto when_there(Options options, F f, A&&... arguments) {
   static_assert(sizeof...(A) == std::tuple_size_v<Parameters>, "wrong number of arguments");
   static_assert(
       takes<Parameters, ValueOf<A&&>...>,
-      "an argument does not convert to the parameter, or only explicitly: make the value in the call");
+      "an argument does not convert to the parameter, or only explicitly: construct the value in the call");
   auto keep = []<std::size_t I, class V>(std::integral_constant<std::size_t, I>, V&& value) {
     using P = std::tuple_element_t<I, Parameters>;
     if constexpr (is_waited<V>)

@@ -16,8 +16,10 @@
 namespace troupe {
 
 enum class ResultOrder {
-  of_pieces,  // of the range
-  as_done     // whichever is there first
+  input,       // Results come in the order of the input range.
+  completion,  // Each result comes as soon as it is ready.
+  of_pieces = input,
+  as_done = completion
 };
 
 namespace detail {
@@ -56,7 +58,7 @@ class Mapped {
   Mapped(Range range, Submit submit, ResultOrder order)
       : range_(std::forward<Range>(range)),
         submit_(std::move(submit)),
-        in_order_(order == ResultOrder::of_pieces) {}
+        in_order_(order == ResultOrder::input) {}
   ~Mapped() {
     for (auto& [number, call] : calls_) call.cancel();  // nobody reads on
   }

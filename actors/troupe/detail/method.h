@@ -38,9 +38,9 @@ struct MethodShape {
   using Parameters = std::tuple<A...>;
   using Arguments = std::tuple<std::decay_t<A>...>;
   static constexpr std::size_t arity = sizeof...(A);
-  static_assert(
-      ((!std::is_lvalue_reference_v<A> || std::is_const_v<std::remove_reference_t<A>>)&&...),
-      "a method of an actor cannot take a parameter by non-const reference: the caller lives elsewhere");
+  static_assert(((!std::is_lvalue_reference_v<A> || std::is_const_v<std::remove_reference_t<A>>)&&...),
+                "a method of an actor cannot take a parameter by non-const reference: the caller may be in "
+                "another process");
   static_assert((!std::is_pointer_v<std::decay_t<A>> && ...), "a method of an actor cannot take a pointer");
 };
 
@@ -87,7 +87,7 @@ struct MethodTraits<R (C::*)(A...) const volatile& noexcept> : Method<false, R, 
 template <class R, class C, class... A>
 struct MethodTraits<R (C::*)(A...) &&> {
   static_assert(sizeof(C) == 0,
-                "a method with && uses its object up: an actor's methods are called again and again");
+                "a method of an actor cannot be &&-qualified, because the actor outlives the call");
 };
 
 // Functions, and objects that are called like one: lambdas without captures.

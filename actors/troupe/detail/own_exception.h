@@ -12,10 +12,9 @@ namespace troupe::detail {
 template <class E>
 struct OwnExceptionOf {
   static constexpr bool kEncoded = brings_serialization<E> && std::is_default_constructible_v<E>;
-  static_assert(
-      kEncoded || std::is_constructible_v<E, const std::string&>,
-      "an exception that travels has a constructor from std::string, or serialisation of its own and "
-      "a default constructor");
+  static_assert(kEncoded || std::is_constructible_v<E, const std::string&>,
+                "a registered exception needs a constructor from std::string, or its own serialization and "
+                "a default constructor");
 
   static std::string save() {
     std::string held;

@@ -108,11 +108,11 @@ template <auto M, class... A>
 typename MethodTraits<decltype(M)>::Arguments arguments_for(A&&... arguments) {
   using Traits = MethodTraits<decltype(M)>;
   static_assert(!Outcome<typename Traits::Returned>::streams,
-                "a stream belongs to one actor: call the method of a handle");
+                "a method that returns a stream must be called through a Handle");
   static_assert(sizeof...(A) == Traits::arity, "wrong number of arguments");
   static_assert(
       takes<typename Traits::Parameters, A&&...>,
-      "an argument does not convert to the parameter, or only explicitly: make the value in the call");
+      "an argument does not convert to the parameter, or only explicitly: construct the value in the call");
   return {std::forward<A>(arguments)...};
 }
 

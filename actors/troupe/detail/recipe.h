@@ -76,7 +76,7 @@ using Travelling = std::conditional_t<std::is_convertible_v<T, const char*>, std
 
 template <class M, class... A>
 Recipe Recipe::of(const A&... arguments) {
-  static_assert(std::is_base_of_v<Model, M>, "what is trained derives from troupe::train::Model");
+  static_assert(std::is_base_of_v<Model, M>, "the model must derive from troupe::train::Model");
   using Known = KindOf<M, Travelling<std::decay_t<A>>...>;
   auto values = std::make_shared<const typename Known::Values>(arguments...);
   Recipe recipe;

@@ -1,0 +1,82 @@
+// Byte-level BPE tokenizers, trained on text or loaded from a Hugging Face tokenizer.json. Link troupe::data.
+//
+//   auto tokenizer = troupe::data::Tokenizer::load("tokenizer.json");
+//   std::vector<troupe::data::Token> tokens = tokenizer.encode("some text");
+//
+// Input text is never parsed for special tokens such as <|endoftext|>, as with encode_special_tokens in
+// Hugging Face's library. The post-processor is not applied, so the program adds those tokens itself.
+//
+// Copies share their tables, and const methods are thread-safe. Errors are InvalidArgument and NotFound.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+namespace troupe::data {
+
+using Token = std::uint32_t;
+
+class Tokeniser;
+using Tokenizer = Tokeniser;
+
+class Tokeniser {
+ public:
+  static Tokenizer load(const std::string& path);
+  static Tokenizer parse(std::string json);  // Takes the contents of a tokenizer.json.
+  void save(const std::string& path) const;
+  const std::string& json() const;
+
+  // Accepts any bytes. decode() returns invalid UTF-8 unchanged.
+  std::vector<Token> encode(std::string_view text) const;
+  void encode(std::string_view text, std::vector<Token>& to) const;  // Appends to `to`.
+  // Encodes concatenated texts, which is faster for short texts. On entry, `ends` holds the end offset of
+  // each text in `texts`. On return, it holds the end offsets in `to`.
+  void encode(std::string_view texts, std::span<std::uint64_t> ends, std::vector<Token>& to) const;
+  std::string decode(std::span<const Token> tokens) const;  // Throws InvalidArgument for an unknown token.
+  const std::string& bytes(Token token) const;              // Returns the bytes that the token represents.
+
+  std::uint32_t size() const;                              // Returns the vocabulary size.
+  std::optional<Token> find(std::string_view text) const;  // Returns the single token for exactly this text.
+  // Returns the end-of-sequence token, such as <|endoftext|> or </s>, or else the first special token.
+  Token eos_id() const { return end(); }
+  Token end() const;  // An alias of eos_id().
+
+ private:
+  struct State;
+  explicit Tokeniser(std::shared_ptr<const State> state) : state_(std::move(state)) {}
+  std::shared_ptr<const State> state_;
+};
+
+// Trains a tokenizer on text.
+class TokeniserLearner {
+ public:
+  void add(std::string_view text);
+  // The vocabulary includes <|endoftext|> and the 256 bytes. It is smaller than `vocab_size` if no further
+  // pair occurs twice in the text.
+  Tokenizer train(std::uint32_t vocab_size) const { return learn(vocab_size); }
+  Tokenizer learn(std::uint32_t size) const;  // An alias of train().
+
+ private:
+  std::unordered_map<std::string, std::uint64_t> words_;  // The count of each word.
+};
+using TokenizerTrainer = TokeniserLearner;
+
+// Decodes a stream of tokens without splitting characters.
+class TokenReader {
+ public:
+  explicit TokenReader(Tokenizer tokenizer) : tokeniser_(std::move(tokenizer)) {}
+  std::string add(Token token);  // Returns the characters that are now complete, which may be none.
+
+ private:
+  Tokenizer tokeniser_;
+  std::string rest_;
+};
+
+}  // namespace troupe::data
