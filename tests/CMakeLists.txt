@@ -159,6 +159,9 @@ if(TROUPE_INSTALL AND NOT TROUPE_SANITIZE)
 endif()
 add_library(older_program OBJECT package/older_program.cpp)  # it has to compile
 target_link_libraries(older_program PRIVATE troupe_actors)
+add_executable(test_aliases compatibility/aliases_test.cpp)
+target_link_libraries(test_aliases PRIVATE troupe::data troupe::train troupe::sweep GTest::gtest GTest::gtest_main)
+gtest_discover_tests(test_aliases DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${short_limit} LABELS compatibility)
 add_test(NAME Diagnostics.NamesOfTroupesOwn
   COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I${troupe_SOURCE_DIR}/actors -I${troupe_SOURCE_DIR}
           -I${troupe_BINARY_DIR} -idirafter ${PFR_INCLUDE} ${CMAKE_CURRENT_SOURCE_DIR}/package/own_names.cpp)
@@ -174,6 +177,7 @@ add_test(NAME Diagnostics.ClassesOfEveryPublicName
           ${PFR_INCLUDE})
 set_tests_properties(Diagnostics.ClassesOfEveryPublicName PROPERTIES TIMEOUT ${short_limit})
 add_test(NAME Lint.Layers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_layers.py)
+add_test(NAME Lint.Wording COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_wording.py)
 add_test(NAME Lint.Docs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_docs.py)
 
 # Serving, as its clients see it, and what the guides tell their readers to do.
@@ -244,6 +248,11 @@ foreach(test heads machines redis)
   add_test(NAME Operations.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/operations/${test}_test.py)
   set_tests_properties(Operations.${test} PROPERTIES TIMEOUT ${long_limit} LABELS operations
                        ENVIRONMENT TROUPE_SANITIZE=${TROUPE_SANITIZE})
+endforeach()
+
+foreach(test help aliases)
+  add_test(NAME Cli.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/cli/${test}_test.py)
+  set_tests_properties(Cli.${test} PROPERTIES TIMEOUT ${long_limit} LABELS cli)
 endforeach()
 
 add_test(NAME DoorbellModel COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/doorbell_model/check_doorbell)

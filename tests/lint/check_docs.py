@@ -47,7 +47,7 @@ def faults(page: pathlib.Path) -> Iterator[tuple[int, str]]:
     for code in CODE.finditer(text):
         for word in code[1].split():
             if PATH.fullmatch(word) and not exists(word):
-                yield text.count("\n", 0, code.start()) + 1, f"there is no {word}"
+                yield text.count("\n", 0, code.start()) + 1, f"{word} does not exist"
     for number, line in enumerate(CODE.sub(blanked, text).split("\n"), 1):
         for link in LINK.findall(line):
             if ":" not in link and not leads_somewhere(page, link):
@@ -55,7 +55,7 @@ def faults(page: pathlib.Path) -> Iterator[tuple[int, str]]:
 
 
 def main() -> int:
-    pages = [TOP / "README.md", *(page for folder in FOLDERS for page in sorted((TOP / folder).rglob("*.md")))]
+    pages = [*TOP.glob("*.md"), *(page for folder in FOLDERS for page in sorted((TOP / folder).rglob("*.md")))]
     wrong = [f"{page.relative_to(TOP)}:{number}: {what}" for page in pages for number, what in faults(page)]
     for line in wrong:
         print(line)

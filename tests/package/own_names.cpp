@@ -1,10 +1,10 @@
-// Does not compile: the names in a description are looked up in namespace troupe first, which has a Reader.
+// Does not compile: the names in a description are looked up among a few of Troupe's first, such as Tensor.
 #include <troupe/troupe.h>
 
-class Reader {
+class Tensor {
  public:
   int read() { return 1; }
 };
 
 template <>
-inline constexpr auto troupe::actor<Reader> = troupe::describe<Reader>("Reader").methods<&Reader::read>();
+inline constexpr auto troupe::actor<Tensor> = troupe::describe<Tensor>("Tensor").methods<&Tensor::read>();

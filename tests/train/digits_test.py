@@ -33,7 +33,7 @@ class Training(unittest.TestCase):
     def test_others_join_and_leave_and_the_model_is_the_same(self) -> None:
         alone, joined = str(self.folder / "alone"), str(self.folder / "joined")
         digits("--steps", "1200", "--save", alone)
-        seen = digits("--ranks", "2", "--most", "6", "--steps", "1200", "--kill", "--save", joined)
+        seen = digits("--ranks", "2", "--max-ranks", "6", "--steps", "1200", "--kill", "--save", joined)
         self.assertIn("killed a rank", seen)
         self.assertEqual(Path(joined).read_bytes(), Path(alone).read_bytes())
 

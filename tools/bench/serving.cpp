@@ -244,7 +244,7 @@ constexpr const char* kLargeInNumPy = R"(import numpy
 
 INPUTS, OUTPUTS = {"input": ("FP32", [-1, 64])}, {"output": ("FP32", [-1, 10])}
 
-def load(folder):
+def load(directory):
     random = numpy.random.default_rng(1)
     return [random.uniform(-0.1, 0.1, shape).astype("float32") for shape in ((64, 1024), (1024, 1024), (1024, 10))]
 

@@ -43,7 +43,7 @@ foreach(component COMMAND BACKENDS SYSTEM)
 endforeach()
 set(CPACK_DEBIAN_TROUPE_PACKAGE_NAME troupe)
 set(CPACK_DEBIAN_TROUPE_PACKAGE_SECTION net)
-set(CPACK_DEBIAN_TROUPE_DESCRIPTION "The command that runs and looks after a cluster, with services for its\nhead and nodes.")
+set(CPACK_DEBIAN_TROUPE_DESCRIPTION "The command-line tool that starts and manages a cluster, with systemd\nservices for the head and nodes.")
 # libcurl is opened when it is needed; depends.cmake adds what is linked.
 set(CPACK_DEBIAN_TROUPE_PACKAGE_DEPENDS "redis-server, passwd, libcurl4t64 | libcurl4")
 set(CPACK_DEBIAN_TROUPE_PACKAGE_RECOMMENDS "ca-certificates, python3, python3-numpy")

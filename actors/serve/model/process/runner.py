@@ -1,11 +1,11 @@
-"""Runs a Python model beside a gateway: arrays come and go through shared memory, words through a socket.
+"""Runs a Python model beside a gateway: arrays pass through shared memory, and control messages through a socket.
 
-A model is a folder with model.py, or a file of ONNX, of TorchScript, or of scikit-learn as joblib or pickle save it.
-What model.py may have:
+A model is a directory with model.py, an ONNX or TorchScript file, or a scikit-learn model saved by joblib or pickle.
+model.py may define:
 
     INPUTS = {"pixels": ("FP32", [-1, 64])}   # -1: any number; without it anything is accepted
     OUTPUTS = {"digit": ("INT64", [-1])}
-    def load(folder): ...                     # called once; what it returns is given to predict
+    def load(directory): ...                  # called once; what it returns is given to predict
     def predict(model, inputs): ...           # {name: array} -> {name: array}, or one array; may take `parameters` too
     def generate(model, request): ...         # {"text_input": …, "parameters": …} -> pieces of text, by yield
     def handle(model, request): ...           # {method, path, query, type, body} -> text, bytes or JSON[, status]

@@ -18,9 +18,10 @@ struct Known {
 
 class ReplayTest : public ::testing::TestWithParam<Known> {};
 
-// What other simulators say of this trace: averages, makespans, and the preemptions of the last one.
+// Compares with the results of other simulators for the 60-job trace that the Tiresias project published.
 TEST_P(ReplayTest, TheTraceOfTiresias) {
   std::ifstream file(TROUPE_TRACE);
+  if (!file) GTEST_SKIP() << "the published trace is not at " << TROUPE_TRACE;
   std::stringstream text;
   text << file.rdbuf();
   auto trace = read_trace(text.str(), "trace");

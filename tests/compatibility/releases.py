@@ -1,0 +1,110 @@
+#!/usr/bin/env python3
+"""Compiles the unchanged examples and snippets of each release against an installation of this build, and runs them.
+
+Usage: releases.py BUILD_DIR [RELEASE...]. The sources come from the git history. `tools/test --compatibility` runs this."""
+
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+LOCAL = "troupe run --local --cpus 4"
+TWO_NODES = "troupe run --local --nodes 2 --cpus 4"
+# Each command runs in a shell in the release's directory, with its programs in PATH, and must exit with status 0.
+COMMON = [
+    f'test "$({LOCAL} hello)" = 42',
+    f'test "$({LOCAL} snippet_first)" = 42',
+    f"{LOCAL} --gpus 2 snippets",
+    f"{TWO_NODES} digits --kill --verify",
+    f"! command -v conv || {TWO_NODES} conv",
+]
+RELEASES = {
+    "f7f83ad": COMMON,
+    "ff7d47d": [
+        *COMMON,
+        *(f"{LOCAL} {name}" for name in ("halo_exchange", "monte_carlo", "order", "publish_subscribe", "warehouse")),
+        f"{LOCAL} tree_reduction 20000000",
+        f"{LOCAL} word_count examples/README.md",
+        *(f"{LOCAL} snippet_{name}" for name in ("builds", "function", "gang", "metrics", "training")),
+        f"{LOCAL} --gpus 2 snippet_work",
+        f"{LOCAL} snippet_data docs",
+        f'{LOCAL} snippet_sweep "$TMPDIR/sweep"',
+        f"! command -v snippet_torch_training || {LOCAL} snippet_torch_training",
+        f"! command -v language_model || {LOCAL} python3 examples/language_model/run.py 60",
+        f"rm -rf sweeps; {LOCAL} troupe sweep run examples/sweep_digits/sweep.yaml --trials 10",
+        f"rm -rf sweeps; {LOCAL} troupe sweep run examples/sweep_digits/python.yaml --trials 2",
+        f"{LOCAL} python3 examples/serve_digits/update.py",
+        f"{TWO_NODES} python3 examples/queue/share.py",
+        "python3 examples/autoscale/grow.py",
+        *(f"docs/guides/run docs/guides/{name}.md $PWD/build/release/bin" for name in ("autoscaling", "jobs", "serving")),
+    ],
+}
+# Stands in for the release's top-level CMakeLists.txt, whose own build of the library is replaced by the installation.
+PROJECT = f"""cmake_minimum_required(VERSION 3.25)
+project(release CXX)
+find_package(Troupe REQUIRED)
+include({TOP}/tools/cmake/troupe_targets.cmake)
+set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${{CMAKE_BINARY_DIR}}/bin)
+find_path(NLOHMANN_INCLUDE nlohmann/json.hpp REQUIRED)
+add_library(troupe_actors ALIAS troupe::troupe)
+foreach(name data serve sweep train torch)
+  if(TARGET troupe::${{name}})
+    add_library(troupe_${{name}} ALIAS troupe::${{name}})
+  endif()
+endforeach()
+if(TARGET troupe::troupe_torch)
+  set(TROUPE_HAS_TORCH ON)
+endif()
+add_subdirectory(examples)
+add_subdirectory(docs)
+"""
+
+
+def run(*command, **options):
+    return subprocess.run([str(word) for word in command], check=True, **options)
+
+
+def build(release, directory, prefix):
+    """Returns the directory of the release's programs. A second run only rebuilds what has changed."""
+    directory.mkdir(parents=True, exist_ok=True)
+    archive = run("git", "-C", TOP, "archive", release, "examples", "docs", stdout=subprocess.PIPE).stdout
+    run("tar", "-x", "-C", directory, input=archive)
+    (directory / "CMakeLists.txt").write_text(PROJECT)
+    binaries = directory / "build" / "release"
+    options = ["-GNinja", f"-DCMAKE_PREFIX_PATH={prefix}", "-DCMAKE_CXX_FLAGS=-O1"]
+    run("cmake", "-S", directory, "-B", binaries, *options, stdout=subprocess.DEVNULL)
+    run("cmake", "--build", binaries, "-j", os.cpu_count())
+    return binaries / "bin"
+
+
+def passes(command, directory, path):
+    with tempfile.TemporaryDirectory() as home:
+        variables = {**os.environ, "PATH": path, "TROUPE_HOME": home, "TMPDIR": home}
+        done = subprocess.run(
+            ["timeout", "600", "bash", "-c", command], cwd=directory, env=variables, capture_output=True, text=True, check=False
+        )
+    print("ok    " if done.returncode == 0 else "FAILED", directory.name, command, flush=True)
+    if done.returncode != 0:
+        print(done.stdout, done.stderr, sep="\n")
+    return done.returncode == 0
+
+
+def main():
+    current = pathlib.Path(sys.argv[1]).resolve()
+    prefix = current / "compatibility" / "prefix"
+    run("cmake", "--install", current, "--prefix", prefix, stdout=subprocess.DEVNULL)
+    results = []
+    for release in sys.argv[2:] or RELEASES:
+        if subprocess.run(["git", "-C", TOP, "cat-file", "-e", release], capture_output=True, check=False).returncode != 0:
+            sys.exit(f"this clone lacks commit {release}; run `git fetch --unshallow`")
+        directory = current / "compatibility" / release
+        path = f"{build(release, directory, prefix)}:{prefix}/bin:/usr/bin:{os.environ['PATH']}"
+        results += [passes(command, directory, path) for command in RELEASES[release]]
+    print(f"{sum(results)} passed, {len(results) - sum(results)} failed")
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
