@@ -1,5 +1,6 @@
 #include "core/auth/proof.h"
 
+#include <fmt/core.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -51,7 +52,7 @@ bool take(std::string& received, std::size_t size, std::span<const std::byte>& b
 
 Error unauthenticated(const std::string& message) { return Error(ErrorKind::unauthenticated, message); }
 
-constexpr char kSameToken[] = "use the token file of the cluster's head on every machine";
+constexpr char kSameToken[] = "use the head's token file on every machine";
 
 }  // namespace
 
@@ -71,7 +72,7 @@ std::string ServerProof::greeting() const {
 ProofStep ServerProof::feed(std::span<const std::byte> bytes) {
   ProofStep step;
   if (ended_) {
-    step.error = unauthenticated("the proof of the cluster token is over");
+    step.error = unauthenticated("the authentication handshake has already finished");
     return step;
   }
   if (!take(received_, kProofAnswerBytes, bytes, step.consumed)) return step;
@@ -86,13 +87,13 @@ ProofStep ServerProof::feed(std::span<const std::byte> bytes) {
   } else {
     step.send.assign(kProofVerdictBytes, 0);
     step.send[0] = 1;
-    step.error = unauthenticated("the peer does not hold this cluster's token");
+    step.error = unauthenticated("the peer does not have this cluster's token");
   }
   return step;
 }
 
 Error ServerProof::interrupted() const {
-  return unauthenticated("the peer left before it proved to hold the cluster token");
+  return unauthenticated("the peer disconnected before it authenticated with the cluster token");
 }
 
 Result<ClientProof> ClientProof::create(const Token& token) {
@@ -105,7 +106,7 @@ Result<ClientProof> ClientProof::create(const Token& token) {
 ProofStep ClientProof::feed(std::span<const std::byte> bytes) {
   ProofStep step;
   if (state_ == State::ended) {
-    step.error = unauthenticated("the proof of the cluster token is over");
+    step.error = unauthenticated("the authentication handshake has already finished");
     return step;
   }
   if (state_ == State::greeting) {
@@ -115,7 +116,7 @@ ProofStep ClientProof::feed(std::span<const std::byte> bytes) {
     if (std::memcmp(received_.data(), kProofMagic, known) != 0) {
       state_ = State::ended;
       step.error =
-          unauthenticated("the other side is not a Troupe server of this version; check address and port");
+          unauthenticated("the peer is not a Troupe server of this version; check the address and port");
     }
     if (!whole || step.error) return step;
     read_greeting(step);
@@ -143,9 +144,10 @@ void ClientProof::read_verdict(ProofStep& step) {
   state_ = State::ended;
   if (received_[0] != 0) {
     step.error =
-        unauthenticated(std::string("the server refused this process's cluster token; ") + kSameToken);
+        unauthenticated(fmt::format("the server rejected this process's cluster token; {}", kSameToken));
   } else if (!equal(mac_of(token_, "server", server_nonce_, nonce_), received_.data() + 1)) {
-    step.error = unauthenticated(std::string("the server does not hold this cluster's token; ") + kSameToken);
+    step.error =
+        unauthenticated(fmt::format("the server does not have this cluster's token; {}", kSameToken));
   } else {
     step.done = true;
   }
@@ -154,9 +156,10 @@ void ClientProof::read_verdict(ProofStep& step) {
 Error ClientProof::interrupted() const {
   // A wrong token is told by the verdict. Without one nothing is known of it: the server ended, or is none of
   // ours.
-  return Error(ErrorKind::unavailable, state_ == State::greeting
-                                           ? "the server left before it greeted; check address and port"
-                                           : "the server left before it proved to hold the cluster token");
+  return Error(ErrorKind::unavailable,
+               state_ == State::greeting
+                   ? "the server disconnected before the handshake; check the address and port"
+                   : "the server disconnected before it authenticated with the cluster token");
 }
 
 void prepare_proofs() {

@@ -1,6 +1,7 @@
 #include "core/auth/token.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <openssl/crypto.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -67,8 +68,7 @@ Result<Token> Token::parse(std::string_view hex) {
     token.bytes_[i] = static_cast<std::uint8_t>(high * 16 + low);
   }
   // The text itself is not shown: it may be the secret with a slip of the pen.
-  if (!right)
-    return Error(ErrorKind::invalid_argument, "a cluster token has 64 hexadecimal digits; this one does not");
+  if (!right) return Error(ErrorKind::invalid_argument, "a cluster token must be 64 hexadecimal digits");
   return token;
 }
 
@@ -87,21 +87,19 @@ Result<Token> load_token(const std::string& path) {
   UniqueFd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   if (!fd && errno == ENOENT) {
     return Error(ErrorKind::not_found,
-                 "there is no token file " + path + "; copy it from the machine of the cluster's head");
+                 fmt::format("token file {} not found; copy it from the head's machine", path));
   }
   if (!fd) return system_error(errno, "opening the token file " + path);
   struct stat status {};
   if (::fstat(fd.get(), &status) != 0) return system_error(errno, "the token file " + path);
   if (!S_ISREG(status.st_mode)) return bad_file(path, "is not a regular file; remove it");
   if (status.st_uid != ::geteuid() && status.st_uid != 0) {
-    return bad_file(path, "belongs to another user; remove it and copy the token anew");
+    return bad_file(path, "belongs to another user; remove it and copy the token again");
   }
   if ((status.st_mode & 077) != 0) {
-    return bad_file(
-        path,
-        "can be read by others; if that was an accident, remove it and start the cluster anew to get a "
-        "new token, or run: chmod 600 " +
-            path);
+    return bad_file(path, fmt::format("is accessible to other users; remove it and restart the cluster to "
+                                      "get a new token, or run: chmod 600 {}",
+                                      path));
   }
   char text[256];
   std::size_t size = 0;
@@ -115,7 +113,7 @@ Result<Token> load_token(const std::string& path) {
   Result<Token> token = Token::parse({text, size});
   OPENSSL_cleanse(text, sizeof text);
   if (!token)
-    return bad_file(path, "does not hold a token of 64 hexadecimal digits; remove it or copy it again");
+    return bad_file(path, "does not contain a token of 64 hexadecimal digits; remove it or copy it again");
   return token;
 }
 
@@ -126,9 +124,10 @@ Result<void> store_token(const std::string& path, const Token& token) {
   Result<void> result = write_all(fd.get(), token.hex() + "\n", path);
   // A link appears with all its content or not at all, and never replaces another file.
   if (result && ::link(temporary.c_str(), path.c_str()) != 0) {
-    result = errno == EEXIST ? Error(ErrorKind::already_exists,
-                                     "the token file " + path + " exists; remove it to make a new one")
-                             : system_error(errno, "creating the token file " + path);
+    result = errno == EEXIST
+                 ? Error(ErrorKind::already_exists,
+                         fmt::format("the token file {} already exists; remove it to create a new one", path))
+                 : system_error(errno, "creating the token file " + path);
   }
   ::unlink(temporary.c_str());
   return result;

@@ -67,7 +67,7 @@ std::string Error::describe() const {
        outer = inner, inner = inner->cause.get()) {
     bool said = outer->message.ends_with(inner->message);
     if (said && inner->kind == outer->kind && inner->type.empty()) continue;
-    text += "\n  because of ";
+    text += "\n  caused by ";
     text += to_string(inner->kind);
     if (!inner->type.empty()) text += ": " + inner->type;
     if (!said) text += ": " + inner->message;

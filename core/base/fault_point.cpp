@@ -1,5 +1,6 @@
 #include "core/base/fault_point.h"
 
+#include <fmt/core.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -90,7 +91,7 @@ bool FaultPoint::decide() {
 void FaultPoint::crash_now(const void* where) {
   Chooser& c = chooser();
   if (c.crash) return c.crash(*this, where);
-  std::fprintf(stderr, "fault point %s: this process ends\n", name_);
+  std::fprintf(stderr, "fault point %s: terminating this process\n", name_);
   ::raise(SIGKILL);
 }
 
@@ -120,7 +121,7 @@ Result<void> FaultPoints::configure(const std::string& text, std::uint64_t seed)
                  rule.probability >= 0 && rule.probability <= 1;
     if (!sound) {
       return Error(ErrorKind::invalid_argument,
-                   "\"" + part + "\" is not NAME=PROBABILITY or NAME=PROBABILITY*TIMES");
+                   fmt::format("expected NAME=PROBABILITY or NAME=PROBABILITY*TIMES, got \"{}\"", part));
     }
     rules.push_back(std::move(rule));
   }

@@ -31,11 +31,13 @@ inline std::string fault_of_label(const std::string& label) {
     return std::isalnum(c) != 0 ||
            std::string_view("=_-./").find(static_cast<char>(c)) != std::string_view::npos;
   };
-  if (is_name_label(label)) return "\"node\" stands for a node's name: choose another key";
+  if (is_name_label(label))
+    return "the label key \"node\" is reserved for the node's name; choose another key";
   if (std::count(label.begin(), label.end(), '=') == 1 && label.front() != '=' && label.back() != '=' &&
       std::all_of(label.begin(), label.end(), fits))
     return {};
-  return "\"" + label + "\" is no label: write KEY=VALUE of letters, digits and _-./, like zone=a";
+  return "\"" + label +
+         "\" is not a valid label: expected KEY=VALUE with letters, digits and _-./, such as zone=a";
 }
 
 }  // namespace troupe

@@ -1,5 +1,7 @@
 #include "core/base/resources.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <cstdio>
@@ -19,15 +21,15 @@ auto find(auto& amounts, const std::string& name) {
 }  // namespace
 
 Result<void> Resources::set(const std::string& name, double amount) {
-  if (name.empty()) return Error(ErrorKind::invalid_argument, "a resource needs a name, like tpu=1");
+  if (name.empty()) return Error(ErrorKind::invalid_argument, "a resource must have a name, as in tpu=1");
   if (!std::isfinite(amount) || amount < 0 || amount > kMost) {
-    return Error(
-        ErrorKind::invalid_argument,
-        "resource " + name + ": the amount must be between 0 and 9e14, not " + std::to_string(amount));
+    return Error(ErrorKind::invalid_argument,
+                 fmt::format("resource {}: the amount must be between 0 and 9e14, got {}", name, amount));
   }
   auto units = static_cast<std::int64_t>(std::llround(amount * kOne));
   if (units == 0 && amount > 0) {
-    return Error(ErrorKind::invalid_argument, "resource " + name + ": the smallest amount is 0.0001");
+    return Error(ErrorKind::invalid_argument,
+                 fmt::format("resource {}: the amount must be 0 or at least 0.0001, got {}", name, amount));
   }
   set_units(name, units);
   return {};

@@ -9,7 +9,7 @@ ThrowsError::ThrowsError(Error error)
 namespace {
 
 std::string bounded_text(const char* text) {
-  if (text == nullptr) return "an exception without a text";
+  if (text == nullptr) return "an exception without a message";
   return shortened_message(text);
 }
 

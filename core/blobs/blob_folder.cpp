@@ -1,6 +1,7 @@
 #include "core/blobs/blob_folder.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -28,7 +29,7 @@ constexpr const char* kFormat = "troupe blobs 1\n";
 Result<std::string> read_whole(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
   std::ostringstream text;
-  if (!in) return Error(ErrorKind::not_found, "there is no " + path);
+  if (!in) return Error(ErrorKind::not_found, fmt::format("{} not found", path));
   text << in.rdbuf();
   return std::move(text).str();
 }
@@ -53,7 +54,7 @@ Result<BlobFolder> BlobFolder::open(const std::string& path) {
   std::error_code error;
   if (auto made = make_private_directory(path); !made) return made.error();
   for (const char* part : {"files", "names", "new"}) fs::create_directories(path + "/" + part, error);
-  if (error) return system_error(error.value(), "cannot create folders in " + path);
+  if (error) return system_error(error.value(), fmt::format("cannot create directories in {}", path));
   auto format = read_whole(path + "/format");
   if (!format) {
     if (auto written = replace_file(path + "/format", kFormat); !written) return written.error();
@@ -92,9 +93,10 @@ Result<std::string> BlobFolder::add_file(const std::string& path) const {
 }
 
 Result<std::string> BlobFolder::read_piece(const std::string& blob, std::uint64_t at) const {
-  if (!is_hash(blob)) return Error(ErrorKind::invalid_argument, "\"" + blob + "\" is no blob");
+  if (!is_hash(blob))
+    return Error(ErrorKind::invalid_argument, fmt::format("invalid blob hash \"{}\"", blob));
   UniqueFd from(::open(path_of(blob).c_str(), O_RDONLY | O_CLOEXEC));
-  if (!from) return Error(ErrorKind::not_found, "there is no blob " + blob + " in " + path_);
+  if (!from) return Error(ErrorKind::not_found, fmt::format("blob {} not found in {}", blob, path_));
   std::string out(kPiece, 0);
   std::size_t size = 0;
   while (size < out.size()) {
@@ -109,11 +111,11 @@ Result<std::string> BlobFolder::read_piece(const std::string& blob, std::uint64_
 }
 
 Result<std::string> BlobFolder::read(const std::string& blob) const {
-  if (!has(blob)) return Error(ErrorKind::not_found, "there is no blob " + blob + " in " + path_);
+  if (!has(blob)) return Error(ErrorKind::not_found, fmt::format("blob {} not found in {}", blob, path_));
   auto bytes = read_whole(path_of(blob));
   if (bytes && hash_of(*bytes) != blob)
     return Error(ErrorKind::mismatch,
-                 "the blob " + path_of(blob) + " is damaged: its content is not what it was");
+                 fmt::format("blob {} is corrupt: its content does not match its hash", path_of(blob)));
   return bytes;
 }
 
@@ -131,13 +133,14 @@ Result<void> BlobFolder::bind(const std::string& name, const std::string& blob,
   if (before) {
     auto now = find(name);
     if ((now ? *now : std::string()) != *before)
-      return Error(ErrorKind::already_exists, name + " has been changed by somebody else");
+      return Error(ErrorKind::already_exists,
+                   fmt::format("{} was modified concurrently by another writer", name));
   }
   std::string text = blob;
   for (const std::string& one : needed) (text += '\n') += one;
   std::istringstream all(text);
   for (std::string one; std::getline(all, one);)
-    if (!has(one)) return Error(ErrorKind::not_found, "there is no blob " + one + " in " + path_);
+    if (!has(one)) return Error(ErrorKind::not_found, fmt::format("blob {} not found in {}", one, path_));
   return write_name(path_, *place, text);
 }
 
@@ -154,7 +157,7 @@ Result<void> BlobFolder::unbind(const std::string& name) const {
   auto place = place_of(name);
   if (!place) return place.error();
   UniqueFd locked = lock(path_);
-  if (::unlink(place->c_str()) != 0) return Error(ErrorKind::not_found, "there is no " + name);
+  if (::unlink(place->c_str()) != 0) return Error(ErrorKind::not_found, fmt::format("{} not found", name));
   return {};
 }
 
@@ -163,7 +166,7 @@ Result<std::string> BlobFolder::find(const std::string& name) const {
   if (!place) return place.error();
   auto text = read_whole(*place);
   std::string blob = text ? text->substr(0, text->find('\n')) : "";
-  if (!is_hash(blob)) return Error(ErrorKind::not_found, "there is no " + name);
+  if (!is_hash(blob)) return Error(ErrorKind::not_found, fmt::format("{} not found", name));
   return blob;
 }
 
@@ -194,7 +197,7 @@ Result<std::set<std::string>> BlobFolder::needed() const {
     for (std::string line; std::getline(in, line);) out.insert(line);
     if (in.bad()) return system_error(EIO, "cannot read " + at->path().string());
   }
-  if (error) return system_error(error.value(), "cannot look through " + path_);
+  if (error) return system_error(error.value(), fmt::format("cannot list {}", path_));
   return out;
 }
 
@@ -214,7 +217,7 @@ Result<std::uint64_t> BlobFolder::collect(const std::vector<std::string>& at_onc
     if (!is_hash(blob) || kept->count(blob) > 0) continue;
     if (now.count(blob) > 0 || at->last_write_time(none) < young) gone.push_back(at->path());
   }
-  if (error) return system_error(error.value(), "cannot look through " + path_);
+  if (error) return system_error(error.value(), fmt::format("cannot list {}", path_));
   // Of writers that were killed.
   for (fs::directory_iterator at(path_ + "/new", error), end; !error && at != end; at.increment(error))
     if (at->last_write_time(none) < young && !none) gone.push_back(at->path());

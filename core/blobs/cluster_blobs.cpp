@@ -1,5 +1,7 @@
 #include "core/blobs/cluster_blobs.h"
 
+#include <fmt/core.h>
+
 #include <functional>
 #include <thread>
 
@@ -44,7 +46,8 @@ Result<void> send(const BlobFolder& from, const std::string& blob, Store& store,
     if (piece->size() < BlobFolder::kPiece) break;
   }
   std::string came = upload.endRequest().send().wait(loop.scope()).getBlob();
-  if (came != blob) return Error(ErrorKind::mismatch, "the blob " + blob + " is damaged on this machine");
+  if (came != blob)
+    return Error(ErrorKind::mismatch, fmt::format("blob {} is corrupt on this machine", blob));
   return {};
 }
 

@@ -1,5 +1,7 @@
 #include "core/blobs/fetch.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <random>
 #include <vector>
@@ -36,7 +38,7 @@ Result<void> copy_blob(ControlLoop& loop, wire::BlobStore::Client from, const st
   }
   auto came = writer->end();
   if (!came) return came.error();
-  if (*came != blob) return Error(ErrorKind::mismatch, "the blob " + blob + " is damaged at the head");
+  if (*came != blob) return Error(ErrorKind::mismatch, fmt::format("blob {} is corrupt on the head", blob));
   return {};
 }
 

@@ -1,5 +1,7 @@
 #include "core/blobs/names.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/http/message.h"
@@ -32,8 +34,9 @@ Result<std::string> to_path(const std::string& name) {
     std::size_t end = std::min(name.find('/', at), name.size());
     std::string part = to_file_name(std::string_view(name).substr(at, end - at));
     if (part.empty() || part.size() > kLongestPart)
-      return Error(ErrorKind::invalid_argument, "\"" + name + "\" is no name: each part of it has 1 to " +
-                                                    std::to_string(kLongestPart) + " bytes");
+      return Error(ErrorKind::invalid_argument,
+                   fmt::format("invalid name \"{}\": each path component must be 1 to {} bytes long", name,
+                               kLongestPart));
     if (at > 0) out += '/';
     out += part;
     at = end + 1;

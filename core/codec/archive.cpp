@@ -1,5 +1,7 @@
 #include "core/codec/archive.h"
 
+#include <fmt/core.h>
+
 #include "core/base/throws_error.h"
 #include "core/os/stack.h"
 
@@ -16,10 +18,10 @@ InArchive::~InArchive() noexcept = default;
 
 void InArchive::check_empty_elements(std::uint64_t size) {
   constexpr std::uint64_t kMost = std::uint64_t{1} << 24;
-  if (!has_empty_elements_) throw DecodeError("a container claims more elements than bytes");
+  if (!has_empty_elements_) throw DecodeError("a container's element count exceeds the remaining bytes");
   if (size > kMost - empty_elements_)
-    throw DecodeError("a value has more than " + std::to_string(kMost) +
-                      " elements of a type without fields: pass their number instead");
+    throw DecodeError(
+        fmt::format("a value has more than {} elements of an empty type; pass their count instead", kMost));
   empty_elements_ += static_cast<std::uint32_t>(size);
 }
 
@@ -27,7 +29,7 @@ void expect_stack() {
   if (!stack_is_nearly_full()) return;
   throw ThrowsError(
       Error(ErrorKind::invalid_argument,
-            "a value is nested too deeply for the stack of a thread: pass its parts in a flat container"));
+            "a value is nested too deeply for the thread's stack; pass its parts in a flat container"));
 }
 
 void encode_text(Writer& to, const std::string& text) {
@@ -38,7 +40,7 @@ void encode_text(Writer& to, const std::string& text) {
 void decode_text(Reader& from, std::string& text) {
   cereal::size_type size = 0;
   decode(from, size);
-  if (size > from.remaining()) throw DecodeError("a container claims more elements than bytes");
+  if (size > from.remaining()) throw DecodeError("a container's element count exceeds the remaining bytes");
   text.resize(size);
   from.read(text.data(), size);
 }

@@ -135,7 +135,7 @@ void encode(Writer& to, const T& value) {
 inline void read_bool(Reader& from, bool& value) {
   std::uint8_t byte = 0;
   from.read(&byte, 1);
-  if (byte > 1) throw DecodeError("a message has a byte that is no bool where one belongs");
+  if (byte > 1) throw DecodeError("a message contains an invalid bool value");
   value = byte != 0;
 }
 

@@ -48,8 +48,10 @@ Attachment& Reader::attachment(std::size_t index, Attachment::Kind kind) const {
   return *(*attachments_)[index];
 }
 
-void Reader::fail() { throw DecodeError("a message is shorter than its type needs"); }
+void Reader::fail() { throw DecodeError("a message is shorter than its type requires"); }
 
-void Reader::no_attachment() { throw DecodeError("a message refers to an object that it does not bring"); }
+void Reader::no_attachment() {
+  throw DecodeError("a message refers to an object that is not attached to it");
+}
 
 }  // namespace troupe

@@ -62,8 +62,8 @@ template <std::size_t Fields, class T, class F>
 constexpr void each(T& value, F&& f) {
   auto all = [&f](auto&... field) { (f(field), ...); };
   static_assert(Fields <= 12,
-                "a struct with an array among more than twelve fields: use std::array, or give it "
-                "`template <class A> void serialize(A& archive)`");
+                "a struct with a C array can have at most 12 fields: use std::array, or define `template "
+                "<class A> void serialize(A& archive)`");
   if constexpr (Fields == 1) {
     auto& [a] = value;
     all(a);
@@ -110,8 +110,8 @@ constexpr void for_each_field(T& value, F&& f) {
   using Plain = std::remove_const_t<T>;
   constexpr std::size_t kTotal = fields_internal::initialisers<Plain>();
   static_assert(kTotal <= 512,
-                "a struct with an array of more than 512 elements: use std::array, or give it "
-                "`template <class A> void serialize(A& archive)`");
+                "a struct with a C array can have at most 512 elements: use std::array, or define `template "
+                "<class A> void serialize(A& archive)`");
   constexpr std::size_t kFields = fields_internal::count<Plain, kTotal>();
   if constexpr (kFields == kTotal)
     fields_internal::each_by_pfr(value, std::forward<F>(f), std::make_index_sequence<kFields>());

@@ -112,7 +112,7 @@ void CEREAL_LOAD_FUNCTION_NAME(Archive& archive, T& value) {
     std::uint8_t eight = 0;
     archive(eight);
     if (eight != troupe::rare_types::kPackedBits)
-      throw troupe::DecodeError("a message has no bitset where one belongs");
+      throw troupe::DecodeError("a message contains an invalid bitset");
     for (std::size_t i = 0; i < value.size(); ++i) {
       if (i % 8 == 0) archive(eight);
       value[i] = (eight & 0x80U >> i % 8) != 0;

@@ -1,5 +1,7 @@
 #include "core/config/amounts.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cctype>
 #include <charconv>
@@ -24,7 +26,7 @@ Result<double> parse_amount(const std::string& text) {
   std::string rest;
   if (!number_before(text, number, rest) || !rest.empty()) {
     return Error(ErrorKind::invalid_argument,
-                 "'" + text + "' is not an amount: write a number like 4 or 0.5");
+                 fmt::format("expected an amount such as 4 or 0.5, got \"{}\"", text));
   }
   return number;
 }
@@ -35,7 +37,7 @@ Result<std::pair<std::string, double>> parse_resource(const std::string& text) {
   auto fits = [](unsigned char c) { return std::isalnum(c) || c == '_' || c == '-' || c == '.' || c == '/'; };
   if (equals == text.npos || name.empty() || !std::all_of(name.begin(), name.end(), fits)) {
     return Error(ErrorKind::invalid_argument,
-                 "'" + text + "' is not a resource: write NAME=AMOUNT, like tpu=1");
+                 fmt::format("expected a resource as NAME=AMOUNT, such as tpu=1, got \"{}\"", text));
   }
   if (name == "cpu" || name == "gpu" || name == "memory") {
     return Error(ErrorKind::invalid_argument,

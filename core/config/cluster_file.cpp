@@ -1,5 +1,6 @@
 #include "core/config/cluster_file.h"
 
+#include <fmt/core.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -38,7 +39,7 @@ Result<void> write_cluster_file(const std::string& home, const ClusterFile& file
 Result<ClusterFile> read_cluster_file(const std::string& home) {
   std::string path = path_in(home);
   std::ifstream in(path);
-  if (!in) return Error(ErrorKind::not_found, "there is no cluster file " + path);
+  if (!in) return Error(ErrorKind::not_found, fmt::format("cluster file {} not found", path));
   ClusterFile file;
   for (std::string line; std::getline(in, line);) {
     auto blank = line.find(' ');
@@ -51,7 +52,7 @@ Result<ClusterFile> read_cluster_file(const std::string& home) {
     if (key == "pid") std::from_chars(value.data(), value.data() + value.size(), file.head_pid);
   }
   if (file.address.empty() || file.head_pid <= 0) {
-    return Error(ErrorKind::invalid_argument, "the cluster file " + path + " is damaged: remove it");
+    return Error(ErrorKind::invalid_argument, fmt::format("the cluster file {} is corrupt; remove it", path));
   }
   return file;
 }

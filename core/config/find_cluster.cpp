@@ -1,5 +1,7 @@
 #include "core/config/find_cluster.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <sstream>
@@ -32,8 +34,8 @@ Result<Named> named_cluster(const std::optional<std::string>& head) {
   }
   if (!file) return file.error();
   if (!file->head_may_run()) {
-    return Error(ErrorKind::unavailable, "no cluster: its head (process " + std::to_string(file->head_pid) +
-                                             ") has ended; " + kStart);
+    return Error(ErrorKind::unavailable,
+                 fmt::format("no cluster: its head (process {}) has exited; {}", file->head_pid, kStart));
   }
   return Named{file->address, *folder + "/cluster"};
 }
@@ -58,9 +60,8 @@ Result<Token> cluster_token(bool create) {
   if (std::string hex = variable("TROUPE_TOKEN"); !hex.empty()) {
     auto token = Token::parse(hex);
     if (!token) {
-      return Error(
-          ErrorKind::invalid_argument,
-          "TROUPE_TOKEN is not a token: it needs the 64 hexadecimal digits of the head's token file");
+      return Error(ErrorKind::invalid_argument,
+                   "TROUPE_TOKEN must be the 64 hexadecimal digits from the head's token file");
     }
     return token;
   }

@@ -1,5 +1,7 @@
 #include "core/config/head_connection.h"
 
+#include <fmt/core.h>
+
 #include <string>
 #include <tuple>
 #include <vector>
@@ -23,7 +25,7 @@ struct Candidate {
   bool sure = false;         // that it is the head; one that hangs is not
   std::uint64_t number = 0;  // two addresses may lead to one head
   std::size_t nodes = 0;
-  Error failure{ErrorKind::unavailable, "no answer"};
+  Error failure{ErrorKind::unavailable, "no response"};
 
   auto worth() const {
     return std::tuple(sure, nodes, head.get() != nullptr, failure.kind != ErrorKind::unavailable);
@@ -91,11 +93,10 @@ class Search {
     }
     for (const Candidate& one : all_) {
       if (!one.sure || one.number == best->number) continue;
-      log(Level::warning, "two heads answer: " + best->address.text() + " with " +
-                              std::to_string(best->nodes) + " nodes is used, " + one.address.text() +
-                              " with " + std::to_string(one.nodes) +
-                              " is not; end the one that was replaced (`troupe down --head-only --head "
-                              "ADDRESS`) and remove its state");
+      log(Level::warning,
+          fmt::format("two heads are running: using {} ({} nodes) and ignoring {} ({} nodes); stop the head "
+                      "that was replaced (`troupe down --head-only --head ADDRESS`) and remove its state",
+                      best->address.text(), best->nodes, one.address.text(), one.nodes));
     }
     return kj::mv(best->head);
   }

@@ -23,14 +23,14 @@ void HeadWatch::ask(wire::Head::Client& head) {
     asking_ = false;
     answered(sure, head);
   };
-  loop_.spawn("asking the head whether it lives",
-              head.aliveRequest().send().then(
-                  [answer](capnp::Response<wire::Head::AliveResults> result) {
-                    answer(result.getSure(), result.getHead());
-                  },
-                  [answer](kj::Exception&& failure) {
-                    if (error_of(failure).kind != ErrorKind::unavailable) answer(true, 0);
-                  }));
+  loop_.spawn("checking the head's health", head.aliveRequest().send().then(
+                                                [answer](capnp::Response<wire::Head::AliveResults> result) {
+                                                  answer(result.getSure(), result.getHead());
+                                                },
+                                                [answer](kj::Exception&& failure) {
+                                                  if (error_of(failure).kind != ErrorKind::unavailable)
+                                                    answer(true, 0);
+                                                }));
 }
 
 void HeadWatch::asked() {
@@ -40,7 +40,7 @@ void HeadWatch::asked() {
   if (searching_ || now - since_ < kSilence) return;
   searching_ = true;
   log(Level::warning,
-      "the head does not answer, or is cut off from its store; looking whether another has taken over");
+      "the head is not responding or cannot reach its store; checking whether another head has taken over");
   search(head_);
 }
 
@@ -66,7 +66,7 @@ void HeadWatch::search(std::uint64_t head) {
     if (alive.expired() || !silent(head)) return kj::READY_NOW;
     auto proof = std::make_shared<Proof>();
     proof->connection = kj::mv(other);
-    loop_.spawn("asking another head whether it is sure",
+    loop_.spawn("checking another head's health",
                 proof->connection->bootstrap().castAs<wire::Head>().aliveRequest().send().then(
                     [proof](capnp::Response<wire::Head::AliveResults> result) {
                       proof->sure = result.getSure();
@@ -77,7 +77,7 @@ void HeadWatch::search(std::uint64_t head) {
           if (alive.expired() || !silent(head)) return kj::READY_NOW;
           bool same = proof->head != 0 && proof->head == name_;
           if (!proof->sure || same) return again();
-          log(Level::warning, "another head has answered: leaving the present one");
+          log(Level::warning, "another head has responded; disconnecting from the current head");
           left();
           move_(kj::mv(proof->connection));
           return kj::READY_NOW;

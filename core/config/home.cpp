@@ -1,6 +1,7 @@
 #include "core/config/home.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -30,17 +31,19 @@ Result<void> make_private_directory(const std::string& path) {
   std::error_code bad;
   auto above = std::filesystem::path(path).parent_path();
   if (!above.empty()) std::filesystem::create_directories(above, bad);
-  if (bad) return system_error(bad.value(), "cannot create the folder " + above.string());
+  if (bad) return system_error(bad.value(), fmt::format("cannot create directory {}", above.string()));
   if (::mkdir(path.c_str(), 0700) == 0) return {};
-  if (errno != EEXIST) return system_error(errno, "cannot create the folder " + path);
+  if (errno != EEXIST) return system_error(errno, fmt::format("cannot create directory {}", path));
   struct stat info {};
-  if (::stat(path.c_str(), &info) != 0) return system_error(errno, "cannot look at the folder " + path);
-  if (!S_ISDIR(info.st_mode)) return Error(ErrorKind::invalid_argument, path + " is not a folder");
+  if (::stat(path.c_str(), &info) != 0)
+    return system_error(errno, fmt::format("cannot access directory {}", path));
+  if (!S_ISDIR(info.st_mode))
+    return Error(ErrorKind::invalid_argument, fmt::format("{} is not a directory", path));
   if (info.st_uid != ::geteuid()) {
-    return Error(ErrorKind::invalid_argument, "the folder " + path + " belongs to another user");
+    return Error(ErrorKind::invalid_argument, fmt::format("directory {} belongs to another user", path));
   }
   if ((info.st_mode & 077) != 0 && ::chmod(path.c_str(), 0700) != 0) {
-    return system_error(errno, "cannot make the folder " + path + " private");
+    return system_error(errno, fmt::format("cannot restrict the permissions of directory {}", path));
   }
   return {};
 }
@@ -49,14 +52,14 @@ Result<std::string> home() {
   std::string path = home_path();
   if (path.empty()) {
     return Error(ErrorKind::invalid_argument,
-                 "no home folder: set TROUPE_HOME to a folder for Troupe's files");
+                 "no home directory: set TROUPE_HOME to a directory for Troupe's files");
   }
   std::error_code bad;
   path = std::filesystem::absolute(path, bad).lexically_normal().string();
   while (path.size() > 1 && path.back() == '/') path.pop_back();
   if (auto made = make_private_directory(path); !made) {
     Error error = made.error();
-    error.message += "; set TROUPE_HOME to a folder of your own";
+    error.message += "; set TROUPE_HOME to a directory that you own";
     // As services have it, whose user has no home: then there is nothing in it either.
     if (!std::filesystem::exists(path, bad)) error.kind = ErrorKind::not_found;
     return error;

@@ -1,6 +1,7 @@
 #include "core/control/acceptor.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
@@ -129,7 +130,7 @@ void Acceptor::accept_ready() {
       return;
     }
     if (unproven_ >= kMaxUnproven) {
-      refuse(std::to_string(kMaxUnproven) + " connections are proving the token already");
+      refuse(fmt::format("{} connections are already authenticating", kMaxUnproven));
       continue;
     }
     tune_connection(fd.get());
@@ -143,7 +144,7 @@ void Acceptor::prove(UniqueFd fd) {
   auto stream = kj::heap<SocketStream>(loop_, std::move(fd));
   auto proved = prove_to_client(*stream, token_);
   auto late = loop_.timer().afterDelay(kProofMs * kj::MILLISECONDS).then([]() -> kj::Promise<void> {
-    return kj_exception(Error(ErrorKind::unauthenticated, "the peer did not prove the token in time"));
+    return kj_exception(Error(ErrorKind::unauthenticated, "the peer did not authenticate in time"));
   });
   proofs_.add(proved.exclusiveJoin(kj::mv(late))
                   .then([this, stream = kj::mv(stream)]() mutable { on_peer_(kj::mv(stream)); })

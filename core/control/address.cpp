@@ -1,6 +1,7 @@
 #include "core/control/address.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -33,9 +34,10 @@ Result<SocketAddress> resolve(const Address& address) {
     auto& un = reinterpret_cast<sockaddr_un&>(out.storage);
     un.sun_family = AF_UNIX;
     if (address.path.size() >= sizeof un.sun_path) {
-      return Error(ErrorKind::invalid_argument, "the socket path " + address.path + " is longer than " +
-                                                    std::to_string(sizeof un.sun_path - 1) +
-                                                    " bytes: set TROUPE_HOME to a shorter folder");
+      return Error(
+          ErrorKind::invalid_argument,
+          fmt::format("the socket path {} is longer than {} bytes; set TROUPE_HOME to a shorter path",
+                      address.path, sizeof un.sun_path - 1));
     }
     std::memcpy(un.sun_path, address.path.data(), address.path.size());
     out.size = sizeof un;
@@ -76,13 +78,15 @@ Result<Address> parse_address(const std::string& text, std::uint16_t default_por
   if (text.rfind("unix:", 0) == 0) {
     out.path = text.substr(5);
     if (out.path.empty())
-      return Error(ErrorKind::invalid_argument, "unix: needs a path, like unix:/run/troupe.sock");
+      return Error(ErrorKind::invalid_argument,
+                   "a unix: address needs a path, such as unix:/run/troupe.sock");
     return out;
   }
   std::string port;
   if (!text.empty() && text[0] == '[') {
     auto close = text.find(']');
-    if (close == text.npos) return Error(ErrorKind::invalid_argument, "address '" + text + "' lacks a ]");
+    if (close == text.npos)
+      return Error(ErrorKind::invalid_argument, fmt::format("address '{}' is missing a closing ]", text));
     out.host = text.substr(1, close - 1);
     if (close + 1 < text.size() && text[close + 1] == ':') port = text.substr(close + 2);
   } else {
@@ -91,8 +95,10 @@ Result<Address> parse_address(const std::string& text, std::uint16_t default_por
     if (colon != text.npos) port = text.substr(colon + 1);
   }
   auto wrong = [&] {
-    return Error(ErrorKind::invalid_argument,
-                 "'" + text + "' is not an address: write HOST:PORT, like 127.0.0.1:7600, or unix:/path");
+    return Error(
+        ErrorKind::invalid_argument,
+        fmt::format("'{}' is not a valid address: expected HOST:PORT, such as 127.0.0.1:7600, or unix:/path",
+                    text));
   };
   if (out.host.empty()) return wrong();
   if (port.empty()) {

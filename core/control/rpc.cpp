@@ -1,5 +1,6 @@
 #include "core/control/rpc.h"
 
+#include <fmt/core.h>
 #include <asio/ip/tcp.hpp>
 #include <vector>
 
@@ -105,12 +106,12 @@ kj::Promise<kj::Own<SocketStream>> connect_authenticated(ControlLoop& loop, cons
   auto connected = look_up(loop, address).then([&loop, token](Addresses known) {
     return connect_to_any(loop, std::move(known), token);
   });
-  auto late =
-      loop.timer()
-          .afterDelay((kConnectMs + kProofMs) * kj::MILLISECONDS)
-          .then([address]() -> kj::Promise<kj::Own<SocketStream>> {
-            return kj_exception(Error(ErrorKind::unavailable, address.text() + " did not answer in time"));
-          });
+  auto late = loop.timer()
+                  .afterDelay((kConnectMs + kProofMs) * kj::MILLISECONDS)
+                  .then([address]() -> kj::Promise<kj::Own<SocketStream>> {
+                    return kj_exception(Error(ErrorKind::unavailable,
+                                              fmt::format("{} did not respond in time", address.text())));
+                  });
   return connected.exclusiveJoin(kj::mv(late));
 }
 

@@ -1,5 +1,6 @@
 #include "core/http/compression.h"
 
+#include <fmt/core.h>
 #include <zlib.h>
 
 #include <algorithm>
@@ -33,13 +34,13 @@ Result<std::string> decompress(std::string_view packed, std::string_view encodin
   bool is_gzip = encoding == "gzip" || encoding == "x-gzip";
   if (!is_gzip && encoding != "deflate")
     return Error(ErrorKind::not_found,
-                 "Content-Encoding " + std::string(encoding) + " is not known: gzip and deflate are");
+                 fmt::format("unsupported Content-Encoding {}: expected gzip or deflate", encoding));
   std::string out;
   // What is called deflate has zlib's header, and from some clients none.
   for (int window : {is_gzip ? kWindow + kGzip : kWindow, -kWindow}) {
     z_stream stream{};
     if (::inflateInit2(&stream, window) != Z_OK)
-      return Error(ErrorKind::resource_exhausted, "no memory to unpack");
+      return Error(ErrorKind::resource_exhausted, "not enough memory to decompress the body");
     stream.next_in = bytes_of(packed);
     stream.avail_in = static_cast<uInt>(packed.size());
     int result = Z_OK;
@@ -55,12 +56,12 @@ Result<std::string> decompress(std::string_view packed, std::string_view encodin
     ::inflateEnd(&stream);
     if (out.size() > most)
       return Error(ErrorKind::resource_exhausted,
-                   "the body is longer than " + std::to_string(most) + " bytes when it is unpacked");
+                   fmt::format("the decompressed body is larger than {} bytes", most));
     if (result == Z_STREAM_END) return out;
     if (is_gzip) break;
   }
   return Error(ErrorKind::invalid_argument,
-               "the body is not what its Content-Encoding says: " + std::string(encoding));
+               fmt::format("the body does not match its Content-Encoding: {}", encoding));
 }
 
 std::string_view accepted_encoding(std::string_view accepted) {

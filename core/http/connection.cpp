@@ -115,7 +115,7 @@ void HttpConnection::has_read(std::size_t size, bool has_ended, bool has_failed)
   if (tls_ && size > 0 && !closes_) {
     if (!std::exchange(has_spoken_, true) && !Tls::begins_with(sealed_[0])) {
       tls_.reset();
-      refuse(400, "this port speaks HTTPS: write https://");
+      refuse(400, "this port requires HTTPS: use https://");
       return flush();
     }
     Tls::State state = unseal({sealed_.data(), std::exchange(size, 0)});
@@ -181,7 +181,7 @@ void HttpConnection::serve() {
   if (has_key())
     loop_.shared->handler(request_, std::move(reply));
   else
-    reply.send(401, error_body("this server asks for a key: send Authorization: Bearer KEY"),
+    reply.send(401, error_body("this server requires an API key: send Authorization: Bearer KEY"),
                "application/json", {{"WWW-Authenticate", "Bearer"}});
 }
 
@@ -349,7 +349,7 @@ void HttpConnection::check_time() {
   if (!waits_for_client || loop_.now < limit_) return;
   auto state = parser_.state();
   if (!is_busy_ && !closes_ && (state == HttpParser::State::header || state == HttpParser::State::body)) {
-    refuse(408, "the request did not come in time");
+    refuse(408, "timed out waiting for the request");
     return flush();
   }
   close();
@@ -376,7 +376,7 @@ bool HttpStream::write(std::string_view part) { return connection_->write_stream
 
 HttpReply::~HttpReply() {
   if (connection_)
-    connection_->answer(500, error_body("nobody answered this request"), "application/json", {});
+    connection_->answer(500, error_body("the handler did not send a response"), "application/json", {});
 }
 
 void HttpReply::send(int status, std::string_view body, std::string_view type, HttpFields fields) {

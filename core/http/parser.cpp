@@ -1,5 +1,7 @@
 #include "core/http/parser.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <boost/beast/http/basic_parser.hpp>
 #include <optional>
@@ -96,7 +98,8 @@ std::size_t HttpParser::feed(std::string_view bytes, HttpRequest& request) {
   } else if (error == http::error::body_limit) {
     fail(413, "the body is longer than " + std::to_string(limits_.body) + " bytes");
   } else if (error) {
-    fail(error == http::error::bad_version ? 505 : 400, "this is no HTTP request: " + error.message());
+    fail(error == http::error::bad_version ? 505 : 400,
+         fmt::format("invalid HTTP request: {}", error.message()));
   } else if (events.is_done()) {
     state_ = State::complete;
     unpack(request);

@@ -1,5 +1,6 @@
 #include "core/http/server.h"
 
+#include <fmt/core.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -28,7 +29,8 @@ class HttpServer::Impl {
     auto found =
         resolver.resolve(options_.host, std::to_string(options_.port), tcp::resolver::passive, error);
     if (error || found.empty())
-      return Error(ErrorKind::invalid_argument, "there is no host " + options_.host + " to listen on");
+      return Error(ErrorKind::invalid_argument,
+                   fmt::format("cannot resolve host {} to listen on", options_.host));
     // "localhost" is 127.0.0.1 to most clients.
     tcp::endpoint at = found.begin()->endpoint();
     for (const auto& one : found)
@@ -40,7 +42,8 @@ class HttpServer::Impl {
     if (!error) acceptor_.listen(asio::socket_base::max_listen_connections, error);
     std::string place = options_.host + " port " + std::to_string(options_.port);
     if (error == asio::error::address_in_use)
-      return Error(ErrorKind::already_exists, place + " is taken by another program: choose another port");
+      return Error(ErrorKind::already_exists,
+                   fmt::format("{} is already in use; choose another port", place));
     if (error) return system_error(error.value(), "cannot listen on " + place);
     port = acceptor_.local_endpoint().port();
     return {};

@@ -1,5 +1,6 @@
 #include "core/http/tls.h"
 
+#include <fmt/core.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <sys/stat.h>
@@ -53,7 +54,8 @@ bool TlsIdentity::is_outdated() const {
 
 Result<void> TlsIdentity::read() {
   auto fail = [](const std::string& file, const char* what) {
-    return Error(ErrorKind::invalid_argument, file + " holds no " + what + " in PEM: " + last_reason());
+    return Error(ErrorKind::invalid_argument,
+                 fmt::format("{} does not contain a {} in PEM format: {}", file, what, last_reason()));
   };
   SSL_CTX* all = context_->all;
   ::ERR_clear_error();
@@ -65,7 +67,7 @@ Result<void> TlsIdentity::read() {
   if (::SSL_CTX_use_certificate_chain_file(all, files_.certificate.c_str()) != 1)
     return fail(files_.certificate, "certificate");
   if (::SSL_CTX_use_PrivateKey_file(all, files_.key.c_str(), SSL_FILETYPE_PEM) != 1)
-    return fail(files_.key, "private key that fits the certificate");
+    return fail(files_.key, "private key that matches the certificate");
   return {};
 }
 

@@ -14,7 +14,7 @@ bool RingWriter::fits(std::size_t bytes) {
   std::uint64_t tail = control_->tail.load(std::memory_order_seq_cst);
   // The reader cannot go back, nor read what was not published.
   if (tail - tail_ > published_ - tail_ || tail % 8 != 0) {
-    broken_ = "the peer's read index is false";
+    broken_ = "the peer's read index is invalid";
     return false;
   }
   tail_ = tail;
@@ -54,7 +54,7 @@ bool RingReader::look(std::memory_order order) {
   if (head == tail_) return false;
   // The writer cannot be further ahead than the ring is long.
   if (head - tail_ > capacity_ - (tail_ - released_) || head % 8 != 0) {
-    broken_ = "the peer's write index is false";
+    broken_ = "the peer's write index is invalid";
     return false;
   }
   head_ = head;
@@ -70,7 +70,7 @@ bool RingReader::next(Piece& piece) {
     std::size_t to_end = capacity_ - place;
     // At place 0 nothing can need a skip; and a skip is always published together with what follows.
     if (header.length != 0 || place == 0 || head_ - tail_ <= to_end) {
-      broken_ = "the peer wrote a false skip marker";
+      broken_ = "the peer wrote an invalid skip marker";
       return false;
     }
     tail_ += to_end;
@@ -78,13 +78,13 @@ bool RingReader::next(Piece& piece) {
     header = load_header(data_);
   }
   if (header.flags > kMore || header.length % 8 != 0 || (header.flags == kMore && header.length == 0)) {
-    broken_ = "the peer wrote a false frame header";
+    broken_ = "the peer wrote an invalid frame header";
     return false;
   }
   std::size_t available = head_ - tail_;
   if (header.length > max_piece(capacity_) || kFrameHeader + header.length > available ||
       kFrameHeader + header.length > capacity_ - place) {
-    broken_ = "the peer wrote a false frame length";
+    broken_ = "the peer wrote an invalid frame length";
     return false;
   }
   piece.bytes = {data_ + place + kFrameHeader, header.length};

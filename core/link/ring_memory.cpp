@@ -1,6 +1,7 @@
 #include "core/link/ring_memory.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 
@@ -24,8 +25,8 @@ bool valid_capacity(std::size_t bytes) {
 Result<UniqueFd> create_ring_memory(std::size_t ring_bytes) {
   if (!valid_capacity(ring_bytes)) {
     return Error(ErrorKind::invalid_argument,
-                 "a ring has " + std::to_string(ring_bytes) + " bytes; use a power of two from " +
-                     std::to_string(kSmallestRing) + " to " + std::to_string(kLargestRing));
+                 fmt::format("the ring size must be a power of two from {} to {} bytes, got {}",
+                             kSmallestRing, kLargestRing, ring_bytes));
   }
   UniqueFd fd(::memfd_create("troupe-rings", MFD_CLOEXEC | MFD_ALLOW_SEALING));
   if (!fd) return system_error(errno, "memfd_create");
@@ -45,8 +46,8 @@ Result<RingMemory> RingMemory::map(const UniqueFd& fd) {
   memory.capacity = bytes > kControlBytes ? (bytes - kControlBytes) / 2 : 0;
   if (!S_ISREG(status.st_mode) || !valid_capacity(memory.capacity) ||
       bytes != kControlBytes + 2 * memory.capacity) {
-    return Error(ErrorKind::invalid_argument, "the shared memory of a link has a false size of " +
-                                                  std::to_string(status.st_size) + " bytes");
+    return Error(ErrorKind::invalid_argument,
+                 fmt::format("the shared memory of a link has an invalid size of {} bytes", status.st_size));
   }
   int seals = ::fcntl(fd.get(), F_GET_SEALS);
   if (seals < 0 || (seals & (F_SEAL_SHRINK | F_SEAL_GROW)) != (F_SEAL_SHRINK | F_SEAL_GROW)) {

@@ -1,5 +1,6 @@
 #include "core/os/mapping.h"
 
+#include <fmt/core.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 
@@ -54,9 +55,10 @@ Result<Mapping> Mapping::shared(int fd, std::size_t size, bool writable) {
   if (rlimit limit{};
       number == ENOMEM && ::getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY) {
     // Whichever mapping fails, it is the objects' that has taken the room.
-    error.message += "; this process may have " + std::to_string(limit.rlim_cur >> 20) +
-                     " MiB of addresses, and the node's memory for objects counts twice: raise `ulimit -v`, "
-                     "or start the node with less --object-memory";
+    error.message += fmt::format(
+        "; this process is limited to {} MiB of address space, and the node's object memory is mapped twice: "
+        "raise `ulimit -v`, or start the node with a smaller --object-memory",
+        limit.rlim_cur >> 20);
   }
   return error;
 }

@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -132,7 +133,7 @@ Result<pid_t> spawn_process(const SpawnOptions& options) {
   while (n < 0 && errno == EINTR);
   if (n != sizeof message) return pid;
   ::waitpid(pid, nullptr, 0);
-  const char* what[] = {"cannot pass descriptors to ", "cannot enter its folder to start ",
+  const char* what[] = {"cannot pass file descriptors to ", "cannot enter the working directory of ",
                         "cannot execute "};
   std::string text = what[std::clamp(message[0], 0, 2)] + options.executable;
   if (message[0] == 1) text += " (" + options.directory + ")";
@@ -142,15 +143,14 @@ Result<pid_t> spawn_process(const SpawnOptions& options) {
 Error fork_error(int number, const std::string& what) {
   Error error = system_error(number, what);
   if (number == EAGAIN) {
-    error.message +=
-        " (EAGAIN: the limit of processes is reached; see `ulimit -u` and the cgroup's pids.max)";
+    error.message += " (EAGAIN: the process limit was reached; see `ulimit -u` and the cgroup's pids.max)";
   }
   return error;
 }
 
 std::string describe_exit(int status) {
   if (WIFEXITED(status)) return "exited with status " + std::to_string(WEXITSTATUS(status));
-  if (!WIFSIGNALED(status)) return "ended with wait status " + std::to_string(status);
+  if (!WIFSIGNALED(status)) return "terminated with wait status " + std::to_string(status);
   int number = WTERMSIG(status);
   const char* name = ::sigabbrev_np(number);
   return "was killed by signal " + std::to_string(number) +
@@ -165,7 +165,7 @@ Result<std::string> find_program(const std::string& program) {
   if (program.find('/') != program.npos) {
     if (runs(program)) return program;
     if (::access(program.c_str(), F_OK) != 0)
-      return Error(ErrorKind::not_found, "there is no program " + program);
+      return Error(ErrorKind::not_found, fmt::format("program {} not found", program));
     return Error(ErrorKind::invalid_argument, program + " is not an executable program");
   }
   const char* path = std::getenv("PATH");
@@ -175,8 +175,8 @@ Result<std::string> find_program(const std::string& program) {
     if (runs(full)) return full;
   }
   return Error(ErrorKind::not_found,
-               "there is no program " + program + " in PATH" +
-                   (::access(program.c_str(), X_OK) == 0 ? "; did you mean ./" + program + "?" : ""));
+               fmt::format("program {} not found in PATH{}", program,
+                           ::access(program.c_str(), X_OK) == 0 ? "; did you mean ./" + program + "?" : ""));
 }
 
 std::string own_executable() {

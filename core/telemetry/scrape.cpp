@@ -6,7 +6,7 @@ bool admit_scraper(const HttpRequest& request, HttpReply& reply, const Token& to
   constexpr std::string_view kBearer = "Bearer ";
   if (std::string_view shown = request.header("Authorization"); shown.starts_with(kBearer))
     if (auto given = Token::parse(shown.substr(kBearer.size())); given && *given == token) return true;
-  reply.send(401, "the cluster's token is asked for: \"Authorization: Bearer TOKEN\"\n",
+  reply.send(401, "the cluster token is required: send \"Authorization: Bearer TOKEN\"\n",
              "text/plain; charset=utf-8", {{"WWW-Authenticate", "Bearer"}});
   return false;
 }

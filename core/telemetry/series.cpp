@@ -1,5 +1,7 @@
 #include "core/telemetry/series.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <deque>
@@ -15,8 +17,8 @@ constexpr std::size_t kMostBounds = 64, kMostLabels = 16, kLongestLabel = 200;
 
 struct Registry {
   Registry() {
-    all.emplace_back(
-        Sample{Kind::counter, "troupe_series_refused_total", "", "Uses of series beyond the limits."});
+    all.emplace_back(Sample{Kind::counter, "troupe_series_refused_total", "",
+                            "Uses of metric series that were rejected because of the series limits."});
   }
   std::mutex mutex;
   std::deque<Series> all;
@@ -38,18 +40,19 @@ bool is_metric_name(const std::string& name) {
 }
 
 const char* fault_of(const std::string& name, const Labels& labels, const std::vector<double>& bounds) {
-  if (!is_metric_name(name)) return "a name has letters, digits and _, and begins with a letter";
+  if (!is_metric_name(name))
+    return "the name must start with a letter and contain only letters, digits and _";
   if (labels.size() > kMostLabels || bounds.size() > kMostBounds)
-    return "it may have 16 labels and 64 bounds";
+    return "at most 16 labels and 64 bucket bounds are allowed";
   for (const auto& label : labels) {
     auto is_same = [&](const auto& other) { return other.first == label.first; };
     if (!is_metric_name(label.first) || label.first == "le" ||
         std::count_if(labels.begin(), labels.end(), is_same) > 1)
-      return "the names of labels have letters, digits and _; they differ, and none is `le`";
+      return "label names must be unique, contain only letters, digits and _, and not be `le`";
   }
   for (std::size_t i = 0; i < bounds.size(); ++i)
     if (!std::isfinite(bounds[i]) || (i > 0 && bounds[i] <= bounds[i - 1]))
-      return "bounds are finite, and rise";
+      return "bucket bounds must be finite and strictly increasing";
   return nullptr;
 }
 
@@ -92,7 +95,7 @@ std::string write_labels(Labels labels) {
 Result<Series*> find_series(Kind kind, const std::string& name, const std::string& help, const Labels& labels,
                             const std::vector<double>& bounds) {
   auto refuse = [&](const char* why) {
-    return Error(ErrorKind::invalid_argument, "the metric \"" + name + "\": " + why);
+    return Error(ErrorKind::invalid_argument, fmt::format("metric \"{}\": {}", name, why));
   };
   if (const char* fault = fault_of(name, labels, bounds)) return refuse(fault);
   std::pair key(name, write_labels(labels));
@@ -101,7 +104,9 @@ Result<Series*> find_series(Kind kind, const std::string& name, const std::strin
   if (auto kin = known.by_name.lower_bound({name, ""});
       kin != known.by_name.end() && kin->first.first == name) {
     if (kin->second->what().kind != kind || kin->second->what().bounds != bounds)
-      return refuse("there is one of another kind, or with other bounds: choose another name");
+      return refuse(
+          "a metric with this name but a different type or bucket bounds already exists; choose another "
+          "name");
   }
   if (auto found = known.by_name.find(key); found != known.by_name.end()) return found->second;
   if (known.all.size() > kMostSeries) {

@@ -95,7 +95,7 @@ constexpr DType dtype_of() {
   } else if constexpr (std::same_as<T, bool>) {
     return DType::boolean;
   } else if constexpr (std::is_floating_point_v<T>) {
-    static_assert(sizeof(T) == 4 || sizeof(T) == 8, "long double is no element of tensors");
+    static_assert(sizeof(T) == 4 || sizeof(T) == 8, "long double is not a supported tensor element type");
     return sizeof(T) == 4 ? DType::f32 : DType::f64;
   } else {
     int first = static_cast<int>(std::is_signed_v<T> ? DType::i8 : DType::u8);

@@ -1,5 +1,7 @@
 #include "core/tensor/shape.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/tensor/tensor_error.h"
@@ -10,8 +12,8 @@ Dims::Dims(std::initializer_list<std::int64_t> sizes) : Dims(std::span(sizes.beg
 
 Dims::Dims(std::span<const std::int64_t> sizes) {
   if (sizes.size() > kMostDims)
-    throw WrongShape("a tensor has at most " + std::to_string(kMostDims) + " dimensions, not " +
-                     std::to_string(sizes.size()) + "; reshape it first");
+    throw WrongShape(fmt::format("a tensor can have at most {} dimensions, got {}; reshape it first",
+                                 kMostDims, sizes.size()));
   std::copy(sizes.begin(), sizes.end(), at_.begin());
   size_ = static_cast<int>(sizes.size());
 }
@@ -31,7 +33,7 @@ std::int64_t elements(const Dims& shape, std::size_t element_bytes) {
     if (!too_big) count *= size;
   }
   if (none) return 0;
-  if (too_big) throw WrongShape("shape " + to_string(shape) + " is beyond 2^62 bytes");
+  if (too_big) throw WrongShape(fmt::format("shape {} exceeds 2^62 bytes", to_string(shape)));
   return count;
 }
 

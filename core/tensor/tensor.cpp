@@ -1,5 +1,7 @@
 #include "core/tensor/tensor.h"
 
+#include <fmt/core.h>
+
 #include <cstring>
 #include <new>
 
@@ -27,7 +29,7 @@ std::shared_ptr<std::byte> allocate(std::size_t bytes) {
 }
 
 std::string range_error(const char* what, std::int64_t given, std::int64_t limit) {
-  return std::string(what) + " " + std::to_string(given) + " is outside of 0.." + std::to_string(limit);
+  return fmt::format("{} must be in 0..{}, got {}", what, limit, given);
 }
 
 }  // namespace
@@ -57,7 +59,8 @@ Tensor Tensor::over(void* data, DType dtype, const Dims& shape, const Dims& stri
     throw WrongShape("shape " + to_string(shape) + " and strides " + to_string(strides) +
                      " differ in their number of dimensions");
   if (elements(shape, size_of(dtype)) != 0 && data == nullptr)
-    throw UndefinedTensor("a tensor of shape " + to_string(shape) + " needs memory, and its pointer is null");
+    throw UndefinedTensor(
+        fmt::format("the data pointer of a tensor of shape {} must not be null", to_string(shape)));
   Tensor tensor;
   tensor.data_ = static_cast<std::byte*>(data);
   tensor.owner_ = std::move(owner);
@@ -77,8 +80,9 @@ void Tensor::check_size(std::int64_t values, const Dims& shape) {
 
 void Tensor::check_defined(const char* what) const {
   if (!defined_)
-    throw UndefinedTensor(std::string(what) +
-                          " of a tensor without memory: it was never made, moved from, or freed by reset()");
+    throw UndefinedTensor(fmt::format(
+        "{} called on an undefined tensor: it was default-constructed, moved from, or freed by reset()",
+        what));
 }
 
 DType Tensor::dtype() const { return check_defined("dtype()"), dtype_; }
@@ -109,11 +113,12 @@ std::string Tensor::describe() const {
 void Tensor::check_access(DType dtype, int rank) const {
   check_defined("view()");
   if (dtype != dtype_)
-    throw WrongDType(std::string("elements were asked for as ") + to_string(dtype) + ", the tensor is " +
-                     describe() + "; use the C++ type of its dtype");
+    throw WrongDType(
+        fmt::format("elements were requested as {}, but the tensor is {}; use the C++ type of its dtype",
+                    to_string(dtype), describe()));
   if (rank != this->rank())
-    throw WrongShape("access with " + std::to_string(rank) + " indices to " + describe() +
-                     "; use as many as it has dimensions, or reshape it");
+    throw WrongShape(fmt::format(
+        "cannot access {} with {} indices; use one index per dimension, or reshape it", describe(), rank));
   if (!device_.is_cpu())
     throw WrongDevice("elements of " + describe() +
                       " cannot be accessed by the CPU; copy it to the CPU first");
@@ -122,8 +127,9 @@ void Tensor::check_access(DType dtype, int rank) const {
 void Tensor::check_flat_access(DType dtype) const {
   check_access(dtype, rank());
   if (!is_contiguous())
-    throw WrongShape("span() of a view with gaps, " + describe() + " with strides " + to_string(strides_) +
-                     "; use contiguous().span() or view()");
+    throw WrongShape(fmt::format(
+        "span() requires a contiguous tensor, got {} with strides {}; use contiguous().span() or view()",
+        describe(), to_string(strides_)));
 }
 
 int Tensor::dim_index(int dim) const {
@@ -137,7 +143,7 @@ Tensor Tensor::slice(int dim, std::int64_t begin, std::int64_t end, std::int64_t
   int i = dim_index(dim);
   if (begin < 0 || begin > shape_[i]) throw WrongShape(range_error("slice: begin", begin, shape_[i]));
   if (end < begin || end > shape_[i]) throw WrongShape(range_error("slice: end", end, shape_[i]));
-  if (step < 1) throw WrongShape("slice: step " + std::to_string(step) + " must be at least 1");
+  if (step < 1) throw WrongShape(fmt::format("slice: step must be at least 1, got {}", step));
   Tensor view = *this;
   view.shape_[i] = (end - begin + step - 1) / step;
   view.strides_[i] = strides_[i] * step;
@@ -181,8 +187,8 @@ Tensor Tensor::reshape(const Dims& wanted) const {
   }
   if (open >= 0) shape[open] = known > 0 ? numel() / known : 0;
   if (elements(shape) != numel())
-    throw WrongShape("reshape of " + describe() + " to " + to_string(wanted) +
-                     ", which has another number of elements");
+    throw WrongShape(fmt::format("cannot reshape {} to {}: the number of elements differs", describe(),
+                                 to_string(wanted)));
   auto strides = strides_as(shape, shape_, strides_);
   Tensor view = strides ? *this : clone();
   view.shape_ = shape;
@@ -219,8 +225,9 @@ Tensor Tensor::to(DType dtype) const {
   check_defined("to()");
   if (dtype == dtype_) return *this;
   if (!device_.is_cpu())
-    throw WrongDevice(std::string("conversion of ") + describe() + " to " + to_string(dtype) +
-                      ": only CPU tensors are converted here; copy it to the CPU first");
+    throw WrongDevice(
+        fmt::format("cannot convert {} to {}: only CPU tensors can be converted; copy it to the CPU first",
+                    describe(), to_string(dtype)));
   Tensor from = contiguous(), converted = empty(dtype, shape_);
   convert(dtype, converted.data_, dtype_, from.data_, static_cast<std::size_t>(numel()));
   return converted;
@@ -236,13 +243,14 @@ void Tensor::copy_from(const Tensor& from) const {
   check_defined("copy_from()");
   from.check_defined("copy_from()");
   if (dtype_ != from.dtype_)
-    throw WrongDType("copy from " + from.describe() + " to " + describe() +
-                     ": convert the elements first, with to()");
+    throw WrongDType(fmt::format("cannot copy from {} to {}: the dtypes differ; convert with to() first",
+                                 from.describe(), describe()));
   if (shape_ != from.shape_)
-    throw WrongShape("copy from " + from.describe() + " to " + describe() + ": reshape or slice one of them");
+    throw WrongShape(fmt::format("cannot copy from {} to {}: the shapes differ; reshape or slice one of them",
+                                 from.describe(), describe()));
   if (!device_.is_cpu() || !from.device_.is_cpu())
-    throw WrongDevice("copy from " + from.describe() + " to " + describe() +
-                      ": only CPU tensors are copied here");
+    throw WrongDevice(fmt::format("cannot copy from {} to {}: only CPU tensors are supported",
+                                  from.describe(), describe()));
   strided_copy(data_, strides_, from.data_, from.strides_, shape_, size_of(dtype_));
 }
 

@@ -22,7 +22,7 @@ class TensorAccess {
 
   template <class... Index>
   T& operator()(Index... index) const {
-    static_assert(sizeof...(Index) == Rank, "as many indices as dimensions");
+    static_assert(sizeof...(Index) == Rank, "the number of indices must equal the number of dimensions");
     std::int64_t offset = 0;
     std::size_t dim = 0;
     ((offset += static_cast<std::int64_t>(index) * strides_[dim++]), ...);
@@ -33,7 +33,7 @@ class TensorAccess {
     std::size_t dim = 0;
     auto inside = [&](std::int64_t i) { return i >= 0 && i < shape_[dim++]; };
     if (!(inside(static_cast<std::int64_t>(index)) && ...))
-      throw std::out_of_range("an index lies outside of the tensor's shape");
+      throw std::out_of_range("tensor index is out of range");
     return (*this)(index...);
   }
   std::int64_t extent(int dim) const { return shape_[static_cast<std::size_t>(dim)]; }

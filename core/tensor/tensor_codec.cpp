@@ -65,7 +65,7 @@ void decode_tensor(Reader& from, Tensor& tensor) {
   auto rank = get<std::uint8_t>(from);
   if ((form != Form::bytes && form != Form::shared && form != Form::device) || !is_dtype(dtype) ||
       rank > Dims::kMostDims)
-    throw DecodeError("a tensor's header is none");
+    throw DecodeError("invalid tensor header");
   std::int64_t sizes[Dims::kMostDims] = {};
   from.read(sizes, rank * sizeof(std::int64_t));
   Dims shape{std::span<const std::int64_t>(sizes, rank)};
@@ -86,13 +86,14 @@ void decode_tensor(Reader& from, Tensor& tensor) {
   if (form == Form::shared) {
     const TensorSharing* sharing = the_sharing.load(std::memory_order_acquire);
     Attachment& memory = from.attachment(get<std::uint32_t>(from));
-    if (sharing == nullptr) throw DecodeError("a tensor lies in shared memory, and there is none");
+    if (sharing == nullptr)
+      throw DecodeError("a tensor refers to shared memory, which is not available in this process");
     tensor = sharing->view(memory, type, shape);
     return;
   }
   // Before memory is taken for it.
   if (static_cast<std::size_t>(count) > from.remaining() / size_of(type))
-    throw DecodeError("a tensor claims more elements than bytes");
+    throw DecodeError("a tensor's element count exceeds the remaining bytes");
   Tensor made = Tensor::empty(type, shape);
   from.read(made.data(), made.nbytes());
   tensor = std::move(made);

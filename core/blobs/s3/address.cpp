@@ -1,5 +1,7 @@
 #include "core/blobs/s3/address.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/http/message.h"
@@ -29,11 +31,11 @@ Result<Address> parse_address(const std::string& text,
   out.prefix = rest.substr(std::min(slash + 1, rest.size()));
   while (!out.prefix.empty() && out.prefix.back() == '/') out.prefix.pop_back();
   if (out.bucket.empty() || encode_url(out.bucket) != out.bucket)
-    return wrong("\"" + text + "\" names no bucket: write s3://BUCKET/FOLDER");
+    return wrong(fmt::format("expected s3://BUCKET/PREFIX, got \"{}\"", text));
   out.key = variable("AWS_ACCESS_KEY_ID");
   out.secret = variable("AWS_SECRET_ACCESS_KEY");
   if (out.key.empty() || out.secret.empty())
-    return wrong("for " + text + " the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY must be set");
+    return wrong(fmt::format("AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY must be set to access {}", text));
   out.token = variable("AWS_SESSION_TOKEN");
   out.region = first_of({"AWS_REGION", "AWS_DEFAULT_REGION"});
   if (out.region.empty()) out.region = "us-east-1";
@@ -41,7 +43,8 @@ Result<Address> parse_address(const std::string& text,
   if (out.endpoint.empty()) out.endpoint = "https://s3." + out.region + ".amazonaws.com";
   while (out.endpoint.size() > 1 && out.endpoint.back() == '/') out.endpoint.pop_back();
   if (out.endpoint.rfind("http://", 0) != 0 && out.endpoint.rfind("https://", 0) != 0)
-    return wrong("AWS_ENDPOINT_URL is \"" + out.endpoint + "\": it must begin with http:// or https://");
+    return wrong(
+        fmt::format("AWS_ENDPOINT_URL must start with http:// or https://, got \"{}\"", out.endpoint));
   return out;
 }
 

@@ -1,5 +1,7 @@
 #include "core/blobs/s3/bucket.h"
 
+#include <fmt/core.h>
+
 #include <cstdlib>
 #include <ctime>
 #include <fstream>
@@ -41,7 +43,8 @@ Result<std::shared_ptr<const Bucket>> Bucket::open(const std::string& address) {
   if (format.error().kind != ErrorKind::not_found) return format.error();
   auto written = (*client)->ask({"PUT", "format", {}, kFormat, {}, {}});
   if (!written) return written.error();
-  if (written->status == 404) return Error(ErrorKind::not_found, "there is no bucket " + parsed->bucket);
+  if (written->status == 404)
+    return Error(ErrorKind::not_found, fmt::format("bucket {} not found", parsed->bucket));
   return out;
 }
 
@@ -49,7 +52,8 @@ Result<std::string> Bucket::text_of(const std::string& key, std::string* etag) c
   auto answer = client_->ask({"GET", key, {}, {}, {}, {}});
   if (!answer) return answer.error();
   if (answer->status != 200)
-    return Error(ErrorKind::not_found, "there is no " + key + " in s3://" + client_->address().bucket);
+    return Error(ErrorKind::not_found,
+                 fmt::format("{} not found in s3://{}", key, client_->address().bucket));
   if (etag != nullptr) *etag = answer->etag;
   return std::move(answer->body);
 }
@@ -58,14 +62,14 @@ Result<std::string> Bucket::text_of(const std::string& key, std::string* etag) c
 Result<std::string> Bucket::add(std::string_view bytes) const {
   if (bytes.size() > kMostBytes)
     return Error(ErrorKind::invalid_argument,
-                 "a blob in S3 has 5 GB at most, and this one " + std::to_string(bytes.size()) + " bytes");
+                 fmt::format("a blob in S3 must be at most 5 GB, got {} bytes", bytes.size()));
   std::string blob = hash_of(bytes);
   auto there = client_->ask({"HEAD", key_of(blob), {}, {}, {}, {}});
   if (!there) return there.error();
   if (there->status == 200 && there->modified > std::time(nullptr) - kYoung / 2) return blob;
   auto written = client_->ask({"PUT", key_of(blob), {}, bytes, blob, {}});
   if (!written) return written.error();
-  if (written->status != 200) return Error(ErrorKind::not_found, "the bucket is gone");
+  if (written->status != 200) return Error(ErrorKind::not_found, "the bucket no longer exists");
   return blob;
 }
 
@@ -80,18 +84,21 @@ Result<std::string> Bucket::add_file(const std::string& path) const {
 bool Bucket::has(const std::string& blob) const { return is_hash(blob) && expect({blob}); }
 
 Result<std::string> Bucket::read(const std::string& blob) const {
-  if (!is_hash(blob)) return Error(ErrorKind::invalid_argument, "\"" + blob + "\" is no blob");
+  if (!is_hash(blob))
+    return Error(ErrorKind::invalid_argument, fmt::format("invalid blob hash \"{}\"", blob));
   auto bytes = text_of(key_of(blob));
   if (bytes && hash_of(*bytes) != blob)
-    return Error(ErrorKind::mismatch, "the blob " + blob + " in s3://" + client_->address().bucket +
-                                          " is damaged: its content is not what it was");
+    return Error(ErrorKind::mismatch,
+                 fmt::format("blob {} in s3://{} is corrupt: its content does not match its hash", blob,
+                             client_->address().bucket));
   return bytes;
 }
 
 // not_found: one of them is not there.
 Result<void> Bucket::expect(const std::vector<std::string>& blobs) const {
   auto missing = [&](const std::string& blob) {
-    return Error(ErrorKind::not_found, "there is no blob " + blob + " in s3://" + client_->address().bucket);
+    return Error(ErrorKind::not_found,
+                 fmt::format("blob {} not found in s3://{}", blob, client_->address().bucket));
   };
   if (blobs.size() <= kFewBlobs) {
     for (const std::string& blob : blobs) {

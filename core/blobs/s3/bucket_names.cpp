@@ -1,4 +1,6 @@
 // The names of a bucket: each is an object that lists its blob, and the others that it needs.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/blobs/names.h"
@@ -25,7 +27,8 @@ Result<void> Bucket::bind(const std::string& name, const std::string& blob,
     auto now = text_of("names/" + *path, &etag);
     if (!now && now.error().kind != ErrorKind::not_found) return now.error();
     if ((now ? first_line(*now) : "") != *before)
-      return Error(ErrorKind::already_exists, name + " has been changed by somebody else");
+      return Error(ErrorKind::already_exists,
+                   fmt::format("{} was modified concurrently by another writer", name));
     condition = now ? "If-Match: " + etag : "If-None-Match: *";
   }
   std::string text;
@@ -33,13 +36,15 @@ Result<void> Bucket::bind(const std::string& name, const std::string& blob,
   auto written = client_->ask({"PUT", "names/" + *path, {}, text, {}, condition});
   if (!written) return written.error();
   if (written->status < 300) return {};
-  if (!before) return Error(ErrorKind::not_found, "the bucket " + client_->address().bucket + " is gone");
+  if (!before)
+    return Error(ErrorKind::not_found, fmt::format("bucket {} no longer exists", client_->address().bucket));
   if (written->is_repeated) {  // the condition may have failed on what the first try has written
     auto now = text_of("names/" + *path);
     if (!now && now.error().kind != ErrorKind::not_found) return now.error();
     if (now && *now == text) return {};
   }
-  return Error(ErrorKind::already_exists, name + " has been changed by somebody else");
+  return Error(ErrorKind::already_exists,
+               fmt::format("{} was modified concurrently by another writer", name));
 }
 
 Result<void> Bucket::unbind(const std::string& name) const {

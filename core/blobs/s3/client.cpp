@@ -1,5 +1,7 @@
 #include "core/blobs/s3/client.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <thread>
@@ -56,7 +58,8 @@ Result<std::shared_ptr<Client>> Client::connect(Address address) {
     return Error(ErrorKind::unavailable, "S3 needs libcurl.so.4: install the package libcurl4");
   std::shared_ptr<Client> out(new Client(std::move(address)));
   out->handle_ = Curl::load()->init();
-  if (out->handle_ == nullptr) return Error(ErrorKind::resource_exhausted, "libcurl has no memory");
+  if (out->handle_ == nullptr)
+    return Error(ErrorKind::resource_exhausted, "cannot initialize libcurl: out of memory");
   return out;
 }
 
@@ -74,15 +77,16 @@ Result<Answer> Client::ask(const Request& request) {
     if (answer && !may_pass(status)) {
       answer->is_repeated = time > 1;
       if (status < 300 || status == 404 || status == 412) return answer;
-      std::string what = "s3://" + address_.bucket + " at " + address_.endpoint + " refuses with " +
-                         std::to_string(status) + reason(answer->body);
+      std::string what = fmt::format("s3://{} at {} rejected the request with HTTP status {}{}",
+                                     address_.bucket, address_.endpoint, status, reason(answer->body));
       bool is_key = status == 401 || status == 403;
       return Error(is_key ? ErrorKind::unauthenticated : ErrorKind::invalid_argument, what);
     }
     if (time == kTimes) {
       if (!answer) return answer;
-      return Error(ErrorKind::unavailable, "s3://" + address_.bucket + " at " + address_.endpoint +
-                                               " answers " + std::to_string(status) + reason(answer->body));
+      return Error(ErrorKind::unavailable,
+                   fmt::format("s3://{} at {} returned HTTP status {}{}", address_.bucket, address_.endpoint,
+                               status, reason(answer->body)));
     }
     std::this_thread::sleep_for(pause);
   }

@@ -26,14 +26,14 @@ std::int64_t seconds(const std::string& time) {
 
 Result<Page> parse_page(const std::string& text) {
   if (text.find("<ListBucketResult") == std::string::npos)
-    return Error(ErrorKind::invalid_argument, "the bucket's list of objects cannot be read");
+    return Error(ErrorKind::invalid_argument, "cannot parse the bucket's object listing");
   Page out;
   out.has_more = inside(text, "IsTruncated") == "true";
   constexpr std::string_view kEnd = "</Contents>";
   for (std::size_t at = 0; (at = text.find("<Contents>", at)) != std::string::npos;) {
     std::size_t end = text.find(kEnd, at);
     if (end == std::string::npos)
-      return Error(ErrorKind::invalid_argument, "the bucket's list of objects is cut off");
+      return Error(ErrorKind::invalid_argument, "the bucket's object listing is truncated");
     std::string_view one = std::string_view(text).substr(at, end - at);
     std::string key(inside(one, "Key"));
     for (char& c : key)

@@ -69,15 +69,15 @@ TEST_F(ProofTest, ByteByByteAndWithMoreBehind) {
 TEST_F(ProofTest, WrongTokenIsRefusedOnBothSides) {
   ClientProof stranger(token_of('b'), nonce_of(2));
   ProofStep verdict = server.feed(bytes(stranger.feed(bytes(server.greeting())).send));
-  expect_refused(verdict, "does not hold");
-  expect_refused(stranger.feed(bytes(verdict.send)), "refused");
-  expect_refused(server.feed(bytes("x")), "over");
-  expect_refused(stranger.feed(bytes("x")), "over");
+  expect_refused(verdict, "does not have");
+  expect_refused(stranger.feed(bytes(verdict.send)), "rejected");
+  expect_refused(server.feed(bytes("x")), "already finished");
+  expect_refused(stranger.feed(bytes("x")), "already finished");
 }
 
 TEST_F(ProofTest, AServerWithoutTheTokenIsRefused) {
   client.feed(bytes(server.greeting()));
-  expect_refused(client.feed(bytes(std::string(kProofVerdictBytes, '\0'))), "does not hold");
+  expect_refused(client.feed(bytes(std::string(kProofVerdictBytes, '\0'))), "does not have");
 }
 
 TEST_F(ProofTest, WrongMagicIsSeenAtOnce) {
@@ -91,24 +91,24 @@ TEST_F(ProofTest, WrongMagicIsSeenAtOnce) {
 TEST_F(ProofTest, ReplayedAnswerIsRefused) {
   std::string answer = client.feed(bytes(server.greeting())).send;
   ServerProof later(token_of('a'), nonce_of(3));
-  expect_refused(later.feed(bytes(answer)), "does not hold");
+  expect_refused(later.feed(bytes(answer)), "does not have");
 }
 
 TEST_F(ProofTest, ReplayedVerdictIsRefused) {
   std::string verdict = server.feed(bytes(client.feed(bytes(server.greeting())).send)).send;
   ClientProof later(token_of('a'), nonce_of(4));
   later.feed(bytes(server.greeting()));
-  expect_refused(later.feed(bytes(verdict)), "does not hold");
+  expect_refused(later.feed(bytes(verdict)), "does not have");
 }
 
 TEST_F(ProofTest, ReflectedMessagesAreRefused) {
   // A client that sends the server's own words back.
   expect_refused(server.feed(bytes(server.greeting() + std::string(kProofAnswerBytes, '\0'))),
-                 "does not hold");
+                 "does not have");
   // A server that sends the client's proof back as its own.
   ClientProof other(token_of('a'), nonce_of(1));
   std::string answer = other.feed(bytes(ServerProof(token_of('a'), nonce_of(1)).greeting())).send;
-  expect_refused(other.feed(bytes(std::string(1, '\0') + answer.substr(kProofNonceBytes))), "does not hold");
+  expect_refused(other.feed(bytes(std::string(1, '\0') + answer.substr(kProofNonceBytes))), "does not have");
 }
 
 TEST_F(ProofTest, EachChangedBitIsRefused) {
@@ -117,7 +117,7 @@ TEST_F(ProofTest, EachChangedBitIsRefused) {
     std::string changed = answer;
     changed[i] = static_cast<char>(changed[i] ^ 1);
     ServerProof fresh(token_of('a'), nonce_of(1));
-    expect_refused(fresh.feed(bytes(changed)), "does not hold");
+    expect_refused(fresh.feed(bytes(changed)), "does not have");
   }
 }
 
@@ -125,10 +125,10 @@ TEST_F(ProofTest, InterruptionIsAnErrorOnBothSides) {
   EXPECT_EQ(server.interrupted().kind, ErrorKind::unauthenticated);
   // A server that dies says nothing about the token: such a connection is worth another try.
   EXPECT_EQ(client.interrupted().kind, ErrorKind::unavailable);
-  EXPECT_NE(client.interrupted().message.find("before it greeted"), std::string::npos);
+  EXPECT_NE(client.interrupted().message.find("before the handshake"), std::string::npos);
   client.feed(bytes(server.greeting()));
   EXPECT_EQ(client.interrupted().kind, ErrorKind::unavailable);
-  EXPECT_NE(client.interrupted().message.find("before it proved"), std::string::npos);
+  EXPECT_NE(client.interrupted().message.find("before it authenticated"), std::string::npos);
 }
 
 TEST(ProofNonceTest, IsFreshEachTime) {

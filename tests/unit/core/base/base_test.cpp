@@ -103,7 +103,7 @@ TEST(Errors, DescribeTellsCauses) {
   inner.type = "std::runtime_error";
   Error outer(ErrorKind::actor_died, "it ended");
   outer.because(inner);
-  EXPECT_EQ(outer.describe(), "actor died: it ended\n  because of actor error: std::runtime_error: boom");
+  EXPECT_EQ(outer.describe(), "actor died: it ended\n  caused by actor error: std::runtime_error: boom");
   EXPECT_EQ(std::string(ThrowsError(outer).what()), outer.describe());
   EXPECT_EQ(system_error(ENOSPC, "x").kind, ErrorKind::resource_exhausted);
   EXPECT_EQ(system_error(EADDRINUSE, "x").kind, ErrorKind::already_exists);

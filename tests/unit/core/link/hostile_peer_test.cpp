@@ -187,7 +187,7 @@ TEST(HostileTcpTest, FalseHeaders) {
       }
     }
     EXPECT_EQ(sink.frames, 1);
-    EXPECT_NE(end.link->close_reason().find("false frame header"), std::string::npos)
+    EXPECT_NE(end.link->close_reason().find("invalid frame header"), std::string::npos)
         << end.link->close_reason();
   }
 }
