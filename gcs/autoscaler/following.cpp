@@ -1,4 +1,6 @@
 // The life of each instance, from look to look, and what people are told of it.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "gcs/autoscaler/autoscaler.h"
@@ -28,7 +30,9 @@ void Autoscaler::follow_one_that_comes(Known& one, Time now, Orders& out) {
   // Another type may serve. Should the engine have it after all, it is ended as one without a record.
   bool is_unsure = one.record.phase == InstancePhase::wanted && !one.is_asked_for && !one.machine;
   if (is_unsure && now - std::max(one.record.since, began_) >= patience)
-    return refused(one.record.number, "its engine has not taken it within " + seconds(patience), now, out);
+    return refused(one.record.number,
+                   fmt::format("its provider did not accept the launch request within {}", seconds(patience)),
+                   now, out);
   if (!one.is_listed) return;
   if (one.record.phase == InstancePhase::wanted) {
     advance(one, one.machine ? InstanceTrigger::taken : InstanceTrigger::vanished, now, out);
@@ -36,14 +40,14 @@ void Autoscaler::follow_one_that_comes(Known& one, Time now, Orders& out) {
   }
   std::string why;
   if (!one.machine) {
-    why = "it has ended before it joined";
+    why = "it exited before joining the cluster";
   } else if (one.machine->state == Machine::State::ended) {
     why = one.machine->note;
   } else if (one.machine->state == Machine::State::running) {
     if (one.started == 0) one.started = now;
     if (now - one.started > patience)
-      why = "it has not joined within " + seconds(patience) +
-            (one.machine->note.empty() ? "" : ": " + one.machine->note);
+      why = fmt::format("it did not join the cluster within {}{}", seconds(patience),
+                        one.machine->note.empty() ? "" : ": " + one.machine->note);
   }
   if (why.empty()) return;
   blame(one, why, now);
@@ -76,7 +80,7 @@ void Autoscaler::follow(Known& one, const SeenNode* node, Time now, Orders& out)
     case InstancePhase::leaving: {
       bool is_young = now - one.record.since < rules_.young && one.record.phase == InstancePhase::joined;
       if (node == nullptr) {
-        std::string why = "its node was lost" + std::string(is_young ? " soon after it had joined" : "");
+        std::string why = "its node was lost" + std::string(is_young ? " soon after joining" : "");
         if (is_young && !ends_) blame(one, why, now);
         advance(one, InstanceTrigger::lost, now, out, ends_ ? "the cluster was shut down" : why);
       } else if (one.record.phase == InstancePhase::leaving) {
@@ -113,9 +117,9 @@ std::string Autoscaler::describe(const Instance& record) const {
 std::vector<std::string> Autoscaler::notes(Time now) const {
   std::vector<std::string> all = unserved_;
   for (const auto& [type, pause] : pauses_) {
-    std::string note = "nodes of type ";
-    note.append(type).append(" do not come: ").append(pause.why);
-    if (pause.until > now) note.append("; the next is tried in ").append(seconds(pause.until - now));
+    std::string note = "cannot launch nodes of type ";
+    note.append(type).append(": ").append(pause.why);
+    if (pause.until > now) note.append("; retrying in ").append(seconds(pause.until - now));
     all.push_back(std::move(note));
   }
   return all;

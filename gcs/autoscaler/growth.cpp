@@ -1,4 +1,6 @@
 // How many nodes there should be: launches for what waits, and who is not needed any more.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 
@@ -38,13 +40,14 @@ void Autoscaler::explain(const Wish& wish, std::uint64_t left) {
   std::string what = wish.who;
   if (left > 1) what += " and " + std::to_string(left - 1) + " more";
   if (const Resources* never = find_impossible(types_, wish)) {
-    what += ": no type of node has room for " + never->describe();
+    what += fmt::format(": no node type can fit {}", never->describe());
     if (wish.strategy == Strategy::strict_pack && wish.bundles.size() > 1)
       what += ", " + std::to_string(wish.bundles.size()) + " times on one node";
     for (const auto& wanted : never->all()) {
       if (is_name_label(wanted.first)) return;  // it waits for that node, not for a new one
       auto names = [&](const NodeType& type) { return type.resources.units(wanted.first) > 0; };
-      if (std::none_of(types_.begin(), types_.end(), names)) what += "; none of them names " + wanted.first;
+      if (std::none_of(types_.begin(), types_.end(), names))
+        what += fmt::format("; no node type provides {}", wanted.first);
     }
     unserved_.push_back(what);
     return;
@@ -53,14 +56,14 @@ void Autoscaler::explain(const Wish& wish, std::uint64_t left) {
   for (const NodeType& type : types_) {
     if (find_impossible({type}, wish) != nullptr) continue;
     if (count(type, false) >= type.most) {
-      unserved_.push_back(what + ": there are " + std::to_string(type.most) + " nodes of type " + type.name +
-                          ", as many as there may be");
+      unserved_.push_back(
+          fmt::format("{}: node type {} is at its maximum of {} nodes", what, type.name, type.most));
       return;
     }
     if (pauses_.count(type.name) == 0) limits += ", " + std::to_string(type.most) + " of type " + type.name;
   }
   if (wish.bundles.size() > 1 && !limits.empty())
-    unserved_.push_back(what + ": it needs more nodes than there may be" + limits);
+    unserved_.push_back(fmt::format("{}: it needs more nodes than the maximum allows{}", what, limits));
 }
 
 void Autoscaler::grow(const Sight& sight, const Nodes& nodes, Time now, Orders& out) {
@@ -74,7 +77,7 @@ void Autoscaler::grow(const Sight& sight, const Nodes& nodes, Time now, Orders& 
     std::uint32_t room = waits || there >= type.most ? 0 : type.most - there;
     for (std::uint32_t stay = count(type, true); stay < type.least && room > 0 && batch > 0;
          ++stay, --room, --batch)
-      launch(type, "there are " + std::to_string(type.least) + " at least", now, out);
+      launch(type, fmt::format("to keep the minimum of {} nodes", type.least), now, out);
     plan.offer(type, room);
   }
   std::map<std::string, std::size_t> places;
@@ -125,8 +128,8 @@ void Autoscaler::shrink(const Nodes& nodes, Time now, Orders& out) {
     bool rests =
         one.rests != 0 && !one.is_asked_for && now - one.rests >= (type == nullptr ? 0 : rules_.idle);
     if (!rests || (type != nullptr && stay[type->name] <= type->least)) continue;
-    std::string why = "nobody needed it for " + std::to_string(rules_.idle / 1000) + " s";
-    if (type == nullptr) why = "there is no type " + one.record.type + " any more";
+    std::string why = fmt::format("idle for {} s", rules_.idle / 1000);
+    if (type == nullptr) why = fmt::format("node type {} is no longer configured", one.record.type);
     if (advance(one, InstanceTrigger::unneeded, now, out, why) && type != nullptr) --stay[type->name];
   }
   for (const NodeType& type : types_) close_surplus(type, nodes, now, out);
@@ -158,7 +161,7 @@ void Autoscaler::close_surplus(const NodeType& type, const Nodes& nodes, Time no
   for (const auto& [own, one] : there) {
     // One that has come lately was wanted, and one that was opened again too.
     if (now - one->record.since < rules_.idle) continue;
-    advance(*one, InstanceTrigger::unneeded, now, out, "fewer nodes do for what there is");
+    advance(*one, InstanceTrigger::unneeded, now, out, "the current load fits on fewer nodes");
   }
 }
 

@@ -1,4 +1,6 @@
 // The life of actors: from spawn to burial.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -83,12 +85,12 @@ void ControlStore::incarnation_over(ActorRecord& record, Cause why, Lease lease,
   bool live = record.phase == ActorPhase::starting || record.phase == ActorPhase::alive;
   if (live) {
     record.children.each([&](ActorRecord& child) {
-      doomed_.push_back(
-          {child.spec->actor,
-           failure(ErrorKind::cancelled, "its owner " + to_string(record.spec->actor) + " ended", child)});
+      doomed_.push_back({child.spec->actor,
+                         failure(ErrorKind::cancelled,
+                                 fmt::format("its owner {} exited", to_string(record.spec->actor)), child)});
     });
     record.failure = std::move(why);
-    remove_gangs_of(record.process, record.spec->actor, "the owner of its gang ended", out);
+    remove_gangs_of(record.process, record.spec->actor, "the owner of its gang exited", out);
   }
   if (live && !ending_ && counts) {
     RestartHistory& history = record.history;
@@ -298,7 +300,7 @@ void ControlStore::bury_if_gone(ActorRecord& record, Actions& out) {
     GangId id = record.spec->seat.gang;
     GangRecord& gang = gangs_.at(id);
     gang.actors.remove(record);
-    if (gang.spec->ends_with_actors && gang.actors.empty()) remove_gang(id, "its actors have ended", out);
+    if (gang.spec->ends_with_actors && gang.actors.empty()) remove_gang(id, "its actors have exited", out);
     gang_left(id, out);
   }
   close_job_if_gone(job);

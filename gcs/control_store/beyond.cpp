@@ -55,7 +55,7 @@ void ControlStore::warn_alone(const Preempt& preempt, Actions& out) {
   const GangRecord* of = gang(record.spec->seat.gang);
   Time notice = of == nullptr ? 0 : of->spec->demand.notice;
   record.leaves = true;
-  out.push_back({0, Warn{record.process, notice, "it makes room for others"}});
+  out.push_back({0, Warn{record.process, notice, "preempted by other work"}});
   leaving_.insert({now_ + notice, preempt.victim});
 }
 

@@ -8,7 +8,8 @@ std::string ControlStore::check_gangs(const std::map<GangId, std::uint32_t>& mem
   for (const auto& [id, record] : gangs_) {
     auto who = [&] { return "gang " + to_string(ActorId{id.value}) + ": "; };
     bool has_parts = !placement_.bundles().parts(id)->empty();
-    if (has_parts != (record.phase != GangPhase::waiting)) return who() + "its places and phase differ";
+    if (has_parts != (record.phase != GangPhase::waiting))
+      return who() + "its reservations do not match its phase";
     auto live = members.find(id);
     if (placement_.bundles().live(id) != (live == members.end() ? 0 : live->second))
       return who() + "its actors are miscounted";
@@ -17,7 +18,7 @@ std::string ControlStore::check_gangs(const std::map<GangId, std::uint32_t>& mem
     if (record.removed && record.actors.empty() && placement_.bundles().live(id) == 0)
       return who() + "was removed and is kept";
     bool must_go = record.phase == GangPhase::leaving && placement_.bundles().live(id) == 0;
-    if (must_go && !record.removed) return who() + "has left and is not told so";
+    if (must_go && !record.removed) return who() + "was vacated but is not marked as removed";
   }
   return {};
 }
@@ -48,9 +49,9 @@ std::string ControlStore::check() const {
     if (waits && !queued && !backs_off) return who() + "waits for nothing";
     bool is_beyond = queued && gang(record.spec->seat.gang) != nullptr && record.spec->seat.elsewhere &&
                      record.spec->node.empty() && record.home.empty() && !record.spec->resources.empty();
-    if (is_beyond && !ending_ && !record.queued) return who() + "waits for nobody's decision";
+    if (is_beyond && !ending_ && !record.queued) return who() + "waits but is not queued for scheduling";
     if (record.infeasible && !queued) return who() + "is infeasible but does not wait";
-    if (backs_off && wakes_.count({record.wake_at, id}) == 0) return who() + "has lost its alarm";
+    if (backs_off && wakes_.count({record.wake_at, id}) == 0) return who() + "has lost its backoff timer";
     if (record.phase != ActorPhase::dead && !record.spec->name.empty() && named(record.spec->name) != id) {
       return who() + "has lost its name";
     }
@@ -59,7 +60,7 @@ std::string ControlStore::check() const {
     if (record.phase != ActorPhase::dead && !record.spec->detached && !record.in_owner.linked)
       return who() + "has no owner";
     if (record.in_job.linked == (record.phase == ActorPhase::dead && !record.node))
-      return who() + "burial is wrong";
+      return who() + "is in the wrong list of its job";
     if (!record.node) continue;
     const ProcessRecord* process = this->process(record.process);
     if (process == nullptr || process->node != record.node || process->job != record.job) {
@@ -119,7 +120,7 @@ std::string ControlStore::check() const {
   }
   if (dead_actors_.size() > options_.dead_actors || dead_jobs_.size() > options_.dead_jobs ||
       dead_nodes_.size() > options_.dead_nodes) {
-    return "too many records of what has ended";
+    return "too many records of finished actors, jobs and nodes";
   }
   return {};
 }

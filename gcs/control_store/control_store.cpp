@@ -1,6 +1,8 @@
 // Dispatch, durable numbers, persistence and the limits of the control store.
 #include "gcs/control_store/control_store.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace troupe::gcs {
@@ -61,7 +63,8 @@ void ControlStore::on(Tick&, Actions& out) {
     ActorState state{id, 0, ActorPhase::dead, false, nullptr, nullptr, nullptr};
     state.failure = std::make_shared<Error>(
         ErrorKind::actor_died,
-        "actor " + to_string(id) + " is not known: it was never spawned or ended long ago");
+        fmt::format("actor {} not found: it was never spawned, or it exited and its record has expired",
+                    to_string(id)));
     for (const Waiter& waiter : waiting->second) reply(waiter.request, state, turn_, out);
     waiters_.erase(waiting);
   }
@@ -72,7 +75,7 @@ void ControlStore::on(Tick&, Actions& out) {
     if (auto gang = gangs_.find(id); gang != gangs_.end()) {
       empty_gang(gang->second, out);
     } else if (auto alone = actors_.find({id.value}); alone != actors_.end() && alone->second.leaves) {
-      move_out(alone->second, "it makes room for others", out);
+      move_out(alone->second, "preempted by other work", out);
     }
   }
   while (!drained_.empty() && drained_.begin()->first <= now_) empty_node(drained_.begin()->second, out);

@@ -1,4 +1,6 @@
 // How actors are asked to leave, and a node becomes empty.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "gcs/control_store/control_store.h"
@@ -8,7 +10,7 @@ namespace troupe::gcs {
 void ControlStore::on(NodeDrain& e, Actions& out) {
   NodeId id = node_named(e.name);
   if (!id) {
-    reply(e.request, Error(ErrorKind::not_found, "no node named " + e.name), turn_, out);
+    reply(e.request, Error(ErrorKind::not_found, fmt::format("node {} not found", e.name)), turn_, out);
     return;
   }
   NodeRecord& node = nodes_.at(id);
@@ -22,7 +24,7 @@ void ControlStore::on(NodeDrain& e, Actions& out) {
 void ControlStore::drain(NodeId id, Time notice, Actions& out) {
   NodeRecord& node = nodes_.at(id);
   node.leave_by = now_ + notice;
-  std::string why = "node " + node.info.name + " is drained";
+  std::string why = fmt::format("node {} is being drained", node.info.name);
   std::vector<GangId> gangs;
   for (const auto& [gang, record] : gangs_) {
     const std::vector<Part>& parts = *placement_.bundles().parts(gang);
@@ -47,7 +49,8 @@ void ControlStore::empty_node(NodeId id, Actions& out) {
   std::vector<ActorRecord*> there;
   for (ProcessId process : node.processes)
     processes_.at(process).hosted.each([&](ActorRecord& record) { there.push_back(&record); });
-  for (ActorRecord* record : there) move_out(*record, "node " + node.info.name + " is drained", out);
+  for (ActorRecord* record : there)
+    move_out(*record, fmt::format("node {} is being drained", node.info.name), out);
 }
 
 // Others may need it while they save their work: it leaves after them.
@@ -75,9 +78,10 @@ void ControlStore::on(Ready& e, Actions& out) {
   process->second.hosted.each([&](ActorRecord& record) {
     if (record.spec->max_restarts == 0 || serves_others(record)) return;
     if (record.leaves) {
-      leaving.emplace_back(&record, "it makes room for others");
+      leaving.emplace_back(&record, "preempted by other work");
     } else if (record.bundle == kAnyBundle) {
-      if (node.leave_by != 0) leaving.emplace_back(&record, "node " + node.info.name + " is drained");
+      if (node.leave_by != 0)
+        leaving.emplace_back(&record, fmt::format("node {} is being drained", node.info.name));
     } else if (const GangRecord* of = gang(record.spec->seat.gang); of->phase == GangPhase::leaving) {
       leaving.emplace_back(&record, of->why);
     }

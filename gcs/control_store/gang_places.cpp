@@ -1,4 +1,6 @@
 // How gangs come to their places, and leave them: for others, or since a node was lost.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -102,7 +104,7 @@ void ControlStore::settle_gangs(Actions& out) {
     }
     GangRecord& victim = gangs_.at(preempt.victim);
     warn_gang(victim, victim.spec->demand.notice,
-              "it makes room for gang " + to_string(ActorId{preempt.in_favour_of.value}), out);
+              fmt::format("preempted by gang {}", to_string(ActorId{preempt.in_favour_of.value})), out);
   }
   std::map<NodeId, Resources> held;
   for (const Held& one : scheduler_.held()) held[one.node].add(one.wanted);
@@ -158,7 +160,7 @@ void ControlStore::empty_gang(GangRecord& record, Actions& out) {
 // It is made again where its gang comes to be, if it may be at all; nothing has failed.
 void ControlStore::move_out(ActorRecord& record, const std::string& why, Actions& out) {
   if (record.phase != ActorPhase::starting && record.phase != ActorPhase::alive) return;
-  incarnation_over(record, failure(ErrorKind::actor_died, "it had to leave its place: " + why, record),
+  incarnation_over(record, failure(ErrorKind::actor_died, fmt::format("it was evicted: {}", why), record),
                    Lease::held, record.spec->max_restarts != 0, out, false);
 }
 

@@ -1,4 +1,6 @@
 // What is asked about gangs, places that are had together or not at all, and their queues.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "gcs/control_store/control_store.h"
@@ -12,9 +14,12 @@ Result<void> check_spec(const GangSpec& spec) {
   auto refuse = [](std::string why) { return Error(ErrorKind::invalid_argument, std::move(why)); };
   if (spec.demand.bundles.empty()) return refuse("a gang needs at least one bundle");
   if (spec.demand.bundles.size() > kMostBundles)
-    return refuse("a gang has at most " + std::to_string(kMostBundles) + " bundles");
-  if (spec.name.size() > kLongestName) return refuse("a gang's name is too long");
-  if (spec.get_or_create && spec.name.empty()) return refuse("get-or-create needs a name");
+    return refuse(
+        fmt::format("a gang can have at most {} bundles, got {}", kMostBundles, spec.demand.bundles.size()));
+  if (spec.name.size() > kLongestName)
+    return refuse(
+        fmt::format("a gang's name must be at most {} bytes, got {}", kLongestName, spec.name.size()));
+  if (spec.get_or_create && spec.name.empty()) return refuse("get_or_create requires a name");
   for (const Resources& bundle : spec.demand.bundles) {
     if (auto ok = check_request(bundle); !ok) return ok.error();
   }
@@ -59,14 +64,14 @@ GangState ControlStore::state_of(const GangRecord& record) const {
   }
   std::size_t count = record.spec->demand.bundles.size();
   if (record.may_be) {
-    state.waiting = "waits for nodes that are to come, with room for ";
+    state.waiting = "waiting for new nodes with capacity for ";
     if (count > 1) state.waiting += std::to_string(count) + " times ";
     state.waiting += record.spec->demand.bundles.front().describe();
     return state;
   }
-  state.waiting = "no node of the cluster could ever hold ";
+  state.waiting = "no node in the cluster can ever fit ";
   if (count > 1)
-    state.waiting = "its nodes could never hold " + std::to_string(count) + " bundles together, each of ";
+    state.waiting = fmt::format("the cluster can never fit {} bundles together, each of ", count);
   state.waiting += record.spec->demand.bundles.front().describe();
   state.failure = std::make_shared<Error>(ErrorKind::infeasible, state.waiting);
   return state;
@@ -80,20 +85,20 @@ void ControlStore::on(GangCreate& e, Actions& out) {
   GangId id = spec.demand.id;
   auto from = processes_.find(e.session);
   if (from == processes_.end() || from->second.ending)
-    return refuse(ErrorKind::cancelled, "the session's process has ended");
+    return refuse(ErrorKind::cancelled, "the session's process has exited");
   if (spawner_of(id) != e.session)
-    return refuse(ErrorKind::invalid_argument, "that number is not one of the session's");
+    return refuse(ErrorKind::invalid_argument, "the gang id does not belong to this session");
   if (const GangRecord* known = gang(id)) return reply(e.request, state_of(*known), turn_, out);
   if (auto ok = check_spec(spec); !ok) return reply(e.request, ok.error(), turn_, out);
   if (auto ok = scheduler_.check_demand(spec.demand); !ok) return reply(e.request, ok.error(), turn_, out);
   if (GangId taken = spec.name.empty() ? GangId{} : named_gang(spec.name)) {
     if (spec.get_or_create) return reply(e.request, state_of(gangs_.at(taken)), turn_, out);
-    return refuse(ErrorKind::already_exists, "a gang named " + spec.name + " is in the cluster");
+    return refuse(ErrorKind::already_exists, fmt::format("a gang named {} already exists", spec.name));
   }
   if (spec.owner && !spec.detached) {
     const ActorRecord* owner = actor(spec.owner);
     if (owner == nullptr || owner->process != e.session || owner->ending || owner->phase == ActorPhase::dead)
-      return refuse(ErrorKind::cancelled, "its owner " + to_string(spec.owner) + " has ended");
+      return refuse(ErrorKind::cancelled, fmt::format("its owner {} has exited", to_string(spec.owner)));
   }
   GangRecord& record = gangs_[id];
   record.spec = e.spec;
@@ -111,8 +116,7 @@ void ControlStore::on(GangCreate& e, Actions& out) {
 void ControlStore::on(GangAwait& e, Actions& out) {
   auto at = gangs_.find(e.gang);
   if (at == gangs_.end() || at->second.removed) {
-    reply(e.request, Error(ErrorKind::not_found, "the gang was removed, or ended with its owner"), turn_,
-          out);
+    reply(e.request, Error(ErrorKind::not_found, "the gang was removed, or its owner exited"), turn_, out);
     return;
   }
   if (e.now) return reply(e.request, state_of(at->second), 0, out);

@@ -1,4 +1,6 @@
 // Jobs and processes: a job is a driver, its workers, and the actors they host.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/base/program_id.h"
@@ -13,8 +15,9 @@ void ControlStore::on(JobOpen& e, Actions& out) {
                 at->second.info.host_id == e.info.host_id;
     if (!same) {  // for good: a head that was replaced must not say so
       reply(e.request,
-            Error(ErrorKind::not_found, "job " + to_string(e.info.job) + " has ended; start it again"), turn_,
-            out);
+            Error(ErrorKind::not_found,
+                  fmt::format("job {} has already finished; start it again", to_string(e.info.job))),
+            turn_, out);
       return;
     }
     at->second.awaited = false;
@@ -46,7 +49,8 @@ void ControlStore::on(JobReturnFailed& e, Actions&) {
 
 void ControlStore::on(JobEnd& e, Actions& out) {
   if (jobs_.count(e.job) == 0) {
-    reply(e.request, Error(ErrorKind::not_found, "no job " + to_string(e.job)), turn_, out);
+    reply(e.request, Error(ErrorKind::not_found, fmt::format("job {} not found", to_string(e.job))), turn_,
+          out);
     return;
   }
   // A driver that goes by itself does not listen any more; one whose job is killed waits for what it called.
@@ -89,7 +93,7 @@ void ControlStore::end_job(JobId id, const std::string& reason, Actions& out) {
   job.ended_at = now_;
   job.reason = reason;
   persist(Table::jobs, id.value, out);
-  auto why = std::make_shared<Error>(ErrorKind::cancelled, "its job ended: " + reason);
+  auto why = std::make_shared<Error>(ErrorKind::cancelled, fmt::format("its job finished: {}", reason));
   std::set<NodeId> kept;
   job.actors.each([&](ActorRecord& record) {
     if (!outlives_job(record)) {
@@ -126,7 +130,7 @@ void ControlStore::end_job_on(NodeId node_id, JobId job_id, Actions& out) {
 void ControlStore::on(JobEndedOn& e, Actions& out) {
   auto at = nodes_.find(e.node);
   if (at == nodes_.end()) return;
-  auto why = std::make_shared<Error>(ErrorKind::cancelled, "its job ended");
+  auto why = std::make_shared<Error>(ErrorKind::cancelled, "its job finished");
   for (ProcessId id : std::set(at->second.processes)) {
     auto process = processes_.find(id);
     if (process == processes_.end() || process->second.job != e.job) continue;
@@ -156,14 +160,14 @@ void ControlStore::on(SessionClosed& e, Actions& out) {
   for (auto& [id, record] : gangs_) {
     std::erase_if(record.waiters, [&](const GangRecord::Waiter& waiter) {
       if (waiter.session != e.process) return false;
-      reply(waiter.request, Error(ErrorKind::cancelled, "its session has ended"), 0, out);
+      reply(waiter.request, Error(ErrorKind::cancelled, "its session was closed"), 0, out);
       return true;
     });
   }
   for (auto at = waiters_.begin(); at != waiters_.end();) {
     std::erase_if(at->second, [&](const Waiter& waiter) {
       if (waiter.session != e.process) return false;
-      reply(waiter.request, Error(ErrorKind::cancelled, "its session has ended"), 0, out);
+      reply(waiter.request, Error(ErrorKind::cancelled, "its session was closed"), 0, out);
       return true;
     });
     at = at->second.empty() ? waiters_.erase(at) : std::next(at);
@@ -173,7 +177,7 @@ void ControlStore::on(SessionClosed& e, Actions& out) {
 void ControlStore::on(ProcessEnded& e, Actions& out) {
   auto at = processes_.find(e.process);
   if (at == processes_.end() || at->second.node != e.node || !e.node) return;
-  Cause why = e.failure ? e.failure : std::make_shared<Error>(ErrorKind::actor_died, "its process ended");
+  Cause why = e.failure ? e.failure : std::make_shared<Error>(ErrorKind::actor_died, "its process exited");
   process_over(e.process, std::move(why), out);
 }
 
@@ -197,10 +201,10 @@ void ControlStore::process_over(ProcessId id, Cause why, Actions& out) {
   process.owned.each([&](ActorRecord& record) {
     process.owned.remove(record);
     doomed_.push_back(
-        {record.spec->actor, failure(ErrorKind::cancelled, "the process that had spawned it ended", record)});
+        {record.spec->actor, failure(ErrorKind::cancelled, "the process that spawned it exited", record)});
   });
   processes_.erase(id);
-  remove_gangs_of(id, {}, "the owner of its gang ended", out);
+  remove_gangs_of(id, {}, "the owner of its gang exited", out);
 }
 
 }  // namespace troupe::gcs

@@ -1,4 +1,6 @@
 // Membership of nodes.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/base/labels.h"
@@ -32,12 +34,12 @@ void ControlStore::on(NodeJoin& e, Actions& out) {
     if (!same && node.phase == NodePhase::alive) {
       reply(e.request,
             Error(ErrorKind::already_exists,
-                  "a node named " + info.name + " is in the cluster; choose another name"),
+                  fmt::format("a node named {} is already in the cluster; choose another name", info.name)),
             0, out);
       return;
     }
     // The same agent over a new connection, or its successor under the same name: the old node is gone.
-    lose_node(id, same ? "it connected anew" : "another agent took its name", out);
+    lose_node(id, same ? "it reconnected as a new node" : "another agent took its name", out);
     doom_the_doomed(out);
     break;
   }
@@ -73,7 +75,7 @@ void ControlStore::on(NodeReturnFailed& e, Actions&) {
 void ControlStore::on(NodeRemove& e, Actions& out) {
   NodeId id = node_named(e.name);
   if (!id) {
-    reply(e.request, Error(ErrorKind::not_found, "no node named " + e.name), turn_, out);
+    reply(e.request, Error(ErrorKind::not_found, fmt::format("node {} not found", e.name)), turn_, out);
     return;
   }
   if (nodes_.at(id).phase == NodePhase::alive) out.push_back({turn_, ShutdownNode{id, "it was removed"}});
@@ -161,12 +163,12 @@ void ControlStore::forget_awaited(Actions& out) {
   for (const auto& [id, node] : nodes_) {
     if (node.phase == NodePhase::awaited && node.deadline <= now_) nodes.push_back(id);
   }
-  for (NodeId id : nodes) lose_node(id, "it did not come back after the head's restart", out);
+  for (NodeId id : nodes) lose_node(id, "it did not reconnect after the head restarted", out);
   std::vector<JobId> jobs;
   for (const auto& [id, job] : jobs_) {
     if (job.awaited && job.deadline <= now_) jobs.push_back(id);
   }
-  for (JobId id : jobs) end_job(id, "its driver did not come back after the head's restart", out);
+  for (JobId id : jobs) end_job(id, "its driver did not reconnect after the head restarted", out);
 }
 
 }  // namespace troupe::gcs

@@ -1,4 +1,6 @@
 // What drivers and workers ask for, and what agents report of single actors.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "gcs/control_store/control_store.h"
@@ -15,12 +17,15 @@ Cause refusal(ErrorKind kind, std::string message) {
 Cause check_spec(const ActorSpec& spec) {
   if (auto ok = check_request(spec.resources); !ok) return std::make_shared<Error>(ok.error());
   if (spec.name.size() > kLongestName)
-    return refusal(ErrorKind::invalid_argument, "an actor's name is too long");
+    return refusal(
+        ErrorKind::invalid_argument,
+        fmt::format("an actor's name must be at most {} bytes, got {}", kLongestName, spec.name.size()));
   if (spec.get_or_create && spec.name.empty()) {
-    return refusal(ErrorKind::invalid_argument, "get-or-create needs a name");
+    return refusal(ErrorKind::invalid_argument, "get_or_create requires a name");
   }
   if (spec.max_restarts < -1) {
-    return refusal(ErrorKind::invalid_argument, "max_restarts must be -1 (without limit), 0 or more");
+    return refusal(ErrorKind::invalid_argument,
+                   fmt::format("max_restarts must be >= 0, or -1 for unlimited, got {}", spec.max_restarts));
   }
   return nullptr;
 }
@@ -40,7 +45,7 @@ void ControlStore::on(Spawn& e, Actions& out) {
     }
     if (from == processes_.end() || from->second.ending) {
       after = turn_;  // for good, as below
-      results.push_back({spec->actor, refusal(ErrorKind::cancelled, "the session's process has ended")});
+      results.push_back({spec->actor, refusal(ErrorKind::cancelled, "the session's process has exited")});
     } else {
       results.push_back(spawn_one(e.session, from->second, std::move(spec), after, out));
     }
@@ -68,13 +73,13 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
   if (has_seat) {
     if (gang == gangs_.end() || gang->second.removed) {
       after = turn_;
-      return {id, refusal(ErrorKind::cancelled, "its gang was removed, or ended with its owner")};
+      return {id, refusal(ErrorKind::cancelled, "its gang was removed, or the gang's owner exited")};
     }
     bool in_files = spec->durability && spec->durability->place == Durability::Place::node;
     if (!spec->node.empty() || in_files)
       return {id, refusal(ErrorKind::invalid_argument,
-                          "an actor in a gang goes where the gang does: leave out node(), and keep what is "
-                          "durable in the store or in a folder that all nodes share")};
+                          "an actor in a gang is placed with the gang: omit node(), and keep its journal in "
+                          "the store or in a directory that all nodes share")};
   }
   ActorRecord* owner = nullptr;
   if (spec->owner && !spec->detached) {
@@ -83,7 +88,8 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
                  (at->second.phase == ActorPhase::starting || at->second.phase == ActorPhase::alive);
     if (!there) {
       after = turn_;
-      return {id, refusal(ErrorKind::cancelled, "its owner " + to_string(spec->owner) + " has ended")};
+      return {id,
+              refusal(ErrorKind::cancelled, fmt::format("its owner {} has exited", to_string(spec->owner)))};
     }
     owner = &at->second;
   }
@@ -153,7 +159,7 @@ void ControlStore::on(Resolve& e, Actions& out) {
 void ControlStore::on(Find& e, Actions& out) {
   auto at = names_.find(e.name);
   if (at == names_.end()) {
-    reply(e.request, Error(ErrorKind::not_found, "no actor is named " + e.name), 0, out);
+    reply(e.request, Error(ErrorKind::not_found, fmt::format("actor {} not found", e.name)), 0, out);
     return;
   }
   const ActorRecord& record = actors_.at(at->second);
@@ -163,7 +169,8 @@ void ControlStore::on(Find& e, Actions& out) {
 void ControlStore::on(Kill& e, Actions& out) {
   auto at = actors_.find(e.actor);
   if (at == actors_.end()) {
-    reply(e.request, Error(ErrorKind::not_found, "no actor " + to_string(e.actor)), turn_, out);
+    reply(e.request, Error(ErrorKind::not_found, fmt::format("actor {} not found", to_string(e.actor))),
+          turn_, out);
     return;
   }
   ActorRecord& record = at->second;
@@ -212,7 +219,7 @@ void ControlStore::on(ActorFailed& e, Actions& out) {
   if (at == actors_.end() || at->second.node != e.node || at->second.incarnation != e.incarnation || !e.node)
     return;
   ActorRecord& record = at->second;
-  Cause why = e.failure ? e.failure : failure(ErrorKind::actor_died, "it ended", record);
+  Cause why = e.failure ? e.failure : failure(ErrorKind::actor_died, "it exited", record);
   // A light actor is gone with its report; a process of its own, and the GPU memory it maps, may need a kill.
   bool gone = record.spec->isolation == Isolation::light && !e.may_run;
   incarnation_over(record, std::move(why), gone ? Lease::gone : Lease::held, true, out);
@@ -240,9 +247,10 @@ std::string ControlStore::waiting_reason(const ActorRecord& record) const {
   if (waits_with_gang && placement_.waits(record.spec->actor)) return state_of(*gang).waiting;
   if (placement_.waits(record.spec->actor)) return placement_.reason(record.spec->actor);
   if (record.phase != ActorPhase::restarting) return {};
-  if (record.node) return "waits for its old process to end";
+  if (record.node) return "waiting for its previous process to exit";
   std::string ended = record.failure ? record.failure->message : "";
-  return "backs off" + (ended.empty() ? "" : ", since it ended: " + ended.substr(0, ended.find('\n')));
+  return "in restart backoff" +
+         (ended.empty() ? "" : fmt::format(" after a failure: {}", ended.substr(0, ended.find('\n'))));
 }
 
 }  // namespace troupe::gcs

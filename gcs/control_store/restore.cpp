@@ -1,4 +1,6 @@
 // The tables as the store gave them back, after a restart of the head.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/base/labels.h"
@@ -170,7 +172,7 @@ void ControlStore::end_gangs_of_the_lost(Actions& out) {
     if (record.removed)
       gang_left(id, out);
     else if (has_ended || (!has_owner && !record.spec->detached))
-      remove_gang(id, "the owner of its gang ended", out);
+      remove_gang(id, "the owner of its gang exited", out);
     else
       leave_if_broken(id, out);
   }
@@ -178,7 +180,7 @@ void ControlStore::end_gangs_of_the_lost(Actions& out) {
   for (auto& [id, record] : actors_) {
     GangId gang = record.spec->seat.gang;
     if (record.phase != ActorPhase::dead && gang && !record.spec->seat.elsewhere && gangs_.count(gang) == 0)
-      doomed_.push_back({id, failure(ErrorKind::cancelled, "its gang has ended", record)});
+      doomed_.push_back({id, failure(ErrorKind::cancelled, "its gang no longer exists", record)});
   }
 }
 
@@ -201,7 +203,8 @@ std::string ControlStore::claim_lease(const StoredActor& stored) {
   if (auto known = processes_.find(stored.process); known != processes_.end()) {
     const ProcessRecord& process = known->second;
     bool shared = light && process.light && process.job == stored.job && process.node == stored.node;
-    if (!shared) return "its process " + to_string(stored.process) + " is another's";
+    if (!shared)
+      return fmt::format("its process {} belongs to another actor or job", to_string(stored.process));
   }
   // The node may have been short of CPUs that others had been lent.
   Resources rest = stored.spec->resources;
@@ -214,7 +217,7 @@ std::string ControlStore::claim_lease(const StoredActor& stored) {
     const Part* part = placement_.bundles().part(gang, stored.bundle);
     bool claimed = part != nullptr && part->node == stored.node &&
                    placement_.claim(gang, stored.bundle, stored.spec->resources, stored.gpus);
-    return claimed ? "" : "its gang does not hold its place any more";
+    return claimed ? "" : "its gang no longer holds its reservation";
   }
   bool claimed = placement_.claim(stored.node, stored.spec->resources, stored.gpus);
   if (!claimed && possible && placement_.claim(stored.node, rest, stored.gpus)) {
@@ -222,7 +225,7 @@ std::string ControlStore::claim_lease(const StoredActor& stored) {
     claimed = true;
   }
   if (!claimed) {
-    return "what it holds is not to be had on its node " + node->second.info.name;
+    return fmt::format("its resources are not available on its node {}", node->second.info.name);
   }
   return {};
 }
@@ -259,8 +262,8 @@ void ControlStore::link_to_owner(const StoredActor& stored, Restored& found) {
       known->second.children.add(record);
       return;
     }
-    wrong = "its owner " + to_string(owner) + (known == actors_.end() ? " is not known" : " does not run");
-    found.dangling.push_back({stored.spec->actor, wrong, "it has ended", false});
+    wrong = "its owner " + to_string(owner) + (known == actors_.end() ? " is not known" : " is not running");
+    found.dangling.push_back({stored.spec->actor, wrong, "it was terminated", false});
   } else {
     ProcessId spawner = spawner_of(stored.spec->actor);
     if (auto known = processes_.find(spawner); known != processes_.end()) {
@@ -268,10 +271,10 @@ void ControlStore::link_to_owner(const StoredActor& stored, Restored& found) {
       return;
     }
     // Nothing to tell: a worker that hosted nobody any more has left no trace in the store.
-    wrong = "process " + to_string(spawner) + ", which had spawned it, is not known";
+    wrong = fmt::format("process {}, which spawned it, is not known", to_string(spawner));
   }
-  doomed_.push_back(
-      {stored.spec->actor, failure(ErrorKind::actor_died, wrong + " since the head's restart", record)});
+  doomed_.push_back({stored.spec->actor, failure(ErrorKind::actor_died,
+                                                 fmt::format("{} after the head restarted", wrong), record)});
 }
 
 // Theirs is what becomes of those whose node was lost: they are restarted as their policy says.
@@ -279,15 +282,15 @@ void ControlStore::end_the_lost(Restored& found, Actions& out) {
   for (auto& [id, why] : found.lost) {
     ActorRecord& record = actors_.at(id);
     if (record.phase != ActorPhase::starting) continue;  // its owner was not there either
-    Cause cause =
-        failure(ErrorKind::actor_died, "its process was lost with the head's restart: " + why, record);
+    Cause cause = failure(ErrorKind::actor_died,
+                          fmt::format("its process was lost when the head restarted: {}", why), record);
     incarnation_over(record, std::move(cause), Lease::gone, true, out);
     doom_the_doomed(out);
     bool again = record.phase == ActorPhase::restarting;
-    found.dangling.push_back(
-        {id, why,
-         again ? "its process counts as lost, it is restarted" : "its process counts as lost, it has ended",
-         false});
+    found.dangling.push_back({id, why,
+                              again ? "its process is considered lost, so it is being restarted"
+                                    : "its process is considered lost, so it was terminated",
+                              false});
   }
 }
 
@@ -301,8 +304,9 @@ void ControlStore::give_names(const Snapshot& snapshot, Restored& found, Actions
     auto [holder, first] = names_.emplace(stored.spec->name, id);
     if (first) continue;
     std::string wrong = "its name " + stored.spec->name + " belongs to actor " + to_string(holder->second);
-    found.dangling.push_back({id, wrong, "it has ended", false});
-    doom(at->second, failure(ErrorKind::actor_died, wrong + " since the head's restart", at->second), out);
+    found.dangling.push_back({id, wrong, "it was terminated", false});
+    doom(at->second,
+         failure(ErrorKind::actor_died, fmt::format("{} after the head restarted", wrong), at->second), out);
     doom_the_doomed(out);
   }
 }

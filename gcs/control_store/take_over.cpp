@@ -1,4 +1,6 @@
 // How an actor goes from the job that made it to another, whose build it runs from then on.
+#include <fmt/core.h>
+
 #include <utility>
 
 #include "gcs/control_store/control_store.h"
@@ -12,14 +14,16 @@ void ControlStore::on(TakeOver& e, Actions& out) {
   auto at = actors_.find(e.actor);
   auto from = processes_.find(e.session);
   if (at == actors_.end() || at->second.phase == ActorPhase::dead)
-    return refuse(ErrorKind::not_found, "no actor " + to_string(e.actor));
+    return refuse(ErrorKind::not_found, fmt::format("actor {} not found", to_string(e.actor)));
   if (from == processes_.end() || from->second.ending)
-    return refuse(ErrorKind::cancelled, "the session's process has ended");
+    return refuse(ErrorKind::cancelled, "the session's process has exited");
   ActorRecord& record = at->second;
   if (!record.spec->detached || !(record.spec->shared || record.spec->durability)) {
-    return refuse(ErrorKind::invalid_argument,
-                  "only a detached actor of a shared class goes on in another program: " +
-                      record.spec->class_name + " " + to_string(e.actor) + " is none");
+    return refuse(
+        ErrorKind::invalid_argument,
+        fmt::format(
+            "cannot take over {} {}: only a detached actor of a shared class can move to another program",
+            record.spec->class_name, to_string(e.actor)));
   }
   JobId heir = from->second.job;
   std::uint32_t over = 0;
@@ -30,7 +34,7 @@ void ControlStore::on(TakeOver& e, Actions& out) {
     record.failure = nullptr;
     persist(record, out);
     if (record.phase == ActorPhase::starting || record.phase == ActorPhase::alive) {
-      Cause why = failure(ErrorKind::cancelled, "another build of its program goes on with it", record);
+      Cause why = failure(ErrorKind::cancelled, "another build of its program took it over", record);
       incarnation_over(record, std::move(why), Lease::held, true, out, false);
     } else if (!record.node) {
       inherit(record, out);

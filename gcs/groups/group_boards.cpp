@@ -1,4 +1,6 @@
 // What ranks of a generation show each other.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "gcs/groups/group_table.h"
@@ -10,14 +12,14 @@ void GroupTable::post(GroupPost post, Time now, GroupActions& out) {
     out.push_back(GroupReply{post.request, Error(kind, std::move(why))});
   };
   if (post.board >= kBoards || post.bytes.size() > kMostBytes) {
-    return refuse(ErrorKind::invalid_argument, "a rank may show " + std::to_string(kMostBytes) +
-                                                   " bytes on each of " + std::to_string(kBoards) +
-                                                   " boards");
+    return refuse(
+        ErrorKind::invalid_argument,
+        fmt::format("a rank can publish at most {} bytes on each of {} boards", kMostBytes, kBoards));
   }
   auto at = groups_.find(post.group);
   if (at == groups_.end() || at->second.generation != post.generation || !at->second.whole()) {
     return refuse(ErrorKind::unavailable,
-                  "generation " + std::to_string(post.generation) + " of the group is over");
+                  fmt::format("generation {} of the group is no longer active", post.generation));
   }
   Group& group = at->second;
   if (post.rank >= group.ranks.size() || group.ranks[post.rank].process != post.process) {

@@ -1,5 +1,7 @@
 #include "gcs/groups/group_table.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <set>
 
@@ -24,8 +26,8 @@ std::string named(ActorId member) {
 }
 
 Error lost(const GroupRank& rank, std::size_t number, const Error& why) {
-  Error error(ErrorKind::actor_died, "rank " + std::to_string(number) + " of the group (" +
-                                         named(rank.actor) + ") is lost: " + why.message);
+  Error error(ErrorKind::actor_died,
+              fmt::format("rank {} of the group ({}) was lost: {}", number, named(rank.actor), why.message));
   error.actor = rank.actor;
   error.incarnation = rank.incarnation;
   error.node = rank.node;
@@ -39,18 +41,17 @@ std::optional<Error> GroupTable::refuse(const GroupJoin& join, const Group* grou
   auto bad = [](std::string text) { return Error(ErrorKind::invalid_argument, std::move(text)); };
   std::set<ActorId> distinct(join.members.begin(), join.members.end());
   if (join.members.empty() || join.members.size() > kMostMembers) {
-    return bad("a group has 1 to " + std::to_string(kMostMembers) + " members, not " +
-               std::to_string(join.members.size()));
+    return bad(fmt::format("a group must have 1 to {} members, got {}", kMostMembers, join.members.size()));
   }
-  if (distinct.size() != join.members.size()) return bad("an actor is twice a member of the group");
+  if (distinct.size() != join.members.size()) return bad("the same actor is listed twice in the group");
   if (distinct.count(join.rank.actor) == 0) {
     return bad(named(join.rank.actor) + " is not a member of the group");
   }
   if (group == nullptr && groups_.size() >= kMostGroups) {
-    return Error(ErrorKind::overloaded, "there are " + std::to_string(kMostGroups) + " groups already");
+    return Error(ErrorKind::overloaded, fmt::format("the limit of {} groups was reached", kMostGroups));
   }
   if (group != nullptr && group->members != join.members) {
-    return bad("the group was made with other members");
+    return bad("the group was created with different members");
   }
   return {};
 }
@@ -207,10 +208,10 @@ Error GroupTable::missing(const Group& group, Time patience) const {
   }
   if (count > kNamed) names += " and " + std::to_string(count - kNamed) + " more";
   return Error(ErrorKind::deadline_exceeded,
-               names + (count == 1 ? " has" : " have") + " not joined the group within " +
-                   std::to_string(patience) + " ms; " + std::to_string(group.joiners.size()) + " of " +
-                   std::to_string(group.members.size()) +
-                   " wait: every member must call group.join(), also after a failure");
+               fmt::format("{}{} not joined the group within {} ms; {} of {} members are waiting: every "
+                           "member must call group.join(), including after a failure",
+                           names, count == 1 ? " has" : " have", patience, group.joiners.size(),
+                           group.members.size()));
 }
 
 void GroupTable::tick(Time now, GroupActions& out) {

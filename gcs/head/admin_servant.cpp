@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <utility>
@@ -20,7 +22,8 @@ JobId job_target(const std::string& target) {
   JobId id;
   auto [end, bad] = std::from_chars(target.data() + 4, target.data() + target.size(), id.value);
   if (bad != std::errc{} || end != target.data() + target.size() || !id) {
-    fail(ErrorKind::invalid_argument, target + ": write job:NUMBER, as `troupe list jobs` shows it");
+    fail(ErrorKind::invalid_argument,
+         fmt::format("expected job:NUMBER as shown by `troupe list jobs`, got \"{}\"", target));
   }
   return id;
 }
@@ -41,9 +44,11 @@ ActorId actor_target(const ControlStore& core, const std::string& target, bool m
   if (ActorId id = parse_actor_id(target)) return id;
   if (const ActorRecord* ended = last_named(core, target)) {
     if (may_have_ended) return ended->spec->actor;
-    fail(ErrorKind::not_found, "no actor " + target + " lives; `troupe events` tells how the last one ended");
+    fail(ErrorKind::not_found,
+         fmt::format("no live actor is named {}; `troupe events` shows how the last one exited", target));
   }
-  fail(ErrorKind::not_found, "no actor " + target + "; `troupe list actors` shows their ids and names");
+  fail(ErrorKind::not_found,
+       fmt::format("actor {} not found; `troupe list actors` shows actor ids and names", target));
 }
 
 }  // namespace
@@ -116,11 +121,11 @@ kj::Promise<void> AdminServant::logs(LogsContext context) {
   } else {
     ActorId id = actor_target(core, target, true);
     const ActorRecord* record = core.actor(id);
-    if (record == nullptr) fail(ErrorKind::not_found, "no actor " + target);
+    if (record == nullptr) fail(ErrorKind::not_found, fmt::format("actor {} not found", target));
     NodeId node = record->node ? record->node : record->last_node;
     if (!record->node && head().node(node) == nullptr) {
-      fail(ErrorKind::not_found,
-           "actor " + target + " runs nowhere now; see the logs of job:" + to_string(record->job));
+      fail(ErrorKind::not_found, fmt::format("actor {} is not running on any node; see the logs of job:{}",
+                                             target, to_string(record->job)));
     }
     job = record->job;
     process = record->node ? record->process : record->last_process;

@@ -1,5 +1,7 @@
 #include "gcs/head/connections.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 #include <vector>
 
@@ -75,8 +77,9 @@ void Connections::seen(NodeId id) {
   // Until its loss is written down the next head may not know of it, and would take the node back with all
   // that it runs: no verdict.
   if (head_.turns().loss_waits(id)) return;
-  kj::throwFatalException(kj_exception(Error(
-      ErrorKind::not_found, "node " + to_string(id) + " was declared lost; end its workers and join again")));
+  kj::throwFatalException(kj_exception(
+      Error(ErrorKind::not_found,
+            fmt::format("node {} was declared lost; it must stop its workers and rejoin", to_string(id)))));
 }
 
 NodeOutbox* Connections::node(NodeId id) {

@@ -1,5 +1,7 @@
 #include "gcs/head/damage.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <unordered_map>
@@ -52,7 +54,7 @@ std::vector<std::string> Damage::warnings() const {
   std::vector<std::string> all;
   if (!quarantined_.empty()) {
     std::string line =
-        std::to_string(quarantined_.size()) + " records could not be used; they lie in troupe:quarantine";
+        fmt::format("{} unusable records were moved to troupe:quarantine", quarantined_.size());
     auto field = quarantined_.begin();
     for (std::size_t i = 0; i < kMostLines && field != quarantined_.end(); ++i)
       line += (i == 0 ? ": " : ", ") + shown_field(*field++);
@@ -60,8 +62,8 @@ std::vector<std::string> Damage::warnings() const {
   }
   all.insert(all.end(), lines_.begin(), lines_.end());
   if (dangling_ > lines_.size()) {
-    all.push_back(std::to_string(dangling_ - lines_.size()) +
-                  " more actors referred to what is not in the store");
+    all.push_back(fmt::format("{} more actors referred to records that are missing from the store",
+                              dangling_ - lines_.size()));
   }
   return all;
 }

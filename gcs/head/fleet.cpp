@@ -1,5 +1,7 @@
 #include "gcs/head/fleet.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <set>
 #include <utility>
@@ -76,7 +78,7 @@ void Fleet::ask(const std::string& name, Provider& provider) {
   };
   auto failed = [this, name](kj::Exception&& failure) {
     std::string why = error_of(failure).message;
-    if (engines_[name].trouble != why) log(Level::warning, "engine " + name + ": " + why);
+    if (engines_[name].trouble != why) log(Level::warning, fmt::format("provider {}: {}", name, why));
     engines_[name].trouble = std::move(why);
   };
   head_.background(
@@ -117,7 +119,8 @@ kj::Promise<void> Fleet::end() {
 kj::Promise<void> Fleet::when_gone(kj::TimePoint limit) {
   if (scaler_.has_ended()) return kj::READY_NOW;
   if (head_.timer().now() >= limit) {
-    log(Level::warning, "not all nodes have ended; the next head on this state ends them");
+    log(Level::warning,
+        "some nodes are still running; the next head that uses this state will terminate them");
     return kj::READY_NOW;
   }
   return head_.timer().afterDelay(50 * kj::MILLISECONDS).then([this, limit] { return when_gone(limit); });

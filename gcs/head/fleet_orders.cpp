@@ -1,4 +1,6 @@
 // How the orders of the autoscaler reach the control store and the engines.
+#include <fmt/core.h>
+
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "gcs/head/fleet.h"
@@ -63,7 +65,8 @@ void Fleet::end_machine(const Orders::End& end) {
   auto engine = options_.engines.find(end.engine);
   if (engine == options_.engines.end()) return;
   head_.background(engine->second->end(end.name).catch_([name = end.name](kj::Exception&& failure) {
-    log(Level::warning, "cannot end " + name + ": " + error_of(failure).message);  // it is told again
+    log(Level::warning,
+        fmt::format("cannot terminate {}: {}", name, error_of(failure).message));  // it is told again
   }));
 }
 

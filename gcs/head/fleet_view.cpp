@@ -1,4 +1,6 @@
 // What `troupe status` is told of the nodes that come and go.
+#include <fmt/core.h>
+
 #include "gcs/head/fleet.h"
 #include "gcs/head/head_state.h"
 #include "gcs/head/wire.h"
@@ -21,7 +23,7 @@ void Fleet::view(wire::FleetView::Builder to) const {
     std::string note = scaler_.describe(from);
     if (auto at = held_.find(from.name);
         at != held_.end() && at->second != 0 && from.phase == InstancePhase::leaving)
-      note += "; keeps " + std::to_string(at->second) + " objects that somebody holds";
+      note += fmt::format("; stores {} objects that are still referenced", at->second);
     instances[i].setNote(text(note));
     if (const NodeType* type = scaler_.type(from.type))
       write_amounts([&](unsigned n) { return instances[i].initTotal(n); }, type->resources);
@@ -39,7 +41,8 @@ void Fleet::view(wire::FleetView::Builder to) const {
   }
   std::vector<std::string> notes = scaler_.notes(head_.now());
   for (const auto& [name, engine] : engines_) {
-    if (!engine.trouble.empty()) notes.push_back("engine " + name + " does not answer: " + engine.trouble);
+    if (!engine.trouble.empty())
+      notes.push_back(fmt::format("provider {} is not responding: {}", name, engine.trouble));
   }
   auto list = to.initNotes(static_cast<unsigned>(notes.size()));
   for (unsigned i = 0; i < list.size(); ++i) list.set(i, text(notes[i]));

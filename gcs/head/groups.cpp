@@ -39,7 +39,7 @@ void Groups::resume(GroupId group, std::vector<ActorId> members, GroupFormed for
       continue;
     }
     const ActorRecord* record = head_.core().actor(rank.actor);
-    Error unknown(ErrorKind::not_found, "the head knows nothing of it");
+    Error unknown(ErrorKind::not_found, "the head has no record of it");
     if (record == nullptr) {
       table_.over(rank.actor, rank.incarnation, unknown, true, out);
     } else if (record->incarnation > rank.incarnation || record->phase == ActorPhase::dead ||
@@ -60,7 +60,7 @@ void Groups::leave(GroupId group, ActorId actor, std::uint32_t incarnation) {
 void Groups::over(const IncarnationOver& over) {
   if (table_.size() == 0) return;
   GroupActions out;
-  Error unknown(ErrorKind::actor_died, "it ended");
+  Error unknown(ErrorKind::actor_died, "it exited");
   table_.over(over.actor, over.incarnation, over.why ? *over.why : unknown, over.final, out);
   take(std::move(out));
 }
@@ -68,7 +68,7 @@ void Groups::over(const IncarnationOver& over) {
 std::optional<IncarnationOver> Groups::ended(ActorId member) const {
   if (is_program(member)) {
     if (head_.core().process(spawner_of(member)) != nullptr) return std::nullopt;
-    return IncarnationOver{member, 1, std::make_shared<Error>(ErrorKind::cancelled, "it has ended"), true};
+    return IncarnationOver{member, 1, std::make_shared<Error>(ErrorKind::cancelled, "it exited"), true};
   }
   const ActorRecord* record = head_.core().actor(member);
   if (record == nullptr || record->phase != ActorPhase::dead) return std::nullopt;

@@ -39,7 +39,7 @@ void HeadEnd::shut_down(kj::TimePoint until, bool forget) {
     if (timer.now() < until)
       return timer.afterDelay(1 * kj::SECONDS).then([this, until, forget] { shut_down(until, forget); });
     // The store stays away. The next head finds records of nodes that do not come back.
-    log(Level::warning, "ending the cluster without its store");
+    log(Level::warning, "shutting down the cluster while its store is unavailable");
     head_.peers().shut_down_all("the cluster was shut down");
     return farewell();
   };

@@ -1,5 +1,7 @@
 #include "gcs/head/head_state.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <random>
 
@@ -139,7 +141,8 @@ void HeadState::refuse_if_overloaded() const {
   if (store_.fenced()) kj::throwFatalException(replaced_head(store_));
   if (turns_.waiting_replies() < options_.most_waiting) return;
   kj::throwFatalException(kj_exception(
-      Error(ErrorKind::overloaded, "too many requests wait for the store; it is " + store_.state())));
+      Error(ErrorKind::overloaded,
+            fmt::format("too many requests are waiting for the store, which is {}", store_.state()))));
 }
 
 void HeadState::schedule() {

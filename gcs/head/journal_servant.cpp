@@ -2,6 +2,8 @@
 //
 // A write of an incarnation that is not the current one is refused. One that was let in before stands in the
 // store's queue, so a reader first passes a write of its own through it.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 
@@ -85,8 +87,8 @@ bool SessionServant::is_current(ActorId actor, std::uint32_t incarnation) const 
 void SessionServant::refuse_if_replaced() const {
   const ClientOutbox* peer = head().client(process_);
   if (peer == nullptr || peer->generation() == generation_) return;
-  kj::throwFatalException(
-      kj_exception(Error(ErrorKind::unavailable, "this session was replaced by a newer one of its process")));
+  kj::throwFatalException(kj_exception(
+      Error(ErrorKind::unavailable, "this session was replaced by a newer session of the same process")));
 }
 
 kj::Promise<void> SessionServant::not_current(ActorId actor, std::uint32_t incarnation) const {
@@ -114,16 +116,17 @@ kj::Promise<void> SessionServant::journalLoad(JournalLoadContext context) {
         if (std::all_of(found->begin(), found->end(),
                         [](const Entry& entry) { return entry.key == kOwner; })) {
           kj::throwFatalException(
-              kj_exception(Error(ErrorKind::not_found, "the actor's journal is gone from the store")));
+              kj_exception(Error(ErrorKind::not_found, "the actor's journal is missing from the store")));
         }
         std::vector<std::pair<std::uint64_t, const std::string*>> blocks;
         for (const Entry& entry : *found) {
           std::uint64_t first = 0;
           auto [end, bad] = std::from_chars(entry.key.data(), entry.key.data() + entry.key.size(), first);
           if (entry.key == kIncompleteJournal) {
-            kj::throwFatalException(kj_exception(Error(
-                ErrorKind::not_found, "the end of the journal of actor " + to_string(actor) +
-                                          " was lost in a failover of the store; see control_store.md")));
+            kj::throwFatalException(kj_exception(
+                Error(ErrorKind::not_found, fmt::format("the latest journal entries of actor {} were lost in "
+                                                        "a failover of the store; see control_store.md",
+                                                        to_string(actor)))));
           } else if (entry.key == kSnapshot) {
             std::uint64_t at;
             std::string_view image;

@@ -62,7 +62,7 @@ void NodeOutbox::give_up_later(const PlaceActor& place) {
                    if (given_up == 0) return;
                    auto why = std::make_shared<Error>(
                        ErrorKind::unavailable,
-                       "earlier processes of its job on the node were killed and do not end");
+                       "earlier processes of its job on the node were killed but have not exited");
                    head_.apply_later(ActorFailed{id_, actor, incarnation, std::move(why)});
                  }));
 }

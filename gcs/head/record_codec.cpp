@@ -132,8 +132,7 @@ std::string encode_instance(const Instance& from) {
 }
 
 void require(bool sound) {
-  if (!sound)
-    kj::throwFatalException(kj_exception(Error(ErrorKind::internal, "the record contradicts itself")));
+  if (!sound) kj::throwFatalException(kj_exception(Error(ErrorKind::internal, "the record is inconsistent")));
 }
 
 StoredNode read_node(std::uint64_t id, wire::NodeRecord::Reader from) {

@@ -47,7 +47,7 @@ kj::Promise<void> job_over(std::weak_ptr<HeadState> weak, JobId id, std::vector<
 
 HeadState& Servant::head() const {
   auto head = head_.lock();
-  if (!head) kj::throwFatalException(kj_exception(Error(ErrorKind::unavailable, "the head has ended")));
+  if (!head) kj::throwFatalException(kj_exception(Error(ErrorKind::unavailable, "the head has shut down")));
   return *head;  // its owner is on this thread, so it lives on while this call runs
 }
 
@@ -119,7 +119,7 @@ kj::Promise<void> HeadServant::alive(AliveContext context) {
 }
 
 MembershipServant::~MembershipServant() {
-  if (auto head = head_.lock()) head->node_gone(node_, peer_, "its connection ended");
+  if (auto head = head_.lock()) head->node_gone(node_, peer_, "its connection was closed");
 }
 
 void MembershipServant::report_one(wire::NodeEvent::Reader event) {
@@ -371,7 +371,7 @@ kj::Promise<void> SessionServant::leave(LeaveContext context) {
   allow_cancellation(context);
   JobId job = process->job;
   auto nodes = nodes_of(job);
-  head().apply_later(JobEnd{0, job, "its driver ended"});
+  head().apply_later(JobEnd{0, job, "its driver exited"});
   return job_over(head_, job, nodes, head().timer().now() + kLeavePatience).then([this, job, nodes] {
     return output_told(job, nodes);
   });

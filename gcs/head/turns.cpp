@@ -71,7 +71,7 @@ void Turns::write_batch() {
     if (Observer* observer = head_.observer())
       observer->store_took((head_.timer().now() - sent) / kj::MILLISECONDS, head_.now());
     crash_after_write.crash(&head_.timer());
-    if (result && write_answer_lost.fires()) result = fault("lost the store's answer");
+    if (result && write_answer_lost.fires()) result = fault("lost the store's response");
     written(turn, keys, result);
   });
 }

@@ -1,5 +1,6 @@
 #include "gcs/head/views.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <ctime>
@@ -31,8 +32,10 @@ std::string clock_text(std::int64_t unix_seconds) {
 std::vector<std::string> warnings_of(const HeadState& head) {
   std::vector<std::string> all;
   if (std::int64_t since = away_since(head); since != 0) {
-    all.push_back("the store is away since " + clock_text(since) +
-                  "; calls and listings go on, spawns and kills wait");
+    all.push_back(
+        fmt::format("the store has been unavailable since {}; calls and listings still work, but spawns and "
+                    "kills are blocked",
+                    clock_text(since)));
   }
   for (std::string& line : head.damage().warnings()) all.push_back(std::move(line));
   std::size_t infeasible = 0;
@@ -65,7 +68,7 @@ void view_node(const ControlStore& core, NodeId id, wire::NodeView::Builder to) 
   to.setActors(core.placement().live(id));
   to.setJoinedUnix(node.joined / 1000);
   std::string reason = node.reason;
-  if (node.phase == NodePhase::awaited) reason = "has not come back yet after the head's restart";
+  if (node.phase == NodePhase::awaited) reason = "has not reconnected since the head restarted";
   if (node.phase == NodePhase::alive && node.draining) reason = "draining";
   to.setReason(text(reason));
   const NodeSlots* slots = core.placement().node(id);
@@ -91,7 +94,7 @@ void view_job(const ControlStore& core, JobId id, wire::JobView::Builder to) {
   to.setActors(job.live);
   to.setStartedUnix(job.started_at / 1000);
   to.setEndedUnix(job.ended_at / 1000);
-  to.setReason(text(job.awaited ? std::string("its driver has not come back yet after the head's restart")
+  to.setReason(text(job.awaited ? std::string("its driver has not reconnected since the head restarted")
                                 : job.reason));
 }
 

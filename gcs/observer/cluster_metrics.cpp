@@ -58,8 +58,8 @@ std::string Observer::metrics(Time now, bool is_store_ready) const {
     ++alive;
     for (const auto& [name, units] : node.info.resources.all()) {
       telemetry::Labels labels = {{"node", node.info.name}, {"resource", name}};
-      add("troupe_node_resources", "What a node has.", slots->total().amount(name), labels);
-      add("troupe_node_resources_free", "What nobody has reserved of it.", slots->free().amount(name),
+      add("troupe_node_resources", "Total resources of a node.", slots->total().amount(name), labels);
+      add("troupe_node_resources_free", "Unreserved resources of a node.", slots->free().amount(name),
           labels);
     }
   }
@@ -68,10 +68,11 @@ std::string Observer::metrics(Time now, bool is_store_ready) const {
   for (ActorPhase phase : {ActorPhase::pending, ActorPhase::starting, ActorPhase::alive,
                            ActorPhase::restarting, ActorPhase::dead})
     add("troupe_actors", "Actors by state.", core_.count(phase), {{"state", to_string(phase)}});
-  add("troupe_jobs_running", "Programs that are connected.", running_.size());
-  add("troupe_store_ready", "Whether the head's store answers.", is_store_ready ? 1 : 0);
+  add("troupe_jobs_running", "Jobs whose driver is connected.", running_.size());
+  add("troupe_store_ready", "Whether the head's store is responding (1) or not (0).", is_store_ready ? 1 : 0);
   add("troupe_store_writes_total", "Batches written to the store.", writes_);
-  add("troupe_store_write_seconds_total", "What they took.", static_cast<double>(writing_) / 1000);
+  add("troupe_store_write_seconds_total", "Time spent writing batches to the store.",
+      static_cast<double>(writing_) / 1000);
   for (const auto& queue : core_.scheduler().queues()) {
     add("troupe_queue_gangs", "Gangs by queue and state.", queue.running,
         {{"queue", queue.name}, {"state", "running"}});
@@ -79,13 +80,14 @@ std::string Observer::metrics(Time now, bool is_store_ready) const {
         {{"queue", queue.name}, {"state", "waiting"}});
   }
   for (const auto& [job, cost] : costs_)
-    add("troupe_job_cost_total", "What a job's reservations have cost, by the prices of nodes.", cost,
+    add("troupe_job_cost_total", "Cost of a job's reservations, based on node prices.", cost,
         {{"job_id", to_string(job)}});
   std::map<std::string, int> causes = {
       {"restart_loop", 0}, {"slow_rank", 0}, {"idle_gpu", 0}, {"disk", 0}, {"slow_store", 0}};
   for (const auto& [cause, words] : alarms(now)) ++causes[cause];
   for (const auto& [cause, number] : causes)
-    add("troupe_alarms", "Alarms by cause; `troupe status` has their words.", number, {{"cause", cause}});
+    add("troupe_alarms", "Active alerts by cause; `troupe status` shows their messages.", number,
+        {{"cause", cause}});
   return table.text() + metrics_.text();
 }
 

@@ -1,4 +1,6 @@
 // The observer's events: read off what the control store writes and ends.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/base/log.h"
@@ -72,7 +74,7 @@ void Observer::look_at(NodeId id, Time now) {
   boards_.forget(source_of(id));
   if (node == nullptr) return;
   bool failed = !is_on_purpose(node->reason) && !seen.mapped().leaves;
-  if (failed) count("troupe_nodes_lost_total", "Nodes that went unasked.");
+  if (failed) count("troupe_nodes_lost_total", "Nodes that were lost unexpectedly.");
   tell({now,
         "node",
         "node " + node->info.name,
@@ -92,7 +94,7 @@ void Observer::look_at(JobId id, Time now) {
           "job",
           "job " + to_string(id),
           failed          ? "has failed"
-          : job->live > 0 ? "goes on detached"
+          : job->live > 0 ? "continues detached"
                           : "has ended",
           failed,
           {job->reason},
@@ -108,18 +110,17 @@ void Observer::ended(const IncarnationOver& over, Time now) {
   if (actor == nullptr || !over.why) return;  // a program; or one of so many that it is forgotten already
   bool failed = over.why->kind != ErrorKind::cancelled && !core_.ending();
   if (!over.final)
-    count("troupe_actor_restarts_total", "Incarnations that others follow.",
-          {{"class", actor->spec->class_name}});
+    count("troupe_actor_restarts_total", "Actor restarts.", {{"class", actor->spec->class_name}});
   if (failed)
-    count("troupe_actor_failures_total", "Incarnations that ended unasked.",
+    count("troupe_actor_failures_total", "Actor incarnations that exited unexpectedly.",
           {{"class", actor->spec->class_name}});
   if (failed && !over.final && actor->history.strikes >= kLoop &&
       (looping_.size() < kMostLoops || looping_.contains(over.actor)))
     looping_[over.actor] = {
         now + kLoopIsTold,
-        title_of(*actor) + " restarts in a loop, " + std::to_string(actor->history.strikes) +
-            " times in a row: " +
-            over.why->message.substr(0, std::min(kLongestWords, over.why->message.find('\n')))};
+        fmt::format("{} is in a restart loop after {} consecutive failures: {}", title_of(*actor),
+                    actor->history.strikes,
+                    over.why->message.substr(0, std::min(kLongestWords, over.why->message.find('\n'))))};
   if (!events_.has_room(actor->job.value, failed)) return;
   Happening event{now, "actor", title_of(*actor),
                   !over.final ? "restarts"

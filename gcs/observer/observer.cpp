@@ -29,7 +29,8 @@ void Observer::count(const char* name, const char* help, const telemetry::Labels
 Time Observer::take(std::uint64_t source, const telemetry::Report& news, Time now) {
   for (const auto& sample : news.samples)
     if (!metrics_.add(sample, source))
-      count("troupe_series_refused_total", "Uses of series beyond the limits.");
+      count("troupe_series_refused_total",
+            "Uses of metric series that were rejected because of the series limits.");
   for (const auto& note : news.notes) boards_.put(note, source);
   return std::max<Time>(record_until_ - now, 0);
 }
@@ -107,8 +108,8 @@ std::multimap<std::string, std::string> Observer::alarms(Time now) const {
   for (const auto& [actor, loop] : looping_) out.emplace("restart_loop", loop.second);
   if (slow_writes_.size() == kSlowWrites && now - slow_writes_.front() < kWritesCount)
     out.emplace("slow_store",
-                "the head's store is slow: writes take half a second and more, and spawns and kills wait for "
-                "them; look at Redis's disk, and the way there");
+                "the head's store is slow: writes take 500ms or more, which delays spawns and kills; check "
+                "Redis's disk and the network path to it");
   return out;
 }
 

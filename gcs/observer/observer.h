@@ -17,9 +17,9 @@
 
 namespace troupe::gcs {
 
-inline constexpr const char* kDriverEnded = "its driver ended";
+inline constexpr const char* kDriverEnded = "its driver exited";
 inline constexpr const char* kDriverCrashed =
-    "its driver ended without a word: it crashed, was killed or cut off";
+    "its driver exited unexpectedly: it crashed, was killed or lost its connection";
 
 std::string user_of(const JobInfo& job);  // "ada@login1"
 std::string command_of(const JobInfo& job);

@@ -109,7 +109,8 @@ std::string Bundles::check() const {
     auto who = [&] { return "gang " + to_string(ActorId{one.first.value}) + ": "; };
     if (gang.parts.size() != gang.slots.size()) return who() + "parts and slots differ";
     if (!gang.parts.empty() && gang.parts.size() != gang.wanted.size()) return who() + "holds half";
-    if (gang.parts.empty() && (gang.is_open || gang.live != 0)) return who() + "has actors and no place";
+    if (gang.parts.empty() && (gang.is_open || gang.live != 0))
+      return who() + "has actors but no reservation";
     for (const NodeSlots& slots : gang.slots) {
       if (std::string bad = slots.check(); !bad.empty()) return who() + bad;
     }

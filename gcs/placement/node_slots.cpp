@@ -1,5 +1,7 @@
 #include "gcs/placement/node_slots.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace troupe::gcs {
@@ -12,12 +14,15 @@ constexpr std::int64_t kMostSlots = 1024;
 
 Result<void> check_request(const Resources& wanted) {
   for (const auto& [name, units] : wanted.all()) {
-    if (units < 0) return Error(ErrorKind::invalid_argument, "resource " + name + ": the amount is negative");
+    if (units < 0)
+      return Error(ErrorKind::invalid_argument,
+                   fmt::format("resource {}: the amount must be >= 0, got {}", name, wanted.amount(name)));
   }
   std::int64_t gpu = wanted.units(kGpu);
   if (gpu > Resources::kOne && gpu % Resources::kOne != 0) {
     return Error(ErrorKind::invalid_argument,
-                 "resource gpu: ask for a part of one GPU (less than 1) or for whole GPUs");
+                 fmt::format("resource gpu: the amount must be less than 1 or a whole number, got {}",
+                             wanted.amount(kGpu)));
   }
   return {};
 }
@@ -145,7 +150,7 @@ std::string NodeSlots::check() const {
   }
   std::int64_t used = 0;
   for (const Slot& slot : slots_) {
-    if (slot.used < 0 || slot.used > slot.size) return "a gpu slot is over-given";
+    if (slot.used < 0 || slot.used > slot.size) return "a gpu slot is overcommitted";
     if (slot.whole && slot.used != Resources::kOne) return "a whole gpu slot is shared";
     used += slot.used;
   }

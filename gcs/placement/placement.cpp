@@ -1,5 +1,7 @@
 #include "gcs/placement/placement.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace troupe::gcs {
@@ -306,19 +308,20 @@ std::string Placement::reason(ActorId actor) const {
   std::string what = shape.wanted.describe();
   if (shape.seat.gang && !shape.seat.elsewhere) {
     std::string gang = "gang " + to_string(ActorId{shape.seat.gang.value});
-    if (shape.infeasible) return "no such bundle of " + gang + " could ever hold " + what;
-    if (bundles_.part(shape.seat.gang, 0) == nullptr) return "waits for its " + gang + " to be placed";
-    return "waits for " + what + " to become free in its " + gang;
+    if (shape.infeasible) return fmt::format("no matching bundle of {} can ever fit {}", gang, what);
+    if (bundles_.part(shape.seat.gang, 0) == nullptr)
+      return fmt::format("waiting for its {} to be placed", gang);
+    return fmt::format("waiting for {} to become free in its {}", what, gang);
   }
   if (!shape.affinity.empty()) what += " on node " + shape.affinity;
   if (shape.may_be && shape.wanted.empty())
-    return "waits for a node that is to come: `troupe status` shows how far it is";
-  if (shape.may_be) return "waits for a node that is to come, with room for " + what;
+    return "waiting for a new node to start; `troupe status` shows its progress";
+  if (shape.may_be) return fmt::format("waiting for a new node with capacity for {}", what);
   if (nodes_.empty() && expected_.empty()) return "no node has joined yet";
   if (shape.infeasible && shape.wanted.empty() && !shape.affinity.empty())
-    return "no node of the cluster is called " + shape.affinity + ": `troupe status` lists them";
-  if (shape.infeasible) return "no node of the cluster could ever hold " + what;
-  return "waits for " + what + " to become free";
+    return fmt::format("no node in the cluster is named {}; `troupe status` lists the nodes", shape.affinity);
+  if (shape.infeasible) return fmt::format("no node in the cluster can ever fit {}", what);
+  return fmt::format("waiting for {} to become free", what);
 }
 
 const NodeSlots* Placement::node(NodeId id) const {
@@ -339,7 +342,7 @@ std::string Placement::check() const {
     if (node.open != (spread_.count(order_of(id, node)) == 1)) return "node order is stale";
     open += node.open;
   }
-  if (open != spread_.size()) return "node order holds strangers";
+  if (open != spread_.size()) return "node order has unknown entries";
   for (const auto& [key, shape] : shapes_) {
     if (shape.queue.empty()) return "an empty shape is kept";
     queued += shape.queue.size();
@@ -349,7 +352,7 @@ std::string Placement::check() const {
     if (listed == shape.infeasible) return "a shape is in the wrong list";
   }
   if (queued != waiting_.size()) return "queues and tickets differ";
-  if (feasible != ready_.size() + blocked_.size()) return "lists of shapes hold strangers";
+  if (feasible != ready_.size() + blocked_.size()) return "lists of shapes have unknown entries";
   return {};
 }
 

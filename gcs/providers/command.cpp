@@ -1,6 +1,7 @@
 #include "gcs/providers/command.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/mman.h>
@@ -85,7 +86,7 @@ Result<std::string> run_command(const std::vector<std::string>& command, const s
   ::waitpid(*pid, &status, 0);
   if (!in_time) {
     return Error(ErrorKind::unavailable,
-                 name + " did not end within " + std::to_string(limit.count()) + " s and was killed");
+                 fmt::format("{} did not finish within {} s and was killed", name, limit.count()));
   }
   if (status == 0) return output;
   std::string words = last_line(errors.empty() ? output : errors);

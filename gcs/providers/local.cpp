@@ -144,7 +144,7 @@ void LocalProvider::reap(const std::string& name, Child& child) {
   if (ended == child.pid)
     child.ending = "it " + describe_exit(status);
   else if (ended < 0 && !is_locked(path(name)))
-    child.ending = "it has ended";
+    child.ending = "it exited";
   if (child.ending.empty()) return;
   if (std::string last = last_words(path(name) + kLog); !last.empty()) child.ending += ": " + last;
 }

@@ -1,5 +1,7 @@
 #include "gcs/providers/slurm_jobs.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -58,7 +60,7 @@ Result<std::vector<SlurmJob>> read_jobs(const std::string& text, const std::stri
     }
   } catch (const json::exception& wrong) {
     return Error(ErrorKind::internal,
-                 std::string("`squeue --json` gives what is not understood: ") + wrong.what());
+                 fmt::format("cannot parse the output of `squeue --json`: {}", wrong.what()));
   }
   return all;
 }

@@ -1,5 +1,7 @@
 #include "gcs/queue/cells.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cctype>
 #include <charconv>
@@ -55,8 +57,11 @@ Result<double> read_number(const std::string& text, char separator) {
   std::size_t mark = plain.find_first_of(separator == ';' ? ",." : ",");
   bool may_be_thousands = mark >= 1 && mark <= 3 && plain.size() == mark + 4 && plain[0] != '0';
   if (may_be_thousands && !(separator == ';' && plain[mark] == ','))
-    return Error(ErrorKind::invalid_argument, "\"" + text + "\" may have thousands or a fraction: write " +
-                                                  std::string(plain).erase(mark, 1) + " or " + plain + "0");
+    return Error(
+        ErrorKind::invalid_argument,
+        fmt::format(
+            "\"{}\" is ambiguous, because the separator may mark thousands or decimals: write {} or {}0",
+            text, std::string(plain).erase(mark, 1), plain));
   std::size_t first = plain.find_first_of(",."), last = plain.find_last_of(",.");
   if (first != last && plain[first] != plain[last] && (last - first) % 4 == 0) {  // 3,600.5 or 3.600,5
     char thousands = plain[first];
@@ -66,7 +71,7 @@ Result<double> read_number(const std::string& text, char separator) {
   double value = 0;
   auto [end, error] = std::from_chars(plain.data(), plain.data() + plain.size(), value);
   if (error != std::errc() || end != plain.data() + plain.size() || !std::isfinite(value))
-    return Error(ErrorKind::invalid_argument, "a number is needed, not \"" + text + "\"");
+    return Error(ErrorKind::invalid_argument, fmt::format("expected a number, got \"{}\"", text));
   return value;
 }
 

@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <cmath>
 #include <map>
 #include <set>
@@ -17,20 +19,22 @@ Result<void> check_queues(const QueueTree& tree) {
   std::map<std::string, const Queue*> by_name;
   for (const Queue& queue : tree.queues) {
     if (queue.name.empty()) return Error(ErrorKind::invalid_argument, "a queue needs a name");
-    if (!by_name.emplace(queue.name, &queue).second) return wrong(queue.name, "there are two of this name");
+    if (!by_name.emplace(queue.name, &queue).second)
+      return wrong(queue.name, "the name is used more than once");
     if (!std::isfinite(queue.weight) || queue.weight <= 0)
-      return wrong(queue.name, "the weight must be above 0");
+      return wrong(queue.name, fmt::format("weight must be finite and > 0, got {}", queue.weight));
   }
   for (const Queue& queue : tree.queues) {
     std::set<std::string> seen{queue.name};
     for (std::string above = queue.parent; !above.empty(); above = by_name.at(above)->parent) {
-      if (by_name.count(above) == 0) return wrong(queue.name, "there is no queue " + above + " above it");
-      if (!seen.insert(above).second) return wrong(queue.name, "it is below itself");
+      if (by_name.count(above) == 0)
+        return wrong(queue.name, fmt::format("parent queue {} not found", above));
+      if (!seen.insert(above).second) return wrong(queue.name, "it is its own ancestor");
     }
-    if (queue.parent == kDefaultQueue) return wrong(queue.name, "the default queue has none below it");
+    if (queue.parent == kDefaultQueue) return wrong(queue.name, "the default queue cannot have child queues");
     for (const auto& [name, most] : queue.limit.all()) {
       if (queue.quota.units(name) > most)
-        return wrong(queue.name, "the quota of " + name + " is above the limit");
+        return wrong(queue.name, fmt::format("the quota of {} exceeds the limit", name));
     }
   }
   return {};

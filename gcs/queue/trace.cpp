@@ -1,5 +1,7 @@
 #include "gcs/queue/trace.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <functional>
@@ -29,9 +31,10 @@ class Reader {
       take(text.substr(begin, end - begin));
       begin = end + (text.compare(end, 2, "\r\n") == 0 ? 2 : 1);
     }
-    if (names_.empty()) fail("the file is empty: its first line names the columns");
-    if (columns_.empty()) fail("no line names the columns job_id, num_gpu, submit_time and duration");
-    if (!error_ && jobs_.empty()) fail("there is no job below the names of the columns");
+    if (names_.empty()) fail("the file is empty: expected a header row with the column names");
+    if (columns_.empty())
+      fail("no header row with the columns job_id, num_gpu, submit_time and duration was found");
+    if (!error_ && jobs_.empty()) fail("the file has no jobs after the header row");
     if (error_) return *error_;
     std::stable_sort(jobs_.begin(), jobs_.end(), [](const TraceJob& a, const TraceJob& b) {
       if (a.submitted != b.submitted) return a.submitted < b.submitted;
@@ -57,11 +60,11 @@ class Reader {
     if (cells_ == names_) return;  // of files that were joined
     while (!cells_.empty() && cells_.back().empty()) cells_.pop_back();
     if (cells_.size() > names_.size())
-      fail("there are more cells than columns: put what has a comma in quotes");
+      fail("the row has more cells than the header; quote values that contain a comma");
     TraceJob job;
     job.name = cell("job_id");
     if (std::string name = cells::plain_name(job.name); name == "total" || name == "sum")
-      fail("a row of sums is no job: take it out");
+      fail("a row of totals is not a job; remove it");
     if (job.name.empty()) fail("column job_id is empty");
     job.gpus = number("num_gpu", 1e6);
     job.cpus = number("num_cpu", 1e6);
@@ -71,11 +74,12 @@ class Reader {
     job.queue = cell("queue");
     double priority = number("priority", 1e9, -1e9);
     if (priority != std::floor(priority))
-      fail("column priority: a whole number is needed, not " + cell("priority"));
+      fail(fmt::format("column priority: expected an integer, got {}", cell("priority")));
     job.priority = static_cast<std::int32_t>(priority);
     if (job.gpus > 1 && job.gpus != std::floor(job.gpus))
-      fail("column num_gpu: " + cell("num_gpu") + " is neither a part of one GPU nor a number of whole ones");
-    if (job.gpus == 0 && job.cpus == 0) fail("job " + job.name + " asks for no GPU and no CPU");
+      fail(fmt::format("column num_gpu: expected a fraction below 1 or a whole number, got {}",
+                       cell("num_gpu")));
+    if (job.gpus == 0 && job.cpus == 0) fail(fmt::format("job {} requests no GPUs and no CPUs", job.name));
     jobs_.push_back(std::move(job));
   }
 
@@ -87,7 +91,7 @@ class Reader {
     auto is_there = [&](const char* name) { return columns_.count(name) != 0; };
     if (std::none_of(std::begin(kNeeded), std::end(kNeeded), is_there)) return columns_.clear();
     for (const char* needed : kNeeded) {
-      if (!is_there(needed)) fail("there is no column " + std::string(needed) + " in \"" + trim(line) + "\"");
+      if (!is_there(needed)) fail(fmt::format("column {} not found in \"{}\"", needed, trim(line)));
     }
   }
 
@@ -105,7 +109,7 @@ class Reader {
     if (!value) {
       fail("column " + column + ": " + value.error().message);
     } else if (*value < least || *value > most) {
-      fail("column " + column + ": " + text + " is out of range");
+      fail(fmt::format("column {}: {} is out of range ({} to {})", column, text, least, most));
     } else {
       return *value;
     }

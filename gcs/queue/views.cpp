@@ -1,6 +1,8 @@
 // What the scheduler says of itself: to users, and to its tests.
 #include "gcs/queue/scheduler_state.h"
 
+#include <fmt/core.h>
+
 namespace troupe::gcs {
 namespace {
 
@@ -22,7 +24,7 @@ std::string describe(const queue::Shape& shape) {
   std::string text = alike ? shape.bundles[0].describe() : count + " different bundles";
   if (alike && shape.bundles.size() > 1) text = count + " times " + text;
   if (shape.strategy == Strategy::strict_pack) text += " on one node";
-  if (shape.strategy == Strategy::strict_spread) text += " on as many nodes";
+  if (shape.strategy == Strategy::strict_spread) text += " on separate nodes";
   return text;
 }
 
@@ -31,7 +33,7 @@ std::string describe(const queue::Shape& shape) {
 Result<void> Scheduler::check_demand(const Demand& demand) const {
   auto wrong = [](const std::string& what) { return Error(ErrorKind::invalid_argument, what); };
   const auto& shares = state_->shares;
-  if (demand.bundles.empty()) return wrong("a gang needs a bundle of resources");
+  if (demand.bundles.empty()) return wrong("a gang needs at least one bundle");
   for (const Resources& bundle : demand.bundles) {
     if (auto checked = check_request(bundle); !checked) return checked.error();
   }
@@ -42,14 +44,14 @@ Result<void> Scheduler::check_demand(const Demand& demand) const {
     for (std::size_t i = 1; i < shares.size(); ++i) {
       if (shares.takes_gangs(i)) names += (names.empty() ? "" : ", ") + shares.queue(i).name;
     }
-    return wrong("there is no queue " + demand.queue + "; there are " + names);
+    return wrong(fmt::format("queue {} not found; available queues: {}", demand.queue, names));
   }
   if (!shares.takes_gangs(queue))
-    return wrong("queue " + demand.queue + " has others below it: name one of those");
+    return wrong(fmt::format("queue {} has child queues; specify one of them", demand.queue));
   queue::Amounts need;
   for (const Resources& bundle : demand.bundles) queue::add_to(need, state_->shares.amounts(bundle));
   if (shares.beyond_limit(queue, need, true))
-    return wrong("queue " + demand.queue + " may never have that much at once");
+    return wrong(fmt::format("the request exceeds the limit of queue {}", demand.queue));
   return {};
 }
 
@@ -60,28 +62,28 @@ std::string Scheduler::reason(GangId id) const {
   if (gang == nullptr || gang->state != Gang::State::waiting) return {};
   std::string what = describe(*gang->shape), queue = state_->shares.queue(gang->queue).name;
   if (gang->shape->impossible == state_->cluster)
-    return "the cluster could not hold " + what + " even if it were empty";
+    return fmt::format("the cluster cannot fit {} even when idle", what);
   Why why = gang->looked_at == state_->round ? gang->why : Why::turn;
   if (why == Why::turn && gang->shape->too_long == state_->round) why = Why::behind;
   switch (why) {
     case Why::limit:
       if (state_->shares.beyond_limit(gang->queue, gang->shape->need, true))
-        return what + " is more than queue " + queue + " may have";
-      return "queue " + queue + " has all that it may have";
+        return fmt::format("{} exceeds the limit of queue {}", what, queue);
+      return fmt::format("queue {} has reached its limit", queue);
     case Why::places:
-      return "comes next; waits for " + what + " to become free" +
-             (gang->expected == kNever || gang->expected == 0
-                  ? ""
-                  : ", expected in " + in_words(gang->expected - state_->now));
+      return fmt::format("next in line; waiting for {} to become free{}", what,
+                         gang->expected == kNever || gang->expected == 0
+                             ? ""
+                             : ", expected in " + in_words(gang->expected - state_->now));
     case Why::behind:
-      return "would delay gang " + to_string(state_->first) + ", which comes first";
+      return fmt::format("would delay gang {}, which is ahead of it", to_string(state_->first));
     case Why::leaving:
-      return "comes next; others save their work and make room";
+      return "next in line; waiting for preempted work to save its state and exit";
     case Why::turn:
       break;
   }
-  if (gang->shape->full == state_->round) return "waits for " + what + " to become free";
-  return "others in queue " + queue + " come first";
+  if (gang->shape->full == state_->round) return fmt::format("waiting for {} to become free", what);
+  return fmt::format("waiting behind other work in queue {}", queue);
 }
 
 std::vector<QueueView> Scheduler::queues() const {
@@ -114,18 +116,19 @@ std::string Scheduler::check() const {
     std::string name = "gang " + to_string(id);
     if (gang.state == Gang::State::waiting) {
       ++waiting;
-      if (!gang.places.empty()) return name + " waits and has places";
+      if (!gang.places.empty()) return name + " is waiting but has reservations";
     } else {
       ++running;
       queue::add_to(used[gang.queue], gang.shape->need);
-      if (gang.places.size() != gang.shape->bundles.size()) return name + " runs without all its places";
+      if (gang.places.size() != gang.shape->bundles.size())
+        return name + " runs without all its reservations";
       auto at = state_->running.find({gang.ends(gang.since), gang.rank});
       if (at == state_->running.end() || at->second != &gang) return name + " runs and is not listed";
     }
     if ((gang.state == Gang::State::leaving) != (state_->leaving.count(id) > 0))
-      return name + " leaves, or not";
+      return name + " has an inconsistent leaving state";
     bool promised = std::count(state_->promised.begin(), state_->promised.end(), id) > 0;
-    if (promised == gang.promised.empty()) return name + " has a promise, or none";
+    if (promised == gang.promised.empty()) return name + " has an inconsistent promised reservation";
   }
   for (std::size_t i = 1; i < used.size(); ++i) {
     listed += state_->lines.waiting(i);
@@ -138,8 +141,8 @@ std::string Scheduler::check() const {
         return "queue " + state_->shares.queue(i).name + " counts what is not in use";
     }
   }
-  if (waiting != listed) return "the lines hold strangers";
-  return running == state_->running.size() ? "" : "strangers run";
+  if (waiting != listed) return "the waiting lists have unknown entries";
+  return running == state_->running.size() ? "" : "the running list has unknown entries";
 }
 
 }  // namespace troupe::gcs

@@ -1,5 +1,7 @@
 #include "gcs/store/redis_condition.h"
 
+#include <fmt/core.h>
+
 #include <charconv>
 
 namespace troupe::gcs {
@@ -33,15 +35,16 @@ RedisCondition read_condition(std::string_view info) {
   out.percent = field(info, "loading_loaded_perc");
   std::string policy(field(info, "maxmemory_policy"));
   if (number(field(info, "maxmemory")) != 0 && !policy.empty() && policy != "noeviction") {
-    out.evicts = "it drops records when its memory is full: set its maxmemory-policy, which is " + policy +
-                 ", to noeviction";
+    out.evicts = fmt::format(
+        "it evicts records when its memory is full: change its maxmemory-policy from {} to noeviction",
+        policy);
   }
   if (number(field(info, "cluster_enabled")) != 0) {
     out.other_mode =
-        "it is part of a Redis Cluster, which cannot write the head's records in one step: name a server "
-        "with `cluster-enabled no`; for failover use sentinels";
+        "it is part of a Redis Cluster, which cannot write the head's records atomically: use a server with "
+        "`cluster-enabled no`, and Redis Sentinel for failover";
   } else if (!field(info, "sentinel_masters").empty()) {
-    out.other_mode = "it is a sentinel, which keeps no records: write redis+sentinel://host:port/master-name";
+    out.other_mode = "it is a sentinel, which stores no records: use redis+sentinel://host:port/master-name";
   }
   return out;
 }

@@ -17,7 +17,7 @@ struct RedisCondition {
   // It is no plain server: what it is, and what to name instead; empty: it is one.
   std::string other_mode;
 
-  std::string progress() const { return "it reads its data, " + percent + " % so far"; }
+  std::string progress() const { return "it is loading its data, " + percent + " % so far"; }
 };
 
 RedisCondition read_condition(std::string_view info);

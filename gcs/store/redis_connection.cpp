@@ -1,5 +1,6 @@
 #include "gcs/store/redis_connection.h"
 
+#include <fmt/core.h>
 #include <hiredis/async.h>
 #include <hiredis/hiredis.h>
 
@@ -72,7 +73,8 @@ namespace {
 using StatePtr = void*;
 
 std::string reason(const redisAsyncContext* context) {
-  return context->errstr != nullptr && context->errstr[0] != 0 ? context->errstr : "the connection ended";
+  return context->errstr != nullptr && context->errstr[0] != 0 ? context->errstr
+                                                               : "the connection was closed";
 }
 
 }  // namespace
@@ -93,7 +95,7 @@ RedisConnection::RedisConnection(asio::io_context& io, const RedisAddress& addre
       [state = state_, resolver, address](asio::error_code bad, const auto& found) {
         state->resolving = false;
         if (state->dropped) return;
-        if (bad) return state->ended("no address of " + address.host + " is known: " + bad.message());
+        if (bad) return state->ended(fmt::format("cannot resolve host {}: {}", address.host, bad.message()));
         auto first = std::find_if(found.begin(), found.end(),
                                   [](const auto& one) { return one.endpoint().address().is_v4(); });
         RedisAddress there = address;

@@ -1,5 +1,6 @@
 #include "gcs/store/redis_dialer.h"
 
+#include <fmt/core.h>
 #include <hiredis/hiredis.h>
 
 #include <charconv>
@@ -77,11 +78,11 @@ void RedisDialer::try_master(const std::string& host, const std::string& port) {
         else
           fail(name + ": " + why);
       });
-  arm([this, name] { fail(name + " does not answer"); });
+  arm([this, name] { fail(fmt::format("{} is not responding", name)); });
   greet(*trying_);
   trying_->command({"ROLE"}, [this, name, connected](const redisReply& reply) {
     std::string role = is_array(reply, 1) ? text_of(*reply.element[0]) : text_of(reply);
-    if (role != "master") return fail(name + " is none, it says: " + role);
+    if (role != "master") return fail(fmt::format("{} is not a master; its role is {}", name, role));
     timer_.cancel();
     *connected = true;
     auto events = events_;

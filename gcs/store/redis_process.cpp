@@ -1,6 +1,7 @@
 #include "gcs/store/redis_process.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <hiredis/hiredis.h>
 #include <signal.h>
 #include <spawn.h>
@@ -30,7 +31,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr const char* kInstall =
-    "install it (apt-get install redis-server), or give the head one that runs: --redis redis://host:port";
+    "install it (apt-get install redis-server), or use a running server with --redis redis://host:port";
 
 std::string random_password() {
   unsigned char bytes[24];
@@ -93,13 +94,16 @@ std::string why_it_ended(const std::string& directory) {
     auto has = [&](const char* words) { return line.find(words) != line.npos; };
     if (!has("FATAL AOF") && (mark == line.npos || !(has("append only file") || has("AOF") || has("RDB"))))
       continue;
-    return "it cannot read the head's records (see " + directory +
-           "/redis.log). Restore that folder from a backup; or copy it, and cut off all from the damage on "
-           "with `redis-check-aof --fix " +
-           directory + "/appendonlydir/appendonly.aof.manifest`; or remove it, for an empty cluster";
+    return fmt::format(
+        "it cannot read the head's records (see {}/redis.log). Restore that directory from a backup; or copy "
+        "it and truncate the log at the corruption with `redis-check-aof --fix "
+        "{}/appendonlydir/appendonly.aof.manifest`; or remove it to start an empty cluster",
+        directory, directory);
   }
-  return last_lines(directory + "/redis.log") +
-         "; name another in TROUPE_REDIS_SERVER, or give the head one that runs: --redis redis://host:port";
+  return fmt::format(
+      "{}; set TROUPE_REDIS_SERVER to another executable, or use a running server with --redis "
+      "redis://host:port",
+      last_lines(directory + "/redis.log"));
 }
 
 }  // namespace
@@ -130,7 +134,7 @@ Result<void> RedisProcess::launch() {
     address_.unix_path = "/proc/self/fd/" + std::to_string(folder_.get()) + "/" + socket;
   }
   if (address_.password.empty()) address_.password = random_password();
-  if (address_.password.empty()) return system_error(errno, "random numbers");
+  if (address_.password.empty()) return system_error(errno, "cannot generate a random password");
   ::unlink(address_.unix_path.c_str());
   auto quoted = [](const std::string& text) {
     std::string out = "\"";
@@ -185,8 +189,9 @@ Result<void> RedisProcess::lock_directory() {
   Clock::time_point deadline = Clock::now() + options_.patience;
   while (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
     if (Clock::now() > deadline) {
-      return Error(ErrorKind::unavailable, "the redis-server of an earlier head still runs in " +
-                                               options_.directory + ": end it, then start the head again");
+      return Error(ErrorKind::unavailable, fmt::format("the redis-server of an earlier head is still running "
+                                                       "in {}; stop it, then start the head again",
+                                                       options_.directory));
     }
     pause_shortly();
   }
@@ -201,15 +206,16 @@ Result<void> RedisProcess::relaunch() {
 
 Result<void> RedisProcess::wait_until_it_answers() {
   Clock::time_point deadline = Clock::now() + options_.patience, told = Clock::now();
-  std::string trouble = "its socket does not appear";
+  std::string trouble = "its socket was not created";
   std::uint64_t loaded = 0;
   while (Clock::now() < deadline) {
     if (!running()) {
       if (std::string disk = likely_cause(); !disk.empty()) {
         return Error(ErrorKind::resource_exhausted,
-                     "redis-server ended at once: " + disk + ", or use another --state");
+                     fmt::format("redis-server exited immediately: {}, or use another --state", disk));
       }
-      return Error(ErrorKind::unavailable, "redis-server ended at once: " + why_it_ended(options_.directory));
+      return Error(ErrorKind::unavailable,
+                   fmt::format("redis-server exited immediately: {}", why_it_ended(options_.directory)));
     }
     timeval limit{1, 0};
     redisContext* context = redisConnectUnixWithTimeout(address_.unix_path.c_str(), limit);
@@ -238,8 +244,8 @@ Result<void> RedisProcess::wait_until_it_answers() {
     }
     pause_shortly();
   }
-  return Error(ErrorKind::unavailable,
-               "redis-server does not answer: " + trouble + "; see " + options_.directory + "/redis.log");
+  return Error(ErrorKind::unavailable, fmt::format("redis-server is not responding: {}; see {}/redis.log",
+                                                   trouble, options_.directory));
 }
 
 // With appendfsync always the server ends when it cannot write.
@@ -247,7 +253,7 @@ std::string RedisProcess::likely_cause() const {
   struct statvfs disk {};
   if (::statvfs(options_.directory.c_str(), &disk) != 0) return "";
   if (disk.f_bavail * disk.f_bsize >= kLeastSpace) return "";
-  return "there is no space left on the disk of " + options_.directory + "; make room";
+  return fmt::format("there is no space left on the disk of {}; free some space", options_.directory);
 }
 
 bool RedisProcess::running() {

@@ -1,5 +1,6 @@
 #include "gcs/store/redis_store.h"
 
+#include <fmt/core.h>
 #include <hiredis/hiredis.h>
 #include <signal.h>
 
@@ -117,7 +118,7 @@ void RedisStore::inspect(std::function<void()> sound) {
     if (const std::string& unfit = found.other_mode.empty() ? found.evicts : found.other_mode;
         !unfit.empty()) {
       if (loading_) finish_load(Error(ErrorKind::invalid_argument, address_.shown() + ": " + unfit));
-      log(Level::error, "Redis at " + address_.shown() + " is not used: " + unfit);
+      log(Level::error, fmt::format("Redis at {} cannot be used: {}", address_.shown(), unfit));
       return lost(unfit);
     }
     sound();
@@ -140,7 +141,7 @@ void RedisStore::confirmed(const std::vector<std::string>& words, std::function<
     auto found = numbers_of(reply);
     if (!found) {  // loading, full, read-only, no master any more: try again
       std::string why = text_of(reply);
-      return lost(why.empty() ? "it gave an answer that makes no sense" : why);
+      return lost(why.empty() ? "it sent an invalid response" : why);
     }
     *numbers = std::move(*found);
     if (address_.replicas > 0) return;
@@ -153,9 +154,8 @@ void RedisStore::confirmed(const std::vector<std::string>& words, std::function<
                        [this, numbers, done](const redisReply& reply) {
                          if (reply.type != REDIS_REPLY_INTEGER) return lost(text_of(reply));
                          if (reply.integer < address_.replicas) {
-                           return lost(std::to_string(reply.integer) + " of the " +
-                                       std::to_string(address_.replicas) +
-                                       " replicas that must hold a write have confirmed it");
+                           return lost(fmt::format("only {} of the {} required replicas confirmed a write",
+                                                   reply.integer, address_.replicas));
                          }
                          silence_timer_.cancel();
                          done(*numbers);
@@ -170,7 +170,7 @@ void RedisStore::expect_answer() {
   sent_ = Clock::now();
   silence_timer_.expires_after(silence());
   silence_timer_.async_wait([this, alive = std::weak_ptr(alive_)](asio::error_code bad) {
-    if (!bad && !alive.expired() && silence_timer_.expiry() <= Clock::now()) lost("it does not answer");
+    if (!bad && !alive.expired() && silence_timer_.expiry() <= Clock::now()) lost("it is not responding");
   });
 }
 
@@ -179,7 +179,7 @@ void RedisStore::claim() {
   confirmed({"EVAL", kClaim, "2", key("owner"), key("commit"), owner_, token_, std::to_string(acknowledged_),
              std::to_string(++number_)},
             [this](const Numbers& reply) {
-              if (reply.size() != 2) return lost("it gave an answer that makes no sense");
+              if (reply.size() != 2) return lost("it sent an invalid response");
               claimed(reply[0], static_cast<std::uint64_t>(reply[1]));
             });
 }
@@ -211,9 +211,9 @@ void RedisStore::write_anew() {
     return claim();
   }
   std::optional<Batch> all = whole_();
-  if (!all) return lost("it is older than what the head knows");
-  log(Level::warning, "the store " + address_.shown() +
-                          " has lost the end of what was acknowledged; all records are written anew");
+  if (!all) return lost("its data is older than the head's state");
+  log(Level::warning,
+      fmt::format("the store {} lost acknowledged writes; rewriting all records", address_.shown()));
   for (Waiting& one : waiting_)
     std::erase_if(one.batch, [](const Write& write) { return write.table < StoreTable::quarantine; });
   std::vector<std::string> clear{"DEL"};
@@ -270,7 +270,8 @@ void RedisStore::fence(const std::string& why) {
 void RedisStore::write(Batch batch, Written done) {
   if (fenced_ || waiting_.size() >= options_.most_waiting) {
     Error error = fenced_ ? Error(ErrorKind::cancelled, trouble_)
-                          : Error(ErrorKind::overloaded, "too many writes wait for " + address_.shown());
+                          : Error(ErrorKind::overloaded,
+                                  fmt::format("too many writes are waiting for {}", address_.shown()));
     asio::post(io_, [done = std::move(done), error] { done(error); });
     return;
   }
@@ -317,10 +318,10 @@ void RedisStore::answered(std::uint64_t number) {
 }
 
 Error RedisStore::unconfirmed(const std::string& what) const {
-  return Error(ErrorKind::unavailable, what + " within " +
-                                           std::to_string(options_.timeout.count() / 1000.0).substr(0, 5) +
-                                           " s: Redis at " + address_.shown() + " " +
-                                           (ready_ ? "does not answer" : "is away: " + trouble()));
+  return Error(ErrorKind::unavailable,
+               what + " within " + std::to_string(options_.timeout.count() / 1000.0).substr(0, 5) +
+                   " s: Redis at " + address_.shown() + " " +
+                   (ready_ ? "is not responding" : fmt::format("is unavailable: {}", trouble())));
 }
 
 void RedisStore::arm() {
@@ -346,7 +347,7 @@ void RedisStore::expire() {
     waiting_.pop_front();
   }
   bool load_failed = loading_ && load_deadline_ <= now;
-  if (silent && (!failed.empty() || load_failed)) lost("it did not answer in time");
+  if (silent && (!failed.empty() || load_failed)) lost("it did not respond in time");
   arm();
   if (load_failed) finish_load(unconfirmed("the store could not be read"));
   for (Written& done : failed) done(error);
@@ -391,7 +392,7 @@ void RedisStore::read_journal(const std::string& actor, Found done) {
     bool given = false;
     ~Answer() {
       if (!given)
-        done(Error(ErrorKind::unavailable, "the connection to Redis ended while a journal was read"));
+        done(Error(ErrorKind::unavailable, "the connection to Redis was closed while reading a journal"));
     }
   };
   auto answer = std::make_shared<Answer>();
@@ -432,8 +433,8 @@ std::string RedisStore::state() const {
   if (fenced_) return "fenced: " + trouble_;
   auto long_since = away();
   if (!long_since) return "ready (" + address_.shown() + ")";
-  return "away for " + std::to_string(long_since->count() / 1000) + " s (" + address_.shown() +
-         "): " + (ready_ ? "it does not answer" : trouble());
+  return fmt::format("unavailable for {} s ({}): {}", long_since->count() / 1000, address_.shown(),
+                     ready_ ? "it is not responding" : trouble());
 }
 
 std::string RedisStore::trouble() const {

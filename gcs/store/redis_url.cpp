@@ -1,5 +1,7 @@
 #include "gcs/store/redis_url.h"
 
+#include <fmt/core.h>
+
 #include <charconv>
 #include <sstream>
 
@@ -7,7 +9,7 @@ namespace troupe::gcs {
 namespace {
 
 constexpr const char* kForms =
-    "; write redis://[:password@]host[:port][/db], unix:///path/to/redis.sock, or "
+    "; expected redis://[:password@]host[:port][/db], unix:///path/to/redis.sock, or "
     "redis+sentinel://[:password@]host[:port][,host[:port]...]/master-name";
 constexpr std::size_t kMostSentinels = 32;
 
@@ -43,23 +45,23 @@ Result<void> read_host(const std::string& text, std::string& host, std::uint16_t
   std::string port;
   if (!text.empty() && text[0] == '[') {
     std::size_t close = text.find(']');
-    if (close == std::string::npos) return wrong("has a bad IPv6 address");
+    if (close == std::string::npos) return wrong("has an invalid IPv6 address");
     host = text.substr(1, close - 1);
     std::string tail = text.substr(close + 1);
-    if (!tail.empty() && tail[0] != ':') return wrong("has a bad port");
+    if (!tail.empty() && tail[0] != ':') return wrong("has an invalid port");
     if (!tail.empty()) port = tail.substr(1);
-    if (!tail.empty() && port.empty()) return wrong("has a bad port");
+    if (!tail.empty() && port.empty()) return wrong("has an invalid port");
   } else {
     std::size_t colon = text.find(':');
     host = text.substr(0, colon);
     if (colon != std::string::npos) {
       port = text.substr(colon + 1);
-      if (port.empty()) return wrong("has a bad port");
+      if (port.empty()) return wrong("has an invalid port");
     }
   }
-  if (host.empty()) return wrong("names no host");
+  if (host.empty()) return wrong("has no host");
   int value = to;
-  if (!port.empty() && !number(port, 1, 65535, value)) return wrong("has a bad port");
+  if (!port.empty() && !number(port, 1, 65535, value)) return wrong("has an invalid port");
   to = static_cast<std::uint16_t>(value);
   return {};
 }
@@ -79,7 +81,8 @@ Result<void> read_options(const std::string& query, RedisAddress& address) {
     std::size_t equals = one.find('=');
     std::string name = one.substr(0, equals), value = equals == one.npos ? "" : one.substr(equals + 1);
     if (name == "replicas") {
-      if (!number(value, 0, 100, address.replicas)) return wrong("has a bad number of replicas");
+      if (!number(value, 0, 100, address.replicas))
+        return wrong("has an invalid number of replicas (allowed: 0 to 100)");
     } else if (name == "sentinel_password" && !address.sentinels.empty()) {
       address.sentinel_password = percent_decoded(value);
     } else if (name == "sentinel_user" && !address.sentinels.empty()) {
@@ -94,7 +97,8 @@ Result<void> read_options(const std::string& query, RedisAddress& address) {
 }
 
 Result<void> read_db(const std::string& text, RedisAddress& address) {
-  if (!text.empty() && !number(text, 0, 65535, address.db)) return wrong("has a bad database number");
+  if (!text.empty() && !number(text, 0, 65535, address.db))
+    return wrong("has an invalid database number (allowed: 0 to 65535)");
   return {};
 }
 
@@ -105,11 +109,12 @@ Result<void> read_sentinels(const std::string& hosts, std::string path, RedisAdd
     if (auto read = read_host(one, sentinel.host, sentinel.port); !read) return read;
     address.sentinels.push_back(sentinel);
   }
-  if (address.sentinels.empty()) return wrong("names no sentinel");
-  if (address.sentinels.size() > kMostSentinels) return wrong("names too many sentinels");
+  if (address.sentinels.empty()) return wrong("has no sentinel");
+  if (address.sentinels.size() > kMostSentinels)
+    return wrong(fmt::format("has more than {} sentinels", kMostSentinels));
   std::size_t slash = path.find('/');
   address.master = percent_decoded(path.substr(0, slash));
-  if (address.master.empty()) return wrong("does not name the master, as sentinel.conf does");
+  if (address.master.empty()) return wrong("has no master name (as set in sentinel.conf)");
   address.replicas = 1;
   return read_db(slash == path.npos ? "" : path.substr(slash + 1), address);
 }
@@ -149,7 +154,7 @@ Result<RedisAddress> parse_redis_url(const std::string& url) {
     std::string who = rest.substr(0, at);
     rest = rest.substr(at + 1);
     std::size_t colon = who.find(':');
-    if (colon == std::string::npos || colon + 1 == who.size()) return wrong("names no password before the @");
+    if (colon == std::string::npos || colon + 1 == who.size()) return wrong("has no password before the @");
     address.user = percent_decoded(who.substr(0, colon));
     address.password = percent_decoded(who.substr(colon + 1));
   }

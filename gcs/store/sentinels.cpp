@@ -1,5 +1,6 @@
 #include "gcs/store/sentinels.h"
 
+#include <fmt/core.h>
 #include <hiredis/hiredis.h>
 
 #include <algorithm>
@@ -97,11 +98,11 @@ void Sentinels::decide_in(std::chrono::milliseconds time) {
 
 void Sentinels::decide() {
   Asked* best = &asked_[round_++ % asked_.size()];
-  std::string why = "no sentinel names a master";
+  std::string why = "no sentinel reported a master";
   for (std::size_t i = 0; i < asked_.size(); ++i) {
     if (votes(asked_[i]) > votes(*best)) best = &asked_[i];
     why += "; sentinel " + address_.sentinels[i].host + ":" + std::to_string(address_.sentinels[i].port);
-    why += asked_[i].trouble.empty() ? " does not answer" : asked_[i].trouble;
+    why += asked_[i].trouble.empty() ? " is not responding" : asked_[i].trouble;
   }
   Asked chosen = std::move(*best);
   Found found = std::exchange(found_, nullptr);
@@ -119,10 +120,10 @@ void Sentinels::check_priorities(std::function<void(const std::string&)> warn) {
         drop();
         if (std::exchange(told_, needed) == needed || needed <= static_cast<std::size_t>(address_.replicas))
           return;
-        warn(
-            "its replicas differ in replica-priority, so a failover may promote one that lacks what another "
-            "has confirmed: give all the same priority, or start the head with ?replicas=" +
-            std::to_string(needed));
+        warn(fmt::format(
+            "its replicas differ in replica-priority, so a failover may promote a replica that lacks "
+            "confirmed writes: give all replicas the same priority, or start the head with ?replicas={}",
+            needed));
       });
 }
 

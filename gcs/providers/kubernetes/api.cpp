@@ -1,5 +1,7 @@
 #include "gcs/providers/kubernetes/api.h"
 
+#include <fmt/core.h>
+
 #include <fstream>
 
 #include "core/http/curl.h"
@@ -21,15 +23,16 @@ Api::~Api() {
 }
 
 Result<Answer> Api::ask(const Request& request) {
-  if (is_cancelled_) return Error(ErrorKind::cancelled, "the head ends");
+  if (is_cancelled_) return Error(ErrorKind::cancelled, "the head is shutting down");
   if (std::chrono::steady_clock::now() < silent_until_) return Error(ErrorKind::internal, silence_);
   if (handle_ == nullptr && Curl::load() != nullptr) handle_ = Curl::load()->init();
   if (handle_ == nullptr)
     return Error(ErrorKind::not_found, "Kubernetes needs libcurl.so.4: install the package libcurl4");
   std::string token;
   if (!(std::ifstream(access_.token_file) >> token))
-    return Error(ErrorKind::not_found, "there is no token in " + access_.token_file +
-                                           ": name the file of a service account's as token_file");
+    return Error(ErrorKind::not_found,
+                 fmt::format("no token found in {}; set token_file to the token file of a service account",
+                             access_.token_file));
   Result<Answer> answer = send(request, token);
   if (!answer) {
     silence_ = answer.error().message;
@@ -72,7 +75,7 @@ Result<Answer> Api::send(const Request& request, const std::string& token) {
   c.free(headers);
   if (code == CURLE_OK) return answer;
   return Error(sent > 0 ? ErrorKind::unavailable : ErrorKind::internal,
-               "no answer from " + access_.server + ": " + why + "; are server and ca_file right?");
+               fmt::format("no response from {}: {}; check server and ca_file", access_.server, why));
 }
 
 }  // namespace troupe::gcs::kubernetes

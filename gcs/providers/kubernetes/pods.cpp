@@ -1,5 +1,6 @@
 #include "gcs/providers/kubernetes/pods.h"
 
+#include <fmt/core.h>
 #include <nlohmann/json.hpp>
 #include <sstream>
 #include <utility>
@@ -16,10 +17,10 @@ constexpr int kPage = 100, kMostPages = 10'000, kListTries = 3;
 
 Error refusal(const Answer& answer) {
   json status = json::parse(answer.body, nullptr, false);
-  std::string why = "Kubernetes answers " + std::to_string(answer.status);
+  std::string why = fmt::format("Kubernetes returned HTTP status {}", answer.status);
   if (status.contains("message") && status["message"].is_string())
     why += ": " + status["message"].get<std::string>();
-  if (answer.status == 401) why += "; token_file needs a valid token of a service account";
+  if (answer.status == 401) why += "; token_file must contain a valid service account token";
   return Error(answer.status == kTimedOut ? ErrorKind::unavailable : ErrorKind::invalid_argument, why);
 }
 
@@ -37,7 +38,8 @@ Result<void> Pods::create(const std::string& node, const NodeType& type) {
     manifest = pod_manifest(cluster_, node, type);
   } catch (const json::exception& wrong) {
     return Error(ErrorKind::invalid_argument,
-                 "type " + type.name + ": metadata, pod or container is not as in a pod: " + wrong.what());
+                 fmt::format("type {}: metadata, pod or container is not valid in a pod manifest: {}",
+                             type.name, wrong.what()));
   }
   // Each time, since somebody may have removed it. Whatever became of that request, there is no pod.
   if (auto secret = expect({"POST", "secrets", secret_manifest(cluster_)}, kThereAlready); !secret)
@@ -62,10 +64,11 @@ Result<std::vector<Machine>> Pods::list() {
     if (!version_.empty()) done = watch();
     for (int i = 0; done && version_.empty() && i < kListTries; ++i) done = list_anew();
   } catch (const json::exception& wrong) {
-    done = Error(ErrorKind::internal, std::string("its answer is not understood: ") + wrong.what());
+    done = Error(ErrorKind::internal, fmt::format("cannot parse the Kubernetes response: {}", wrong.what()));
   }
   if (!done) return done.error();
-  if (version_.empty()) return Error(ErrorKind::unavailable, "the list of pods expires before its last page");
+  if (version_.empty())
+    return Error(ErrorKind::unavailable, "the pod list expired before its last page was read");
   std::vector<Machine> all;
   for (const auto& [name, machine] : known_) {
     if (!name.empty()) all.push_back(machine);

@@ -296,7 +296,7 @@ TEST_F(RedisStoreTest, NothingIsAcknowledgedThatNoReplicaHolds) {
   Result<void> result = write(store, {{StoreTable::actors, "1", "x"}});
   ASSERT_FALSE(result);
   EXPECT_EQ(result.error().kind, ErrorKind::unavailable);
-  run_until([&] { return store.state().find("0 of the 1 replicas") != std::string::npos; });
+  run_until([&] { return store.state().find("0 of the 1 required replicas") != std::string::npos; });
   EXPECT_TRUE(store.away());
 }
 
@@ -371,7 +371,7 @@ TEST_F(RedisStoreTest, OneThatMayDropRecordsIsRefused) {
   store.load([&](Result<Tables> result) { got.emplace(std::move(result)); });
   run_until([&] { return got.has_value(); });
   ASSERT_FALSE(*got);
-  EXPECT_NE(got->error().message.find("set its maxmemory-policy"), std::string::npos);
+  EXPECT_NE(got->error().message.find("change its maxmemory-policy"), std::string::npos);
 }
 
 TEST_F(RedisStoreTest, OneThatBeginsToDropRecordsIsLeftUntilThatIsMended) {
@@ -381,7 +381,7 @@ TEST_F(RedisStoreTest, OneThatBeginsToDropRecordsIsLeftUntilThatIsMended) {
   ASSERT_TRUE(write(store, {{StoreTable::actors, "1", "a"}}));
   ask({"CONFIG", "SET", "maxmemory", "100mb"});
   ask({"CONFIG", "SET", "maxmemory-policy", "allkeys-lru"});
-  run_until([&] { return store.state().find("set its maxmemory-policy") != std::string::npos; });
+  run_until([&] { return store.state().find("change its maxmemory-policy") != std::string::npos; });
   ask({"CONFIG", "SET", "maxmemory-policy", "noeviction"});
   EXPECT_TRUE(write(store, {{StoreTable::actors, "2", "b"}}));
 }

@@ -98,7 +98,8 @@ TEST(Autoscaler, ReplacesWhatDoesNotJoinAfterPausesThatGrow) {
   cluster.submit(amounts(4), 1, kMinute);
   cluster.turn(kSecond);
   for (int i = 0; i < 125; ++i) cluster.turn(kSecond);
-  EXPECT_THAT(cluster.scaler.notes(cluster.now), Contains(HasSubstr("it has not joined within 120 s")));
+  EXPECT_THAT(cluster.scaler.notes(cluster.now),
+              Contains(HasSubstr("it did not join the cluster within 120 s")));
   for (int i = 0; i < 60; ++i) cluster.turn(kMinute);
   EXPECT_GE(cluster.launched["small"], 8);
   EXPECT_LE(cluster.launched["small"], 25);  // one in two minutes, and the pauses
@@ -115,8 +116,8 @@ TEST(Autoscaler, SaysWhatNoTypeCouldServeAndWhereThereAreNoMore) {
   cluster.turn(kSecond);
   auto notes = cluster.scaler.notes(cluster.now);
   ASSERT_EQ(notes.size(), 2u);
-  EXPECT_EQ(notes[0], "work and 1 more: no type of node has room for cpu 8");
-  EXPECT_EQ(notes[1], "work and 1 more: there are 1 nodes of type small, as many as there may be");
+  EXPECT_EQ(notes[0], "work and 1 more: no node type can fit cpu 8");
+  EXPECT_EQ(notes[1], "work and 1 more: node type small is at its maximum of 1 nodes");
   EXPECT_EQ(cluster.launched["small"], 1);
 }
 

@@ -116,10 +116,10 @@ TEST_F(DanglingRecords, ADeadActorOfAForgottenJobIsNothingToTell) {
 TEST_F(DanglingRecords, ALeaseOnAnUnknownNodeIsALostProcess) {
   forget_node(1);
   EXPECT_EQ(restart(),
-            "1.1: its node 1 is not known; its process counts as lost, it is restarted\n"
-            "1.2: its node 1 is not known; its process counts as lost, it has ended\n");
+            "1.1: its node 1 is not known; its process is considered lost, so it is being restarted\n"
+            "1.2: its node 1 is not known; its process is considered lost, so it was terminated\n");
   EXPECT_EQ(phase("1.1"), ActorPhase::restarting);
-  EXPECT_EQ(cause("1.1"), "its process was lost with the head's restart: its node 1 is not known");
+  EXPECT_EQ(cause("1.1"), "its process was lost when the head restarted: its node 1 is not known");
   EXPECT_EQ(phase("1.2"), ActorPhase::dead);
   EXPECT_EQ(cause("1.2"), cause("1.1"));
   EXPECT_EQ(actor("1.1")->restarts, 1u);
@@ -152,32 +152,35 @@ TEST_F(DanglingRecords, AnActorThatWaitsForItsOldProcessOnAnUnknownNodeGoesOn) {
 TEST_F(DanglingRecords, ALeaseThatItsNodeCannotHoldIsALostProcess) {
   stored("1.2").gpus = {3};
   EXPECT_EQ(restart(),
-            "1.2: what it holds is not to be had on its node n1; its process counts as lost, it has ended\n");
+            "1.2: its resources are not available on its node n1; its process is considered lost, so it was "
+            "terminated\n");
 }
 
 TEST_F(DanglingRecords, AProcessOfAnotherActorIsALostProcess) {
   stored("1.2").process = stored("1.1").process;
-  EXPECT_EQ(restart(), "1.2: its process 2 is another's; its process counts as lost, it has ended\n");
+  EXPECT_EQ(restart(),
+            "1.2: its process 2 belongs to another actor or job; its process is considered lost, so it was "
+            "terminated\n");
 }
 
 TEST_F(DanglingRecords, AnUnknownOwnerEndsTheActor) {
   change_spec("1.2", [](ActorSpec& spec) { spec.owner = parse_actor_id("5.9"); });
-  EXPECT_EQ(restart(), "1.2: its owner 5.9 is not known; it has ended\n");
+  EXPECT_EQ(restart(), "1.2: its owner 5.9 is not known; it was terminated\n");
   EXPECT_EQ(phase("1.2"), ActorPhase::dead);
-  EXPECT_EQ(cause("1.2"), "its owner 5.9 is not known since the head's restart");
+  EXPECT_EQ(cause("1.2"), "its owner 5.9 is not known after the head restarted");
   EXPECT_EQ(phase("1.1"), ActorPhase::starting);
 }
 
 TEST_F(DanglingRecords, AnOwnerThatDoesNotRunEndsTheActor) {
   change_spec("1.2", [](ActorSpec& spec) { spec.owner = parse_actor_id("1.1"); });
   stored("1.1").phase = ActorPhase::restarting;
-  EXPECT_EQ(restart(), "1.2: its owner 1.1 does not run; it has ended\n");
+  EXPECT_EQ(restart(), "1.2: its owner 1.1 is not running; it was terminated\n");
   EXPECT_EQ(phase("1.2"), ActorPhase::dead);
 }
 
 TEST_F(DanglingRecords, ALeaseOnADeadNodeIsALostProcess) {
   snapshot_.nodes[1].alive = false;
-  EXPECT_EQ(restart(), "1.3: its node n2 was lost; its process counts as lost, it has ended\n");
+  EXPECT_EQ(restart(), "1.3: its node n2 was lost; its process is considered lost, so it was terminated\n");
 }
 
 // Its children belonged to the incarnation that is lost.
@@ -189,7 +192,7 @@ TEST_F(DanglingRecords, WhatALostProcessOwnedEnds) {
   forget_node(1);
   restart();
   EXPECT_EQ(phase("1.3"), ActorPhase::dead);
-  EXPECT_EQ(cause("1.3"), "its owner 1.1 ended");
+  EXPECT_EQ(cause("1.3"), "its owner 1.1 exited");
 }
 
 // A worker of light actors that hosts none any more leaves no trace in the store, but may own some.
@@ -197,15 +200,15 @@ TEST_F(DanglingRecords, AnUnknownSpawnerIsNothingToTell) {
   change_spec("1.2", [](ActorSpec& spec) { spec.actor = parse_actor_id("8.1"); });
   EXPECT_EQ(restart(), "");
   EXPECT_EQ(phase("8.1"), ActorPhase::dead);
-  EXPECT_EQ(cause("8.1"), "process 8, which had spawned it, is not known since the head's restart");
+  EXPECT_EQ(cause("8.1"), "process 8, which spawned it, is not known after the head restarted");
 }
 
 TEST_F(DanglingRecords, OfTwoWithOneNameTheFirstKeepsIt) {
   change_spec("1.1", [](ActorSpec& spec) { spec.name = "x"; });
-  EXPECT_EQ(restart(), "1.3: its name x belongs to actor 1.1; it has ended\n");
+  EXPECT_EQ(restart(), "1.3: its name x belongs to actor 1.1; it was terminated\n");
   EXPECT_EQ(core_.named("x"), parse_actor_id("1.1"));
   EXPECT_EQ(phase("1.3"), ActorPhase::dead);
-  EXPECT_EQ(cause("1.3"), "its name x belongs to actor 1.1 since the head's restart");
+  EXPECT_EQ(cause("1.3"), "its name x belongs to actor 1.1 after the head restarted");
   // Its process ends, and its end does not free the name.
   std::string back = R"(> join n2 cpu=4 pid=8 was=2
   reply 1 node 2 n2

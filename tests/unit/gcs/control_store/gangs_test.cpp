@@ -87,7 +87,7 @@ TEST(ControlStoreGangs, OneThatLosesANodeMovesAsAWhole) {
   notify 1 1.3#1 restarting error(actor died: node n2 was lost: connection ended)
   destroy 1.2#1 node=1
   persist actors 1.2
-  notify 1 1.2#1 restarting error(actor died: it had to leave its place: node n2 was lost)
+  notify 1 1.2#1 restarting error(actor died: it was evicted: node n2 was lost)
 > destroyed 1 1.2#1
   persist actors 1.2
   persist gangs 1.1
@@ -136,14 +136,14 @@ TEST(ControlStoreGangs, OneThatMakesRoomIsWarnedAndComesBack) {
 > ready 2
   destroy 1.2#1 node=1
   persist actors 1.2
-  notify 1 1.2#1 restarting error(actor died: it had to leave its place: it makes room for gang 1.4)
+  notify 1 1.2#1 restarting error(actor died: it was evicted: preempted by gang 1.4)
 > destroyed 1 1.2#1
   persist actors 1.2
 > at 1000
 > tick
   destroy 1.3#1 node=1
   persist actors 1.3
-  notify 1 1.3#1 restarting error(actor died: it had to leave its place: it makes room for gang 1.4)
+  notify 1 1.3#1 restarting error(actor died: it was evicted: preempted by gang 1.4)
 > destroyed 1 1.3#1
   persist actors 1.3
   persist gangs 1.1
@@ -172,9 +172,9 @@ TEST(ControlStoreGangs, OneThatFitsNowhereHoldsUpNobody) {
   reply 2 job 1 process 1
 > gang 1 1.1 bundles=1 gpu=4
   persist gangs 1.1
-  reply 3 gang 1.1 waiting error(infeasible: no node of the cluster could ever hold gpu 4)
+  reply 3 gang 1.1 waiting error(infeasible: no node in the cluster can ever fit gpu 4)
 > await_gang 1 1.1
-  reply 4 gang 1.1 waiting error(infeasible: no node of the cluster could ever hold gpu 4)
+  reply 4 gang 1.1 waiting error(infeasible: no node in the cluster can ever fit gpu 4)
 > gang 1 1.2 bundles=1 gpu=2
   persist gangs 1.2
   persist gangs 1.2
@@ -316,7 +316,7 @@ TEST(ControlStoreGangs, ADrainedNodeBecomesEmptyInTime) {
 > ready 2
   destroy 1.2#1 node=1
   persist actors 1.2
-  notify 1 1.2#1 restarting error(actor died: it had to leave its place: node n1 is drained)
+  notify 1 1.2#1 restarting error(actor died: it was evicted: node n1 is being drained)
 > destroyed 1 1.2#1
   persist actors 1.2
   persist gangs 1.1

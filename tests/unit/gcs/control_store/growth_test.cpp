@@ -34,10 +34,10 @@ TEST(Growth, WhoFitsOnANodeThatMayComeWaitsAndOthersHearThatTheyCannotBe) {
   EXPECT_FALSE(core.actor(parse_actor_id("1.1"))->infeasible);
   EXPECT_TRUE(core.actor(parse_actor_id("1.2"))->infeasible);
   EXPECT_EQ(core.waiting_reason(*core.actor(parse_actor_id("1.1"))),
-            "waits for a node that is to come, with room for cpu 4");
+            "waiting for a new node with capacity for cpu 4");
   GangState may_be = core.state_of(*core.gang({parse_actor_id("1.3").value}));
   EXPECT_FALSE(may_be.failure);
-  EXPECT_EQ(may_be.waiting, "waits for nodes that are to come, with room for 2 times cpu 4");
+  EXPECT_EQ(may_be.waiting, "waiting for new nodes with capacity for 2 times cpu 4");
   EXPECT_TRUE(core.state_of(*core.gang({parse_actor_id("1.4").value})).failure);
   EXPECT_EQ(seen.find("BROKEN"), std::string::npos) << seen;
   Sight sight = look_at(core, {});

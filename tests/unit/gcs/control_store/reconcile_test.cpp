@@ -42,7 +42,7 @@ TEST(ControlStoreTranscript, ARestartedHeadReconciles) {
 > alive 1 1.1#1 2
   notify 1 1.1#1 alive at 2
 > find x
-  reply 3 error(not found: no actor is named x)
+  reply 3 error(not found: actor x not found)
 > destroyed 1 1.3#1
   persist actors 1.3
 > open_job k
@@ -55,7 +55,7 @@ TEST(ControlStoreTranscript, ARestartedHeadReconciles) {
   persist nodes 2
   gone node=2
   persist actors 1.2
-  notify 1 1.2#1 dead error(actor died: node n2 was lost: it did not come back after the head's restart)
+  notify 1 1.2#1 dead error(actor died: node n2 was lost: it did not reconnect after the head restarted)
   persist jobs 1
   end_job node=1 job=1
   persist actors 1.1
@@ -74,7 +74,7 @@ TEST(ControlStoreTranscript, AnAgentThatOnlyLooksLikeTheOldOneBeginsAnew) {
   persist nodes 1
   gone node=1
   persist actors 1.1
-  notify 1 1.1#1 restarting error(actor died: node n1 was lost: it connected anew)
+  notify 1 1.1#1 restarting error(actor died: node n1 was lost: it reconnected as a new node)
   persist actors 1.3
   persist counters 0
   persist nodes 1001

@@ -90,7 +90,7 @@ inline Event parse(const std::string& line, RequestId request) {
     open.info.name = w.at(1);
     return open;
   }
-  if (verb == "driver_gone") return JobEnd{0, {w.number(1)}, "its driver ended"};
+  if (verb == "driver_gone") return JobEnd{0, {w.number(1)}, "its driver exited"};
   if (verb == "end_job") return JobEnd{request, {w.number(1)}, "it was killed"};
   if (verb == "session") return SessionOpen{request, {w.number(1)}, {w.number(2)}};
   if (verb == "spawn") {

@@ -31,13 +31,13 @@ TEST(TakeOver, TheNextIncarnationIsOfTheOtherJob) {
   persist jobs 2
   reply 5 job 2 process 5
 > take_over 5 1.2
-  reply 6 error(invalid argument: only a detached actor of a shared class goes on in another program: C 1.2 is none)
+  reply 6 error(invalid argument: cannot take over C 1.2: only a detached actor of a shared class can move to another program)
 > take_over 5 1.3
-  reply 7 error(invalid argument: only a detached actor of a shared class goes on in another program: C 1.3 is none)
+  reply 7 error(invalid argument: cannot take over C 1.3: only a detached actor of a shared class can move to another program)
 > take_over 5 1.1
   persist actors 1.1
   destroy 1.1#1 node=1
-  notify 1 1.1#1 restarting error(cancelled: another build of its program goes on with it)
+  notify 1 1.1#1 restarting error(cancelled: another build of its program took it over)
   reply 8 done actor 1.1
 > take_over 5 1.1
   reply 9 done actor 1.1

@@ -195,7 +195,7 @@ TEST(ControlStoreTranscript, QuestionsOfASessionThatEndedAreAnswered) {
   reply 2 job 1 process 1
 > resolve 1 1.7
 > session_closed 1
-  reply 3 error(cancelled: its session has ended)
+  reply 3 error(cancelled: its session was closed)
 )");
 }
 
@@ -230,7 +230,7 @@ TEST(ControlStoreTranscript, ANameIsOneRegister) {
   notify 1 1.1#1 dead error(cancelled: it was killed)
   reply 9 done actor 1.1
 > find store
-  reply 10 error(not found: no actor is named store)
+  reply 10 error(not found: actor store not found)
 > spawn 1: 1.4 name=store class=B
   persist actors 1.4
   reply 11 spawned 1.4
@@ -238,7 +238,7 @@ TEST(ControlStoreTranscript, ANameIsOneRegister) {
 > spawn 1: 2.1
   reply 12 spawned 2.1 error(invalid argument: actor id 2.1 is not in the block of process 1)
 > spawn 1: 1.5 gpu=1.5
-  reply 13 spawned 1.5 error(invalid argument: resource gpu: ask for a part of one GPU (less than 1) or for whole GPUs)
+  reply 13 spawned 1.5 error(invalid argument: resource gpu: the amount must be less than 1 or a whole number, got 1.5)
 )");
 }
 
@@ -281,7 +281,7 @@ TEST(ControlStoreTranscript, WhatADetachedActorHasSpawnedLivesAsLongAsIt) {
   reply 9 done actor 1.1
   destroy 2.1#1 node=1
   persist actors 2.1
-  notify 2 2.1#1 dead error(cancelled: its owner 1.1 ended)
+  notify 2 2.1#1 dead error(cancelled: its owner 1.1 exited)
 > destroyed 1 1.1#1
   persist actors 1.1
   destroy 2.2#1 node=1
@@ -327,17 +327,17 @@ TEST(ControlStoreTranscript, OwnersTakeTheirActorsAlongAndDetachedOnesStay) {
   notify 1 1.1#1 dead error(actor died: threw)
   destroy 2.1#1 node=1
   persist actors 2.1
-  notify 2 2.1#1 dead error(cancelled: its owner 1.1 ended)
+  notify 2 2.1#1 dead error(cancelled: its owner 1.1 exited)
   destroy 4.1#1 node=1
   persist actors 4.1
-  notify 4 4.1#1 dead error(cancelled: its owner 2.1 ended)
+  notify 4 4.1#1 dead error(cancelled: its owner 2.1 exited)
 > spawn 2: 2.4 owner=1.1
-  reply 9 spawned 2.4 error(cancelled: its owner 1.1 has ended)
+  reply 9 spawned 2.4 error(cancelled: its owner 1.1 has exited)
 > driver_gone 1
   persist jobs 1
   destroy 2.3#1 node=1
   persist actors 2.3
-  notify 2 2.3#1 dead error(cancelled: its job ended: its driver ended)
+  notify 2 2.3#1 dead error(cancelled: its job finished: its driver exited)
 > kill 2.2
   destroy 2.2#1 node=1
   persist actors 2.2
@@ -376,8 +376,8 @@ TEST(ControlStoreTranscript, InfeasibleIsToldAndFractionsNeverMeetWholeGpus) {
   persist counters 0
   persist nodes 1
   reply 4 node 1 n1
-  notify 1 1.1#0 pending infeasible error(infeasible: no node of the cluster could ever hold gpu 1)
-  reply 3 1.1#0 pending infeasible error(infeasible: no node of the cluster could ever hold gpu 1)
+  notify 1 1.1#0 pending infeasible error(infeasible: no node in the cluster can ever fit gpu 1)
+  reply 3 1.1#0 pending infeasible error(infeasible: no node in the cluster can ever fit gpu 1)
 > spawn 1: 1.2 light cpu=1
   persist actors 1.2
   reply 5 spawned 1.2
@@ -502,7 +502,7 @@ TEST(ControlStoreTranscript, AJobEndsWhole) {
   persist actors 1.3
 > driver_gone 1
 > spawn 1: 1.4
-  reply 7 spawned 1.4 error(cancelled: the session's process has ended)
+  reply 7 spawned 1.4 error(cancelled: the session's process has exited)
 > job_ended_on 1 1
   persist actors 1.1
   persist actors 1.3
@@ -532,9 +532,9 @@ TEST(ControlStoreTranscript, AnActorWhoseSpawnIsOnItsWayIsWaitedFor) {
 > at 13999
 > tick
 )");
-  EXPECT_EQ(text.find("not known"), text.npos) << text;
+  EXPECT_EQ(text.find("record has expired"), text.npos) << text;
   text = script::run(core, "> at 14000\n> tick\n");
-  EXPECT_NE(text.find("not known"), text.npos) << text;
+  EXPECT_NE(text.find("record has expired"), text.npos) << text;
 }
 
 }  // namespace

@@ -377,7 +377,7 @@ TEST_F(HeadServerTest, AdminSeesKillsAndEndsEverything) {
   EXPECT_EQ(cluster.getStarting(), 2u);
   EXPECT_EQ(cluster.getPending(), 1u);
   ASSERT_EQ(cluster.getWarnings().size(), 1u);
-  EXPECT_NE(std::string(cluster.getWarnings()[0].cStr()).find("could ever hold cpu 9"), std::string::npos);
+  EXPECT_NE(std::string(cluster.getWarnings()[0].cStr()).find("can ever fit cpu 9"), std::string::npos);
   auto logs = console.logsRequest();
   logs.setTarget("a");
   EXPECT_NE(std::string(logs.send().wait(scope_).getText().cStr()).find("log of process"), std::string::npos);
@@ -572,8 +572,8 @@ TEST_F(HeadServerTest, ADanglingRecordIsKeptAndReported) {
     auto status = admin(peer).statusRequest().send().wait(scope_);
     auto warnings = status.getCluster().getWarnings();
     ASSERT_EQ(warnings.size(), heads == 0 ? 2u : 1u);
-    EXPECT_EQ(warnings[0].cStr(), "2 records could not be used; they lie in troupe:quarantine: actors/" +
-                                      key + " (actor " + to_string(lost) + "), jobs/" + job);
+    EXPECT_EQ(warnings[0].cStr(), "2 unusable records were moved to troupe:quarantine: actors/" + key +
+                                      " (actor " + to_string(lost) + "), jobs/" + job);
     if (heads == 1) break;
     std::string told = "actor " + to_string(lost) + ": its job " + job +
                        " is not known; its record was moved to the quarantine";

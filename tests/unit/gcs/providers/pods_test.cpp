@@ -52,7 +52,7 @@ TEST_F(PodsTest, AWatchGoesOnWhereItWasOrListsAnew) {
   EXPECT_THAT(last.path, testing::EndsWith("resourceVersion=8"));
   EXPECT_EQ(list({{200, R"({"type":"ERROR","object":{"code":410}})"}, page("b")}), "b");
   EXPECT_EQ(list({{410, ""}, page("c")}), "c");
-  EXPECT_THAT(list({{200, "<html>"}}), testing::HasSubstr("not understood"));
+  EXPECT_THAT(list({{200, "<html>"}}), testing::HasSubstr("cannot parse the Kubernetes response"));
   EXPECT_EQ(list({page("d")}), "d");
 }
 

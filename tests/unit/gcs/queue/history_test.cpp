@@ -82,7 +82,7 @@ TEST_P(HistoryTest, EverybodyHasATurn) {
   for (int i = 0; i < 5000 && !waiting_.empty(); ++i) step(false);
   for (GangId gang : waiting_) {
     std::string reason = cluster_.scheduler.reason(gang);
-    EXPECT_NE(reason.find("could not hold"), std::string::npos) << to_string(gang) << ": " << reason;
+    EXPECT_NE(reason.find("cannot fit"), std::string::npos) << to_string(gang) << ": " << reason;
   }
 }
 

@@ -15,7 +15,7 @@ TEST(SchedulerTest, AGangStartsWithAllItsPlacesOrNone) {
   EXPECT_EQ(cluster.started(), (Ids{1}));
   GangId whole = cluster.submit({2, amounts(0, 8)});
   EXPECT_EQ(cluster.started(), Ids{});
-  EXPECT_EQ(cluster.scheduler.reason(whole), "comes next; waits for 2 times gpu 8 to become free");
+  EXPECT_EQ(cluster.scheduler.reason(whole), "next in line; waiting for 2 times gpu 8 to become free");
   EXPECT_EQ(cluster.scheduler.reason(small), "");
   cluster.end(small);
   EXPECT_EQ(cluster.started(), (Ids{2}));
@@ -63,8 +63,9 @@ TEST(SchedulerTest, LaterOnesRunWhereTheyDoNotDelayTheFirst) {
   timed(2, 600'000);
   timed(2, 60'000);
   EXPECT_EQ(cluster.started(), (Ids{4, 5}));
-  EXPECT_EQ(cluster.scheduler.reason(first), "comes next; waits for gpu 6 to become free, expected in 60 s");
-  EXPECT_EQ(cluster.scheduler.reason(long_one), "would delay gang 2, which comes first");
+  EXPECT_EQ(cluster.scheduler.reason(first),
+            "next in line; waiting for gpu 6 to become free, expected in 60 s");
+  EXPECT_EQ(cluster.scheduler.reason(long_one), "would delay gang 2, which is ahead of it");
 }
 
 // Others' actors take what is free on the node, but for what the first one needs.
@@ -98,7 +99,7 @@ TEST(SchedulerTest, NobodyLeavesWhereItWouldNotHelp) {
   }
   GangId whole = cluster.submit(ask(8, 10));
   EXPECT_TRUE(cluster.decide().preempt.empty());
-  EXPECT_EQ(cluster.scheduler.reason(whole), "comes next; waits for gpu 8 to become free");
+  EXPECT_EQ(cluster.scheduler.reason(whole), "next in line; waiting for gpu 8 to become free");
   cluster.scheduler.ended(whole, cluster.now);
   cluster.submit(ask(2, 10));  // for which it helps
   EXPECT_EQ(cluster.decide().preempt.size(), 2u);
@@ -127,7 +128,8 @@ TEST(SchedulerTest, TheCheapestLeaveAndTheirPlacesAreKept) {
   EXPECT_EQ(decisions.preempt[0].victim, GangId{3});
   EXPECT_EQ(decisions.preempt[0].in_favour_of, asks);
   EXPECT_EQ(decisions.preempt[0].leave_by, cluster.now + 30'000);
-  EXPECT_EQ(cluster.scheduler.reason(asks), "comes next; others save their work and make room");
+  EXPECT_EQ(cluster.scheduler.reason(asks),
+            "next in line; waiting for preempted work to save its state and exit");
   EXPECT_TRUE(cluster.decide().preempt.empty());  // said once
   // Somebody who would fit comes in between, and one of the victim's own queue.
   cluster.submit({amounts(0, 4)});
@@ -188,7 +190,7 @@ TEST(SchedulerTest, WhatNoClusterHoldsBlocksNobody) {
   GangId huge = cluster.submit({amounts(0, 9)});
   cluster.submit({amounts(0, 8)});
   EXPECT_EQ(cluster.started(), (Ids{2}));
-  EXPECT_EQ(cluster.scheduler.reason(huge), "the cluster could not hold gpu 9 even if it were empty");
+  EXPECT_EQ(cluster.scheduler.reason(huge), "the cluster cannot fit gpu 9 even when idle");
   cluster.add(amounts(0, 16));
   EXPECT_EQ(cluster.started(), (Ids{1}));
 }
@@ -208,7 +210,7 @@ TEST(SchedulerTest, AfterARestartTheSameRunAndTheSameWait) {
   Decisions decisions;
   again.decide({{{1}, &cluster.at({1}), 0}}, cluster.now + 5, decisions);
   EXPECT_TRUE(decisions.start.empty());
-  EXPECT_EQ(again.reason(second.id), "comes next; waits for gpu 8 to become free");
+  EXPECT_EQ(again.reason(second.id), "next in line; waiting for gpu 8 to become free");
 }
 
 // With exact estimates, whoever is told when it will start starts then, or earlier.

@@ -66,7 +66,7 @@ TEST(SharesTest, LimitsHoldAndQuotasAreLent) {
   for (int i = 0; i < 8; ++i) of_c.push_back(cluster.submit({amounts(0, 1)}, "c"));
   cluster.decide();
   EXPECT_EQ(running(cluster.scheduler), (Count{{"b", 5}, {"c", 2}}));
-  EXPECT_EQ(cluster.scheduler.reason(of_b[5]), "queue b has all that it may have");
+  EXPECT_EQ(cluster.scheduler.reason(of_b[5]), "queue b has reached its limit");
   // Whoever has a quota is served before those who borrow, whatever their shares.
   for (int i = 0; i < 8; ++i) cluster.submit({amounts(0, 1)}, "a");
   for (int i = 0; i < 3; ++i) cluster.end(of_b[static_cast<std::size_t>(i)]);
@@ -74,7 +74,7 @@ TEST(SharesTest, LimitsHoldAndQuotasAreLent) {
   EXPECT_EQ(running(cluster.scheduler), (Count{{"a", 4}, {"b", 2}, {"c", 2}}));
   auto too_much = cluster.scheduler.check_demand(cluster.demand({6, amounts(0, 1)}, "b"));
   ASSERT_FALSE(too_much);
-  EXPECT_EQ(too_much.error().message, "queue b may never have that much at once");
+  EXPECT_EQ(too_much.error().message, "the request exceeds the limit of queue b");
 }
 
 TEST(SharesTest, ThePastCountsAndFades) {
@@ -149,13 +149,13 @@ TEST(SharesTest, TreesThatCannotBeAreRefused) {
     return checked ? "" : checked.error().message;
   };
   EXPECT_EQ(says({{.name = "a"}, {.name = "b", .parent = "a"}}), "");
-  EXPECT_EQ(says({{.name = "a"}, {.name = "a"}}), "queue a: there are two of this name");
-  EXPECT_EQ(says({{.name = "a", .parent = "x"}}), "queue a: there is no queue x above it");
+  EXPECT_EQ(says({{.name = "a"}, {.name = "a"}}), "queue a: the name is used more than once");
+  EXPECT_EQ(says({{.name = "a", .parent = "x"}}), "queue a: parent queue x not found");
   EXPECT_EQ(says({{.name = "a", .parent = "b"}, {.name = "b", .parent = "a"}}),
-            "queue a: it is below itself");
-  EXPECT_EQ(says({{.name = "a", .weight = 0}}), "queue a: the weight must be above 0");
+            "queue a: it is its own ancestor");
+  EXPECT_EQ(says({{.name = "a", .weight = 0}}), "queue a: weight must be finite and > 0, got 0");
   EXPECT_EQ(says({{.name = "a", .quota = amounts(0, 3), .limit = amounts(0, 2)}}),
-            "queue a: the quota of gpu is above the limit");
+            "queue a: the quota of gpu exceeds the limit");
 }
 
 }  // namespace

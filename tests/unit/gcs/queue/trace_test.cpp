@@ -49,24 +49,26 @@ TEST(TraceTest, TitlesCapitalsAndDecimalCommasAreRead) {
 TEST(TraceTest, WhatMayBeReadInTwoWaysIsRefused) {
   const std::string names = "job_id,num_gpu,submit_time,duration\n";
   EXPECT_EQ(wrong(names + "1,1,0,\"1,500\"\n"),
-            "t.csv:2: column duration: \"1,500\" may have thousands or a fraction: write 1500 or 1,5000");
+            "t.csv:2: column duration: \"1,500\" is ambiguous, because the separator may mark thousands or "
+            "decimals: write 1500 or 1,5000");
   EXPECT_EQ(wrong(names + "1,1,0,1,5\n"),
-            "t.csv:2: there are more cells than columns: put what has a comma in quotes");
-  EXPECT_EQ(wrong(names + "Total,9,5,70\n"), "t.csv:2: a row of sums is no job: take it out");
+            "t.csv:2: the row has more cells than the header; quote values that contain a comma");
+  EXPECT_EQ(wrong(names + "Total,9,5,70\n"), "t.csv:2: a row of totals is not a job; remove it");
   EXPECT_NE(wrong("job_id;num_gpu;submit_time;duration\n1;1;0;1.500\n"), "");
 }
 
 TEST(TraceTest, WhatIsWrongIsNamedWithItsPlace) {
   const std::string names = "job_id,num_gpu,submit_time,duration\n";
-  EXPECT_EQ(wrong(""), "t.csv:1: the file is empty: its first line names the columns");
-  EXPECT_EQ(wrong(names), "t.csv:1: there is no job below the names of the columns");
-  EXPECT_EQ(wrong("job_id,gpus\n1,2\n"), "t.csv:1: there is no column num_gpu in \"job_id,gpus\"");
-  EXPECT_EQ(wrong(names + "1,1,0,60\n2,x,0,60\n"), "t.csv:3: column num_gpu: a number is needed, not \"x\"");
-  EXPECT_EQ(wrong(names + "1,1,0\n"), "t.csv:2: column duration: a number is needed, not \"\"");
-  EXPECT_EQ(wrong(names + "1,1,-5,60\n"), "t.csv:2: column submit_time: -5 is out of range");
+  EXPECT_EQ(wrong(""), "t.csv:1: the file is empty: expected a header row with the column names");
+  EXPECT_EQ(wrong(names), "t.csv:1: the file has no jobs after the header row");
+  EXPECT_EQ(wrong("job_id,gpus\n1,2\n"), "t.csv:1: column num_gpu not found in \"job_id,gpus\"");
+  EXPECT_EQ(wrong(names + "1,1,0,60\n2,x,0,60\n"), "t.csv:3: column num_gpu: expected a number, got \"x\"");
+  EXPECT_EQ(wrong(names + "1,1,0\n"), "t.csv:2: column duration: expected a number, got \"\"");
+  EXPECT_EQ(wrong(names + "1,1,-5,60\n"),
+            "t.csv:2: column submit_time: -5 is out of range (0 to 1000000000000)");
   EXPECT_EQ(wrong(names + "1,1.5,0,60\n"),
-            "t.csv:2: column num_gpu: 1.5 is neither a part of one GPU nor a number of whole ones");
-  EXPECT_EQ(wrong(names + "1,0,0,60\n"), "t.csv:2: job 1 asks for no GPU and no CPU");
+            "t.csv:2: column num_gpu: expected a fraction below 1 or a whole number, got 1.5");
+  EXPECT_EQ(wrong(names + "1,0,0,60\n"), "t.csv:2: job 1 requests no GPUs and no CPUs");
 }
 
 }  // namespace

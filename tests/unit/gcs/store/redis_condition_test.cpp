@@ -16,7 +16,7 @@ TEST(RedisCondition, ASoundServerServes) {
 
 TEST(RedisCondition, OneThatDropsRecordsIsNamedWithItsCure) {
   RedisCondition found = read_condition("maxmemory:1048576\r\nmaxmemory_policy:volatile-lru\r\n");
-  EXPECT_NE(found.evicts.find("maxmemory-policy, which is volatile-lru, to noeviction"), std::string::npos);
+  EXPECT_NE(found.evicts.find("maxmemory-policy from volatile-lru to noeviction"), std::string::npos);
 }
 
 TEST(RedisCondition, OneThatLoadsSaysHowFarItIs) {
@@ -24,7 +24,7 @@ TEST(RedisCondition, OneThatLoadsSaysHowFarItIs) {
       read_condition("loading:1\r\nloading_loaded_bytes:4096\r\nloading_loaded_perc:43.20\r\n");
   EXPECT_TRUE(found.loading);
   EXPECT_EQ(found.loaded, 4096u);
-  EXPECT_EQ(found.progress(), "it reads its data, 43.20 % so far");
+  EXPECT_EQ(found.progress(), "it is loading its data, 43.20 % so far");
 }
 
 }  // namespace

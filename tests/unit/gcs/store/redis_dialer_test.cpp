@@ -124,7 +124,7 @@ TEST_F(RedisDialerTest, ReportsThatNoSentinelNamesAMaster) {
   FakeServer ignorant(io_, "*-1\r\n"), other(io_, "*-1\r\n");
   RedisDialer dialer(io_, address({ignorant.sentinel(), other.sentinel()}), kLong);
   std::string why = dial(dialer);
-  EXPECT_NE(why.find("no sentinel names a master"), std::string::npos) << why;
+  EXPECT_NE(why.find("no sentinel reported a master"), std::string::npos) << why;
   EXPECT_NE(why.find("does not know a master name"), std::string::npos) << why;
   EXPECT_EQ(ignorant.connections() + other.connections(), 2);
 }
@@ -135,7 +135,7 @@ TEST_F(RedisDialerTest, TakesNoneThatSaysItIsAReplica) {
   FakeServer stale(io_, names(replica.port())), good(io_, names(master.port()));
   RedisDialer dialer(io_, address({stale.sentinel(), good.sentinel()}), kLong);
   std::string why = dial(dialer);
-  EXPECT_NE(why.find("is none, it says: slave"), std::string::npos) << why;
+  EXPECT_NE(why.find("is not a master; its role is slave"), std::string::npos) << why;
   EXPECT_EQ(dial(dialer), "connected");
 }
 
@@ -144,7 +144,7 @@ TEST_F(RedisDialerTest, AMasterThatHangsIsGivenUp) {
   FakeServer sentinel(io_, names(silent.port()));
   RedisDialer dialer(io_, address({sentinel.sentinel()}), std::chrono::milliseconds(200));
   std::string why = dial(dialer);
-  EXPECT_NE(why.find("does not answer"), std::string::npos) << why;
+  EXPECT_NE(why.find("is not responding"), std::string::npos) << why;
 }
 
 }  // namespace
