@@ -1,5 +1,6 @@
 #include "runtime/agent/agent_state.h"
 
+#include <fmt/core.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
@@ -53,7 +54,7 @@ Result<void> AgentState::prepare() {
   std::string sockets = options_.state + "/sockets";
   if (sockets.size() > kLongestFolder) {
     char name[] = "/tmp/troupe-sockets-XXXXXX";
-    if (::mkdtemp(name) == nullptr) return system_error(errno, "cannot make a folder in /tmp");
+    if (::mkdtemp(name) == nullptr) return system_error(errno, "cannot create a directory in /tmp");
     sockets = name;
   } else {
     std::error_code ignored;
@@ -92,7 +93,7 @@ void AgentState::named(std::uint64_t node, std::string name) {
   is_named_ = true;
   for (Command& command : std::exchange(commands_, {})) {
     auto done = std::make_shared<kj::Own<kj::PromiseFulfiller<void>>>(kj::mv(command.done));
-    loop_.spawn("a command of the head",
+    loop_.spawn("running a command from the head",
                 command.run().then([done] { (*done)->fulfill(); },
                                    [done](kj::Exception&& failure) { (*done)->reject(kj::mv(failure)); }));
   }
@@ -100,7 +101,7 @@ void AgentState::named(std::uint64_t node, std::string name) {
 
 kj::Promise<void> AgentState::in_order(std::uint64_t heads_lost, kj::Function<kj::Promise<void>()> command) {
   if (heads_lost != heads_lost_) {
-    return kj_exception(Error(ErrorKind::unavailable, "this node has left that head"));
+    return kj_exception(Error(ErrorKind::unavailable, "this node has disconnected from that head"));
   }
   if (is_named_) return command();
   auto paf = kj::newPromiseAndFulfiller<void>();
@@ -183,14 +184,14 @@ void AgentState::place(capnp::List<wire::Placement>::Reader placements) {
     auto job = jobs_.find(one.getJob());
     if (stopping_ || job == jobs_.end() || job->second->ended()) {
       remember_end(actor, incarnation);
-      events_.actor_failed(
-          actor, incarnation,
-          Error(ErrorKind::unavailable, stopping_ ? "the node is ending" : "its job is not on the node"));
+      events_.actor_failed(actor, incarnation,
+                           Error(ErrorKind::unavailable,
+                                 stopping_ ? "the node is shutting down" : "its job is not on the node"));
       continue;
     }
     if (ended_processes_.count(one.getProcess()) > 0) {
       remember_end(actor, incarnation);
-      events_.actor_failed(actor, incarnation, Error(ErrorKind::actor_died, "its process has just ended"));
+      events_.actor_failed(actor, incarnation, Error(ErrorKind::actor_died, "its process has just exited"));
       continue;
     }
     auto [at, fresh] = group_of.try_emplace(one.getProcess(), groups.size());
@@ -222,7 +223,7 @@ kj::Promise<void> AgentState::destroy(const std::vector<WorkerProcess::Placed>& 
       actors_.erase(at);
     } else {
       auto process = worker->second;  // end() may do so at once and take it out of the map
-      process->end(Error(ErrorKind::actor_died, "it was told to end"));
+      process->end(Error(ErrorKind::actor_died, "it was terminated on request"));
       done.add(process->when_over());
     }
   }
@@ -246,7 +247,7 @@ kj::Promise<void> AgentState::end_job(std::uint64_t id) {
 }
 
 kj::Promise<void> AgentState::end_workers(const std::string& reason) {
-  if (!jobs_.empty()) log(Level::warning, "ending the node's workers: " + reason);
+  if (!jobs_.empty()) log(Level::warning, fmt::format("stopping the node's workers: {}", reason));
   kj::Vector<kj::Promise<void>> done;
   for (auto& [id, job] : jobs_) done.add(end_job(id));
   return kj::joinPromises(done.releaseAsArray());
@@ -263,7 +264,7 @@ void AgentState::forget_workers() {
 
 kj::Promise<void> AgentState::end_all(const std::string& reason) {
   stopping_ = true;
-  log(Level::info, "ending the node's processes: " + reason);
+  log(Level::info, fmt::format("stopping the node's processes: {}", reason));
   kj::Vector<kj::Promise<void>> done;
   for (auto& [id, job] : jobs_) done.add(job->end());
   auto self = shared_from_this();

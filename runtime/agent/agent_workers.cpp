@@ -1,5 +1,6 @@
 // AgentState's workers: how they start, register and report, the session each has with the head, and what is
 // told of their end.
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -49,11 +50,12 @@ void AgentState::open_session(WorkerProcess& worker) {
 // A head that has lost the record of a worker gives what it holds to others.
 void AgentState::no_session(WorkerProcess& worker, const Error& why) {
   if (why.kind == ErrorKind::not_found) {
-    return worker.kill(Error(ErrorKind::actor_died, "worker process " + std::to_string(worker.process) +
-                                                        " was ended: the head does not know it"));
+    return worker.kill(
+        Error(ErrorKind::actor_died,
+              fmt::format("worker process {} was terminated: the head has no record of it", worker.process)));
   }
   // The head says so only when its store has confirmed it, which may be away.
-  ask_again("asking for a worker's session again", [this, weak = worker.weak_from_this()] {
+  ask_again("retrying a worker's session request", [this, weak = worker.weak_from_this()] {
     auto self = weak.lock();
     if (self && !self->dying()) open_session(*self);
   });
@@ -80,16 +82,16 @@ void AgentState::end_unknown_actors() {
         if (at != actors_.end()) unknown.push_back({actor, at->second.incarnation});
       }
       if (unknown.empty()) return;
-      log(Level::warning, "ending " + std::to_string(unknown.size()) +
-                              " actors that the head does not know, the first " +
-                              std::to_string(unknown.front().actor));
-      loop_.spawn("ending actors that the head does not know", destroy(unknown));
+      log(Level::warning,
+          fmt::format("terminating {} actors that the head has no record of, starting with {}",
+                      unknown.size(), unknown.front().actor));
+      loop_.spawn("terminating actors that the head has no record of", destroy(unknown));
     };
     auto failed = [this, alive = weak_from_this(), head = heads_lost_](kj::Exception&&) {
       if (alive.expired() || head != heads_lost_) return;
-      ask_again("asking for the node's actors again", [this] { end_unknown_actors(); });
+      ask_again("retrying the request for the node's actors", [this] { end_unknown_actors(); });
     };
-    loop_.spawn("asking for the node's actors", request.send().then(kj::mv(answered), kj::mv(failed)));
+    loop_.spawn("requesting the node's actors", request.send().then(kj::mv(answered), kj::mv(failed)));
   }
 }
 
@@ -181,8 +183,7 @@ void AgentState::register_worker(std::uint64_t process, wire::Worker::Client wor
   auto at = workers_.find(process);
   if (at == workers_.end() || at->second->dying() ||
       at->second->stage() == WorkerProcess::Stage::registered) {
-    kj::throwFatalException(
-        kj_exception(Error(ErrorKind::unavailable, "this worker is not expected any more")));
+    kj::throwFatalException(kj_exception(Error(ErrorKind::unavailable, "this worker is no longer expected")));
   }
   auto self = at->second;
   const auto& description = jobs_[self->job]->description();
@@ -193,14 +194,15 @@ void AgentState::register_worker(std::uint64_t process, wire::Worker::Client wor
     if (here.empty()) here = description.executable;
     Error error(
         ErrorKind::mismatch,
-        here + " on node " + name_ + " is another build than the driver's " + description.executable +
-            " of job " + std::to_string(self->job) +
-            ": copy the driver's program to the node, and start the driver again if it "
-            "was rebuilt while it ran; actors of shared classes, as durable ones are, run in any build");
+        fmt::format("{} on node {} is a different build from the driver's {} of job {}: copy the driver's "
+                    "program to the node, and restart the driver if it was rebuilt while running; actors of "
+                    "shared classes, including durable actors, can run in any build",
+                    here, name_, description.executable, self->job));
     self->kill(error);
     kj::throwFatalException(kj_exception(error));
   }
-  if (stopping_) kj::throwFatalException(kj_exception(Error(ErrorKind::unavailable, "the node is ending")));
+  if (stopping_)
+    kj::throwFatalException(kj_exception(Error(ErrorKind::unavailable, "the node is shutting down")));
   job = self->job;
   self->client = kj::mv(client);
   // Placements and its session leave after the answer to this call.

@@ -127,7 +127,7 @@ void EventQueue::flush() {
   if (membership_ == nullptr) return;
   if (!events_.empty()) crash_before_report.crash(&loop_);
   if (!events_.empty() && report_late.fires()) {
-    loop_.spawn("a late report",
+    loop_.spawn("sending a delayed report",
                 loop_.timer().afterDelay(kLate).then([this, alive = std::weak_ptr<int>(alive_)] {
                   if (!alive.expired()) flush();
                 }));
@@ -176,22 +176,22 @@ void EventQueue::send(std::size_t outputs, Report* report) {
   if (report_twice.fires()) {
     auto again = KJ_ASSERT_NONNULL(membership_).reportRequest();
     again.setEvents(request.getEvents().asReader());
-    loop_.spawn("report to the head", again.send().ignoreResult());
+    loop_.spawn("reporting to the head", again.send().ignoreResult());
   }
   ++on_their_way_;
   std::weak_ptr<int> alive = alive_;
   std::uint64_t connection = connection_;
-  loop_.spawn("report to the head", request.send().ignoreResult().then(
-                                        [this, alive, connection, number] {
-                                          if (!alive.expired()) answered(connection, number, true);
-                                        },
-                                        [this, alive, connection, number](kj::Exception&& failure) {
-                                          if (alive.expired()) return;
-                                          answered(connection, number, false);
-                                          // With the connection gone, the agent sees to it.
-                                          if (!connection_lost(failure))
-                                            kj::throwFatalException(kj::mv(failure));
-                                        }));
+  loop_.spawn("reporting to the head", request.send().ignoreResult().then(
+                                           [this, alive, connection, number] {
+                                             if (!alive.expired()) answered(connection, number, true);
+                                           },
+                                           [this, alive, connection, number](kj::Exception&& failure) {
+                                             if (alive.expired()) return;
+                                             answered(connection, number, false);
+                                             // With the connection gone, the agent sees to it.
+                                             if (!connection_lost(failure))
+                                               kj::throwFatalException(kj::mv(failure));
+                                           }));
 }
 
 void EventQueue::answered(std::uint64_t connection, std::uint64_t number, bool recorded) {

@@ -1,5 +1,6 @@
 #include "runtime/agent/job.h"
 
+#include <fmt/core.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -69,9 +70,9 @@ void Job::start_launcher() {
   };
   callbacks.cannot_fork = [this](int threads) {
     executes_ = switch_ = true;
-    log_.append("0 zygote: ",
-                "this program has " + std::to_string(threads) +
-                    " threads before main: its workers are executed one by one, which is slower");
+    log_.append("0 zygote: ", fmt::format("this program starts {} threads before main, so its workers are "
+                                          "executed separately instead of forked, which is slower",
+                                          threads));
   };
   callbacks.started = [this](std::uint64_t token, pid_t pid) {
     auto at = launched_.find(token);
@@ -114,7 +115,7 @@ void Job::start_launcher() {
     Error error = started.error();
     if (StartRetry::may_pass(error)) return try_later(error);
     if (error.kind == ErrorKind::not_found || error.kind == ErrorKind::invalid_argument) {
-      error.message += "; the program must lie at the same path on every node";
+      error.message += "; the program must be installed at the same path on every node";
     }
     return fail_waiting(error);
   }
@@ -144,9 +145,9 @@ void Job::launch(std::shared_ptr<WorkerProcess> worker) {
   WorkerStart start = hooks_.parameters(*worker);
   if (worker->gpus.size() > 1 && start.devices.find("MIG-") != std::string::npos) {
     hooks_.output(*this,
-                  "an actor holds several GPUs of node " + start.node_name +
-                      " with a MIG instance among them, and CUDA may show its process that one only: ask for "
-                      "one GPU each",
+                  fmt::format("an actor holds several GPUs of node {}, including a MIG instance, and CUDA "
+                              "may expose only that instance to its process; request one GPU per actor",
+                              start.node_name),
                   true);
   }
   auto ends = launcher_->launch(worker->process, start);
@@ -213,7 +214,7 @@ void Job::launcher_gone(int wait_status) {
   auto old = std::shared_ptr<Starter>(std::move(launcher_));
   for (auto& [pid, worker] : std::exchange(running_, {})) {
     orphans_[pid] = worker;
-    loop_.spawn("ending an orphan",
+    loop_.spawn("killing an orphaned process",
                 old->kill_orphan(pid).then(
                     [this, old, pid = pid, worker = worker, alive = std::weak_ptr<int>(alive_)](int status) {
                       if (!alive.expired()) orphans_.erase(pid);
@@ -252,12 +253,13 @@ Error Job::no_launcher(int wait_status) const {
   std::string text = "the job's program " + description_.executable;
   if (launching_ == Launching::ready) text = "the parent process of the job's workers";
   if (too_slow_) {
-    text += " did not make a troupe::Runtime in time: make it first in main";
+    text += " did not create a troupe::Runtime in time: create it at the start of main";
   } else {
     text += " " + describe_exit(wait_status);
-    if (launching_ != Launching::ready) text += " before it made a troupe::Runtime: make it first in main";
+    if (launching_ != Launching::ready)
+      text += " before it created a troupe::Runtime: create it at the start of main";
   }
-  if (!last_errors_.empty()) text += "; it last wrote:";
+  if (!last_errors_.empty()) text += "; last stderr output:";
   for (const auto& line : last_errors_) text += "\n  " + line;
   return Error(ErrorKind::actor_died, text);
 }
@@ -265,7 +267,7 @@ Error Job::no_launcher(int wait_status) const {
 kj::Promise<void> Job::end() {
   KJ_IF_MAYBE (end, end_) return end->addBranch();
   ended_ = true;
-  Error over(ErrorKind::actor_died, "its job has ended");
+  Error over(ErrorKind::actor_died, "its job finished");
   fail_waiting(over);
   for (auto& worker : std::exchange(resting_, {})) worker->could_not_start(over);
   std::vector<std::shared_ptr<WorkerProcess>> running, others;
@@ -300,7 +302,7 @@ kj::Promise<void> Job::end_launcher() {
   auto paf = kj::newPromiseAndFulfiller<void>();
   tell_gone_ = kj::mv(paf.fulfiller);
   launcher_->end();
-  loop_.spawn("ending a job",
+  loop_.spawn("stopping a job",
               loop_.timer().afterDelay(kEndPatience).then([this, alive = std::weak_ptr<int>(alive_)] {
                 if (!alive.expired() && launcher_) launcher_->kill_parent();
               }));

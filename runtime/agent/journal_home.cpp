@@ -1,6 +1,7 @@
 #include "runtime/agent/journal_home.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/file.h>
 
 #include <algorithm>
@@ -59,8 +60,9 @@ const std::string& JournalHome::folder_of(const std::string& name) {
   if (name == name_ && lock_) return folder_;
   if (take(name)) return folder_;
   if (!root_.empty()) {
-    log(Level::warning, "the journals of durable actors lie in " + otherwise_ + ", since another node uses " +
-                            root_ + "/" + name + ": they are found again with that --state only");
+    log(Level::warning, fmt::format("the journals of durable actors are stored in {} because another node "
+                                    "uses {}/{}; they can be recovered only with the same --state",
+                                    otherwise_, root_, name));
   }
   return otherwise_;
 }

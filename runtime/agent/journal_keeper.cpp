@@ -1,5 +1,7 @@
 #include "runtime/agent/journal_keeper.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <chrono>
@@ -36,7 +38,8 @@ bool is_old(const std::string& path) {
   if (fs::exists(path + "/journal", none))
     written = std::max(written, fs::last_write_time(path + "/journal", none));
   if (bad || fs::file_time_type::clock::now() - written < kKeepUnknown) return false;
-  log(Level::warning, "removing files of an actor that the head has not known for a week: " + path);
+  log(Level::warning,
+      fmt::format("removing the files of an actor that the head has had no record of for a week: {}", path));
   return true;
 }
 
@@ -60,7 +63,7 @@ void JournalKeeper::watch(wire::Membership::Client membership) {
   membership_ = kj::mv(membership);
   // One watch at a time.
   alive_ = std::make_shared<int>();
-  loop_.spawn("looking after journals", look());
+  loop_.spawn("cleaning up journals", look());
 }
 
 kj::Promise<void> JournalKeeper::look() {

@@ -1,6 +1,7 @@
 #include "runtime/agent/launcher.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <signal.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -155,7 +156,7 @@ Result<std::unique_ptr<Launcher>> Launcher::start(asio::io_context& io, SpawnOpt
                                                   Callbacks callbacks) {
   int pair[2];
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0) {
-    return system_error(errno, "cannot make a socket for " + options.executable);
+    return system_error(errno, fmt::format("cannot create a socket for {}", options.executable));
   }
   UniqueFd ours(pair[0]), theirs(pair[1]);
   options.environment.push_back(std::string(kRoleVariable) + "=zygote");

@@ -1,6 +1,7 @@
 #include "runtime/agent/log_file.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -102,7 +103,7 @@ std::string LogFile::tail(std::string_view prefix, std::size_t lines) {
 void LogFile::complain(const std::string& what) {
   std::uint64_t left_out = 0;
   if (complaints_.pass(std::chrono::steady_clock::now(), left_out))
-    log(Level::warning, what + "; lines are lost");
+    log(Level::warning, fmt::format("{}; log lines are being dropped", what));
 }
 
 }  // namespace troupe

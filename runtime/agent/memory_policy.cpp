@@ -1,5 +1,7 @@
 #include "runtime/agent/memory_policy.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 
@@ -15,20 +17,18 @@ std::uint64_t excess(const MemoryReading::Worker& worker) {
 
 Error above_limit(const MemoryReading::Worker& worker) {
   return Error(ErrorKind::resource_exhausted,
-               "worker process " + std::to_string(worker.process) + " used " +
-                   text::format_size(worker.used) + " of memory, and its actors had asked for " +
-                   text::format_size(worker.asked) +
-                   ": ask for more with ActorOptions().memory(bytes), or use less");
+               fmt::format("worker process {} used {} of memory, but its actors requested {}: request more "
+                           "with ActorOptions().memory(bytes), or use less",
+                           worker.process, text::format_size(worker.used), text::format_size(worker.asked)));
 }
 
 Error machine_full(const MemoryReading::Worker& worker, const MemoryReading::Machine& machine) {
   return Error(ErrorKind::resource_exhausted,
-               "the node has " + text::format_size(machine.available) + " of memory left of " +
-                   text::format_size(machine.total) + "; worker process " + std::to_string(worker.process) +
-                   ", which used " + text::format_size(worker.used) + " and had asked for " +
-                   text::format_size(worker.asked) +
-                   ", was ended: let actors ask for what they need with ActorOptions().memory(bytes), or "
-                   "run fewer of them here");
+               fmt::format("the node is running out of memory ({} available of {}); worker process {}, which "
+                           "used {} and requested {}, was killed: request the memory that actors need with "
+                           "ActorOptions().memory(bytes), or run fewer actors on this node",
+                           text::format_size(machine.available), text::format_size(machine.total),
+                           worker.process, text::format_size(worker.used), text::format_size(worker.asked)));
 }
 
 }  // namespace

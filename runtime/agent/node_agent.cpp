@@ -1,5 +1,6 @@
 #include "runtime/agent/node_agent.h"
 
+#include <fmt/core.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <unistd.h>
@@ -130,7 +131,7 @@ kj::Promise<void> NodeAgent::enter(kj::Own<RpcConnection> connection) {
   loop_.spawn("watching the head", lost.then([this, alive, number] {
     // A first join fails, and who asked for it tries again.
     if (alive.expired() || number != connection_ || !has_joined_) return;
-    head_lost(Error(ErrorKind::unavailable, "the connection to the head has ended"), false);
+    head_lost(Error(ErrorKind::unavailable, "the connection to the head was closed"), false);
   }));
   auto bootstrap = to_head.bootstrap().castAs<wire::Head>();
   auto request = bootstrap.joinRequest();
@@ -185,7 +186,7 @@ kj::Promise<void> NodeAgent::entered(std::uint64_t node, std::string name,
                      membership = kj::mv(membership)]() mutable {
     if (alive.expired() || number != connection_ || finishing_) return;
     has_joined_ = true;
-    if (connection_ > 1) log(Level::info, "joined the head again, as " + name);
+    if (connection_ > 1) log(Level::info, fmt::format("rejoined the cluster as {}", name));
     if (objects_) {
       objects_->named({node}, name);
       objects_->joined(membership);
@@ -201,8 +202,9 @@ void NodeAgent::leave_head() {
   state_->head_lost();
   if (objects_) objects_->head_lost();
   // A turn later: this may run on behalf of the connection that is dropped here.
-  loop_.spawn("leaving the head", kj::evalLast([head = kj::mv(head_), membership = kj::mv(membership_),
-                                                joining = kj::mv(joining_)]() mutable {
+  loop_.spawn("disconnecting from the head",
+              kj::evalLast([head = kj::mv(head_), membership = kj::mv(membership_),
+                            joining = kj::mv(joining_)]() mutable {
                 membership = nullptr;
                 joining = nullptr;
                 head = nullptr;
@@ -227,14 +229,15 @@ void NodeAgent::move_to(kj::Own<RpcConnection> head) {
 void NodeAgent::head_lost(const Error& why, bool fenced) {
   if (finishing_) return;
   leave_head();
-  if (!state_->options().reconnect) return finish(kj_exception(why), "the head is gone");
-  log(Level::warning, why.message + "; looking for the head");
+  if (!state_->options().reconnect) return finish(kj_exception(why), "the head is unreachable");
+  log(Level::warning, fmt::format("{}; trying to reconnect", why.message));
   auto until = loop_.timer().now() + state_->options().head_patience;
   if (!fenced) return look_for_head(why, until);
   std::weak_ptr<int> alive = alive_;
-  loop_.spawn("ending what was declared lost", end_what_was_lost(why.message).then([this, alive, why, until] {
-    if (!alive.expired()) look_for_head(why, until);
-  }));
+  loop_.spawn("stopping the workers of a lost node",
+              end_what_was_lost(why.message).then([this, alive, why, until] {
+                if (!alive.expired()) look_for_head(why, until);
+              }));
 }
 
 kj::Promise<bool> NodeAgent::in_time(kj::Promise<void> ending) {
@@ -247,9 +250,9 @@ kj::Promise<bool> NodeAgent::in_time(kj::Promise<void> ending) {
 kj::Promise<void> NodeAgent::end_what_was_lost(const std::string& reason) {
   return in_time(state_->end_workers(reason)).then([this, alive = std::weak_ptr<int>(alive_)](bool ended) {
     if (ended || alive.expired()) return;
-    Error why(ErrorKind::internal, "processes of this node could not be ended in " +
-                                       std::to_string(kEndPatience / kj::SECONDS) +
-                                       " s, and may hold its GPUs; see to them, then start the node again");
+    Error why(ErrorKind::internal, fmt::format("processes on this node did not exit within {} s and may "
+                                               "still hold its GPUs; kill them, then restart the node",
+                                               kEndPatience / kj::SECONDS));
     log(Level::error, why.message);
     finish(kj_exception(why), why.message);
   });
@@ -260,15 +263,15 @@ void NodeAgent::look_for_head(const Error& why, kj::TimePoint until) {
   std::uint64_t search = ++search_;  // what an earlier one still brings is of no interest
   std::weak_ptr<int> alive = alive_;
   if (loop_.timer().now() >= until) {
-    return finish(kj_exception(Error(why.kind, why.message + ", and none was found since")),
-                  "the head is gone");
+    return finish(kj_exception(Error(why.kind, fmt::format("{}, and reconnecting timed out", why.message))),
+                  "the head is unreachable");
   }
   auto attempt = state_->options().reconnect().then(
       [this, alive, search](kj::Own<RpcConnection> head) -> kj::Promise<void> {
         if (alive.expired() || finishing_ || search != search_) return kj::READY_NOW;
         return enter(kj::mv(head));
       });
-  loop_.spawn("joining again",
+  loop_.spawn("rejoining the cluster",
               attempt.catch_([this, alive, why, until, search](kj::Exception&&) -> kj::Promise<void> {
                 return loop_.timer().afterDelay(kRetry).then([this, alive, why, until, search] {
                   if (!alive.expired() && search == search_) look_for_head(why, until);
@@ -334,8 +337,8 @@ void NodeAgent::finish(kj::Maybe<kj::Exception> failure, const std::string& reas
   auto state = state_;
   auto told = reports_ && failure == nullptr ? reports_->say_goodbye() : kj::Promise<void>(kj::READY_NOW);
   auto ended = in_time(state->end_all(reason).then([told = kj::mv(told)]() mutable { return kj::mv(told); }));
-  loop_.spawn("ending the node", ended.then([this, failure = kj::mv(failure),
-                                             alive = std::weak_ptr<int>(alive_)](bool all) mutable {
+  loop_.spawn("shutting down the node", ended.then([this, failure = kj::mv(failure),
+                                                    alive = std::weak_ptr<int>(alive_)](bool all) mutable {
     if (alive.expired()) return;
     if (!all && state_->options().reaps_orphans) kill_what_is_left();
     // A turn later: this may run on behalf of the connection that is dropped here.

@@ -1,5 +1,6 @@
 #include "runtime/agent/node_use.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -66,12 +67,14 @@ std::string NodeUse::look_at_gpus(const Facts& facts) {
     if (use->busy > 0 || facts.holders[slot].empty()) idle_.erase(slot);
     auto idle = looked_ - idle_.try_emplace(slot, looked_).first->second;
     std::string gpu = std::to_string(slot);
-    set("troupe_gpu_busy_ratio", "How much of the time a GPU computes.", use->busy, {{"gpu", gpu}});
-    set("troupe_gpu_memory_used_bytes", "A GPU's memory in use.", use->used, {{"gpu", gpu}});
-    set("troupe_gpu_idle_seconds", "For how long a GPU is reserved and does nothing.",
+    set("troupe_gpu_busy_ratio", "Fraction of time that a GPU is busy.", use->busy, {{"gpu", gpu}});
+    set("troupe_gpu_memory_used_bytes", "GPU memory in use.", use->used, {{"gpu", gpu}});
+    set("troupe_gpu_idle_seconds", "Time for which a reserved GPU has been idle.",
         std::chrono::duration<double>(idle).count(), {{"gpu", gpu}});
-    std::string words = "GPU " + gpu + " of node " + name_ + " is reserved by " + facts.holders[slot] +
-                        " and does nothing: does it compute on the CPU, or wait for data?";
+    std::string words = fmt::format(
+        "GPU {} of node {} is reserved by {} but idle; check whether the job is computing on the CPU or "
+        "waiting for data",
+        gpu, name_, facts.holders[slot]);
     telemetry::post_alarm("idle_gpu", name_ + "/" + gpu, idle > facts.gpu_idle ? words : "");
     out += (out.empty() ? "{\"busy\":" : ",{\"busy\":") + telemetry::number(use->busy) +
            ",\"used\":" + std::to_string(use->used) + ",\"total\":" + std::to_string(use->total) + "}";
@@ -83,13 +86,15 @@ void NodeUse::look_at_disk(const std::string& folder) {
   std::error_code gone;
   auto disk = std::filesystem::space(folder, gone);
   if (gone) return;
-  set("troupe_node_disk_free_bytes", "Room where a node keeps logs and spilled objects.", disk.available);
+  set("troupe_node_disk_free_bytes", "Free disk space for a node's logs and spilled objects.",
+      disk.available);
   bool fills = disk.available < std::min(disk.capacity / 10, std::uintmax_t{20} << 30);
-  telemetry::post_alarm("disk", name_,
-                        !fills ? ""
-                               : "the disk of node " + name_ +
-                                     " fills: " + std::to_string(disk.available >> 20) +
-                                     " MiB are free for logs and spilled objects in " + folder);
+  telemetry::post_alarm(
+      "disk", name_,
+      !fills
+          ? ""
+          : fmt::format("the disk of node {} is almost full: {} MiB free for logs and spilled objects in {}",
+                        name_, disk.available >> 20, folder));
 }
 
 std::vector<telemetry::Use> NodeUse::look(const Facts& facts) {
@@ -105,13 +110,15 @@ std::vector<telemetry::Use> NodeUse::look(const Facts& facts) {
   auto [busy, ticks] = machine_ticks();
   double cpu = (busy - std::exchange(busy_, busy)) / std::max(ticks - std::exchange(ticks_, ticks), 1.0);
   auto memory = machine_memory();
-  set("troupe_node_cpu_ratio", "How busy the processors of a node's machine are.", cpu);
-  set("troupe_node_memory_used_bytes", "Memory in use on a node's machine, or in its control group.",
+  set("troupe_node_cpu_ratio", "CPU utilization of a node's machine.", cpu);
+  set("troupe_node_memory_used_bytes", "Memory in use on a node's machine, or in its cgroup.",
       memory.total - memory.available);
   set("troupe_node_workers", "Worker processes.", facts.workers.size());
   set("troupe_objects", "Objects in a node's store.", facts.objects);
-  set("troupe_object_bytes", "What objects take up.", facts.object_bytes, {{"in", "memory"}});
-  set("troupe_object_bytes", "What objects take up.", facts.spilled_bytes, {{"in", "disk"}});
+  set("troupe_object_bytes", "Total size of the objects in a node's store.", facts.object_bytes,
+      {{"in", "memory"}});
+  set("troupe_object_bytes", "Total size of the objects in a node's store.", facts.spilled_bytes,
+      {{"in", "disk"}});
   look_at_disk(facts.folder);
   telemetry::post(telemetry::Note{"nodes", name_,
                                   "{\"cpu\":" + telemetry::number(cpu) +

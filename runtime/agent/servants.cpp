@@ -10,7 +10,8 @@ constexpr std::uint32_t kMostLines = 100'000;
 
 std::shared_ptr<AgentState> locked(const std::weak_ptr<AgentState>& weak) {
   auto state = weak.lock();
-  if (!state) kj::throwFatalException(kj_exception(Error(ErrorKind::unavailable, "the node is ending")));
+  if (!state)
+    kj::throwFatalException(kj_exception(Error(ErrorKind::unavailable, "the node is shutting down")));
   return state;
 }
 

@@ -1,5 +1,7 @@
 #include "runtime/agent/start_retry.h"
 
+#include <fmt/core.h>
+
 #include <string>
 
 namespace troupe {
@@ -21,7 +23,7 @@ kj::Maybe<kj::Duration> StartRetry::failed(kj::TimePoint now) {
 }
 
 Error StartRetry::given_up(Error why) {
-  why.message += "; it was tried again and again for " + std::to_string(kPatience / kj::SECONDS) + " s";
+  why.message += fmt::format("; gave up after retrying for {} s", kPatience / kj::SECONDS);
   return why;
 }
 

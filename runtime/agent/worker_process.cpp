@@ -1,5 +1,6 @@
 #include "runtime/agent/worker_process.h"
 
+#include <fmt/core.h>
 #include <sys/wait.h>
 #include <csignal>
 #include <utility>
@@ -105,7 +106,7 @@ void WorkerProcess::new_session(wire::Session::Client session) {
   KJ_IF_MAYBE (worker, worker_) {
     auto request = worker->newSessionRequest();
     request.setSession(kj::mv(session));
-    loop_.spawn("telling a worker of its session", request.send().ignoreResult());
+    loop_.spawn("sending a worker its session", request.send().ignoreResult());
   }
 }
 
@@ -124,9 +125,8 @@ int WorkerProcess::ask_for_life() {
       if (auto self = weak.lock()) self->unanswered_ = 0;
     };
     // A refusal is a sign of life too, and the end of the channel is seen elsewhere.
-    loop_.spawn("asking a worker for a sign of life",
-                worker->pingRequest().send().ignoreResult().then(
-                    kj::cp(answered), [answered](kj::Exception&&) { answered(); }));
+    loop_.spawn("pinging a worker", worker->pingRequest().send().ignoreResult().then(
+                                        kj::cp(answered), [answered](kj::Exception&&) { answered(); }));
   }
   return 0;
 }
@@ -223,8 +223,8 @@ void WorkerProcess::end(Error why) {
       if (auto self = weak.lock()) self->kill(*self->ending_);
     };
     auto ended = worker->endRequest().send().ignoreResult();
-    loop_.spawn("ending a worker's actors", ended.exclusiveJoin(loop_.timer().afterDelay(kFarewell))
-                                                .then(kj::cp(end), [end](kj::Exception&&) { end(); }));
+    loop_.spawn("stopping a worker's actors", ended.exclusiveJoin(loop_.timer().afterDelay(kFarewell))
+                                                  .then(kj::cp(end), [end](kj::Exception&&) { end(); }));
     return;
   }
   kill(std::move(why));
@@ -242,7 +242,7 @@ void WorkerProcess::exited(int wait_status) {
   wait_status_ = wait_status;
   if (open_streams_ == 0) return finish();
   auto weak = weak_from_this();
-  loop_.spawn("reading a worker's last words", loop_.timer().afterDelay(kDrain).then([weak] {
+  loop_.spawn("reading a worker's final output", loop_.timer().afterDelay(kDrain).then([weak] {
     if (auto self = weak.lock()) self->finish();
   }));
 }
@@ -251,7 +251,7 @@ void WorkerProcess::channel_ended() {
   stream_ended();
   if (over() || exited_) return;
   auto weak = weak_from_this();
-  loop_.spawn("ending a worker", loop_.timer().afterDelay(kWithoutChannel).then([weak, launch = launch_] {
+  loop_.spawn("stopping a worker", loop_.timer().afterDelay(kWithoutChannel).then([weak, launch = launch_] {
     auto self = weak.lock();
     if (self && self->launch_ == launch)
       self->kill(Error(ErrorKind::actor_died, "the worker closed its channel to the agent"));
@@ -295,7 +295,7 @@ Error WorkerProcess::how_it_ended() const {
   Error error(ErrorKind::actor_died, "worker process " + std::to_string(process) + " (pid " +
                                          std::to_string(pid_) + ") " + describe_exit(wait_status_));
   if (WIFSIGNALED(wait_status_) && WTERMSIG(wait_status_) == SIGKILL) {
-    error.message += "; if nobody sent it, the system may have run out of memory";
+    error.message += "; unless it was killed on purpose, the system may have run out of memory (OOM)";
   }
   return with_last_words(std::move(error));
 }
@@ -303,12 +303,13 @@ Error WorkerProcess::how_it_ended() const {
 Error WorkerProcess::no_room() {
   out_->drain();
   err_->drain();
-  return with_last_words(Error(ErrorKind::resource_exhausted,
-                               "worker process " + std::to_string(process) + " had no room to start"));
+  return with_last_words(
+      Error(ErrorKind::resource_exhausted,
+            fmt::format("worker process {} lacked the system resources to start", process)));
 }
 
 Error WorkerProcess::with_last_words(Error error) const {
-  if (!last_errors_.empty()) error.message += "; it last wrote:";
+  if (!last_errors_.empty()) error.message += "; last stderr output:";
   for (const auto& text : last_errors_) error.message += "\n  " + text;
   return error;
 }

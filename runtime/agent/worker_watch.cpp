@@ -1,5 +1,7 @@
 #include "runtime/agent/worker_watch.h"
 
+#include <fmt/core.h>
+
 #include <vector>
 
 #include "core/base/log.h"
@@ -25,12 +27,11 @@ void WorkerWatch::look() {
     if (silent >= kRoundsOfDump || !is_dumping_core(worker->pid())) lost.push_back(worker);
   }
   for (const auto& worker : lost) {
-    Error why(ErrorKind::actor_died, "worker process " + std::to_string(worker->process) + " (pid " +
-                                         std::to_string(worker->pid()) +
-                                         ") was killed: it did not answer its agent for " +
-                                         std::to_string(kRounds * round_ / kj::SECONDS) +
-                                         " s; it was stopped, or its control thread hangs (threads: " +
-                                         describe_threads(worker->pid()) + ")");
+    Error why(ErrorKind::actor_died,
+              fmt::format("worker process {} (pid {}) was killed: it did not respond to its agent for {} s; "
+                          "it was stopped, or its control thread is hung (threads: {})",
+                          worker->process, worker->pid(), kRounds * round_ / kj::SECONDS,
+                          describe_threads(worker->pid())));
     log(Level::warning, why.message);
     worker->kill(std::move(why));
   }

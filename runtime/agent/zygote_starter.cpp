@@ -22,7 +22,7 @@ struct Pipe {
 
 Result<Pipe> make_pipe() {
   int fds[2];
-  if (::pipe2(fds, O_CLOEXEC) != 0) return system_error(errno, "cannot make a pipe for a worker's output");
+  if (::pipe2(fds, O_CLOEXEC) != 0) return system_error(errno, "cannot create a pipe for a worker's output");
   return Pipe{UniqueFd(fds[0]), UniqueFd(fds[1])};
 }
 
@@ -81,7 +81,7 @@ class ZygoteStarter final : public Starter {
     UniqueFd ours(pair[0]), theirs(pair[1]);
     if (!out) return out.error();
     if (!err) return err.error();
-    if (!paired) return system_error(number, "cannot make a socket for a worker");
+    if (!paired) return system_error(number, "cannot create a socket for a worker");
     auto channel = kj::heap<SocketStream>(loop_, std::move(ours));
     channel->read_ahead();
     launcher_->launch(token, start, std::move(theirs), std::move(out->writes), std::move(err->writes));

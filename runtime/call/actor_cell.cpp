@@ -1,5 +1,7 @@
 #include "runtime/call/actor_cell.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/base/clock.h"
@@ -76,8 +78,8 @@ void ActorCell::refuse(Invocation* call, Error error) {
 bool ActorCell::full() const { return waiting_ >= kMailboxLimit; }
 
 Error ActorCell::overloaded() const {
-  return Error(ErrorKind::overloaded, "the mailbox of actor " + to_string(identity_->id) + " holds " +
-                                          std::to_string(kMailboxLimit) + " calls already");
+  return Error(ErrorKind::overloaded, fmt::format("the mailbox of actor {} is full ({} calls)",
+                                                  to_string(identity_->id), kMailboxLimit));
 }
 
 void ActorCell::accept(Invocation* call) {
@@ -130,7 +132,7 @@ void ActorCell::start(Invocation* call) {
   call->running = true;
   call->turn = ++turns_;
   if (call->deadline != 0 && steady_ns() >= call->deadline) {
-    call->failed(Error(ErrorKind::deadline_exceeded, "the deadline had passed before the call's turn came"));
+    call->failed(Error(ErrorKind::deadline_exceeded, "the deadline expired before the call started running"));
     return;
   }
   if (durable_ != nullptr && !durable_->begin(call)) return;
@@ -218,7 +220,8 @@ void ActorCell::call_waits_for(Invocation* call, CallState* state) {
   // A durable actor's calls run to their end: its journal tells what they did.
   if (state == nullptr || !call->interrupted || durable_ != nullptr) return;
   call->interrupted = false;
-  state->cancel(Error(ErrorKind::cancelled, "the caller has given up the call that waits for this"));
+  state->cancel(
+      Error(ErrorKind::cancelled, "the call that was waiting for this result was cancelled by its caller"));
 }
 
 Invocation* ActorCell::find_running(const Invocation* call, std::uint32_t turn) const {
@@ -287,8 +290,7 @@ Error ActorCell::cycle_error(const HopList& chain) const {
     if (hop.actor) text += to_string(hop.actor) + " -> ";
   }
   text += to_string(identity_->id) + " (" + table_.name + ")";
-  return Error(ErrorKind::cycle,
-               "this call can never be served, since its callee waits for the caller: " + text);
+  return Error(ErrorKind::cycle, fmt::format("deadlock: the callee is waiting for the caller: {}", text));
 }
 
 void ActorCell::answers_with(CallState* state) {
@@ -416,7 +418,7 @@ void ActorCell::cancel_waits() {
   }
   for (CallState* state : beside_) waits.push_back(Ref<CallState>::share(state));
   if (awaited_ != nullptr) waits.push_back(Ref<CallState>::share(awaited_));
-  for (auto& state : waits) state->cancel(Error(ErrorKind::cancelled, "the actor was ended"));
+  for (auto& state : waits) state->cancel(Error(ErrorKind::cancelled, "the actor was terminated"));
 }
 
 bool ActorCell::ask_whether_ended() {
@@ -451,7 +453,7 @@ void ActorCell::finish_end() {
 
 void ActorCell::release() {
   released_ = true;
-  if (!ended_) end(Error(ErrorKind::cancelled, "its process ends"));
+  if (!ended_) end(Error(ErrorKind::cancelled, "its process is exiting"));
   if (inside_ == 0 && !scheduled_) delete this;
 }
 

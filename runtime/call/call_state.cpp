@@ -1,5 +1,7 @@
 #include "runtime/call/call_state.h"
 
+#include <fmt/core.h>
+
 #include <chrono>
 #include <exception>
 
@@ -28,7 +30,7 @@ void tell_of_unheeded(const Error& error) {
   if (!limit.pass(std::chrono::steady_clock::now(), more)) return;
   log(Level::warning, "a call whose future was dropped has failed" +
                           (error.actor ? " in actor " + to_string(error.actor) : "") +
-                          (more > 0 ? ", as " + std::to_string(more) + " before it: " : ": ") +
+                          (more > 0 ? fmt::format(" ({} similar warnings suppressed): ", more) : ": ") +
                           error.describe());
 }
 

@@ -11,7 +11,7 @@ std::string Peer::check() const {
   for (const Slot& slot : slots_) {
     if (!slot.state) continue;
     ++held;
-    if (slot.state->done()) return "a call that has ended is in flight";
+    if (slot.state->done()) return "a finished call is in flight";
     if (slot.state->in_flight.peer != this) return "a call in flight does not know its link";
     if (slot.route == nullptr || slot.route->in_flight == 0) return "a call in flight without a route";
   }
@@ -35,7 +35,7 @@ std::string RouteTable::check(const Route& route) const {
     for (const auto& [place, entry] : links_) {
       for (const auto& waiting : entry.waiting) waits |= waiting == std::pair(route.actor, route.incarnation);
     }
-    if (!waits) return "a route waits for a link that nobody sets up";
+    if (!waits) return "a route waits for a link that is not being set up";
   }
   std::uint64_t before = 0;
   for (const auto& [number, call] : route.waiting) {
@@ -45,7 +45,7 @@ std::string RouteTable::check(const Route& route) const {
     if (call->state && !call->state->done() && !asks && !links && !ending) return "a call waits for nothing";
   }
   for (const auto& state : route.orphans) {
-    if (!state->done() && !asks) return "a call waits for a word that nobody asked for";
+    if (!state->done() && !asks) return "a call waits for a notification that was not requested";
   }
   return {};
 }

@@ -1,5 +1,7 @@
 #include "runtime/call/class_table.h"
 
+#include <fmt/core.h>
+
 #include <map>
 
 namespace troupe {
@@ -24,9 +26,10 @@ Result<void> register_classes(std::span<const ClassTable* const> tables) {
   for (const ClassTable* table : tables) {
     auto [at, fresh] = classes().emplace(table->name, table);
     if (!fresh && at->second != table) {
-      return Error(ErrorKind::already_exists,
-                   std::string("two actor classes are called \"") + table->name +
-                       "\": give one another name in its troupe::actor description");
+      return Error(
+          ErrorKind::already_exists,
+          fmt::format("two actor classes are named \"{}\"; rename one in its troupe::actor description",
+                      table->name));
     }
   }
   return {};

@@ -1,5 +1,7 @@
 #include "runtime/call/interface.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <map>
 #include <mutex>
@@ -43,7 +45,7 @@ Result<Interfaces> decode_interfaces(std::span<const std::byte> from) {
     Reader reader(from);
     decode(reader, all);
   } catch (...) {
-    return codec_error(ErrorKind::internal, "a list of methods does not decode");
+    return codec_error(ErrorKind::internal, "a method list could not be decoded");
   }
   return all;
 }
@@ -64,13 +66,13 @@ MethodMap::MethodMap(const ClassInterface& from, const ClassInterface& to, Names
                                 [&](const auto& method) { return method.name == wanted.name; });
       std::string what = "the method " + wanted.name + " of class " + to.name;
       if (other == to.methods.end()) {
-        entry.problem = what + " is not known in " + names.to + ", which has " + names_of(to);
+        entry.problem = fmt::format("{} does not exist in {}, which has {}", what, names.to, names_of(to));
       } else if (other->takes != wanted.takes) {
         entry.problem = what + " takes (" + wanted.takes + ") in " + names.from + " and (" + other->takes +
                         ") in " + names.to;
       } else {
-        entry.problem = what + " gives " + wanted.gives + " in " + names.from + " and " + other->gives +
-                        " in " + names.to;
+        entry.problem = fmt::format("{} returns {} in {} and {} in {}", what, wanted.gives, names.from,
+                                    other->gives, names.to);
       }
     }
     entries_.push_back(std::move(entry));
@@ -79,7 +81,7 @@ MethodMap::MethodMap(const ClassInterface& from, const ClassInterface& to, Names
 
 Result<std::uint16_t> MethodMap::operator()(std::uint16_t method) const {
   if (method >= entries_.size())
-    return Error(ErrorKind::mismatch, "no method has the number " + std::to_string(method));
+    return Error(ErrorKind::mismatch, fmt::format("method number {} not found", method));
   const Entry& entry = entries_[method];
   if (!entry.problem.empty()) return Error(ErrorKind::mismatch, entry.problem);
   return entry.to;

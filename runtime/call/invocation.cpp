@@ -1,5 +1,7 @@
 #include "runtime/call/invocation.h"
 
+#include <fmt/core.h>
+
 #include "core/base/clock.h"
 #include "core/base/log.h"
 #include "core/base/throws_error.h"
@@ -40,9 +42,9 @@ void Invocation::failed(Error error) {
 
 void Invocation::not_here() {
   gone_ = true;
-  error_ = std::make_unique<Error>(ErrorKind::actor_died, "incarnation " + std::to_string(incarnation) +
-                                                              " of actor " + to_string(target) +
-                                                              " is not in this process (any more)");
+  error_ = std::make_unique<Error>(ErrorKind::actor_died,
+                                   fmt::format("incarnation {} of actor {} is not running in this process",
+                                               incarnation, to_string(target)));
   error_->actor = target;
   error_->incarnation = incarnation;
   reply();
@@ -79,7 +81,7 @@ void Invocation::send_item(Writer& item) {
         state->take_item(reader);
       } catch (...) {
         state->lane().routes().abandon(
-            *state, codec_error(ErrorKind::internal, "a stream's item could not be decoded"));
+            *state, codec_error(ErrorKind::internal, "a stream item could not be decoded"));
       }
     };
     if (Lane::current() == &state->lane())
@@ -95,8 +97,8 @@ bool is_late(const Invocation& call) {
 
 void Invocation::reply() {
   if (is_late(*this) && (!error_ || error_->kind == ErrorKind::actor_error))
-    error_ =
-        std::make_unique<Error>(ErrorKind::deadline_exceeded, "the method ended after the call's deadline");
+    error_ = std::make_unique<Error>(ErrorKind::deadline_exceeded,
+                                     "the method finished after the call's deadline");
   if (peer != nullptr) {
     if (error_ && gone_) {
       peer->reply(*this, FrameKind::gone, *error_);

@@ -53,11 +53,11 @@ CallMeter::Tally& CallMeter::add(const ClassTable& table) {
   telemetry::Labels labels = {{"class", table.name}};
   return *(first_ = new Tally{
                &table, first_,
-               *find_series(Kind::counter, "troupe_calls_total", "Calls that actors have begun.", labels),
-               *find_series(Kind::counter, "troupe_call_failures_total", "Calls that failed at their actor.",
+               *find_series(Kind::counter, "troupe_calls_total", "Calls that actors have started.", labels),
+               *find_series(Kind::counter, "troupe_call_failures_total", "Calls that failed in the actor.",
                             labels),
                *find_series(Kind::histogram, "troupe_call_seconds",
-                            "From a method's beginning to its result; sampled.", labels,
+                            "Time from the start of a method to its result (sampled).", labels,
                             telemetry::usual_seconds())});
 }
 

@@ -1,5 +1,7 @@
 #include "runtime/call/peer.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -89,17 +91,20 @@ std::byte* Peer::begin(std::size_t size, const char* what, std::optional<Error>*
   if (size > kMaxFrame) {
     if (error != nullptr) {
       *error = Error(ErrorKind::invalid_argument,
-                     std::string(what) + " of " + std::to_string(size) + " bytes exceeds the limit of " +
-                         std::to_string(kMaxFrame) +
-                         " bytes for one message: pass a reference from troupe::put, or pass it in pieces");
+                     fmt::format("{} of {} bytes exceeds the limit of {} bytes for one message: pass a "
+                                 "reference from troupe::put, or split it into chunks",
+                                 what, size, kMaxFrame));
     }
     return nullptr;
   }
   std::byte* to = link_->begin_frame(size);
   if (to == nullptr && error != nullptr) {
-    *error = link_->closed() ? Error(ErrorKind::unavailable, "the link is closed: " + link_->close_reason())
-                             : Error(ErrorKind::overloaded, std::to_string(link_->backlog()) +
-                                                                " bytes wait for the peer to read already");
+    *error =
+        link_->closed()
+            ? Error(ErrorKind::unavailable, "the link is closed: " + link_->close_reason())
+            : Error(ErrorKind::overloaded,
+                    fmt::format("the send buffer is full: {} bytes are waiting for the peer to read them",
+                                link_->backlog()));
   }
   return to;
 }
@@ -160,8 +165,8 @@ bool Peer::call(Route& route, const CallRequest& request, std::span<const std::b
       slots_.emplace_back();
       free_head_ = index + 1;
     } else {
-      state->fail(
-          Error(ErrorKind::overloaded, std::to_string(kMostInFlight) + " calls are in flight already"));
+      state->fail(Error(ErrorKind::overloaded,
+                        fmt::format("the limit of {} calls in flight was reached", kMostInFlight)));
       return true;
     }
     header.id = index | static_cast<std::uint64_t>(slots_[index].generation) << 32;
@@ -261,7 +266,7 @@ void Peer::spent(std::uint32_t slot) {
 void Peer::say_rest() {
   std::size_t size = short_size();
   while (!unsaid_.empty() || !uncancelled_.empty()) {
-    std::byte* to = begin(size, "a word", nullptr);
+    std::byte* to = begin(size, "a notification", nullptr);
     if (to == nullptr) return lane_.peer_busy(*this);  // when the backlog has moved on
     if (!uncancelled_.empty()) {
       write_cancel(to, size, uncancelled_.back());
@@ -277,7 +282,7 @@ void Peer::say_rest() {
 // What must be told cannot be: the end of the link tells.
 void Peer::does_not_read() {
   if (link_->closed()) return;
-  link_->close("the peer does not read: " + std::to_string(link_->backlog()) + " bytes wait for it");
+  link_->close(fmt::format("the peer is not reading: {} bytes are pending", link_->backlog()));
   lane_.peer_busy(*this);
 }
 
@@ -297,8 +302,7 @@ void Peer::on_reply(const FrameView& view) {
       Reader reader(view.bytes, attachments_.get());
       state->take_item(reader);
     } catch (...) {
-      lane_.routes().abandon(*state,
-                             codec_error(ErrorKind::internal, "a stream's item could not be decoded"));
+      lane_.routes().abandon(*state, codec_error(ErrorKind::internal, "a stream item could not be decoded"));
     }
     return;
   }
@@ -352,7 +356,7 @@ void Peer::on_frame(std::span<const std::byte> frame) {
     return;
   }
   if (view.extras.refs) [[unlikely]] {
-    if (!take_references(view)) return link_->blame("the peer sent references that are none");
+    if (!take_references(view)) return link_->blame("the peer sent invalid references");
     if (view.extras.outside) {
       auto bytes = outside_bytes(*attachments_);
       if (bytes) {
@@ -418,8 +422,8 @@ void Peer::tell_of_fault() const {
   std::uint64_t number = faults.fetch_add(1) + 1, dropped = 0;
   if (!limit.pass(std::chrono::steady_clock::now(), dropped)) return;
   std::string with = serves_ ? "from a caller" : "to process " + to_string(place_.process);
-  log(Level::warning, "a link " + with + " was ended: " + link_->close_reason() + " (fault " +
-                          std::to_string(number) + " of a link in this process)");
+  log(Level::warning, fmt::format("a link {} was closed: {} (link fault {} in this process)", with,
+                                  link_->close_reason(), number));
 }
 
 void Peer::lost() {

@@ -1,4 +1,6 @@
 // Peers: the callee's side, which takes calls in and sends what becomes of them.
+#include <fmt/core.h>
+
 #include "core/base/clock.h"
 #include "core/base/fault_point.h"
 #include "core/base/throws_error.h"
@@ -29,8 +31,8 @@ void Peer::on_call(const FrameView& view) {
   if (at == lane_.actors().end() || at->second->identity().incarnation != view.call.incarnation ||
       at->second->ended()) {
     refuse(FrameKind::gone, Error(ErrorKind::actor_died,
-                                  "incarnation " + std::to_string(view.call.incarnation) + " of actor " +
-                                      to_string(view.call.actor) + " is not in this process (any more)"));
+                                  fmt::format("incarnation {} of actor {} is not running in this process",
+                                              view.call.incarnation, to_string(view.call.actor))));
     return;
   }
   ActorCell& cell = *at->second;
@@ -44,7 +46,7 @@ void Peer::on_call(const FrameView& view) {
   }
   std::uint32_t slot = slot_of(view.call.id);
   if (!view.call.one_way && slot >= kMostInFlight) {
-    link_->close("a call with an impossible number");
+    link_->close("a call has an invalid slot number");
     return;
   }
   Invocation* call;
@@ -90,7 +92,7 @@ void Peer::tell_end(ActorId actor, std::uint32_t incarnation) {
   // Who calls no more reads no more: this must not pile up. The next call finds out.
   if (link_->backlog() > kMostUnread) link_->flush();
   if (link_->backlog() > kMostUnread) return;
-  Error error(ErrorKind::actor_died, "it ended");
+  Error error(ErrorKind::actor_died, "it exited");
   error.actor = actor;
   error.incarnation = incarnation;
   (void)try_send(failure_frame(FrameKind::gone, kNobody, error));
@@ -171,7 +173,7 @@ void Peer::reply(Invocation& call, FrameKind kind, const Error& error) {
 }
 
 void Peer::item(Invocation& call, Writer& value) {
-  write_value(FrameKind::item, call, value.bytes(), value.take_attachments(), "a stream's item");
+  write_value(FrameKind::item, call, value.bytes(), value.take_attachments(), "a stream item");
 }
 
 }  // namespace troupe

@@ -1,5 +1,7 @@
 #include "runtime/call/route.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <limits>
 
@@ -25,7 +27,7 @@ bool in_time(Lane& lane, CallState& state, std::int64_t deadline) {
   if (is)
     lane.set_deadline(state, deadline);
   else
-    state.fail(Error(ErrorKind::deadline_exceeded, "the deadline had passed before the call was sent"));
+    state.fail(Error(ErrorKind::deadline_exceeded, "the deadline expired before the call was sent"));
   return is;
 }
 
@@ -40,14 +42,14 @@ void make_chain(HopList& out, std::uint64_t call_number) {
 }
 
 Error died_error(ActorId actor, std::uint32_t incarnation, const Error* cause) {
-  Error error(ErrorKind::actor_died, "actor " + to_string(actor) + " (incarnation " +
-                                         std::to_string(incarnation) + ") ended before it answered");
+  Error error(ErrorKind::actor_died, fmt::format("actor {} (incarnation {}) exited before it replied",
+                                                 to_string(actor), incarnation));
   error.actor = actor;
   error.incarnation = incarnation;
   if (cause != nullptr) {
     error.node = cause->node;
-    error.message = "actor " + to_string(actor) + " (incarnation " + std::to_string(incarnation) +
-                    ") ended: " + cause->message;
+    error.message =
+        fmt::format("actor {} (incarnation {}) exited: {}", to_string(actor), incarnation, cause->message);
     error.because(*cause);
   }
   return error;
@@ -254,9 +256,10 @@ void RouteTable::submit_encoded(Route& route, std::unique_ptr<QueuedCall> call) 
 
 void RouteTable::enqueue(Route& route, std::unique_ptr<QueuedCall> call) {
   if (route.waiting.size() >= kMostWaiting) {
-    return fail_call(route, *call,
-                     Error(ErrorKind::overloaded, std::to_string(kMostWaiting) + " calls wait for actor " +
-                                                      to_string(route.actor) + " already"));
+    return fail_call(
+        route, *call,
+        Error(ErrorKind::overloaded, fmt::format("the limit of {} pending calls to actor {} was reached",
+                                                 kMostWaiting, to_string(route.actor))));
   }
   std::uint64_t number = call->number;
   bool to_itself = sender_of(call->chain) == route.actor;
@@ -279,10 +282,9 @@ bool RouteTable::send(Route& route, QueuedCall& call) {
   if (call.state && call.state->done()) return true;
   if (route.durable && call.attachments) {
     // Its journal keeps arguments longer than any object lives.
-    fail_call(
-        route, call,
-        Error(ErrorKind::invalid_argument,
-              "calls to a durable actor cannot carry references to objects, nor tensors of a GPU (to_cpu)"));
+    fail_call(route, call,
+              Error(ErrorKind::invalid_argument,
+                    "calls to a durable actor cannot contain object references or GPU tensors (use to_cpu)"));
     return true;
   }
   const CallRequest* asked = &call.request;
@@ -312,7 +314,7 @@ bool RouteTable::send(Route& route, QueuedCall& call) {
     if (method == nullptr) throw DecodeError("the class has no such method");
     invocation = method->decode(reader);
   } catch (...) {
-    fail_call(route, call, codec_error(ErrorKind::internal, "arguments do not decode"));
+    fail_call(route, call, codec_error(ErrorKind::internal, "the arguments could not be decoded"));
     return true;
   }
   auto once = route.durable ? std::make_unique<OnceCall>(number, call.args) : nullptr;

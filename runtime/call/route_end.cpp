@@ -1,4 +1,6 @@
 // Routes: what becomes of calls when an incarnation, a link or a node ends.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <set>
 
@@ -272,8 +274,9 @@ void RouteTable::fail_orphans(Route& route, bool died, const Error* cause) {
       state->fail(died_error(route.actor, route.ended, cause));
     } else {
       std::string reason = route.broke.empty() ? "" : " (" + route.broke + ")";
-      Error error = Error(ErrorKind::unavailable, "the link to actor " + to_string(route.actor) + " broke" +
-                                                      reason + "; whether the call ran is not known");
+      Error error = Error(ErrorKind::unavailable,
+                          fmt::format("the link to actor {} broke{}; the call may or may not have run",
+                                      to_string(route.actor), reason));
       error.actor = route.actor;
       error.incarnation = route.ended;
       state->fail(std::move(error));

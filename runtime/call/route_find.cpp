@@ -57,8 +57,7 @@ void RouteTable::learn(const ActorNews& news) {
     forget_if_unused(route);
   } else if (news.infeasible) {
     route.state = Route::unknown;
-    Error why =
-        news.failure ? *news.failure : Error(ErrorKind::infeasible, "no node could ever hold the actor");
+    Error why = news.failure ? *news.failure : Error(ErrorKind::infeasible, "no node can ever fit the actor");
     fail_orphans(route, true, &why);
     fail_waiting(route, why);
     forget_if_unused(route);

@@ -1,4 +1,6 @@
 // Routes: one-way messages, and what becomes of those that may be lost.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/base/clock.h"
@@ -145,7 +147,8 @@ void RouteTable::tell_came_back(ActorId actor, std::uint32_t incarnation, std::s
   bool open = route.state == Route::unknown || route.state == Route::asking;
   if (!open) {  // another one is there already, or none will be
     tell_lost(route, chain,
-              Error(ErrorKind::actor_died, "incarnation " + std::to_string(incarnation) + " ended before"));
+              Error(ErrorKind::actor_died,
+                    fmt::format("incarnation {} exited before receiving the message", incarnation)));
   } else {
     route.ended = std::max(route.ended, incarnation);
     route.incarnation = std::max(route.incarnation, incarnation);

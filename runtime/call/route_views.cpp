@@ -1,5 +1,7 @@
 #include "runtime/call/route_views.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "runtime/call/class_table.h"
@@ -32,7 +34,7 @@ Result<const ClassInterface*> RouteViews::there() const {
                foreign_
                    ? "the actor runs in another program, or another build of this one, where its class " +
                          class_name_ + " is not shared: add .shared() to its description there"
-                   : "the actor is of class " + class_name_ + ", which this handle does not fit");
+                   : fmt::format("the actor is of class {}, which does not match this handle", class_name_));
 }
 
 Result<std::uint16_t> RouteViews::find(const ClassFace& of, std::uint16_t method) {
@@ -58,8 +60,9 @@ Result<std::uint16_t> RouteViews::find(std::uint64_t key) const {
   if (!there) return there.error();
   auto at = std::find(keys_.begin(), keys_.end(), key);
   if (at != keys_.end()) return static_cast<std::uint16_t>(at - keys_.begin());
-  return Error(ErrorKind::mismatch,
-               "the actor's class " + class_name_ + " has no method any more that fits this callback");
+  return Error(
+      ErrorKind::mismatch,
+      fmt::format("the actor's class {} no longer has a method that matches this callback", class_name_));
 }
 
 Result<std::uint16_t> RouteTable::number_there(Route& route, const CallRequest& request) {

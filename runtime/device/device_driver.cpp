@@ -1,5 +1,7 @@
 #include "runtime/device/device_driver.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -16,7 +18,7 @@ std::atomic<DeviceDriver*> installed{nullptr};
 DeviceDriver* load_cuda() {
   std::string why;
   DeviceDriver* driver = cuda_device_driver(why);
-  if (driver == nullptr) log(Level::debug, "no GPU is used here: " + why);
+  if (driver == nullptr) log(Level::debug, fmt::format("GPUs are not available: {}", why));
   return driver;
 }
 
@@ -39,7 +41,7 @@ Result<void> wait_for_event(DeviceDriver& driver, int device, DeviceDriver::Even
     if (*done) return {};
     if (steady_ns() >= deadline)
       return Error(ErrorKind::deadline_exceeded,
-                   "cuda:" + std::to_string(device) + " did not finish a copy within its limit");
+                   fmt::format("cuda:{} did not finish a copy in time", device));
     std::this_thread::sleep_for(pause);
   }
 }

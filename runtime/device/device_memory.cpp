@@ -1,5 +1,7 @@
 #include "runtime/device/device_memory.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <mutex>
 #include <vector>
@@ -29,9 +31,10 @@ Result<void> DeviceMemory::check(Device device) const {
   if (device.kind == Device::Kind::cuda && device.index >= 0 &&
       static_cast<std::size_t>(device.index) < count)
     return {};
-  return Error(ErrorKind::wrong_device,
-               to_string(device) + " is no GPU of this process, which sees " + std::to_string(count) +
-                   (count == 0 ? ": ask for one with ActorOptions().gpus(1)" : ", from cuda:0 on"));
+  return Error(
+      ErrorKind::wrong_device,
+      fmt::format("{} is not visible to this process, which has {} GPUs{}", to_string(device), count,
+                  count == 0 ? ": request one with ActorOptions().gpus(1)" : ", numbered from cuda:0"));
 }
 
 // The card is asked once: its size does not change.
@@ -62,12 +65,15 @@ Result<Tensor> DeviceMemory::empty(Device device, DType dtype, const Dims& shape
     if (asked <= *limit && in_use <= *limit - asked) card.in_use += asked;
   }
   auto text = [&] {
-    return to_string(device) + ": " + std::to_string(bytes) + " bytes were asked for, " +
-           std::to_string(in_use) + " are in use by this process, its share is " + std::to_string(*limit);
+    return fmt::format(
+        "{}: out of memory: {} bytes were requested, this process has {} bytes in use, and its share is {}",
+        to_string(device), bytes, in_use, *limit);
   };
   if (asked > *limit || in_use > *limit - asked)
-    return Error(ErrorKind::device_memory_exceeded,
-                 text() + " bytes; free tensors, or ask for more with ActorOptions().gpus()");
+    return Error(
+        ErrorKind::device_memory_exceeded,
+        fmt::format("{} bytes; free some tensors, or request a larger share with ActorOptions().gpus()",
+                    text()));
   auto uncount = [state = state_, index = device.index, asked] {
     std::lock_guard lock(state->mutex);
     state->of(index).in_use -= asked;
@@ -77,7 +83,8 @@ Result<Tensor> DeviceMemory::empty(Device device, DType dtype, const Dims& shape
     uncount();
     Error error = memory.error();
     if (error.kind == ErrorKind::device_memory_exceeded)
-      error.message = text() + " bytes, but the card has not so much left: " + error.message;
+      error.message =
+          fmt::format("{} bytes, but the GPU does not have enough free memory: {}", text(), error.message);
     return error;
   }
   std::shared_ptr<void> owner(*memory, [state = state_, index = device.index, uncount](void* pointer) {

@@ -27,7 +27,7 @@ Result<Devices*> Devices::get() {
   DeviceDriver* driver = device_driver();
   if (driver == nullptr || driver->count() <= 0)
     return Error(ErrorKind::wrong_device,
-                 "this process sees no GPU: give the actor one with ActorOptions().gpus(1), or pass "
+                 "no GPU is visible to this process: give the actor one with ActorOptions().gpus(1), or pass "
                  "to_cpu(tensor)");
   auto* made = new Devices(*driver, the_share);  // tensors and copies may outlive everything else
   the_devices.store(made, std::memory_order_release);

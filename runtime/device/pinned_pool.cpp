@@ -1,5 +1,7 @@
 #include "runtime/device/pinned_pool.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <condition_variable>
 #include <iterator>
@@ -96,8 +98,9 @@ Result<PinnedPool::Buffer> PinnedPool::take(std::size_t wanted, std::int64_t dea
       std::int64_t left = deadline - steady_ns();
       if (left <= 0)
         return Error(ErrorKind::deadline_exceeded,
-                     "no staging buffer became free within the limit: all " + std::to_string(s.limits.total) +
-                         " bytes of page-locked memory are in use by other copies");
+                     fmt::format("timed out waiting for a staging buffer: all {} bytes of pinned memory are "
+                                 "in use by other copies",
+                                 s.limits.total));
       s.changed.wait_for(lock, std::chrono::nanoseconds(left));
     }
   }

@@ -1,5 +1,7 @@
 #include "runtime/durable/block.h"
 
+#include <fmt/core.h>
+
 #include <cstring>
 #include <string>
 #include <utility>
@@ -106,9 +108,8 @@ Result<Scan> scan_blocks(std::span<const std::byte> image, std::uint64_t base) {
     auto block = read_block(image.subspan(scan.sound));
     if (!block) break;
     if (block->first != scan.last + 1 || block->count == 0) {
-      return Error(ErrorKind::internal, "the block at byte " + std::to_string(scan.sound) +
-                                            " begins with call " + std::to_string(block->first) + ", not " +
-                                            std::to_string(scan.last + 1));
+      return Error(ErrorKind::internal, fmt::format("the block at byte {} starts with call {}, expected {}",
+                                                    scan.sound, block->first, scan.last + 1));
     }
     scan.last += block->count;
     scan.sound += block->size;
@@ -117,9 +118,9 @@ Result<Scan> scan_blocks(std::span<const std::byte> image, std::uint64_t base) {
   for (std::size_t at = scan.sound + kAlign; at + kBlockHeader <= image.size(); at += kAlign) {
     auto later = read_block(image.subspan(at));
     if (!later || later->first <= scan.last) continue;
-    return Error(ErrorKind::internal, "the block at byte " + std::to_string(scan.sound) +
-                                          " is damaged, and sound ones come after it (at byte " +
-                                          std::to_string(at) + ")");
+    return Error(ErrorKind::internal,
+                 fmt::format("the block at byte {} is corrupt, but valid blocks follow it (at byte {})",
+                             scan.sound, at));
   }
   return scan;
 }

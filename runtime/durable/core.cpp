@@ -1,5 +1,7 @@
 #include "runtime/durable/core.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
 
@@ -75,15 +77,17 @@ std::optional<Error> DurableCore::refusal(std::size_t args) const {
   bool stored = plan_.place == Durability::Place::store;
   if (stored && args > kMostStoredBlock / 2) {
     return Error(ErrorKind::invalid_argument,
-                 "arguments of " + std::to_string(args) + " bytes are too long for a journal in the store");
+                 fmt::format("arguments of {} bytes are too large for a journal in the store", args));
   }
   if (remembered_bytes_ > kMostRemembered) {
     return Error(ErrorKind::overloaded,
-                 std::to_string(remembered_bytes_) + " bytes of answers wait until their caller has them");
+                 fmt::format("{} bytes of replies are waiting to be acknowledged by their callers",
+                             remembered_bytes_));
   }
   if (open_.size() + args > (stored ? kMostStoredBlock : kMostUnwritten)) {
-    return Error(ErrorKind::overloaded,
-                 std::to_string(open_.size()) + " bytes of calls wait to be written to the actor's journal");
+    return Error(
+        ErrorKind::overloaded,
+        fmt::format("{} bytes of calls are waiting to be written to the actor's journal", open_.size()));
   }
   if (journal_bytes_ + open_.size() + args > plan_.journal_limit) {
     return Error(ErrorKind::overloaded, "the actor's journal has reached its limit of " +
@@ -200,7 +204,7 @@ Result<std::span<const std::byte>> DurableCore::restore(std::span<const std::byt
     }
   }
   auto state = in.bytes();
-  if (!in.good()) return Error(ErrorKind::internal, "the snapshot of the actor contradicts itself");
+  if (!in.good()) return Error(ErrorKind::internal, "the actor's snapshot is inconsistent");
   last_ = durable_ = snapshot_at_ = at;
   return state;
 }

@@ -1,5 +1,7 @@
 #include "runtime/durable/durable_actor.h"
 
+#include <fmt/core.h>
+
 #include "core/base/clock.h"
 #include "core/base/log.h"
 #include "core/base/throws_error.h"
@@ -47,13 +49,13 @@ bool DurableActor::begin(Invocation* call) {
   }
   if (!writes) return true;
   if (once == nullptr) {
-    call->failed(Error(ErrorKind::mismatch, "a call to a durable actor came without a number"));
+    call->failed(Error(ErrorKind::mismatch, "a call to a durable actor has no sequence number"));
     return false;
   }
   const CallNumber& number = once->number;
   auto admission = core_.admit(number.caller, number.sequence, number.floor);
   if (admission.verdict == DurableCore::Admission::stale) {
-    call->failed(Error(ErrorKind::cancelled, "its caller has given this call up"));
+    call->failed(Error(ErrorKind::cancelled, "the caller abandoned this call"));
     return false;
   }
   if (admission.verdict == DurableCore::Admission::repeat) {
@@ -88,7 +90,7 @@ void DurableActor::journal_names() {
 Result<std::uint16_t> DurableActor::method_of(const CallRecord& record) const {
   if (written_by_) return (*written_by_)(record.method);
   if (record.method < cell_->table().method_count) return record.method;
-  return Error(ErrorKind::internal, "it makes no sense");
+  return Error(ErrorKind::internal, "its method number is invalid");
 }
 
 RememberedPtr DurableActor::outcome_of(Invocation& call) {
@@ -102,7 +104,8 @@ RememberedPtr DurableActor::outcome_of(Invocation& call) {
   try {
     call.encode_result(scratch);
     if (scratch.has_attachments())
-      throw DecodeError("results of durable actors cannot refer to objects or tensors of a GPU (to_cpu)");
+      throw DecodeError(
+          "results of durable actors cannot contain object references or GPU tensors (use to_cpu)");
     out->value.assign(scratch.bytes().begin(), scratch.bytes().end());
   } catch (...) {
     out->error = std::make_unique<const Error>(
@@ -195,7 +198,8 @@ void DurableActor::snapshot_if_due() {
     cell_->table().save(cell_->object(), state);
   } catch (...) {
     core_.snapshotted(false);
-    log(Level::warning, name_ + " could not be saved, its journal goes on growing: " + exception_text());
+    log(Level::warning,
+        fmt::format("{} could not be saved, so its journal keeps growing: {}", name_, exception_text()));
     return;
   }
   core_.snapshot(state.bytes(), now_ms());
@@ -234,8 +238,9 @@ void DurableActor::on_stalled(Error why) {
   on_lane([why = std::move(why)](DurableActor& self) {
     if (self.ended_) return;
     Error told = why;
-    told.message = "the journal of " + self.name_ +
-                   " cannot be written, and whether this call takes effect is not known: " + why.message;
+    told.message =
+        fmt::format("the journal of {} cannot be written, so this call may or may not take effect: {}",
+                    self.name_, why.message);
     Error later = why;
     later.message = "the journal of " + self.name_ + " cannot be written: " + why.message;
     self.core_.stalled(std::move(later));
@@ -245,7 +250,7 @@ void DurableActor::on_stalled(Error why) {
 
 void DurableActor::on_snapshot(Result<void> outcome) {
   bool good = static_cast<bool>(outcome);
-  if (!good) log(Level::warning, name_ + ": no snapshot: " + outcome.error().message);
+  if (!good) log(Level::warning, fmt::format("{}: snapshot failed: {}", name_, outcome.error().message));
   on_lane([good](DurableActor& self) {
     if (self.ended_) return;
     self.core_.snapshotted(good);
@@ -287,9 +292,9 @@ Result<void> DurableActor::recover(const Recovered& from) {
       Reader reader(*state);
       cell_->table().load(cell_->object(), reader);
       if (reader.remaining() > 0) {
-        log(Level::warning, name_ + ": load has left " + std::to_string(reader.remaining()) +
-                                " bytes of the snapshot unread; what a newer build has saved there is gone "
-                                "with the next snapshot");
+        log(Level::warning, fmt::format("{}: load left {} bytes of the snapshot unread; data that a newer "
+                                        "build saved there will be lost at the next snapshot",
+                                        name_, reader.remaining()));
       }
     } catch (...) {
       return Error(ErrorKind::actor_error, name_ + " could not load its snapshot: " + exception_text());
@@ -313,12 +318,12 @@ Result<void> DurableActor::replay(const BlockView& block, std::uint64_t after) {
   CallRecord record;
   for (std::uint64_t position = block.first; position < block.first + block.count; ++position) {
     auto what = [&] { return "call " + std::to_string(position) + " in the journal of " + name_; };
-    if (!next_record(rest, record)) return Error(ErrorKind::internal, what() + " makes no sense");
+    if (!next_record(rest, record)) return Error(ErrorKind::internal, fmt::format("{} is corrupt", what()));
     if (record.method == kNames) {
       auto theirs = decode_interfaces(record.args);
       const ClassFace* face = cell_->table().face;
       if (!theirs || theirs->size() != 1 || face == nullptr || face->interface == nullptr)
-        return Error(ErrorKind::internal, what() + " makes no sense");
+        return Error(ErrorKind::internal, fmt::format("{} is corrupt", what()));
       written_by_.emplace(theirs->front(), face->interface->get(),
                           MethodMap::Names{"the build that wrote it", "this one"});
       if (position > after) core_.replayed(record, position);

@@ -8,7 +8,7 @@ using namespace std::chrono_literals;
 constexpr auto kLockRetry = 20ms;
 constexpr auto kWriteRetry = 200ms;
 
-Error closed() { return Error(ErrorKind::cancelled, "the journal is closed: its incarnation has ended"); }
+Error closed() { return Error(ErrorKind::cancelled, "the journal is closed: its incarnation has exited"); }
 
 }  // namespace
 

@@ -1,6 +1,7 @@
 #include "runtime/durable/journal_file.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -50,13 +51,13 @@ Result<Head> read_head(const std::string& path, const Bytes& bytes, std::uint64_
                        const JournalOwner& owner) {
   Head head;
   auto damaged = [&](const char* how) {
-    return Error(ErrorKind::internal, path + " " + how +
-                                          "; the actor cannot be made again from it. Restore the file, or "
-                                          "kill the actor to give its state up");
+    return Error(ErrorKind::internal, fmt::format("{} {}; the actor cannot be recovered from it. Restore the "
+                                                  "file, or kill the actor to discard its state",
+                                                  path, how));
   };
-  if (bytes.size() < sizeof head) return damaged("is cut off");
+  if (bytes.size() < sizeof head) return damaged("is truncated");
   std::memcpy(&head, bytes.data(), sizeof head);
-  if (head.magic != magic || head.own != own_sum(head)) return damaged("is damaged");
+  if (head.magic != magic || head.own != own_sum(head)) return damaged("is corrupt");
   if (head.actor != owner.actor || head.key != owner.key) return damaged("belongs to another actor");
   return head;
 }
@@ -84,7 +85,7 @@ Result<JournalFile> JournalFile::open(const std::string& folder, const JournalOw
   if (auto made = make_private_directory(folder); !made) return made.error();
   JournalFile file(folder, owner, io);
   file.directory_.reset(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!file.directory_) return system_error(errno, "cannot open the folder " + folder);
+  if (!file.directory_) return system_error(errno, fmt::format("cannot open directory {}", folder));
   if (auto locked = file.lock(); !locked) return locked.error();
   if (auto read = file.recover(recovered); !read) return read.error();
   return file;
@@ -95,8 +96,9 @@ Result<void> JournalFile::lock() {
   if (!lock_) return system_error(errno, "cannot open " + path("lock"));
   if (::flock(lock_.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK) return system_error(errno, "cannot lock " + path("lock"));
-    return Error(ErrorKind::already_exists,
-                 path("lock") + " is held: an earlier incarnation of the actor still runs");
+    return Error(
+        ErrorKind::already_exists,
+        fmt::format("{} is locked: an earlier incarnation of the actor is still running", path("lock")));
   }
   std::uint32_t known = 0;
   if (::pread(lock_.get(), &known, sizeof known, 0) != sizeof known) known = 0;
@@ -110,9 +112,9 @@ Result<void> JournalFile::check_fence() const {
   std::uint32_t known = 0;
   ssize_t n = ::pread(lock_.get(), &known, sizeof known, 0);
   if (n == sizeof known && known == owner_.incarnation) return {};
-  return Error(ErrorKind::cancelled, "incarnation " + std::to_string(known) +
-                                         " of the actor has taken its journal over: this is incarnation " +
-                                         std::to_string(owner_.incarnation));
+  return Error(ErrorKind::cancelled,
+               fmt::format("incarnation {} of the actor has taken over its journal; this is incarnation {}",
+                           known, owner_.incarnation));
 }
 
 Result<void> JournalFile::recover(Recovered& out) {
@@ -125,7 +127,7 @@ Result<void> JournalFile::recover(Recovered& out) {
     if (!head) return head.error();
     auto body = std::span(*snapshot).subspan(sizeof(Head));
     if (body.size() != head->size || checksum(body) != head->body) {
-      return Error(ErrorKind::internal, path("snapshot") + " is damaged");
+      return Error(ErrorKind::internal, fmt::format("{} is corrupt", path("snapshot")));
     }
     out.found = true;
     out.snapshot_at = out.last = head->at;
@@ -134,25 +136,28 @@ Result<void> JournalFile::recover(Recovered& out) {
   auto journal = read_file(path("journal"), there);
   if (!journal) return journal.error();
   if (!there && out.found)
-    return Error(ErrorKind::internal, path("journal") + " is missing beside a snapshot");
+    return Error(ErrorKind::internal,
+                 fmt::format("{} is missing, although a snapshot exists", path("journal")));
   if (!there && owner_.served) {
     return Error(ErrorKind::not_found,
-                 path("journal") + " is gone, and with it the actor's state; kill the actor to give it up");
+                 fmt::format("{} is missing, so the actor's state is lost; kill the actor to discard it",
+                             path("journal")));
   }
   if (!there) return create_journal(0);
   out.found = true;
   auto head = read_head(path("journal"), *journal, kJournalMagic, owner_);
   if (!head) return head.error();
   if (head->at > out.snapshot_at) {
-    return Error(ErrorKind::internal, path("journal") + " continues after call " + std::to_string(head->at) +
-                                          ", and the snapshot up to there is missing");
+    return Error(ErrorKind::internal,
+                 fmt::format("{} continues after call {}, but the snapshot up to that call is missing",
+                             path("journal"), head->at));
   }
   out.image = std::move(*journal);
   auto scan = scan_blocks(std::span(out.image).subspan(sizeof(Head)), head->at);
   if (!scan) {
-    return Error(ErrorKind::internal, path("journal") + " is damaged: " + scan.error().message +
-                                          ". Nothing was changed; restore the file, or kill the actor to "
-                                          "give its state up");
+    return Error(ErrorKind::internal, fmt::format("{} is corrupt: {}. Nothing was changed; restore the file, "
+                                                  "or kill the actor to discard its state",
+                                                  path("journal"), scan.error().message));
   }
   out.last = std::max(out.last, scan->last);
   out.blocks = std::move(scan->blocks);
@@ -160,7 +165,7 @@ Result<void> JournalFile::recover(Recovered& out) {
   journal_.reset(::open(path("journal").c_str(), O_RDWR | O_CLOEXEC));
   if (!journal_) return system_error(errno, "cannot open " + path("journal"));
   if (size_ < out.image.size() && ::ftruncate(journal_.get(), static_cast<off_t>(size_)) != 0) {
-    return system_error(errno, "cannot shorten " + path("journal"));
+    return system_error(errno, fmt::format("cannot truncate {}", path("journal")));
   }
   // What was read may not be on the disk yet: the one who wrote it may have died before its sync.
   if (::fsync(journal_.get()) != 0) return system_error(errno, "cannot sync " + path("journal"));
@@ -208,7 +213,8 @@ Result<void> JournalFile::replace(const char* name, std::span<const std::byte> h
 
 Result<void> JournalFile::sync_folder() {
   if (folder_synced_) return {};
-  if (::fsync(directory_.get()) != 0) return system_error(errno, "cannot sync the folder " + folder_);
+  if (::fsync(directory_.get()) != 0)
+    return system_error(errno, fmt::format("cannot sync directory {}", folder_));
   folder_synced_ = true;
   return {};
 }

@@ -1,5 +1,7 @@
 #include "runtime/group/agreement.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
 
@@ -47,8 +49,9 @@ bool Agreement::read(std::size_t& at, std::size_t end, std::uint64_t sequence, C
 }
 
 bool Agreement::broken(int peer) {
-  mesh_.abort(Error(ErrorKind::internal, "rank " + std::to_string(rank_) + " got a message from rank " +
-                                             std::to_string(peer) + " that is none of the group's"));
+  mesh_.abort(Error(
+      ErrorKind::internal,
+      fmt::format("rank {} received a message from rank {} that does not belong to the group", rank_, peer)));
   return false;
 }
 

@@ -1,5 +1,7 @@
 #include "runtime/group/check.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
 #include <map>
@@ -58,8 +60,8 @@ std::string fault_text(const Contribution& c) {
 }
 
 std::string size_error(int rank, const char* which, std::int64_t has, std::int64_t needs) {
-  return "rank " + std::to_string(rank) + " has an " + which + " tensor of " + std::to_string(has) +
-         " elements, but the sizes of the ranks need " + std::to_string(needs);
+  return fmt::format("rank {} has an {} tensor of {} elements, but the sizes on all ranks require {}", rank,
+                     which, has, needs);
 }
 
 std::optional<Error> check_sizes(const std::vector<Contribution>& all) {

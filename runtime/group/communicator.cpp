@@ -1,5 +1,6 @@
 #include "runtime/group/communicator.h"
 
+#include <fmt/core.h>
 #include <signal.h>
 
 #include <algorithm>
@@ -43,15 +44,16 @@ Communicator::Communicator(CommunicatorOptions options, std::shared_ptr<Exchange
   ignore_broken_pipes();
   if (options_.size < 1 || options_.size > Mesh::kMostRanks || options_.rank < 0 ||
       options_.rank >= options_.size)
-    broken_ =
-        Error(ErrorKind::invalid_argument,
-              "rank " + std::to_string(options_.rank) + " of a group of " + std::to_string(options_.size) +
-                  ": ranks are 0 to size - 1, of at most " + std::to_string(Mesh::kMostRanks));
+    broken_ = Error(
+        ErrorKind::invalid_argument,
+        fmt::format(
+            "invalid rank {} for a group of size {}: the rank must be 0 to size - 1, and the size at most {}",
+            options_.rank, options_.size, Mesh::kMostRanks));
   thread_ = thread_without_signals([this] { loop(); });
 }
 
 Communicator::~Communicator() {
-  Error why(ErrorKind::cancelled, "the communicator was dropped");
+  Error why(ErrorKind::cancelled, "the communicator was destroyed");
   std::unique_lock lock(mutex_);
   // Without an operation nothing has to be aborted, and the connections are not reset.
   bool idle = !busy_ && !has_work();
@@ -186,9 +188,10 @@ Communicator::Item Communicator::make_item(Operation operation) {
 std::optional<Work> Communicator::refuse(std::size_t more) const {
   if (queue_.size() + more <= options_.most_queued) return std::nullopt;
   Work work;
-  work.finish(Error(ErrorKind::overloaded, "rank " + std::to_string(options_.rank) + " has " +
-                                               std::to_string(queue_.size()) +
-                                               " operations of its group queued: wait for some of them"));
+  work.finish(
+      Error(ErrorKind::overloaded,
+            fmt::format("rank {} has too many queued group operations ({}); wait for some of them to finish",
+                        options_.rank, queue_.size())));
   return work;
 }
 

@@ -1,5 +1,7 @@
 // The first operation of a communicator: its ranks tell each other where they are, connect, and see that they
 // are of one generation. A rank that cannot take part tells the others why, so that they do not wait for it.
+#include <fmt/core.h>
+
 #include <map>
 
 #include "core/base/clock.h"
@@ -41,7 +43,8 @@ Greeting read(const std::string& bytes) {
 std::optional<Error> why_not(const std::vector<Greeting>& greetings, int size) {
   if (greetings.size() != static_cast<std::size_t>(size))
     return Error(ErrorKind::internal,
-                 "the exchange of addresses gave those of " + std::to_string(greetings.size()) + " ranks");
+                 fmt::format("the address exchange returned the addresses of {} ranks, expected {}",
+                             greetings.size(), size));
   std::map<std::string, int> places;
   int rank = 0;
   for (const Greeting& one : greetings) {
@@ -49,9 +52,9 @@ std::optional<Error> why_not(const std::vector<Greeting>& greetings, int size) {
       return Error(ErrorKind::unavailable, "rank " + std::to_string(rank) + " cannot connect: " + one.fault);
     auto [at, alone] = places.emplace(one.place, rank++);
     if (!alone && !at->first.empty())
-      return Error(ErrorKind::invalid_argument, "ranks " + std::to_string(at->second) + " and " +
-                                                    std::to_string(rank - 1) + " are both on " + at->first +
-                                                    ": each rank of such a group needs one of its own");
+      return Error(ErrorKind::invalid_argument,
+                   fmt::format("ranks {} and {} are both on {}; each rank of a GPU group needs its own GPU",
+                               at->second, rank - 1, at->first));
   }
   return std::nullopt;
 }
@@ -66,7 +69,7 @@ Result<std::unique_ptr<DataPath>> Communicator::make_path() {
 Communicator::Outcome Communicator::connect_all(Item& item) {
   if (path_ || item.sequence != 0)
     return {Error(ErrorKind::invalid_argument,
-                  "connect() is the first operation of a communicator, and called once"),
+                  "connect() must be the first operation of a communicator and be called only once"),
             false};
   Greeting mine{.place = options_.place};
   std::optional<Error> fault;

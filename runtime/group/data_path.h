@@ -45,7 +45,7 @@ class DataPath {
   // False: it has failed; the mesh knows why, or failure() does.
   virtual bool run(const Plan& plan) = 0;
   virtual Error failure() const {
-    return Error(ErrorKind::internal, "the data path has no error of its own");
+    return Error(ErrorKind::internal, "the data path failed without an error");
   }
   // Ends run(), now and later. Any thread; returns at once.
   virtual void abort() {}

@@ -1,5 +1,7 @@
 #include "runtime/group/diagnosis.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <map>
@@ -58,7 +60,7 @@ std::optional<Finding> gone(const std::vector<RankReport>& reports) {
     }
     if (finding.ranks.empty()) continue;
     std::sort(finding.ranks.begin(), finding.ranks.end());
-    finding.text = list(finding.ranks) + (kind == Kind::dead ? " ended" : " cannot be reached") +
+    finding.text = list(finding.ranks) + (kind == Kind::dead ? " exited" : " cannot be reached") +
                    (notes.empty() ? "" : " (" + notes + ")");
     return finding;
   }
@@ -96,7 +98,7 @@ std::optional<Finding> disagreement(const std::vector<Rank>& ranks, std::uint64_
     finding.kind = got.dtype != expected.dtype ? Kind::wrong_dtype : Kind::wrong_size;
   finding.text = list(finding.ranks) + " called " + name(got) + " where " + list({model->rank}) + " called " +
                  name(expected);
-  if (may_swap) finding.text += ", and then that: the order of two calls is swapped";
+  if (may_swap) finding.text += ": the order of two calls is swapped";
   return finding;
 }
 
@@ -188,8 +190,8 @@ std::optional<Finding> inside(const std::vector<Rank>& ranks) {
         return Finding{Kind::partitioned,
                        {a.rank, b.rank},
                        a.running->sequence,
-                       "ranks " + std::to_string(a.rank) + " and " + std::to_string(b.rank) +
-                           " wait for each other's bytes in " + name(*a.running)};
+                       fmt::format("ranks {} and {} are waiting for each other's data in {}", a.rank, b.rank,
+                                   name(*a.running))};
   const Rank *first = nullptr, *last = nullptr;
   auto age = [](const Rank* r) { return r->report->taken_ns - r->running->started_ns; };
   for (const Rank& r : ranks) {

@@ -1,5 +1,6 @@
 #include "runtime/group/gloo_mesh.h"
 
+#include <fmt/core.h>
 #include <gloo/transport/context.h>
 #include <gloo/transport/device.h>
 #include <gloo/transport/pair.h>
@@ -152,9 +153,9 @@ Result<std::string> GlooMesh::address() {
     }
   } catch (const std::exception& error) {
     return Error(ErrorKind::unavailable,
-                 "rank " + std::to_string(rank_) + " cannot listen on " + host_ +
-                     " for its group: " + error.what() +
-                     "; give an address of this machine, and see whether descriptors are left (ulimit -n)");
+                 fmt::format("rank {} cannot listen on {} for its group: {}; specify an address of this "
+                             "machine, and check the open file limit (ulimit -n)",
+                             rank_, host_, error.what()));
   }
   Writer to;
   encode(to, addresses);
@@ -188,7 +189,7 @@ bool GlooMesh::connect(const std::vector<std::string>& addresses) {
       Reader from(std::as_bytes(std::span(blob.data(), blob.size())));
       decode(from, theirs);
       if (theirs.size() != static_cast<std::size_t>(size_))
-        throw DecodeError("it is for another number of ranks");
+        throw DecodeError("it is for a different number of ranks");
       context_->getPair(at)->connect(theirs[static_cast<std::size_t>(rank_)]);
     } catch (const std::exception& error) {
       problem = error.what();

@@ -1,5 +1,7 @@
 #include "runtime/group/mesh_state.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/base/clock.h"
@@ -32,16 +34,18 @@ std::string list_ranks(const std::vector<int>& ranks) {
 }
 
 MeshFailure connections_lost(int rank, const std::string& what, std::vector<int> ranks) {
-  return {Error(ErrorKind::unavailable, "rank " + std::to_string(rank) + " lost its connection to " +
-                                            list_ranks(ranks) +
-                                            ": it ended, or left after an error of its own (" + what + ")"),
-          std::move(ranks), true};
+  return {
+      Error(ErrorKind::unavailable,
+            fmt::format(
+                "rank {} lost its connection to {}: the peer exited, or left the group after an error ({})",
+                rank, list_ranks(ranks), what)),
+      std::move(ranks), true};
 }
 
 MeshFailure too_late(int rank, std::vector<int> waited_for) {
   std::sort(waited_for.begin(), waited_for.end());
   waited_for.erase(std::unique(waited_for.begin(), waited_for.end()), waited_for.end());
-  std::string text = "the deadline of an operation passed";
+  std::string text = "an operation timed out";
   if (!waited_for.empty())
     text += " while rank " + std::to_string(rank) + " waited for " + list_ranks(waited_for);
   return {Error(ErrorKind::deadline_exceeded, text), std::move(waited_for), false};

@@ -1,5 +1,7 @@
 #include "runtime/group/messages.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
 
@@ -109,8 +111,10 @@ void Messages::arrived(OpenMesh::Note note) {
   if (good && !direction.announced.empty()) return meet(direction, note.bytes);
   if (good && direction.early.size() < kMostAnnounced)
     return direction.early.push_back(std::move(note.bytes));
-  mesh_.abort(Error(ErrorKind::internal, "rank " + std::to_string(rank_) + " got a note from rank " +
-                                             std::to_string(note.from) + " that is none of the group's"));
+  mesh_.abort(
+      Error(ErrorKind::internal,
+            fmt::format("rank {} received a control message from rank {} that does not belong to the group",
+                        rank_, note.from)));
 }
 
 // The oldest one that was announced, and what the other side says of it.
@@ -122,9 +126,9 @@ void Messages::meet(Direction& direction, const std::vector<std::byte>& note) {
   read_note(note, theirs);
   int peer = message->peer;
   if (theirs.header.sequence != mine.header.sequence) {
-    mesh_.abort(Error(ErrorKind::internal, "rank " + std::to_string(peer) +
-                                               " has counted its messages with rank " +
-                                               std::to_string(rank_) + " wrongly"));
+    mesh_.abort(
+        Error(ErrorKind::internal,
+              fmt::format("the message sequence numbers of rank {} and rank {} do not match", peer, rank_)));
     return met_.push_back(std::move(message));
   }
   message->wrong =

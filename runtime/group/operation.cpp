@@ -1,5 +1,7 @@
 #include "runtime/group/operation.h"
 
+#include <fmt/core.h>
+
 #include <numeric>
 
 #include "core/os/mapping.h"
@@ -13,10 +15,10 @@ constexpr const char* kNames[kOpKinds] = {
 
 std::string fault_of(const char* which, const Tensor& tensor, Device device) {
   if (!tensor.defined())
-    return std::string("its ") + which + " tensor is undefined: make one, or do not free it before";
+    return fmt::format("its {} tensor is undefined: it was never allocated, or was already freed", which);
   if (tensor.device() != device)
-    return std::string("its ") + which + " tensor is " + tensor.describe() + ", but the group works on " +
-           to_string(device);
+    return fmt::format("its {} tensor is {}, but the group uses {}", which, tensor.describe(),
+                       to_string(device));
   return "";
 }
 
@@ -82,7 +84,7 @@ std::string find_fault(const Operation& operation, int rank, int size, Device de
   if (operation.takes(rank)) {
     if (auto fault = fault_of("output", out, device); !fault.empty()) return fault;
     if (out.numel() > 0 && Mapping::is_read_only(out.data()))
-      return "its output tensor is an object's, which cannot be changed: give a clone() of it";
+      return "its output tensor belongs to an object, which is immutable; pass a clone() of it";
     if (out.numel() > 1 && !out.is_contiguous()) {
       for (int i = 0; i < out.rank(); ++i)
         if (out.strides()[i] == 0 && out.shape()[i] > 1)
@@ -90,20 +92,22 @@ std::string find_fault(const Operation& operation, int rank, int size, Device de
     }
   }
   if (operation.gives(rank) && operation.takes(rank) && in.dtype() != out.dtype())
-    return std::string("its input is ") + to_string(in.dtype()) + ", its output " + to_string(out.dtype()) +
-           ": convert one of them";
+    return fmt::format("its input is {} and its output is {}; convert one of them", to_string(in.dtype()),
+                       to_string(out.dtype()));
   if (reduces(kind) && !is_defined(op, in.dtype()))
     return std::string(to_string(op)) + " is not defined for " + to_string(in.dtype());
   if (kind == OpKind::all_reduce && in.shape() != out.shape())
-    return "its input is " + in.describe() + ", its output " + out.describe() + ": they must have one shape";
+    return fmt::format("its input is {} and its output is {}; they must have the same shape", in.describe(),
+                       out.describe());
   if (kind == OpKind::reduce && rank == root && in.shape() != out.shape())
-    return "its input is " + in.describe() + ", its output " + out.describe() + ": they must have one shape";
+    return fmt::format("its input is {} and its output is {}; they must have the same shape", in.describe(),
+                       out.describe());
   if (kind != OpKind::all_to_all) return "";
   if (send_counts.empty())
     return in.numel() % size == 0
                ? ""
-               : "its " + std::to_string(in.numel()) + " elements cannot be divided evenly among " +
-                     std::to_string(size) + " ranks: give counts";
+               : fmt::format("its {} elements cannot be divided evenly among {} ranks; specify counts",
+                             in.numel(), size);
   std::int64_t sum = 0;
   for (std::int64_t count : send_counts) {
     if (count < 0) return "one of its counts is negative";

@@ -1,6 +1,7 @@
 #include "runtime/group/rank_dialer.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <poll.h>
 #include <stddef.h>
 #include <sys/socket.h>
@@ -86,9 +87,9 @@ Result<std::string> RankDialer::listen() {
   auto listening = listen_on(address, bound);
   if (!listening)
     return Error(ErrorKind::unavailable,
-                 "rank " + std::to_string(rank_) + " cannot listen on " + host_ +
-                     " for its group: " + listening.error().message +
-                     "; give an address of this machine, and see whether descriptors are left (ulimit -n)");
+                 fmt::format("rank {} cannot listen on {} for its group: {}; specify an address of this "
+                             "machine, and check the open file limit (ulimit -n)",
+                             rank_, host_, listening.error().message));
   tcp_ = std::move(*listening);
   sockaddr_un name;
   socklen_t size = unix_name(key_, name);
@@ -99,10 +100,10 @@ Result<std::string> RankDialer::listen() {
   for (int i = 1; i < size_; ++i) {
     reserved_.emplace_back(::fcntl(tcp_.get(), F_DUPFD_CLOEXEC, 0));
     if (!reserved_.back())
-      return Error(ErrorKind::resource_exhausted, "rank " + std::to_string(rank_) +
-                                                      " has no descriptors for " + std::to_string(size_ - 1) +
-                                                      " connections to its group: " + std::strerror(errno) +
-                                                      "; close files, or raise the limit (ulimit -n)");
+      return Error(ErrorKind::resource_exhausted,
+                   fmt::format("rank {} has too few file descriptors for {} connections to its group: {}; "
+                               "close files, or raise the limit (ulimit -n)",
+                               rank_, size_ - 1, std::strerror(errno)));
   }
   Writer to;
   encode(to, std::pair(key_, bound.text()));
@@ -255,7 +256,7 @@ RankDialer::Connected RankDialer::connect(const std::vector<std::string>& addres
       Reader from(std::as_bytes(std::span(blob.data(), blob.size())));
       decode(from, theirs);
       auto address = parse_address(theirs.second);
-      if (theirs.first.size() != kKeyBytes || !address) throw DecodeError("it is no address of a rank");
+      if (theirs.first.size() != kKeyBytes || !address) throw DecodeError("it is not a valid rank address");
       attempt.key = theirs.first;
       attempt.address = *address;
       result.problem = dial(attempt);

@@ -1,5 +1,6 @@
 #include "runtime/group/socket_mesh.h"
 
+#include <fmt/core.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -128,9 +129,11 @@ class SocketBuffer final : public Mesh::Buffer {
 Result<std::string> SocketMesh::address() {
   if (size_ == 1) return std::string();
   if (!wake_ || !epoll_)
-    return Error(ErrorKind::resource_exhausted, "rank " + std::to_string(rank_) +
-                                                    " has no descriptors for its group: close files, or "
-                                                    "raise the limit (ulimit -n)");
+    return Error(
+        ErrorKind::resource_exhausted,
+        fmt::format(
+            "rank {} has too few file descriptors for its group; close files, or raise the limit (ulimit -n)",
+            rank_));
   return meeting_.listen();
 }
 
@@ -141,8 +144,9 @@ bool SocketMesh::connect(const std::vector<std::string>& addresses) {
   if (failed()) return false;
   if (!made.problem.empty()) {
     fail({Error(ErrorKind::unavailable,
-                "rank " + std::to_string(rank_) + " cannot connect to " + list_ranks(made.missing) +
-                    ": it ended, or left after an error of its own (" + made.problem + ")"),
+                fmt::format(
+                    "rank {} cannot connect to {}: the peer exited, or left the group after an error ({})",
+                    rank_, list_ranks(made.missing), made.problem)),
           made.missing, true});
   } else if (!made.missing.empty()) {
     fail({Error(ErrorKind::deadline_exceeded, list_ranks(made.missing) + " did not connect in time"),
@@ -317,9 +321,11 @@ bool SocketMesh::checked(const RankSocket& peer, bool moved) {
   if (!peer.lost.empty())
     fail_lost(peer.lost, peer.rank);
   else if (peer.too_large != 0)
-    fail({Error(ErrorKind::internal, "rank " + std::to_string(rank_) + " got a message of " +
-                                         std::to_string(peer.too_large) + " bytes from rank " +
-                                         std::to_string(peer.rank) + ", which is more than was agreed on"),
+    fail({Error(
+              ErrorKind::internal,
+              fmt::format(
+                  "rank {} received a message of {} bytes from rank {}, which is larger than the agreed size",
+                  rank_, peer.too_large, peer.rank)),
           {peer.rank},
           false});
   return moved;

@@ -23,7 +23,7 @@ class SplitExchange final : public Exchange {
                       [&] { return all_ || cancelled_; });
     if (all_) return *all_;
     if (cancelled_) return *cancelled_;
-    return Error(ErrorKind::deadline_exceeded, "the other ranks of the group did not give their addresses");
+    return Error(ErrorKind::deadline_exceeded, "the other ranks of the group did not send their addresses");
   }
   void cancel(const Error& why) override {
     std::lock_guard lock(mutex_);

@@ -67,7 +67,8 @@ Lane::Lane(LaneOptions options, Directory& directory)
   if (stepped_) return;
   epoll_ = UniqueFd(::epoll_create1(EPOLL_CLOEXEC));
   doorbell_ = UniqueFd(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
-  if (!epoll_ || !doorbell_) throw std::system_error(errno, std::generic_category(), "a lane's descriptors");
+  if (!epoll_ || !doorbell_)
+    throw std::system_error(errno, std::generic_category(), "cannot create a lane's file descriptors");
   watch_doorbell(EPOLL_CTL_ADD);
 }
 
@@ -80,7 +81,7 @@ void Lane::watch_doorbell(int how) {
 }
 
 Lane::~Lane() {
-  stop("the process ends");
+  stop("the process is exiting");
   tasks_.drop_all();
   while (Runnable* item = ready_.pop()) item->discard();
   for (auto& [id, cell] : actors_) cell->release();
@@ -308,7 +309,7 @@ void Lane::fire_deadlines() {
   std::int64_t now = steady_ns();
   while (CallState* call = deadlines_.pop_expired(now)) {
     call->retain();
-    routes_->abandon(*call, Error(ErrorKind::deadline_exceeded, "no answer before the call's deadline"));
+    routes_->abandon(*call, Error(ErrorKind::deadline_exceeded, "no reply before the call's deadline"));
     call->release();
   }
 }

@@ -87,7 +87,7 @@ bool Lane::sleep_beside(CallState& state, std::int64_t limit) {
 void Lane::fail_at_the_end(CallState& state) {
   if (state.done() || &state.lane() != this) return;
   turn();
-  state.fail(Error(ErrorKind::cancelled, "the process ends"));
+  state.fail(Error(ErrorKind::cancelled, "the process is exiting"));
 }
 
 // The ring is for the driver alone: this thread stays out of epoll until the other is up.

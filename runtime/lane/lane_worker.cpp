@@ -119,8 +119,8 @@ bool Lane::drive_nested(CallState& state, std::int64_t limit) {
 
 bool Lane::refuse_to_wait(CallState& state) {
   Error why(ErrorKind::overloaded,
-            "too many methods wait in get() on one thread, and its stack is full: let them co_await, or give "
-            "them processes of their own");
+            "too many methods are blocked in get() on one thread, and its stack is full: use co_await, or "
+            "run the actors in separate processes");
   if (&state.lane() == this) {
     routes_->abandon(state, why);
     return true;

@@ -65,7 +65,7 @@ void Lane::orphan() {
 
 void Lane::wait_for_attendant() const {
   if (orphaned_) {
-    std::fputs("troupe: a forked process has returned from its parent's actor, and ends\n", stderr);
+    std::fputs("troupe: a forked process returned from its parent's actor method and is exiting\n", stderr);
     ::_exit(1);
   }
   for (int spins = 0; visited_.load(std::memory_order_acquire); ++spins) {

@@ -1,5 +1,7 @@
 #include "runtime/objects/device_imports.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace troupe {
@@ -14,9 +16,8 @@ Result<std::shared_ptr<DeviceImports::Import>> DeviceImports::open(DeviceDriver&
                                                                    Ref<ObjectHandle> object) {
   std::unique_lock turn(turn_, kPatience);
   if (!turn)
-    return Error(
-        ErrorKind::deadline_exceeded,
-        "cuda:" + std::to_string(device) + " does not answer: memory of another process cannot be mapped");
+    return Error(ErrorKind::deadline_exceeded,
+                 fmt::format("cuda:{} is not responding: cannot map the memory of another process", device));
   std::string key = std::to_string(device) + ':';
   key.append(reinterpret_cast<const char*>(record.handle.data()), record.handle.size());
   auto made = std::make_shared<Import>();

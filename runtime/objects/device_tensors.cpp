@@ -1,5 +1,7 @@
 #include "runtime/objects/device_tensors.h"
 
+#include <fmt/core.h>
+
 #include <cstring>
 
 #include "core/base/clock.h"
@@ -54,11 +56,11 @@ ExportRecord read_record(ObjectHandle& object) {
   auto bytes = ObjectClient::get().open_now(object, kReadMs);
   if (!bytes) throw ThrowsError(bytes.error());
   ExportRecord record;
-  if (bytes->bytes.size() < sizeof record) throw DecodeError("an object is too short for a GPU's tensor");
+  if (bytes->bytes.size() < sizeof record) throw DecodeError("an object is too short to be a GPU tensor");
   std::memcpy(&record, bytes->bytes.data(), sizeof record);
   if (record.mark != ExportRecord::kMark || record.driver[sizeof record.driver - 1] != 0 ||
       record.device[sizeof record.device - 1] != 0)
-    throw DecodeError("an object is no GPU's tensor");
+    throw DecodeError("an object is not a GPU tensor");
   return record;
 }
 
@@ -70,20 +72,19 @@ int find_device(Devices& devices, const ExportRecord& record) {
     auto identity = driver.identity(i);
     if (identity && *identity == record.device) return i;
   }
-  throw ThrowsError(
-      Error(ErrorKind::wrong_device, std::string("the tensor lies on ") + record.device +
-                                         ", which the receiving process, with " + std::to_string(count) +
-                                         " GPUs, does not see: pass to_cpu(tensor), or give the "
-                                         "actor that GPU"));
+  throw ThrowsError(Error(ErrorKind::wrong_device,
+                          fmt::format("the tensor is on {}, which is not among the {} GPUs visible to the "
+                                      "receiving process: pass to_cpu(tensor), or give the actor that GPU",
+                                      record.device, count)));
 }
 
 Devices& devices_for_arrival(const std::string& what) {
   auto devices = Devices::get();
   if (devices) return **devices;
-  throw ThrowsError(
-      Error(ErrorKind::wrong_device,
-            what + ", and the receiving process sees no GPU: pass to_cpu(tensor), or give the actor one "
-                   "with ActorOptions().gpus(1)"));
+  throw ThrowsError(Error(ErrorKind::wrong_device,
+                          fmt::format("{}, but no GPU is visible to the receiving process: pass "
+                                      "to_cpu(tensor), or give the actor one with ActorOptions().gpus(1)",
+                                      what)));
 }
 
 }  // namespace
@@ -140,7 +141,7 @@ Result<void> check_exporter(const Tensor& tensor) {
 }
 
 Tensor ImportedTensor::open(const TensorLayout& layout) {
-  const char* outside = "a GPU's tensor claims more than the memory it was given";
+  const char* outside = "a GPU tensor extends beyond its memory";
   auto own = std::static_pointer_cast<const Export>(ObjectClient::get().kept(object_->id()));
   if (own) {
     if (!inside(own->record, offset_, layout)) throw DecodeError(outside);
@@ -149,7 +150,7 @@ Tensor ImportedTensor::open(const TensorLayout& layout) {
   }
   ExportRecord record = read_record(*object_);
   if (!inside(record, offset_, layout)) throw DecodeError(outside);
-  Devices& devices = devices_for_arrival(std::string("the tensor lies on ") + record.device);
+  Devices& devices = devices_for_arrival(fmt::format("the tensor is on {}", record.device));
   int device = find_device(devices, record);
   auto import = DeviceImports::get().open(devices.driver(), device, record, object_);
   if (!import) {
@@ -165,8 +166,8 @@ Tensor ImportedTensor::open(const TensorLayout& layout) {
 Tensor StagedTensor::open(const TensorLayout& layout) {
   auto bytes =
       static_cast<std::size_t>(elements(layout.shape, size_of(layout.dtype))) * size_of(layout.dtype);
-  if (bytes != bytes_.size()) throw DecodeError("a GPU's tensor and its bytes differ in size");
-  Devices& devices = devices_for_arrival("a tensor of a GPU has come in a message");
+  if (bytes != bytes_.size()) throw DecodeError("the size of a GPU tensor does not match its data");
+  Devices& devices = devices_for_arrival("a message contains a GPU tensor");
   auto tensor = devices.memory().empty(Device::cuda(0), layout.dtype, layout.shape);
   if (!tensor) throw ThrowsError(tensor.error());
   if (auto done = copy_in(devices, *tensor, bytes_.data(), deadline()); !done)

@@ -1,6 +1,8 @@
 // Handles, blanks, pins: what any thread does. The control thread's half: object_client_control.cpp.
 #include "runtime/objects/object_client.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstring>
@@ -27,8 +29,8 @@ Error no_session(const std::shared_ptr<const Error>& trouble) {
 }
 
 Error lender_gone(const ObjectHandle& object) {
-  return Error(ErrorKind::object_lost,
-               "the memory of a message, " + to_string(object.id()) + ", is gone: its sender ended");
+  return Error(ErrorKind::object_lost, fmt::format("the memory of a message ({}) is lost: its sender exited",
+                                                   to_string(object.id())));
 }
 
 }  // namespace
@@ -82,13 +84,13 @@ Result<void> ObjectClient::attach() {
   if (session_) return {};
   if (loop_ == nullptr)
     return Error(ErrorKind::invalid_argument,
-                 "no troupe::Runtime exists: make one at the start of main, and keep it");
+                 "no troupe::Runtime exists: create one at the start of main and keep it alive");
   trouble_ = nullptr;
   loop_->post([this] { begin_attach(); });
   bool told = changed_.wait_for(lock, std::chrono::milliseconds(kAttachMs),
                                 [this] { return session_ || trouble_ || loop_ == nullptr; });
   if (session_) return {};
-  if (!told) return Error(ErrorKind::unavailable, "the node's object store did not answer in time");
+  if (!told) return Error(ErrorKind::unavailable, "the node's object store did not respond in time");
   return no_session(trouble_);
 }
 
@@ -147,7 +149,7 @@ void ObjectClient::push(ObjectSession& session, Op op) {
   }
   post([this, weak = session.weak_from_this()] {
     if (auto self = weak.lock()) {
-      outside_.loop->spawn("telling the object store",
+      outside_.loop->spawn("notifying the object store",
                            outside_.loop->timer().afterDelay(kFlushAfter).then([this, weak] {
                              if (auto session = weak.lock()) flush(*session);
                            }));
@@ -442,7 +444,7 @@ void ObjectClient::put_back(ObjectSpace space) {
     watch = !std::exchange(session->watched, true);
   }
   if (!watch) return;
-  post([this, session] { outside_.loop->spawn("idle object memory", watch_idle(session)); });
+  post([this, session] { outside_.loop->spawn("releasing idle object memory", watch_idle(session)); });
 }
 
 void ObjectClient::expire(std::uint64_t channel) {

@@ -1,4 +1,6 @@
 // The control thread's half of ObjectClient: attaching, telling the store, asking it.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/control/kj_error.h"
@@ -18,7 +20,7 @@ constexpr auto kSlack = 5 * kj::SECONDS;  // for the store's own answer that the
 
 Error hangs() {
   return Error(ErrorKind::unavailable,
-               "the node's object store does not answer: its node agent hangs, or was stopped");
+               "the node's object store is not responding: its node agent is hung or stopped");
 }
 
 StoreCore::Blank read_blank(wire::Blank::Reader from) {
@@ -93,7 +95,7 @@ void ObjectClient::end() {
   }
   if (session) flush(*session);
   if (session) ended(session);
-  attach_failed(Error(ErrorKind::unavailable, "this program leaves the cluster"));
+  attach_failed(Error(ErrorKind::unavailable, "this program is disconnecting from the cluster"));
   outside_ = {};
 }
 
@@ -192,7 +194,8 @@ void ObjectClient::attach_failed(const Error& why) {
 void ObjectClient::ended(const std::shared_ptr<ObjectSession>& session) {
   if (session->dead.exchange(true)) return;
   auto why = std::make_shared<const Error>(
-      ErrorKind::object_lost, "the object store of node " + to_string(session->node) + " has ended");
+      ErrorKind::object_lost,
+      fmt::format("the object store of node {} has shut down", to_string(session->node)));
   std::vector<Ref<ObjectHandle>> all;
   {
     std::lock_guard lock(mutex_);
@@ -224,7 +227,7 @@ void ObjectClient::ended(const std::shared_ptr<ObjectSession>& session) {
       });
   session->store = nullptr;
   session->connection = nullptr;
-  if (outside_.loop != nullptr) outside_.loop->spawn("leaving the object store", kj::mv(drop));
+  if (outside_.loop != nullptr) outside_.loop->spawn("detaching from the object store", kj::mv(drop));
 }
 
 // ---- telling ----
@@ -274,7 +277,7 @@ void ObjectClient::flush(ObjectSession& session) {
       }
       // When it is lost, so is the session.
       if (outside_.loop != nullptr)
-        outside_.loop->spawn("telling the object store",
+        outside_.loop->spawn("notifying the object store",
                              call.send().ignoreResult().catch_([](kj::Exception&&) {}));
     }
   }
@@ -339,7 +342,7 @@ void ObjectClient::refill(const std::shared_ptr<ObjectSession>& session, std::ui
       if (got.empty()) return;
       session->wanted = false;
       if (!std::exchange(session->watched, true))
-        outside_.loop->spawn("idle object memory", watch_idle(session));
+        outside_.loop->spawn("releasing idle object memory", watch_idle(session));
       auto& blanks = session->blanks[size];
       // The first given is the warmest: it is taken first.
       blanks.insert(blanks.begin(), got.rbegin(), got.rend());
@@ -349,7 +352,7 @@ void ObjectClient::refill(const std::shared_ptr<ObjectSession>& session, std::ui
       auto call = store->leaseRequest();
       call.setSize(size);
       call.setCount(count);
-      outside_.loop->spawn("object memory in reserve",
+      outside_.loop->spawn("reserving object memory",
                            call.send()
                                .then([done](capnp::Response<wire::ObjectStore::LeaseResults> answer) {
                                  std::vector<StoreCore::Blank> got;
@@ -368,7 +371,7 @@ void ObjectClient::refill(const std::shared_ptr<ObjectSession>& session, std::ui
 void ObjectClient::ask_for_space(std::shared_ptr<ObjectSession> session, std::uint64_t ticket,
                                  std::uint64_t size, std::int64_t patience_ms,
                                  Answer<std::shared_ptr<ObjectSpace>> answer) {
-  Error error(ErrorKind::unavailable, "the node's object store has ended");
+  Error error(ErrorKind::unavailable, "the node's object store has shut down");
   answer = in_time(std::move(answer), patience_ms);
   KJ_IF_MAYBE (store, session->store) {
     if (session->table->writable(&error) == nullptr) return answer(error);
@@ -379,7 +382,7 @@ void ObjectClient::ask_for_space(std::shared_ptr<ObjectSession> session, std::ui
     call.setTicket(ticket);
     call.setSize(size);
     call.setPatienceMs(static_cast<std::uint64_t>(std::max<std::int64_t>(patience_ms, 0)));
-    outside_.loop->spawn("asking for object memory",
+    outside_.loop->spawn("requesting object memory",
                          call.send()
                              .then([session, answer](capnp::Response<wire::ObjectStore::CreateResults> got) {
                                auto space = std::make_shared<ObjectSpace>();
@@ -410,7 +413,7 @@ void ObjectClient::ask_for_bytes(std::uint64_t ticket, Ref<ObjectHandle> object,
     write_id(call.initId(), object->id());
     call.setPatienceMs(static_cast<std::uint64_t>(std::max<std::int64_t>(patience_ms, 0)));
     outside_.loop->spawn(
-        "asking for an object",
+        "requesting an object",
         call.send()
             .then([this, ticket, patience_ms, session, object,
                    answer](capnp::Response<wire::ObjectStore::GetResults> got) {
@@ -437,7 +440,7 @@ void ObjectClient::ask_for_bytes(std::uint64_t ticket, Ref<ObjectHandle> object,
             .catch_([answer](kj::Exception&& failure) { answer(error_of(failure)); }));
     return;
   }
-  answer(Error(ErrorKind::object_lost, "the node's object store has ended"));
+  answer(Error(ErrorKind::object_lost, "the node's object store has shut down"));
 }
 
 void ObjectClient::give_up(std::uint64_t ticket) {
@@ -447,7 +450,8 @@ void ObjectClient::give_up(std::uint64_t ticket) {
     KJ_IF_MAYBE (store, session->store) {
       auto call = store->cancelRequest();
       call.setTicket(ticket);
-      outside_.loop->spawn("giving up", call.send().ignoreResult().catch_([](kj::Exception&&) {}));
+      outside_.loop->spawn("cancelling an object request",
+                           call.send().ignoreResult().catch_([](kj::Exception&&) {}));
     }
   });
 }

@@ -1,5 +1,6 @@
 #include "runtime/objects/object_state.h"
 
+#include <fmt/core.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -116,8 +117,8 @@ void ObjectState::named(NodeId node, const std::string& name) {
     Error error;
     if (table && (*table)->writable(&error) == nullptr) table = error;
     if (!table) kj::throwFatalException(kj_exception(table.error()));
-    log(Level::warning, "this is node " + to_string(node) + " now: the objects of node " +
-                            to_string(core_->node()) + " are lost");
+    log(Level::warning, fmt::format("this node rejoined as node {}; the objects of node {} are lost",
+                                    to_string(node), to_string(core_->node())));
     // Its processes have ended or attach again.
     auto connections = std::move(connections_);
     connections_.clear();
@@ -125,7 +126,7 @@ void ObjectState::named(NodeId node, const std::string& name) {
     leaving_.clear();
     auto clients = std::move(clients_);
     clients_.clear();
-    loop_.spawn("ending the object store's connections",
+    loop_.spawn("closing the object store's connections",
                 kj::evalLast([a = kj::mv(connections), b = kj::mv(clients)]() mutable {
                   a.clear();
                   b.clear();
@@ -204,8 +205,9 @@ StoreCore::Process ObjectState::attach(std::uint64_t connection, wire::ObjectCli
   if (at == connections_.end() || free_pages_.empty() || !core_->node()) {
     Error why(ErrorKind::unavailable, "the node has not joined its cluster yet");
     if (free_pages_.empty())
-      why = Error(ErrorKind::overloaded, std::to_string(kObjectProcesses - 1) +
-                                             " processes use the node's object store, the most it takes");
+      why = Error(
+          ErrorKind::overloaded,
+          fmt::format("the node's object store has reached its limit of {} processes", kObjectProcesses - 1));
     kj::throwFatalException(kj_exception(why));
   }
   page = free_pages_.back();
@@ -230,7 +232,7 @@ ObjectState::Client* ObjectState::client(StoreCore::Process process) {
 
 void ObjectState::connection_ended(std::uint64_t connection) {
   if (auto at = connections_.find(connection); at != connections_.end()) {
-    loop_.spawn("a process left",
+    loop_.spawn("closing a process's connection",
                 kj::evalLast([old = kj::mv(at->second.connection)]() mutable { old = nullptr; }));
     connections_.erase(at);
   }
@@ -245,7 +247,7 @@ void ObjectState::end_process(StoreCore::Process process) {
   auto at = clients_.find(process);
   if (at == clients_.end()) return;
   leave_page(at->second.page, at->second.pid, std::move(at->second.process));
-  loop_.spawn("a process left the object store", kj::evalLast([old = kj::mv(at->second)]() mutable {
+  loop_.spawn("detaching a process from the object store", kj::evalLast([old = kj::mv(at->second)]() mutable {
                 old.told = nullptr;
                 old.creating.clear();
                 old.getting.clear();
@@ -308,8 +310,7 @@ void ObjectState::tell_gone(StoreCore::Process process, const std::vector<Object
     auto call = told->goneRequest();
     auto list = call.initIds(static_cast<unsigned>(ids.size()));
     for (unsigned i = 0; i < list.size(); ++i) write_id(list[i], ids[i]);
-    loop_.spawn("telling of objects that are gone",
-                call.send().ignoreResult().catch_([](kj::Exception&&) {}));
+    loop_.spawn("reporting deleted objects", call.send().ignoreResult().catch_([](kj::Exception&&) {}));
   }
 }
 
@@ -353,13 +354,13 @@ void ObjectState::perform_one(StoreCore::Action& action) {
         auto call = told->lostRequest();
         write_id(call.initIds(1)[0], lost->id);
         write_failure(call.initFailure(), lost->why);
-        loop_.spawn("telling of a lost object", call.send().ignoreResult().catch_([](kj::Exception&&) {}));
+        loop_.spawn("reporting a lost object", call.send().ignoreResult().catch_([](kj::Exception&&) {}));
       }
     }
   } else if (auto* back = std::get_if<StoreCore::GiveBack>(&action)) {
     if (Client* to = client(back->process)) {
       KJ_IF_MAYBE (told, to->told)
-        loop_.spawn("asking for blanks",
+        loop_.spawn("reclaiming unused object buffers",
                     told->giveBackRequest().send().ignoreResult().catch_([](kj::Exception&&) {}));
     }
   } else if (auto* spill = std::get_if<StoreCore::Spill>(&action)) {
@@ -390,9 +391,10 @@ void ObjectState::perform_one(StoreCore::Action& action) {
     if (puller_) return puller_->pull(pull->id);
     loop_.post([this, alive = std::weak_ptr<int>(alive_), id = pull->id] {
       if (!alive.expired())
-        aborted(id, Error(ErrorKind::unavailable, "object " + to_string(id) + " lies on node " +
-                                                      to_string(id.node) +
-                                                      ", and this node cannot fetch objects from others"));
+        aborted(id, Error(ErrorKind::unavailable,
+                          fmt::format(
+                              "object {} is on node {}, but this node cannot fetch objects from other nodes",
+                              to_string(id), to_string(id.node))));
     });
   } else if (auto* stop = std::get_if<StoreCore::StopPull>(&action)) {
     if (puller_) puller_->stop(stop->id);
@@ -508,7 +510,8 @@ void ObjectState::tell_fetched(const ObjectId& id, bool whole) {
     auto call = home->fetchedRequest();
     write_id(call.initId(), id);
     call.setWhole(whole);
-    loop_.spawn("telling an object's home", call.send().ignoreResult().catch_([](kj::Exception&&) {}));
+    loop_.spawn("notifying an object's owner node",
+                call.send().ignoreResult().catch_([](kj::Exception&&) {}));
   }
 }
 
@@ -529,7 +532,7 @@ kj::Promise<std::optional<StoreNode>> ObjectState::find_node(NodeId node) {
           return std::nullopt;
         });
   }
-  return kj_exception(Error(ErrorKind::unavailable, "the head is away"));
+  return kj_exception(Error(ErrorKind::unavailable, "the head is unavailable"));
 }
 
 void ObjectState::fill(wire::ObjectMemory::Builder to) const {

@@ -56,7 +56,8 @@ Result<std::unique_ptr<ObjectTable>> ObjectTable::map(ObjectMemoryFds fds) {
   auto table = sealed_size(fds.table);
   if (!table) return table.error();
   if (*table != kTableBytes || *arena == 0 || *arena % kLargePage != 0)
-    return Error(ErrorKind::mismatch, "the node's object memory is of another version than this program");
+    return Error(ErrorKind::mismatch,
+                 "the node's object store and this program use different versions of Troupe");
   auto mapping = Mapping::shared(fds.table.get(), kTableBytes);
   if (!mapping) return mapping.error();
   auto made = std::unique_ptr<ObjectTable>(new ObjectTable);

@@ -22,7 +22,7 @@ void OtherStores::forget() {
     way.peer = nullptr;
     // A turn later: this may run on behalf of that connection.
     if (way.connection.get() != nullptr)
-      loop_.spawn("leaving a node",
+      loop_.spawn("disconnecting from a node",
                   kj::evalLast([old = kj::mv(way.connection)]() mutable { old = nullptr; }));
   }
   ways_.clear();
@@ -65,20 +65,21 @@ void OtherStores::connect(NodeId to) {
   std::weak_ptr<int> alive = alive_;
   auto attempt = state_.find_node(to).then(
       [this, to, alive](std::optional<StoreNode> where) -> kj::Promise<kj::Own<RpcConnection>> {
-        if (alive.expired()) return kj_exception(Error(ErrorKind::cancelled, "the store ends"));
+        if (alive.expired())
+          return kj_exception(Error(ErrorKind::cancelled, "the object store is shutting down"));
         if (!where) {
           gone(to);
           return kj_exception(Error(ErrorKind::not_found, "the node is lost"));
         }
         if (where->port == 0)
           return kj_exception(
-              Error(ErrorKind::unavailable, "its object store takes nobody from other nodes"));
+              Error(ErrorKind::unavailable, "its object store does not accept connections from other nodes"));
         Address address;
         address.host = where->host;
         address.port = where->port;
         return rpc_connect(loop_, address, state_.options().token);
       });
-  loop_.spawn("reaching the object store of another node",
+  loop_.spawn("connecting to another node's object store",
               attempt
                   .then([this, to, alive](kj::Own<RpcConnection> connection) {
                     if (!alive.expired()) connected(to, kj::mv(connection));
@@ -93,7 +94,7 @@ void OtherStores::again(NodeId to) {
     Error why(ErrorKind::unavailable, "the object store of node " + to_string(to) + " cannot be reached");
     for (auto& one : std::exchange(at->second.wanted, {})) one->reject(kj_exception(why));
   }
-  loop_.spawn("reaching the object store of another node again",
+  loop_.spawn("reconnecting to another node's object store",
               loop_.timer().afterDelay(kRetry).then([this, to, alive = std::weak_ptr<int>(alive_)] {
                 if (alive.expired() || ways_.count(to) == 0) return;
                 Way& way = ways_.at(to);
@@ -118,7 +119,7 @@ void OtherStores::connected(NodeId to, kj::Own<RpcConnection> connection) {
   KJ_IF_MAYBE (peer, way.peer) {
     auto hello = peer->helloRequest();
     hello.setNode(state_.node().value);
-    loop_.spawn("greeting another node's object store",
+    loop_.spawn("sending a handshake to another node's object store",
                 hello.send().ignoreResult().catch_([](kj::Exception&&) {}));
     for (auto& one : std::exchange(way.wanted, {})) one->fulfill(kj::cp(*peer));
   }
@@ -129,7 +130,8 @@ void OtherStores::broke(NodeId to) {
   Way& way = ways_.at(to);
   way.peer = nullptr;
   ++way.number;
-  loop_.spawn("leaving a node", kj::evalLast([old = kj::mv(way.connection)]() mutable { old = nullptr; }));
+  loop_.spawn("disconnecting from a node",
+              kj::evalLast([old = kj::mv(way.connection)]() mutable { old = nullptr; }));
   way.connection = nullptr;
   way.words.say_again(state_.succession().borrowed_from(to));
   if (way.words.empty()) {
@@ -142,7 +144,7 @@ void OtherStores::broke(NodeId to) {
 void OtherStores::gone(NodeId node) {
   if (auto at = ways_.find(node); at != ways_.end()) {
     at->second.peer = nullptr;
-    loop_.spawn("leaving a node",
+    loop_.spawn("disconnecting from a node",
                 kj::evalLast([old = kj::mv(at->second.connection)]() mutable { old = nullptr; }));
     ways_.erase(at);
   }
@@ -182,13 +184,13 @@ void OtherStores::send(NodeId to, wire::OtherStore::Client& peer, StoreWords::Ba
     auto call = peer.giveRequest();
     auto ids = call.initIds(count);
     for (unsigned i = 0; i < count; ++i) write_id(ids[i], batch.words[i].id);
-    loop_.spawn("giving objects back",
+    loop_.spawn("releasing borrowed objects",
                 call.send().ignoreResult().then(kj::cp(acknowledged), kj::cp(refused)));
   } else if (batch.words[0].what == Word::claimed) {
     auto call = peer.claimedRequest();
     auto transits = call.initTransits(count);
     for (unsigned i = 0; i < count; ++i) write_transit(transits[i], batch.words[i].transit);
-    loop_.spawn("telling of references",
+    loop_.spawn("reporting references",
                 call.send().ignoreResult().then(kj::cp(acknowledged), kj::cp(refused)));
   } else {
     auto call = peer.borrowRequest();
@@ -228,7 +230,7 @@ void OtherStores::ask_about(NodeId node) {
       if (!alive.expired() && at != callers_.end() && at->second <= 0) ask_about(node);
     });
   };
-  loop_.spawn("asking about a node that borrowed objects",
+  loop_.spawn("looking up a node that borrowed objects",
               state_.find_node(node)
                   .then([this, node, alive, later](std::optional<StoreNode> where) -> kj::Promise<void> {
                     if (alive.expired()) return kj::READY_NOW;

@@ -125,7 +125,8 @@ void Populate::run(int arena, std::uint64_t bytes, std::chrono::milliseconds aft
       started = start(arena, theirs.get(), bytes);
     }
     if (!started) {
-      log(Level::warning, system_error(errno, "cannot start what makes object memory ready").message);
+      log(Level::warning,
+          system_error(errno, "cannot start the process that prefaults object memory").message);
       return;
     }
   }
@@ -140,7 +141,7 @@ void Populate::run(int arena, std::uint64_t bytes, std::chrono::milliseconds aft
   }
   std::lock_guard lock(mutex_);
   if (ready == 0 && bytes > 0 && !stopping_)
-    log(Level::info, "object memory is not made ready ahead: the kernel cannot, or memory is short");
+    log(Level::info, "object memory is not prefaulted: the kernel does not support it, or memory is low");
   ::syscall(SYS_pidfd_send_signal, child_.get(), SIGKILL, nullptr, 0);
   siginfo_t info;
   again([&] {

@@ -16,7 +16,7 @@ constexpr int kTries = StoreCore::kUnborn / (kPause / kj::MILLISECONDS);
 std::shared_ptr<ObjectState> locked(const std::weak_ptr<ObjectState>& weak) {
   auto state = weak.lock();
   if (!state)
-    kj::throwFatalException(kj_exception(Error(ErrorKind::unavailable, "the object store has ended")));
+    kj::throwFatalException(kj_exception(Error(ErrorKind::unavailable, "the object store has shut down")));
   return state;
 }
 
@@ -38,7 +38,8 @@ StoreCore::Now limit(StoreCore::Now now, std::uint64_t patience_ms) {
 
 kj::Promise<void> ProcessServant::attach(AttachContext context) {
   auto state = locked(state_);
-  if (process_ != 0) return kj_exception(Error(ErrorKind::invalid_argument, "attached already"));
+  if (process_ != 0)
+    return kj_exception(Error(ErrorKind::invalid_argument, "the process is already attached"));
   std::uint32_t page = 0;
   process_ = state->attach(connection_, context.getParams().getClient(), page);
   auto results = context.getResults();
@@ -98,7 +99,8 @@ kj::Promise<void> ProcessServant::create(CreateContext context) {
   auto state = locked(state_);
   auto params = context.getParams();
   auto* client = state->client(process_);
-  if (client == nullptr) return kj_exception(Error(ErrorKind::invalid_argument, "attach first"));
+  if (client == nullptr)
+    return kj_exception(Error(ErrorKind::invalid_argument, "the process is not attached"));
   auto paf = kj::newPromiseAndFulfiller<StoreCore::Blank>();
   auto ticket = params.getTicket();
   client->creating[ticket] = kj::mv(paf.fulfiller);
@@ -114,7 +116,8 @@ kj::Promise<void> ProcessServant::get(GetContext context) {
   auto state = locked(state_);
   auto params = context.getParams();
   auto* client = state->client(process_);
-  if (client == nullptr) return kj_exception(Error(ErrorKind::invalid_argument, "attach first"));
+  if (client == nullptr)
+    return kj_exception(Error(ErrorKind::invalid_argument, "the process is not attached"));
   auto paf = kj::newPromiseAndFulfiller<StoreCore::Found>();
   auto ticket = params.getTicket();
   client->getting[ticket] = kj::mv(paf.fulfiller);
@@ -137,7 +140,7 @@ kj::Promise<void> ProcessServant::cancel(CancelContext context) {
     auto give_up = [&](auto& table) {
       auto at = table.find(ticket);
       if (at == table.end()) return;
-      at->second->reject(kj_exception(Error(ErrorKind::cancelled, "the process gave it up")));
+      at->second->reject(kj_exception(Error(ErrorKind::cancelled, "the process cancelled the request")));
       table.erase(at);
     };
     give_up(client->creating);
@@ -162,7 +165,7 @@ kj::Promise<void> OtherStoreServant::blobs(BlobsContext context) {
 
 kj::Promise<void> OtherStoreServant::hello(HelloContext context) {
   auto state = locked(state_);
-  if (from_) return kj_exception(Error(ErrorKind::invalid_argument, "greeted already"));
+  if (from_) return kj_exception(Error(ErrorKind::invalid_argument, "the handshake was already completed"));
   from_ = {context.getParams().getNode()};
   if (from_) state->peers().came(from_);
   context.getResults().setNode(state->node().value);
@@ -173,7 +176,7 @@ kj::Promise<void> OtherStoreServant::borrow(BorrowContext context) { return lend
 
 kj::Promise<void> OtherStoreServant::lend(BorrowContext context, int tries) {
   auto state = locked(state_);
-  if (!from_) return kj_exception(Error(ErrorKind::invalid_argument, "greet first"));
+  if (!from_) return kj_exception(Error(ErrorKind::invalid_argument, "the handshake has not been completed"));
   auto refs = context.getParams().getRefs();
   if (tries < kTries) {
     for (auto ref : refs) {
@@ -222,9 +225,9 @@ kj::Promise<void> OtherStoreServant::source(SourceContext context, int tries) {
       return source(context, tries + 1);
     });
   }
-  if (!from_) return kj_exception(Error(ErrorKind::invalid_argument, "greet first"));
+  if (!from_) return kj_exception(Error(ErrorKind::invalid_argument, "the handshake has not been completed"));
   if (state->puller() == nullptr)
-    return kj_exception(Error(ErrorKind::unavailable, "this node passes no objects on"));
+    return kj_exception(Error(ErrorKind::unavailable, "this node does not serve objects to other nodes"));
   ObjectAsker asker{from_, params.getHost().cStr(), params.getPort(), {params.getFailed()}};
   return state->puller()->source(read_id(params.getId()), asker).then([context](ObjectSource source) mutable {
     auto results = context.getResults();

@@ -31,7 +31,7 @@ Tensor view(Attachment& memory, DType dtype, const Dims& shape) {
   if (!bytes) throw DecodeError("a tensor's shared memory cannot be read: " + bytes.error().message);
   auto count = static_cast<std::size_t>(elements(shape, size_of(dtype)));
   if (bytes->bytes.size() < count * size_of(dtype))
-    throw DecodeError("a tensor claims more elements than bytes");
+    throw DecodeError("a tensor's element count exceeds its shared memory");
   // It was made for this message: the receiver may change it, as it may any argument.
   std::byte* data = ObjectClient::get().writable(static_cast<ObjectHandle&>(memory), *bytes);
   if (data == nullptr) throw DecodeError("a tensor's shared memory cannot be mapped");

@@ -1,6 +1,8 @@
 // Objects and where their bytes lie. References: store_refs.cpp. Room: store_room.cpp.
 #include "runtime/objects/store_core.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace troupe {
@@ -19,13 +21,15 @@ StoreCore::Object* StoreCore::find(const ObjectId& id) {
 Error StoreCore::unknown(const ObjectId& id) const {
   if (id.cluster != cluster_)
     return Error(ErrorKind::invalid_argument, "object " + to_string(id) + " belongs to another cluster");
-  return Error(ErrorKind::object_lost,
-               "object " + to_string(id) + " is gone: nobody held it any more, or its node was lost");
+  return Error(
+      ErrorKind::object_lost,
+      fmt::format("object {} is lost: it had no references left, or its node was lost", to_string(id)));
 }
 
 Error StoreCore::orphaned(const ObjectId& id) const {
-  return Error(ErrorKind::object_lost, "the memory that object " + to_string(id) +
-                                           " stands for is lost: the process that it belonged to has ended");
+  return Error(ErrorKind::object_lost,
+               fmt::format("the memory behind object {} is lost: the process that owned it has exited",
+                           to_string(id)));
 }
 
 // ---- what is said too early ----
@@ -314,7 +318,8 @@ std::optional<StoreCore::Blank> StoreCore::take(std::uint64_t size) {
 void StoreCore::reserve(const ObjectId& id, std::uint64_t size, Now until, Now now, Actions& out) {
   Object* object = find(id);
   if (object == nullptr || object->state != State::pulling || object->in_memory || object->queued) {
-    out.push_back(Refused{id, Error(ErrorKind::object_lost, "nobody waits for object " + to_string(id))});
+    out.push_back(Refused{
+        id, Error(ErrorKind::object_lost, fmt::format("object {} is no longer needed", to_string(id)))});
     return;
   }
   object->size = size;
@@ -418,10 +423,10 @@ std::string StoreCore::check() const {
     if (object.state == State::memory && !object.getters.empty()) return name + "it is there, and awaited";
     bool awaited = object.queued || object.state == State::spilling || object.state == State::restoring ||
                    object.state == State::pulling;
-    if (!object.getters.empty() && !awaited) return name + "awaited, and nothing goes on";
+    if (!object.getters.empty() && !awaited) return name + "awaited, but no operation is in progress";
     if (object.holds.empty() && object.transits == 0 && object.borrowers.empty() && !awaited &&
         !object.borrowing)
-      return name + "nobody holds it";
+      return name + "it has no references";
     for (const auto& [process, count] : object.holds) {
       auto at = processes_.find(process);
       if (at == processes_.end() || at->second.holds.count(id) == 0 || at->second.holds.at(id) != count)

@@ -214,7 +214,7 @@ void StoreCore::node_gone(NodeId node, Now now, Actions& out) {
   Error why(ErrorKind::object_lost, "");
   for (const ObjectId& id : lost) {
     why.message =
-        "object " + to_string(id) + " is lost with node " + to_string(node) + ", on which it was put";
+        "object " + to_string(id) + " was lost with node " + to_string(node) + ", on which it was put";
     why.node = node;
     lose(*find(id), why, out);
   }

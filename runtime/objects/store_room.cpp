@@ -1,4 +1,6 @@
 // Room: who waits for it, what goes to disk for it, in the order of the last use.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/text/units.h"
@@ -9,14 +11,14 @@ namespace {}  // namespace
 
 Error StoreCore::full(std::uint64_t size, const std::string& why) const {
   Usage now = usage();
-  return Error(ErrorKind::object_store_full,
-               "no room for an object of " + std::to_string(size) + " bytes on node " + to_string(node_) +
-                   ": " + why + " (memory: " + text::format_size(now.used) + " of " +
-                   text::format_size(now.capacity) + " in use, " + text::format_size(now.pinned) +
-                   " being read; disk: " + text::format_size(now.spilled) + " of " +
-                   text::format_size(now.disk) +
-                   " in use). Drop references, or give the node more with --object-memory or "
-                   "--object-disk; `troupe memory` shows what there is");
+  return Error(
+      ErrorKind::object_store_full,
+      fmt::format("not enough space for an object of {} bytes on node {}: {} (memory: {} of {} in use, {} "
+                  "being read; disk: {} of {} in use). Drop references, or increase the node's "
+                  "--object-memory or --object-disk; `troupe memory` shows the stored objects",
+                  size, to_string(node_), why, text::format_size(now.used), text::format_size(now.capacity),
+                  text::format_size(now.pinned), text::format_size(now.spilled),
+                  text::format_size(now.disk)));
 }
 
 void StoreCore::create(Process process, Ticket ticket, std::uint64_t size, Now until, Now now, Actions& out) {
@@ -34,10 +36,11 @@ void StoreCore::enqueue(Waiter waiter, Now now, Actions& out) {
   if (waiter.size > limits_.capacity || Extents::rounded(waiter.size) > limits_.capacity)
     return refuse(waiter, full(waiter.size, "it is larger than the node's object memory"), out);
   if (waiters_.size() >= kMostWaiting) {
-    return refuse(waiter,
-                  Error(ErrorKind::overloaded,
-                        std::to_string(kMostWaiting) + " requests wait for object memory already"),
-                  out);
+    return refuse(
+        waiter,
+        Error(ErrorKind::overloaded,
+              fmt::format("the limit of {} pending requests for object memory was reached", kMostWaiting)),
+        out);
   }
   waiters_.push_back(std::move(waiter));
   serve(now, out);
@@ -72,7 +75,7 @@ void StoreCore::serve(Now now, Actions& out) {
     if (now - first.full_since < kDiskRetry) return;  // what others drop now still comes
     Waiter waiter = std::move(waiters_.front());
     waiters_.pop_front();
-    refuse(waiter, full(waiter.size, "the memory is full, and so is the disk space for spilling"), out);
+    refuse(waiter, full(waiter.size, "both the object memory and the disk space for spilling are full"), out);
   }
 }
 
@@ -230,8 +233,7 @@ void StoreCore::tick(Now now, Actions& out) {
     }
     Waiter late = std::move(waiters_[i]);
     waiters_.erase(waiters_.begin() + static_cast<std::ptrdiff_t>(i));
-    refuse(late, full(late.size, "what is there is being read or in use, and nothing became free in time"),
-           out);
+    refuse(late, full(late.size, "the stored objects are in use, and no space was freed in time"), out);
   }
   for (auto at = awaited_.begin(); at != awaited_.end();) {
     const ObjectId& id = *at;
@@ -240,7 +242,7 @@ void StoreCore::tick(Now now, Actions& out) {
       std::erase_if(object->getters, [&](const Getter& getter) {
         if (getter.until > now) return false;
         Error late(ErrorKind::deadline_exceeded,
-                   "object " + to_string(id) + " did not come into memory in time");
+                   fmt::format("object {} was not loaded into memory in time", to_string(id)));
         out.push_back(Failed{getter.process, getter.ticket, std::move(late)});
         return true;
       });

@@ -1,6 +1,8 @@
 // Borrowing from homes that may have gone.
 #include "runtime/objects/succession.h"
 
+#include <fmt/core.h>
+
 #include "core/control/kj_error.h"
 #include "runtime/objects/object_state.h"
 #include "runtime/objects/wire_objects.h"
@@ -17,7 +19,7 @@ void Succession::taskFailed(kj::Exception&& failure) { complain(error_of(failure
 void Succession::complain(const std::string& why) {
   std::uint64_t left_out = 0;
   if (complaints_.pass(std::chrono::steady_clock::now(), left_out))
-    log(Level::warning, "objects of a node that is about to go cannot be kept here: " + why);
+    log(Level::warning, fmt::format("cannot take over the objects of a draining node: {}", why));
 }
 
 void Succession::borrow(const ObjectId& id, const Transit& transit) {
@@ -67,8 +69,8 @@ void Succession::node_gone(NodeId node) {
 void Succession::lose(const ObjectId& id) {
   NodeId home = homes_.home_of(id);
   Error why(ErrorKind::object_lost,
-            "object " + to_string(id) + " is lost with node " + to_string(home) +
-                (home == id.node ? ", on which it was put" : ", to which it had moved"));
+            "object " + to_string(id) + " was lost with node " + to_string(home) +
+                (home == id.node ? ", on which it was put" : ", to which it had been moved"));
   why.node = home;
   forget(id);
   state_.decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {

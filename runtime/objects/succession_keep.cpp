@@ -79,7 +79,7 @@ std::uint64_t Succession::keep(capnp::List<wire::ObjectView>::Reader objects) {
     ++left;
     if (wanted_.count(id) != 0) continue;
     if (used + wanted_bytes_ + object.getSize() > state_.options().disk) {
-      complain("the disk space for objects is full; give this node more with --object-disk");
+      complain("the disk space for objects is full; increase this node's --object-disk");
       continue;
     }
     wanted_bytes_ += wanted_[id] = object.getSize();

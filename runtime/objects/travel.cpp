@@ -1,5 +1,7 @@
 #include "runtime/objects/travel.h"
 
+#include <fmt/core.h>
+
 #include <cstring>
 
 #include "core/link/link.h"
@@ -87,9 +89,9 @@ Result<std::vector<std::byte>> with_travellers(std::span<const std::byte> bytes,
   std::size_t block_bytes = n * sizeof(Block) + sizeof n;
   if (staged > 0 && bytes.size() + staged + block_bytes > kMaxFrame)
     return Error(ErrorKind::invalid_argument,
-                 "a message with " + std::to_string(staged) +
-                     " bytes of tensors of a GPU exceeds the limit of " + std::to_string(kMaxFrame) +
-                     " bytes for one message to another node: pass it in pieces");
+                 fmt::format("a message with {} bytes of GPU tensors exceeds the limit of {} bytes for one "
+                             "message to another node; split it into chunks",
+                             staged, kMaxFrame));
   std::vector<std::byte> out;
   out.reserve(bytes.size() + staged + block_bytes);
   out.assign(bytes.begin(), bytes.end());
@@ -167,7 +169,7 @@ bool receive_travellers(std::span<const std::byte>& bytes, Attachments& attachme
 
 Result<ObjectBytes> outside_bytes(const Attachments& attachments) {
   if (attachments.empty() || attachments[0]->kind() != Attachment::Kind::object)
-    return Error(ErrorKind::internal, "a message has its bytes outside, and names no object");
+    return Error(ErrorKind::internal, "a message has an out-of-line payload but refers to no object");
   return ObjectClient::get().open_now(static_cast<ObjectHandle&>(*attachments[0]), kOutsideMs);
 }
 

@@ -1,5 +1,7 @@
 #include "runtime/process/control_plane.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdio>
 
@@ -326,8 +328,9 @@ void ControlPlane::nodes(Answer<std::vector<NodeSummary>> answer) {
 
 void ControlPlane::flush_output(std::function<void()> done) {
   KJ_IF_MAYBE (session, session_.current()) {
-    loop_.spawn("the last output", session->flushOutputRequest().send().ignoreResult().then(
-                                       [done] { done(); }, [done](kj::Exception&&) { done(); }));
+    loop_.spawn("flushing the remaining output",
+                session->flushOutputRequest().send().ignoreResult().then(
+                    [done] { done(); }, [done](kj::Exception&&) { done(); }));
     return;
   }
   done();
@@ -376,7 +379,8 @@ void ControlPlane::resolve(ActorId actor, std::uint32_t after, Lane& lane) {
     Lane* lane = waiter->lane;
     waiters.erase(waiter);
     lane->post_function([lane, actor] {
-      lane->routes().learn_failed(actor, Error(ErrorKind::deadline_exceeded, "the head knows of no ending"));
+      lane->routes().learn_failed(
+          actor, Error(ErrorKind::deadline_exceeded, "the head has no record of the actor exiting"));
     });
   }));
 }
@@ -473,8 +477,8 @@ void ControlPlane::changed(ActorNews news, std::uint64_t question) {
     lost_.erase(lost);
   }
   if (known.ours && news.infeasible && !known.news.infeasible && news.failure) {
-    log(Level::warning,
-        "actor " + to_string(actor) + " (" + news.class_name + ") waits: " + news.failure->message);
+    log(Level::warning, fmt::format("actor {} ({}) is pending: {}", to_string(actor), news.class_name,
+                                    news.failure->message));
   }
   // How the incarnation before ended is what its callers want to know.
   if (news.phase == ActorPhase::alive && !news.failure) news.failure = known.news.failure;

@@ -1,5 +1,7 @@
 #include "runtime/process/driver_session.h"
 
+#include <fmt/core.h>
+
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
 
@@ -31,7 +33,7 @@ kj::Promise<void> DriverSession::try_to_enter(std::shared_ptr<Attempt> attempt) 
           return kj::mv(failure);
         }
         if (!std::exchange(attempt->told, true)) {
-          log(Level::warning, why.message + "; trying for " + std::to_string(kEntry / kj::SECONDS) + " s");
+          log(Level::warning, fmt::format("{}; retrying for {} s", why.message, kEntry / kj::SECONDS));
         }
         return loop_.timer().afterDelay(kRetry).then([this, attempt] { return try_to_enter(attempt); });
       });
@@ -66,7 +68,7 @@ void DriverSession::leave() {
   watch_.left();
   plane_.session_lost();
   // A turn later: this may run on behalf of the connection that is dropped here.
-  loop_.spawn("leaving the head",
+  loop_.spawn("disconnecting from the head",
               kj::evalLast([old = kj::mv(head_), bootstrap = kj::mv(bootstrap_)]() mutable {
                 bootstrap = nullptr;
                 old = nullptr;
@@ -90,7 +92,7 @@ void DriverSession::move_to(kj::Own<RpcConnection> head) {
   leave();
   std::uint64_t search = ++search_;
   std::weak_ptr<int> alive = alive_;
-  loop_.spawn("going to another head",
+  loop_.spawn("switching to another head",
               open(kj::mv(head)).catch_([this, alive, search](kj::Exception&& failure) {
                 if (!alive.expired() && search == search_) failed(failure, true);
               }));
@@ -116,13 +118,15 @@ void DriverSession::failed(const kj::Exception& failure, bool reached) {
   Error why = error_of(failure);
   // "No cluster" may pass; a head that does not know the job will not learn of it.
   if (reached && why.kind == ErrorKind::not_found) {
-    why.message = "the cluster has given this program up: " + why.message;
+    why.message = fmt::format("the cluster has dropped this program: {}", why.message);
     return plane_.end_session(why);
   }
   // Not at once: a restart of the head is nothing to tell a program's user.
   if (loop_.timer().now() - lost_at_ >= kQuiet && !std::exchange(told_of_loss_, true))
     log(Level::warning,
-        "the head is away (" + why.message + "); calls go on, spawns wait until it is started again");
+        fmt::format(
+            "the head is unavailable ({}); calls still work, but spawns are blocked until it restarts",
+            why.message));
   leave();  // what did not open the job is not asked whether it lives
   std::weak_ptr<int> alive = alive_;
   loop_.spawn("looking for the head again",

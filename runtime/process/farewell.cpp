@@ -26,7 +26,7 @@ std::shared_ptr<Farewell::Part> Farewell::add() {
 kj::Promise<void> Farewell::done() {
   auto paf = kj::newPromiseAndFulfiller<void>();
   tell_ = kj::mv(paf.fulfiller);
-  loop_.spawn("waiting for actors to end",
+  loop_.spawn("waiting for actors to exit",
               loop_.timer().afterDelay(kPatience).then([self = shared_from_this()] {
                 for (auto& weak : self->parts_) {
                   auto part = weak.lock();

@@ -119,14 +119,14 @@ void GroupMember::join(bool reform, Done done) {
     std::unique_lock lock(mutex_);
     if (joining_) {
       lock.unlock();
-      return done(
-          Error(ErrorKind::invalid_argument, "the actor joins this group already: wait for that to end"));
+      return done(Error(ErrorKind::invalid_argument,
+                        "the actor is already joining this group; wait for that join to finish"));
     }
     joining_ = true;
     before = std::exchange(communicator_, nullptr);
     request.after = formed_.generation;
   }
-  if (before) before->abort(Error(ErrorKind::cancelled, "the group forms anew"));
+  if (before) before->abort(Error(ErrorKind::cancelled, "the group is being re-formed"));
   Reaper::end(std::move(before));
   request.group = description_.id;
   for (auto member : description_.members) request.members.push_back({member});

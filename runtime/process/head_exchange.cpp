@@ -44,7 +44,7 @@ Result<HeadExchange::Shown> HeadExchange::show(std::uint32_t board, std::string 
   auto until = std::chrono::steady_clock::time_point(std::chrono::nanoseconds(deadline_ns + kSlack));
   wait->changed.wait_until(lock, until, [&] { return wait->answer.has_value(); });
   if (!wait->answer) {
-    return Error(ErrorKind::deadline_exceeded, "the head did not answer a rank of a group in time");
+    return Error(ErrorKind::deadline_exceeded, "the head did not respond to a rank of a group in time");
   }
   return std::move(*wait->answer);
 }

@@ -1,5 +1,7 @@
 #include "runtime/process/head_session.h"
 
+#include <fmt/core.h>
+
 #include "core/control/kj_error.h"
 
 namespace troupe {
@@ -23,9 +25,9 @@ void HeadSession::lost() {
   loop_.spawn("waiting for the head", loop_.timer().afterDelay(kPatience).then([this, alive, outage] {
     if (alive.expired() || ended_ || session_ != nullptr || outage != outage_) return;
     patient_ = false;
-    give_up(Error(ErrorKind::unavailable, "the head could not be reached for " +
-                                              std::to_string(kPatience / kj::SECONDS) +
-                                              " s; see `troupe status`, or start it again"));
+    give_up(Error(ErrorKind::unavailable,
+                  fmt::format("the head was unreachable for {} s; check `troupe status`, or restart the head",
+                              kPatience / kj::SECONDS)));
   }));
 }
 
@@ -59,9 +61,10 @@ void HeadSession::attempt(std::uint64_t order, std::shared_ptr<Request> request)
   if (ended_ || !patient_) return request->fail(trouble_);
   if (waiting_.size() >= kMostWaiting) {
     return request->fail(
-        Error(ErrorKind::overloaded, std::to_string(kMostWaiting) +
-                                         " requests wait already for the head, which cannot be reached; see "
-                                         "`troupe status`, and let some end before more are made"));
+        Error(ErrorKind::overloaded,
+              fmt::format("{} requests are already waiting for the head, which is unreachable; check `troupe "
+                          "status`, and wait for some to finish before sending more",
+                          kMostWaiting)));
   }
   waiting_.emplace(order, std::move(request));
 }
@@ -83,7 +86,7 @@ void HeadSession::failed(std::uint64_t number, std::uint64_t order, std::shared_
   if (!request->repeatable) {
     return request->fail(
         Error(ErrorKind::unavailable,
-              "the connection to the head broke; whether the request took effect is not known"));
+              "the connection to the head broke; the request may or may not have taken effect"));
   }
   attempt(order, request);
 }

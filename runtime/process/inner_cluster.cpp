@@ -1,5 +1,6 @@
 #include "runtime/process/inner_cluster.h"
 
+#include <fmt/core.h>
 #include <sched.h>
 #include <unistd.h>
 
@@ -18,9 +19,11 @@ constexpr std::uint64_t kNode = 1, kJob = 1, kProcess = 1;
 constexpr const char* kName = "this program";
 
 [[noreturn]] void needs_cluster(const char* what) {
-  kj::throwFatalException(kj_exception(
-      Error(ErrorKind::invalid_argument, std::string(what) + " need a cluster: this program runs all in one "
-                                                             "process (RuntimeOptions::in_process)")));
+  kj::throwFatalException(kj_exception(Error(
+      ErrorKind::invalid_argument,
+      fmt::format(
+          "{} require a cluster, but this program runs in a single process (RuntimeOptions::in_process)",
+          what))));
 }
 
 }  // namespace
@@ -94,7 +97,8 @@ class InnerCluster::Session final : public wire::Session::Server {
   kj::Promise<void> find(FindContext context) override {
     std::string name = context.getParams().getName().cStr();
     auto at = of_.names_.find(name);
-    if (at == of_.names_.end()) return kj_exception(Error(ErrorKind::not_found, "no actor is named " + name));
+    if (at == of_.names_.end())
+      return kj_exception(Error(ErrorKind::not_found, fmt::format("actor {} not found", name)));
     write(context.getResults().initState(), at->second, *of_.actors_.at(at->second));
     return kj::READY_NOW;
   }
@@ -102,7 +106,8 @@ class InnerCluster::Session final : public wire::Session::Server {
     auto params = context.getParams();
     auto at = of_.actors_.find(params.getActor());
     if (at == of_.actors_.end())
-      return kj_exception(Error(ErrorKind::not_found, "no actor " + to_string(ActorId{params.getActor()})));
+      return kj_exception(Error(ErrorKind::not_found,
+                                fmt::format("actor {} not found", to_string(ActorId{params.getActor()}))));
     std::uint32_t over = at->second->incarnation;
     of_.ended(at->first, Error(ErrorKind::cancelled, "it was killed"), !params.getNoRestart());
     context.getResults().setOver(at->second->phase == ActorPhase::dead ? kAllIncarnations : over);
@@ -135,8 +140,9 @@ class InnerCluster::Session final : public wire::Session::Server {
   kj::Promise<void> why(WhyContext context) override {
     auto at = of_.actors_.find(context.getParams().getActor());
     if (at != of_.actors_.end() && waits(*at->second)) {
-      std::string reason = std::string("(") + at->second->read().getClassName().cStr() + ") waits for " +
-                           at->second->resources.describe() + "; free are " + of_.free_.describe();
+      std::string reason =
+          fmt::format("({}) waiting for {}; available: {}", at->second->read().getClassName().cStr(),
+                      at->second->resources.describe(), of_.free_.describe());
       context.getResults().setReason(reason.c_str());
     }
     return kj::READY_NOW;
@@ -164,9 +170,9 @@ class InnerCluster::Session final : public wire::Session::Server {
       }
     }
     if (!of_.total_.covers(sum))
-      return kj_exception(
-          Error(ErrorKind::infeasible,
-                "the gang needs " + sum.describe() + ", and this machine has " + of_.total_.describe()));
+      return kj_exception(Error(
+          ErrorKind::infeasible,
+          fmt::format("the gang needs {}, but this machine has {}", sum.describe(), of_.total_.describe())));
     of_.gangs_[asked.getGang()] = places.size();
     write_gang(context.getResults().initState(), asked.getGang());
     return kj::READY_NOW;
@@ -228,11 +234,13 @@ Result<void> InnerCluster::start() {
   std::string folder =
       std::filesystem::absolute(given != nullptr && ::access(given, W_OK) == 0 ? given : "/tmp", none) /
       "troupe-XXXXXX";
-  if (::mkdtemp(folder.data()) == nullptr) return system_error(errno, "cannot make " + folder);
+  if (::mkdtemp(folder.data()) == nullptr)
+    return system_error(errno, fmt::format("cannot create {}", folder));
   folder_ = folder;
   if (folder.size() > kLongestForSocket) {
     folder = "/tmp/troupe-XXXXXX";
-    if (::mkdtemp(folder.data()) == nullptr) return system_error(errno, "cannot make " + folder);
+    if (::mkdtemp(folder.data()) == nullptr)
+      return system_error(errno, fmt::format("cannot create {}", folder));
   }
   socket_folder_ = folder;
   ObjectServiceOptions store(token_);
@@ -288,11 +296,11 @@ Result<std::uint64_t> InnerCluster::spawn(wire::ActorSpec::Reader spec) {
   actor->restarts_left = options.getMaxRestarts();
   if (std::string node = options.getNode().cStr(); !node.empty() && node != kName) {
     return Error(ErrorKind::infeasible,
-                 "the actor is to run on the node " + node + ", and this program runs all in one process");
+                 fmt::format("the actor requires node {}, but this program runs in a single process", node));
   }
   if (!total_.covers(actor->resources)) {
-    return Error(ErrorKind::infeasible, "the actor needs " + actor->resources.describe() +
-                                            ", and this machine has " + total_.describe());
+    return Error(ErrorKind::infeasible, fmt::format("the actor needs {}, but this machine has {}",
+                                                    actor->resources.describe(), total_.describe()));
   }
   if (!name.empty()) names_[name] = id;
   actors_[id] = std::move(actor);
@@ -362,7 +370,7 @@ void InnerCluster::ended(std::uint64_t id, const Error& why, bool may_restart) {
     auto one = request.initActors(1)[0];
     one.setActor(id);
     one.setIncarnation(actor.incarnation);
-    loop_.spawn("ending an actor", request.send().ignoreResult());
+    loop_.spawn("stopping an actor", request.send().ignoreResult());
   }
   lend(actor, false);
   if (std::exchange(actor.holds, false)) free_.add(actor.resources);
@@ -384,7 +392,7 @@ void InnerCluster::ended(std::uint64_t id, const Error& why, bool may_restart) {
   for (auto& [other, one] : actors_) {
     if (one->read().getOwner() == id && !one->read().getOptions().getDetached()) owned.push_back(other);
   }
-  for (std::uint64_t other : owned) ended(other, Error(ErrorKind::cancelled, "its owner ended"), false);
+  for (std::uint64_t other : owned) ended(other, Error(ErrorKind::cancelled, "its owner exited"), false);
   if (again) return;
   dead_.push_back(id);
   while (dead_.size() > kMostDead) {
@@ -417,7 +425,7 @@ void InnerCluster::write(wire::ActorState::Builder to, std::uint64_t id, Actor& 
 void InnerCluster::tell(std::uint64_t id, Actor& actor) {
   auto news = participant_.plane().client().changedRequest();
   write(news.initStates(1)[0], id, actor);
-  loop_.spawn("news of an actor", news.send().ignoreResult());
+  loop_.spawn("sending an actor update", news.send().ignoreResult());
   std::erase_if(actor.waiters, [&](Waiter& waiter) {
     if (!answers(actor, waiter.after, waiter.over)) return false;
     waiter.tell->fulfill();

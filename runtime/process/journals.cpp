@@ -1,5 +1,6 @@
 #include "runtime/process/journals.h"
 
+#include <fmt/core.h>
 #include <sys/stat.h>
 
 #include "core/config/home.h"
@@ -16,7 +17,8 @@ Result<std::string> Journals::prepare(const Durability& plan, const JournalOwner
   struct stat info {};
   if (::stat(plan.path.c_str(), &info) != 0 || !S_ISDIR(info.st_mode)) {
     return Error(ErrorKind::not_found,
-                 "the shared folder " + plan.path + " of the actor's journal is not there on this node");
+                 fmt::format("the shared directory {} for the actor's journal does not exist on this node",
+                             plan.path));
   }
   std::string shared = plan.path + "/" + name;
   if (auto noted = replace_file(folder_ + "/" + name + kSharedNote, shared); !noted) return noted.error();

@@ -1,5 +1,7 @@
 #include "runtime/process/last_messages.h"
 
+#include <fmt/core.h>
+
 #include <cstdio>
 #include <cstdlib>
 #include <future>
@@ -52,9 +54,9 @@ void LastMessages::see_off(Lane& lane) {
   }
   bool is_well = true;
   for (ActorId actor : left) {
-    log(Level::error, "one-way messages to actor " + to_string(actor) + " are lost: it has not taken them " +
-                          std::to_string(kPatience.count()) +
-                          " s after the program's end; wait for ready() of its handle before");
+    log(Level::error, fmt::format("one-way messages to actor {} were lost: it had not received them {} s "
+                                  "after the program finished; wait for ready() on its handle before exiting",
+                                  to_string(actor), kPatience.count()));
     is_well = is_well && !is_detached(actor);
   }
   if (!is_well) ::on_exit([](int status, void*) { hides_a_loss = status == 0; }, nullptr);

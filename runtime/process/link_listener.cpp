@@ -1,5 +1,6 @@
 #include "runtime/process/link_listener.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include "core/control/address.h"
@@ -13,18 +14,19 @@ Result<Endpoint> LinkListener::listen(const WorkerStart& start) {
   place.host_id = start.host_id;
   place.pid = ::getpid();
   auto on_peer = [this](kj::Own<SocketStream> stream) {
-    loop_.spawn("a new link", serve_link(
-                                  loop_, kj::mv(stream), self_,
-                                  [this](std::uint16_t lane) {
-                                    return lane < lanes_.size() ? lanes_[lane]->doorbell() : -1;
-                                  },
-                                  on_link_));
+    loop_.spawn("accepting a link", serve_link(
+                                        loop_, kj::mv(stream), self_,
+                                        [this](std::uint16_t lane) {
+                                          return lane < lanes_.size() ? lanes_[lane]->doorbell() : -1;
+                                        },
+                                        on_link_));
   };
   Address address, bound;
   address.path = start.socket_dir + "/w" + std::to_string(start.process);
   auto socket = listen_on(address, bound);
   if (!socket) {
-    return Error(socket.error().kind, "this worker cannot take links: " + socket.error().message);
+    return Error(socket.error().kind,
+                 fmt::format("this worker cannot accept links: {}", socket.error().message));
   }
   place.unix_path = bound.path;
   unix_ = std::make_unique<Acceptor>(loop_, std::move(*socket), token_, on_peer);
@@ -33,8 +35,8 @@ Result<Endpoint> LinkListener::listen(const WorkerStart& start) {
   tcp.host = start.tcp_host;
   auto listening = listen_on(tcp, bound);
   if (!listening) {
-    return Error(listening.error().kind,
-                 "this worker cannot take links from other hosts: " + listening.error().message);
+    return Error(listening.error().kind, fmt::format("this worker cannot accept links from other hosts: {}",
+                                                     listening.error().message));
   }
   place.tcp_host = bound.host;
   place.tcp_port = bound.port;

@@ -29,7 +29,7 @@ kj::Promise<kj::Array<capnp::word>> read_framed(SocketStream& stream, std::uint3
   auto promise = stream.read(size.get(), sizeof(std::uint32_t), sizeof(std::uint32_t));
   return promise.then([&stream, most, size = kj::mv(size)](size_t) -> kj::Promise<kj::Array<capnp::word>> {
     if (*size == 0 || *size > most || *size % sizeof(capnp::word) != 0) {
-      return kj_exception(Error(ErrorKind::invalid_argument, "a hello of an impossible size"));
+      return kj_exception(Error(ErrorKind::invalid_argument, "the handshake message has an invalid size"));
     }
     auto words = kj::heapArray<capnp::word>(*size / sizeof(capnp::word));
     auto bytes = words.asBytes();
@@ -57,7 +57,7 @@ std::unique_ptr<Link> finish(SocketStream& stream, bool shared, UniqueFd memory,
   std::size_t expected = side == RingSide::creator ? 1 : 2;
   if (fds.size() != expected) {
     kj::throwFatalException(
-        kj_exception(Error(ErrorKind::invalid_argument, "a handshake without its descriptors")));
+        kj_exception(Error(ErrorKind::invalid_argument, "the handshake is missing its file descriptors")));
   }
   parts.memory = side == RingSide::creator ? std::move(memory) : std::move(fds[0]);
   parts.peer_doorbell = std::move(fds.back());
@@ -89,7 +89,7 @@ kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Endpoint& pl
     if (address.host.empty() || address.port == 0) {
       return kj_exception(
           Error(ErrorKind::unavailable,
-                "the actor's process takes no links from other hosts: start its node with --host"));
+                "the actor's process does not accept links from other hosts; start its node with --host"));
     }
   }
   return connect_authenticated(loop, address, token)
@@ -132,7 +132,8 @@ kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Endpoint& pl
           opened.link = finish(stream, shared, std::move(*memory), RingSide::creator);
           return kj::heap(kj::mv(opened));
         });
-        return within(loop, kHelloMs, kj::mv(done), "the actor's process did not answer a new link in time")
+        return within(loop, kHelloMs, kj::mv(done),
+                      "the actor's process did not respond to a new link in time")
             .attach(kj::mv(stream));
       });
 }
@@ -151,15 +152,15 @@ kj::Promise<void> serve_link(ControlLoop& loop, kj::Own<SocketStream> stream, co
       accepted = false;
     };
     if (hello.getProtocol() != kLinkProtocol)
-      refuse(ErrorKind::mismatch, "another version of the link protocol");
+      refuse(ErrorKind::mismatch, "the link protocol versions differ");
     else if (hello.getCallee() != self.process.value)
-      refuse(ErrorKind::not_found, "another process lives there now");
+      refuse(ErrorKind::not_found, "another process now uses this address");
     else if (doorbell < 0)
       refuse(ErrorKind::not_found, "no such lane");
     std::string classes;
     if (hello.getFingerprint() != self.fingerprint) classes = encode_interfaces(shared_interfaces());
     if (classes.size() > kMostClasses)
-      refuse(ErrorKind::mismatch, "the actor's program shares more classes than a link can tell of");
+      refuse(ErrorKind::mismatch, "the actor's program has more shared classes than a link supports");
     capnp::MallocMessageBuilder message;
     auto welcome = message.initRoot<wire::LinkWelcome>();
     welcome.setAccepted(accepted);
@@ -180,7 +181,7 @@ kj::Promise<void> serve_link(ControlLoop& loop, kj::Own<SocketStream> stream, co
     return sent.then(
         [&stream, lane, on_link] { on_link(lane, finish(stream, false, UniqueFd(), RingSide::joiner)); });
   });
-  return within(loop, kHelloMs, kj::mv(served), "a caller did not finish its hello in time")
+  return within(loop, kHelloMs, kj::mv(served), "a caller did not finish its handshake in time")
       .attach(kj::mv(stream));
 }
 

@@ -29,13 +29,13 @@ void use_driver_store(ControlLoop& loop, const Token& token, Participant& partic
           if (!is_denied(path)) return path;
           anothers = node.getName().cStr();
         }
-        std::string why = "no node of the cluster with an object store is on this machine";
+        std::string why = "this machine has no cluster node with an object store";
         if (!anothers.empty()) why = "node " + anothers + " on this machine belongs to another user";
         kj::throwFatalException(
             kj_exception(Error(ErrorKind::unavailable, why + "; start one with `troupe node`")));
       });
     }
-    return kj_exception(Error(ErrorKind::unavailable, "the head is away"));
+    return kj_exception(Error(ErrorKind::unavailable, "the head is unavailable"));
   };
   ObjectClient::get().configure(std::move(outside));
 }

@@ -1,5 +1,6 @@
 #include "runtime/process/output.h"
 
+#include <fmt/core.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -52,8 +53,7 @@ std::string Screen::show(const WorkerOutput& output, int columns) {
     if (columns > 0) shown_.clear();
   };
   for (const std::string& line : output.lines) put_line(line);
-  if (output.dropped > 0)
-    put_line("… " + std::to_string(output.dropped) + " lines left out; see `troupe logs`");
+  if (output.dropped > 0) put_line(fmt::format("… {} lines omitted; see `troupe logs`", output.dropped));
   if (columns > 0 && !output.unfinished.empty()) {
     put(out, prefix, source, output.unfinished, columns);
     source_ = source;

@@ -62,9 +62,8 @@ Result<std::string> command() {
   auto found = find_program("troupe");
   if (found) return found;
   return Error(ErrorKind::not_found,
-               "no cluster, and no `troupe` command beside this program or in PATH to start one with: put it "
-               "there, or "
-               "name a cluster in TROUPE_HEAD");
+               "no cluster is running, and the `troupe` command needed to start one was not found next to "
+               "this program or in PATH: install it there, or set TROUPE_HEAD to the address of a cluster");
 }
 
 }  // namespace
@@ -91,9 +90,9 @@ Result<std::unique_ptr<OwnCluster>> OwnCluster::start() {
   auto program = command();
   if (!program) return program.error();
   int in[2], out[2];
-  if (::pipe2(in, O_CLOEXEC) != 0) return system_error(errno, "cannot make a pipe");
+  if (::pipe2(in, O_CLOEXEC) != 0) return system_error(errno, "cannot create a pipe");
   UniqueFd in_end(in[0]), lifeline(in[1]);
-  if (::pipe2(out, O_CLOEXEC) != 0) return system_error(errno, "cannot make a pipe");
+  if (::pipe2(out, O_CLOEXEC) != 0) return system_error(errno, "cannot create a pipe");
   UniqueFd output(out[0]), out_end(out[1]);
   SpawnOptions options;
   options.executable = *program;
@@ -105,9 +104,8 @@ Result<std::unique_ptr<OwnCluster>> OwnCluster::start() {
   out_end.reset();
   std::unique_ptr<OwnCluster> made(new OwnCluster(*pid, std::move(lifeline), std::move(output)));
   if (auto read = made->read_place(); !read) return read.error();
-  std::fprintf(
-      stderr,
-      "troupe: there is no cluster, so this program has one of its own on this machine while it runs\n");
+  std::fprintf(stderr,
+               "troupe: no cluster found; starting a local cluster that runs until this program exits\n");
   return made;
 }
 
@@ -123,7 +121,7 @@ Result<void> OwnCluster::read_place() {
     char bytes[512];
     ssize_t n = ready > 0 ? ::read(output_.get(), bytes, sizeof bytes) : 0;
     if (n <= 0)
-      return Error(ErrorKind::unavailable, "there is no cluster, and a local one could not be started");
+      return Error(ErrorKind::unavailable, "no cluster found, and a local cluster could not be started");
     text.append(bytes, static_cast<std::size_t>(n));
   }
   std::size_t at = 0;

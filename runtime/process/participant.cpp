@@ -1,5 +1,7 @@
 #include "runtime/process/participant.h"
 
+#include <fmt/core.h>
+
 #include <future>
 
 #include "core/base/throws_error.h"
@@ -94,7 +96,7 @@ ControlPlane::Hooks Participant::hooks() {
     }
   };
   hooks.died = [this](const ActorNews& news) {
-    Error why = news.failure ? *news.failure : Error(ErrorKind::actor_died, "it ended");
+    Error why = news.failure ? *news.failure : Error(ErrorKind::actor_died, "it exited");
     supervisor_->died({news.actor, news.class_name, std::move(why)}, news.incarnation);
   };
   hooks.connect = outside_.connect;
@@ -128,9 +130,10 @@ void Participant::fail_owner(ActorId owner, Error why) {
 ActorId Participant::next_number(std::atomic<std::uint64_t>& counter) {
   std::uint64_t n = counter.fetch_add(1) + 1;
   if (n > kActorsPerProcess) {
-    throw ThrowsError(Error(ErrorKind::overloaded, "this process has made " +
-                                                       std::to_string(kActorsPerProcess) +
-                                                       " actors or groups, the most a process can"));
+    throw ThrowsError(
+        Error(ErrorKind::overloaded,
+              fmt::format("this process has reached the limit of {} actors and groups that it can create",
+                          kActorsPerProcess)));
   }
   return actor_of(self_.process, n);
 }

@@ -1,5 +1,6 @@
 #include "runtime/process/process.h"
 
+#include <fmt/core.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -78,7 +79,7 @@ Error start_error() {
   } catch (const std::system_error& e) {
     return Error(system_error(e.code().value(), "").kind, e.what());
   } catch (const std::bad_alloc&) {
-    return Error(ErrorKind::resource_exhausted, "no memory is left");
+    return Error(ErrorKind::resource_exhausted, "out of memory");
   } catch (const kj::Exception& e) {
     Error error = error_of(e);
     if (error.kind == ErrorKind::overloaded) error.kind = ErrorKind::resource_exhausted;
@@ -146,10 +147,9 @@ void Process::leave_to_parent() {
 }
 
 Error Process::error_of_forks() {
-  return Error(
-      ErrorKind::invalid_argument,
-      "this process was forked from one with a troupe::Runtime, which only that one can use: fork before "
-      "the Runtime is made, or execute a program with one of its own");
+  return Error(ErrorKind::invalid_argument,
+               "this process was forked from a process with a troupe::Runtime, which only the parent can "
+               "use: fork before creating the Runtime, or execute a program that creates its own");
 }
 
 Process& Process::get() {
@@ -157,7 +157,7 @@ Process& Process::get() {
   if (process == nullptr && is_fork) throw ThrowsError(error_of_forks());
   if (process == nullptr) {
     throw ThrowsError(Error(ErrorKind::invalid_argument,
-                            "no troupe::Runtime exists: make one at the start of main, and keep it"));
+                            "no troupe::Runtime exists: create one at the start of main and keep it alive"));
   }
   return *process;
 }
@@ -171,13 +171,13 @@ Participant::Outside Process::Impl::outside(const Token& token) {
   };
   outside.fail = [this](const Error& why) {
     if (leaving) return;
-    log(Level::error, "this program ends: " + why.describe());
+    log(Level::error, fmt::format("this program is exiting: {}", why.describe()));
     std::fflush(nullptr);
     if (host || failed.exchange(true)) return;
     // What its actors wrote last may tell why.
     auto end = [] { end_as_failed(); };
     participant.plane().flush_output(end);
-    loop->spawn("ending this program", loop->timer().afterDelay(1 * kj::SECONDS).then(end));
+    loop->spawn("stopping this program", loop->timer().afterDelay(1 * kj::SECONDS).then(end));
   };
   return outside;
 }
@@ -222,7 +222,7 @@ void Process::Impl::end_inner_actors() {
   auto ended = std::make_shared<std::promise<void>>();
   auto waiting = ended->get_future();
   loop->post([this, ended] {
-    loop->spawn("ending the actors", inner->end().then([ended] { ended->set_value(); }));
+    loop->spawn("stopping the actors", inner->end().then([ended] { ended->set_value(); }));
   });
   waiting.wait_for(kLeave);
 }
@@ -233,7 +233,7 @@ void Process::Impl::leave() {
     auto told = std::make_shared<std::promise<void>>();
     auto waiting = told->get_future();
     loop->post([this, told] {
-      loop->spawn("the last report", reporter->flush(true).then([told] { told->set_value(); }));
+      loop->spawn("sending the final report", reporter->flush(true).then([told] { told->set_value(); }));
     });
     waiting.wait_for(kLeave);
   }
@@ -254,7 +254,7 @@ DriverSession::Hooks Process::Impl::way_to_head() {
 Result<std::unique_ptr<Process>> Process::start_driver(const std::string& head, const std::string& program,
                                                        const std::vector<std::string>& arguments,
                                                        const ProcessOptions& options) {
-  if (running()) return Error(ErrorKind::invalid_argument, "this process has a troupe::Runtime already");
+  if (running()) return Error(ErrorKind::invalid_argument, "this process already has a troupe::Runtime");
   if (is_fork) return error_of_forks();
   if (options.in_process) return start_in_process(options);
   allow_many_open_files();
@@ -355,7 +355,7 @@ Process::~Process() {
   impl_->leaving = true;
   impl_->see_messages_off();
   if (impl_->inner) impl_->end_inner_actors();
-  for (auto& lane : lanes) lane->stop("the program leaves the cluster");
+  for (auto& lane : lanes) lane->stop("the program is disconnecting from the cluster");
   impl_->leave();
   if (impl_->control.joinable()) {
     impl_->loop->stop();
@@ -394,7 +394,7 @@ void Process::start_worker(const WorkerStart& start, const ProcessOptions& optio
   i.tcp_host = start.tcp_host.empty() ? "127.0.0.1" : start.tcp_host;
   log_to("worker " + std::to_string(start.process));
   if (!start.cpus.empty() && !run_on_cpus(parse_cpu_list(start.cpus)))
-    log(Level::warning, "CPUs " + start.cpus + " are not to be had: this worker runs on any");
+    log(Level::warning, fmt::format("CPUs {} are not available, so this worker is not pinned", start.cpus));
   if (start.set_devices)
     Devices::set_share(static_cast<double>(start.gpu_units) / static_cast<double>(Resources::kOne));
   new Process(std::move(impl));  // to the end of the program
@@ -412,7 +412,7 @@ void Process::start_worker(const WorkerStart& start, const ProcessOptions& optio
     if (!lane.drivable) lanes.back()->start();
   }
   if (!token) {
-    log(Level::error, "the agent gave no valid token: " + token.error().message);
+    log(Level::error, fmt::format("the agent passed an invalid token: {}", token.error().message));
     ::_exit(2);
   }
   i.token = *token;

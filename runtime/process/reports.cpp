@@ -18,7 +18,7 @@ bool variable_is(const char* name, std::string_view value) {
 // call, and so hears when a timeline is wanted.
 void count_processor_time() {
   static telemetry::Series& seconds = **find_series(telemetry::Kind::counter, "troupe_cpu_seconds_total",
-                                                    "Processor time of programs and workers.");
+                                                    "CPU time used by drivers and workers.");
   static std::clock_t counted = 0;
   std::clock_t now = std::clock() / (CLOCKS_PER_SEC / 1000);
   seconds.add(static_cast<double>(now - std::exchange(counted, now)) / 1000);

@@ -1,5 +1,7 @@
 #include "runtime/process/store_journal.h"
 
+#include <fmt/core.h>
+
 #include <cstring>
 
 #include "core/control/kj_error.h"
@@ -34,8 +36,8 @@ Result<std::shared_ptr<Recovered>> read(wire::Session::JournalLoadResults::Reade
   out->found = from.getBlocks().size() > 0 || !out->snapshot.empty();
   auto scan = scan_blocks(out->image, base);
   if (!scan || scan->sound < out->image.size() || base > out->snapshot_at) {
-    return Error(ErrorKind::internal, "the actor's journal in the store is damaged: " +
-                                          (scan ? "it has a gap" : scan.error().message));
+    return Error(ErrorKind::internal, fmt::format("the actor's journal in the store is corrupt: {}",
+                                                  scan ? "it has a gap" : scan.error().message));
   }
   out->blocks = std::move(scan->blocks);
   out->last = std::max(out->last, scan->last);
@@ -73,7 +75,7 @@ void StoreJournal::load(std::shared_ptr<StoreJournal> self, int tries, Done done
                           },
                           [again](kj::Exception&& failure) { again(error_of(failure)); }));
   } else {
-    again(Error(ErrorKind::unavailable, "the head is away"));
+    again(Error(ErrorKind::unavailable, "the head is unavailable"));
   }
 }
 
@@ -112,7 +114,7 @@ kj::Promise<void> StoreJournal::send(std::shared_ptr<Block> block) {
           return failed(error_of(failure), !first);
         });
   }
-  return failed(Error(ErrorKind::unavailable, "the head is away"));
+  return failed(Error(ErrorKind::unavailable, "the head is unavailable"));
 }
 
 void StoreJournal::snapshot(Bytes image, std::uint64_t at, std::shared_ptr<JournalListener> listener) {
@@ -142,7 +144,7 @@ void StoreJournal::snapshot(Bytes image, std::uint64_t at, std::shared_ptr<Journ
                                                   [listener] { listener->on_snapshot({}); },
                                                   [failed](kj::Exception&& e) { failed(error_of(e)); }));
     } else {
-      failed(Error(ErrorKind::unavailable, "the head is away"));
+      failed(Error(ErrorKind::unavailable, "the head is unavailable"));
     }
   });
 }

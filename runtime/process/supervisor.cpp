@@ -1,5 +1,7 @@
 #include "runtime/process/supervisor.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace troupe {
@@ -36,14 +38,15 @@ void Supervisor::died(ActorFailure failure, std::uint32_t incarnation) {
   // come as one.
   auto early = early_.extract(failure.actor);
   open_.emplace(failure.actor, Open{incarnation, !early.empty() && early.mapped() >= incarnation});
-  loop_.spawn("a failure's grace", loop_.timer().afterDelay(kGrace).then([this, alive, owner, failure] {
-    if (alive.expired()) return;
-    auto at = open_.find(failure.actor);
-    if (at == open_.end()) return;
-    bool observed = at->second.observed;
-    open_.erase(at);
-    if (!observed) escalate(owner, failure, nullptr);
-  }));
+  loop_.spawn("waiting for a failure to be handled",
+              loop_.timer().afterDelay(kGrace).then([this, alive, owner, failure] {
+                if (alive.expired()) return;
+                auto at = open_.find(failure.actor);
+                if (at == open_.end()) return;
+                bool observed = at->second.observed;
+                open_.erase(at);
+                if (!observed) escalate(owner, failure, nullptr);
+              }));
 }
 
 void Supervisor::lost(ActorId sender, ActorFailure failure) {
@@ -92,8 +95,8 @@ void Supervisor::escalate(ActorId owner, const ActorFailure& failure, const Erro
   }
   Error error(ErrorKind::actor_died,
               handler_threw == nullptr
-                  ? what + ", and nobody dealt with it"
-                  : what + ", and so did the handler of that: " + handler_threw->message);
+                  ? fmt::format("{}, and the failure was not handled", what)
+                  : fmt::format("{}, and the failure handler threw: {}", what, handler_threw->message));
   error.actor = owner;
   error.because(failure.error);
   hooks_.fail(owner, std::move(error));

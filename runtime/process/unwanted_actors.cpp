@@ -40,13 +40,14 @@ void UnwantedActors::end(ActorId actor, wire::Session::Client& session) {
     --under_way_;
     actors_.push_back(actor);
     if (lost || std::exchange(resting_, true)) return;
-    loop_.spawn("ending actors that nobody knows again", loop_.timer().afterDelay(kRest).then([this, alive] {
-      if (alive.expired()) return;
-      resting_ = false;
-      end();
-    }));
+    loop_.spawn("retrying the termination of abandoned actors",
+                loop_.timer().afterDelay(kRest).then([this, alive] {
+                  if (alive.expired()) return;
+                  resting_ = false;
+                  end();
+                }));
   };
-  loop_.spawn("ending an actor that nobody knows",
+  loop_.spawn("terminating an abandoned actor",
               request.send().ignoreResult().then(kj::cp(ended), kj::mv(failed)));
 }
 

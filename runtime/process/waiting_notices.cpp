@@ -1,5 +1,7 @@
 #include "runtime/process/waiting_notices.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/base/log.h"
@@ -19,7 +21,7 @@ void WaitingNotices::waits(ActorId actor) {
 
 void WaitingNotices::look_later() {
   looks_ = true;
-  loop_.spawn("looking who waits",
+  loop_.spawn("checking for pending actors",
               loop_.timer().afterDelay(kLook).then([this, alive = std::weak_ptr(alive_)] {
                 if (alive.expired()) return;
                 looks_ = false;
@@ -40,7 +42,7 @@ void WaitingNotices::look() {
     else
       ++others;
   }
-  if (others > 0) log(Level::info, std::to_string(others) + " other actors wait for their place too");
+  if (others > 0) log(Level::info, fmt::format("{} other actors are also waiting for resources", others));
 }
 
 void WaitingNotices::tell(ActorId actor) {

@@ -1,6 +1,7 @@
 #include "runtime/process/warning.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -43,7 +44,7 @@ void run_all(std::chrono::milliseconds left) {
     try {
       handler(left);
     } catch (...) {
-      log(Level::warning, "a handler of on_preempt has thrown: " + exception_text());
+      log(Level::warning, fmt::format("an on_preempt handler threw: {}", exception_text()));
     }
   }
 }
@@ -79,7 +80,7 @@ void add_warning_handler(WarningHandler handler, bool is_program) {
   ++handlers().count;
   if (!is_program || handlers().signal_pipe[0] >= 0) return;
   if (::pipe2(handlers().signal_pipe, O_CLOEXEC) != 0) {
-    log(Level::warning, "on_preempt cannot heed SIGTERM: there is no pipe to be had");
+    log(Level::warning, "on_preempt cannot handle SIGTERM: cannot create a pipe");
     return;
   }
   thread_without_signals(heed_signals).detach();

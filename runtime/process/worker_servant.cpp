@@ -1,5 +1,7 @@
 #include "runtime/process/worker_servant.h"
 
+#include <fmt/core.h>
+
 #include <cstdio>
 #include <iostream>
 
@@ -138,7 +140,7 @@ void WorkerServant::start(Endpoint place, wire::WorkersAgent::Client agent,
 
 void WorkerServant::node_lost(NodeId lost) {
   if (lost.value != start_.node) return;
-  give_up_("the head has declared node " + start_.node_name + " lost, on which this worker runs");
+  give_up_(fmt::format("the head has declared this worker's node {} lost", start_.node_name));
 }
 
 // ---- actors ----
@@ -333,7 +335,7 @@ void WorkerServant::send_reports() {
         write_endpoint(alive.initEndpoint(), place_);
       }
     }
-    loop_.spawn("report to the node", call.send().ignoreResult());
+    loop_.spawn("reporting to the node", call.send().ignoreResult());
   }
 }
 

@@ -1,5 +1,6 @@
 #include "runtime/worker/worker_start.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <charconv>
@@ -78,7 +79,7 @@ Result<WorkerStart> WorkerStart::decode(std::string_view text) {
   WorkerStart out;
   int set_devices = 0;
   if (fields.next() != kVersion) {
-    return Error(ErrorKind::mismatch, "the worker's parameters are of another version than the agent's");
+    return Error(ErrorKind::mismatch, "the worker and its agent use different versions of Troupe");
   }
   fields.get(out.process), fields.get(out.job), fields.get(out.node);
   fields.get(out.node_name), fields.get(out.host_id);
@@ -87,7 +88,7 @@ Result<WorkerStart> WorkerStart::decode(std::string_view text) {
   fields.get(set_devices), fields.get(out.devices), fields.get(out.gpu_units), fields.get(out.threads);
   fields.get(out.cpus);
   if (!fields.good || !fields.rest.empty()) {
-    return Error(ErrorKind::invalid_argument, "the worker's parameters are damaged");
+    return Error(ErrorKind::invalid_argument, "the worker's parameters are corrupt");
   }
   out.set_devices = set_devices != 0;
   return out;
@@ -110,7 +111,7 @@ std::optional<WorkerStart> enter_worker_role() {
     if (start) flush_lines();
     return start;
   }
-  if (role != "worker") give_up("TROUPE_ROLE is '" + role + "', neither worker nor zygote");
+  if (role != "worker") give_up(fmt::format("TROUPE_ROLE must be worker or zygote, got '{}'", role));
   auto start = WorkerStart::decode(worker);
   if (!start) give_up(start.error().message);
   flush_lines();

@@ -111,7 +111,7 @@ class Zygote {
 
   void start(std::uint64_t token, std::string_view text, const int (&fds)[zygote::kFds]) {
     if (fds[2] < 0)
-      return failed(token, Error(ErrorKind::resource_exhausted, "no descriptors are left"), EMFILE);
+      return failed(token, Error(ErrorKind::resource_exhausted, "no file descriptors are available"), EMFILE);
     if (fork_fails.fires()) return failed(token, fork_error(EAGAIN, "cannot fork a worker"), EAGAIN);
     if (!program_.empty()) return execute(token, text, fds);
     bool starves = child_starves.fires();

@@ -250,7 +250,7 @@ TEST_F(OfNode, LeavesWhenWhatWasLostCannotBeEnded) {
   pass(20 * kSecond);
   EXPECT_EQ(ended, "");
   pass(60 * kSecond);
-  EXPECT_NE(ended.find("could not be ended"), std::string::npos) << ended;
+  EXPECT_NE(ended.find("did not exit within"), std::string::npos) << ended;
   next.agent = nullptr;
 }
 

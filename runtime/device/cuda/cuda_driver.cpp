@@ -1,5 +1,7 @@
 // CUDA behind DeviceDriver: each member is one or two calls. The thread's current device is put back, since
 // it may be the user's choice.
+#include <fmt/core.h>
+
 #include <cstring>
 
 #include "runtime/device/cuda/cuda_library.h"
@@ -105,8 +107,8 @@ class CudaDriver final : public DeviceDriver {
                                                ": error " + std::to_string(static_cast<int>(bad)));
     if (begin % kBlock != 0 || size % kBlock != 0)
       return Error(ErrorKind::invalid_argument,
-                   "memory of cuda:" + std::to_string(device) +
-                       " shares its block of 2 MiB with other allocations: pass a copy");
+                   fmt::format("memory on cuda:{} shares its 2 MiB block with other allocations; pass a copy",
+                               device));
     cudaIpcMemHandle_t handle;
     auto made = nothing(device, "cudaIpcGetMemHandle",
                         [&] { return cuda_.ipc_handle(&handle, reinterpret_cast<void*>(begin)); });
@@ -188,7 +190,7 @@ DeviceDriver* cuda_device_driver(std::string& why) {
   int count = 0;
   cudaError_t bad = (*library)->device_count(&count);
   if (bad != cudaSuccess || count <= 0) {
-    why = bad == cudaSuccess ? "CUDA sees no GPU" : (*library)->error_text(bad);
+    why = bad == cudaSuccess ? "no GPU is visible to CUDA" : (*library)->error_text(bad);
     return nullptr;
   }
   return new CudaDriver(**library, count);  // to the end of the process

@@ -1,6 +1,7 @@
 #include "runtime/device/cuda/cuda_library.h"
 
 #include <dlfcn.h>
+#include <fmt/core.h>
 
 // Some functions have another name in the library than in programs; the headers have macros for them.
 #define TROUPE_TEXT(x) #x
@@ -41,13 +42,15 @@ Result<CudaLibrary> load() {
   load.find(driver, TROUPE_NAME(cuMemGetAddressRange), l.address_range);
   if (!load.problem.empty())
     return Error(ErrorKind::infeasible,
-                 "GPUs need the CUDA runtime and driver on this machine: " + load.problem +
-                     "; install them, or name their folder in LD_LIBRARY_PATH");
+                 fmt::format("GPUs require the CUDA runtime and driver on this machine: {}; install them, or "
+                             "add their directory to LD_LIBRARY_PATH",
+                             load.problem));
   int version = 0;
   if (l.runtime_version(&version) != cudaSuccess || version / 1000 != CUDART_VERSION / 1000)
-    return Error(ErrorKind::infeasible,
-                 "the CUDA runtime of this machine is " + std::to_string(version / 1000) + ", the build's " +
-                     std::to_string(CUDART_VERSION / 1000) + ": they must have the same major version");
+    return Error(
+        ErrorKind::infeasible,
+        fmt::format("this machine has CUDA runtime {}, but this build uses {}; the major versions must match",
+                    version / 1000, CUDART_VERSION / 1000));
   return l;
 }
 

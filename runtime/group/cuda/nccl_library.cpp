@@ -1,5 +1,7 @@
 #include "runtime/group/cuda/nccl_library.h"
 
+#include <fmt/core.h>
+
 #include "runtime/device/cuda/cuda_library.h"
 
 namespace troupe {
@@ -27,8 +29,11 @@ Result<NcclLibrary> load() {
   load.find(nccl, "ncclSend", l.send);
   load.find(nccl, "ncclRecv", l.recv);
   if (load.problem.empty()) return l;
-  return Error(ErrorKind::infeasible, "groups on GPUs need NCCL on this machine: " + load.problem +
-                                          "; install it, or name its folder in LD_LIBRARY_PATH");
+  return Error(
+      ErrorKind::infeasible,
+      fmt::format(
+          "GPU groups require NCCL on this machine: {}; install it, or add its directory to LD_LIBRARY_PATH",
+          load.problem));
 }
 
 }  // namespace

@@ -2,6 +2,8 @@
 // the communicator's thread looks after both until they are done, the deadline passes or abort() was called.
 #include "runtime/group/nccl_path.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -76,7 +78,7 @@ class NcclPath final : public DataPath {
   Result<void> connect(const std::vector<std::string>& addresses) override {
     ncclUniqueId id;
     if (addresses[0].size() != sizeof id.internal)
-      return Error(ErrorKind::internal, "rank 0 gave no unique id of NCCL");
+      return Error(ErrorKind::internal, "rank 0 did not provide an NCCL unique id");
     std::memcpy(id.internal, addresses[0].data(), sizeof id.internal);
     ncclConfig_t config = NCCL_CONFIG_INITIALIZER;
     config.blocking = 0;
@@ -91,8 +93,8 @@ class NcclPath final : public DataPath {
     if (!reduces(operation.kind) || !operation.in.defined()) return "";
     DType dtype = operation.in.dtype();
     if (dtype != DType::i16 && dtype != DType::u16) return "";
-    return std::string("NCCL does not combine ") + to_string(dtype) +
-           ": use 8, 32 or 64 bits, or tensors of the CPU";
+    return fmt::format("NCCL cannot reduce {}: use an 8-, 32- or 64-bit type, or CPU tensors",
+                       to_string(dtype));
   }
 
   Tensor pack(const Tensor& from) override {
@@ -106,8 +108,8 @@ class NcclPath final : public DataPath {
     library_.set_device(device_.index);
     cudaError_t error = library_.allocate(&memory, bytes);
     if (error != cudaSuccess)
-      throw std::runtime_error(to_string(device_) + " has no " + std::to_string(bytes) +
-                               " bytes for a packed copy: " + library_.error_text(error));
+      throw std::runtime_error(fmt::format("{} cannot allocate {} bytes for a contiguous copy: {}",
+                                           to_string(device_), bytes, library_.error_text(error)));
     std::shared_ptr<void> owner(memory, library_.release);
     return Tensor::over(memory, tensor.dtype(), tensor.shape(), row_major(tensor.shape()), device_, owner);
   }
@@ -121,7 +123,7 @@ class NcclPath final : public DataPath {
 
   bool run(const Plan& plan) override {
     if (!cuda(library_.set_device(device_.index), "cudaSetDevice")) return false;
-    if (communicator_ == nullptr) return fail("the communicator of NCCL is gone");
+    if (communicator_ == nullptr) return fail("the NCCL communicator was destroyed");
     if (submit(plan) && settled() && wait_for_stream()) return true;
     give_up();
     return false;
@@ -169,7 +171,7 @@ class NcclPath final : public DataPath {
   bool may_wait() {
     if (mesh_.deadline() <= steady_ns())
       mesh_.abort(Error(ErrorKind::deadline_exceeded,
-                        "the deadline of an operation passed on " + to_string(device_)));
+                        fmt::format("an operation timed out on {}", to_string(device_))));
     if (!mesh_.failed() && !aborted_.load(std::memory_order_acquire)) return true;
     give_up();
     return fail("aborted");
@@ -187,7 +189,7 @@ class NcclPath final : public DataPath {
   bool settled() {
     return poll([&]() -> std::optional<bool> {
       ncclResult_t state = ncclSuccess;
-      if (communicator_ == nullptr) return fail("the communicator of NCCL is gone");
+      if (communicator_ == nullptr) return fail("the NCCL communicator was destroyed");
       if (!nccl(nccl_.async_error(communicator_, &state), "ncclCommGetAsyncError") || !nccl(state, "NCCL"))
         return false;
       if (state == ncclInProgress) return std::nullopt;
@@ -197,7 +199,7 @@ class NcclPath final : public DataPath {
   bool wait_for_stream() {
     return poll([&]() -> std::optional<bool> {
       cudaError_t state = library_.stream_query(stream_);
-      if (state != cudaErrorNotReady) return cuda(state, "the GPU's work");
+      if (state != cudaErrorNotReady) return cuda(state, "GPU work");
       ncclResult_t error = ncclSuccess;
       if (communicator_ != nullptr &&
           !nccl(nccl_.async_error(communicator_, &error), "ncclCommGetAsyncError"))
@@ -365,10 +367,11 @@ Result<std::unique_ptr<DataPath>> make_nccl_path(int rank, int size, Device devi
   int count = 0;
   cudaError_t error = (*library)->device_count(&count);
   if (error != cudaSuccess || device.index < 0 || device.index >= count)
-    return Error(ErrorKind::infeasible,
-                 "rank " + std::to_string(rank) + " is to work on " + to_string(device) +
-                     ", but this process sees " + std::to_string(count) + " GPUs" +
-                     (error == cudaSuccess ? "" : std::string(" (") + (*library)->error_text(error) + ")"));
+    return Error(
+        ErrorKind::infeasible,
+        fmt::format("rank {} is assigned to {}, but {} GPUs are visible to this process{}", rank,
+                    to_string(device), count,
+                    error == cudaSuccess ? "" : std::string(" (") + (*library)->error_text(error) + ")"));
   return std::unique_ptr<DataPath>(std::make_unique<NcclPath>(**library, **nccl, rank, size, device, mesh));
 }
 

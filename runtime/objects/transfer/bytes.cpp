@@ -1,6 +1,7 @@
 #include "runtime/objects/transfer/bytes.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/mman.h>
@@ -18,10 +19,11 @@ namespace {
 
 Error ended(const char* what, int error) {
   if (error == EAGAIN || error == EWOULDBLOCK)
-    return Error(ErrorKind::unavailable, std::string(what) + ": nothing came or went for " +
-                                             std::to_string(kPullSilenceMs / 1000) + " s");
-  return Error(ErrorKind::unavailable,
-               std::string(what) + ": " + (error == 0 ? "the other side ended it" : std::strerror(error)));
+    return Error(ErrorKind::unavailable,
+                 fmt::format("{}: no data was transferred for {} s", what, kPullSilenceMs / 1000));
+  return Error(
+      ErrorKind::unavailable,
+      std::string(what) + ": " + (error == 0 ? "the peer closed the connection" : std::strerror(error)));
 }
 
 Result<void> send_all(int socket, const void* data, std::size_t size, int flags) {
@@ -79,7 +81,7 @@ Result<void> take_acknowledgements(int socket, bool wait, std::uint64_t sent, st
     }
     if (auto taken = receive_all(socket, &up_to, sizeof up_to); !taken) return taken.error();
     if (up_to < confirmed || up_to > sent)
-      return Error(ErrorKind::unavailable, "the puller acknowledged what was not sent");
+      return Error(ErrorKind::unavailable, "the receiver acknowledged bytes that were not sent");
     confirmed = up_to;
     wait = false;
   }
@@ -90,11 +92,11 @@ Result<void> take_acknowledgements(int socket, bool wait, std::uint64_t sent, st
 Result<void> prepare_pull_socket(int socket) {
   int flags = ::fcntl(socket, F_GETFL);
   if (flags < 0 || ::fcntl(socket, F_SETFL, flags & ~O_NONBLOCK) < 0)
-    return system_error(errno, "cannot make a socket block");
+    return system_error(errno, "cannot set a socket to blocking mode");
   timeval silence{kPullSilenceMs / 1000, kPullSilenceMs % 1000 * 1000};
   if (::setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &silence, sizeof silence) < 0 ||
       ::setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &silence, sizeof silence) < 0) {
-    return system_error(errno, "cannot limit the silence on a socket");
+    return system_error(errno, "cannot set a socket timeout");
   }
   return {};
 }
@@ -107,7 +109,7 @@ void refuse_pull(int socket, const Error& why) {
 
 Result<void> send_object(int socket, const PullSource& source, std::uint64_t from) {
   if (from > source.size) {
-    Error why(ErrorKind::unavailable, "the object has no byte " + std::to_string(from));
+    Error why(ErrorKind::unavailable, fmt::format("offset {} is beyond the end of the object", from));
     refuse_pull(socket, why);
     return why;
   }
@@ -115,10 +117,10 @@ Result<void> send_object(int socket, const PullSource& source, std::uint64_t fro
   std::uint64_t sent = from, confirmed = from;
   auto broken = [&](Filling::State state) {
     if (!state.broken) return false;
-    refuse_pull(socket, Error(ErrorKind::unavailable, "its own copy does not come any more"));
+    refuse_pull(socket, Error(ErrorKind::unavailable, "the transfer of its own copy failed"));
     return true;
   };
-  const Error broke(ErrorKind::unavailable, "the copy that was passed on broke off");
+  const Error broke(ErrorKind::unavailable, "the transfer of the relayed copy failed");
   // Counts as confirmed only if the memory still was this object's when the word came.
   auto take = [&](bool wait) -> Result<void> {
     std::uint64_t acknowledged = confirmed;
@@ -156,32 +158,32 @@ Result<void> receive_object(int socket, const ObjectId& id, const PullTarget& ta
   request.from = kept;
   if (auto asked = send_all(socket, &request, sizeof request, 0); !asked) return asked;
   auto nonsense = [](const char* what) {
-    return Error(ErrorKind::unavailable, std::string("the source sent nonsense: ") + what);
+    return Error(ErrorKind::unavailable, fmt::format("protocol error from the source: {}", what));
   };
   bool sized = false;
   for (;;) {
     PullHead head;
     if (auto got = receive_all(socket, &head, sizeof head); !got) return got;
     if (head.kind == PullHead::failed) {
-      if (head.bytes > kLongestPullText) return nonsense("a failure that is too long");
+      if (head.bytes > kLongestPullText) return nonsense("the error message is too long");
       std::string text(head.bytes, ' ');
       if (auto got = receive_all(socket, text.data(), text.size()); !got) return got;
       return Error(ErrorKind::unavailable, "the source: " + text);
     }
-    if (head.confirmed < kept || head.confirmed > there) return nonsense("it confirms what was not said");
+    if (head.confirmed < kept || head.confirmed > there) return nonsense("it confirmed an invalid offset");
     if (head.kind == PullHead::size) {
-      if (head.bytes != target.size) return nonsense("another size");
+      if (head.bytes != target.size) return nonsense("the object size does not match");
       sized = true;
       continue;
     }
-    if (!sized) return nonsense("no size");
+    if (!sized) return nonsense("the object size is missing");
     if (head.confirmed > kept) filling.advance(kept = head.confirmed);
     if (head.kind == PullHead::end) {
-      if (kept != target.size) return nonsense("its end before all bytes");
+      if (kept != target.size) return nonsense("the stream finished before all bytes were sent");
       return {};
     }
     if (head.kind != PullHead::data || head.bytes > target.size - there)
-      return nonsense("more bytes than it has");
+      return nonsense("it sent more bytes than the object has");
     if (head.bytes == 0) continue;
 #ifdef MADV_POPULATE_READ
     // At once, and not page by page while the kernel copies. Pages that are there cost next to nothing.

@@ -1,5 +1,7 @@
 #include "runtime/objects/transfer/transfer.h"
 
+#include <fmt/core.h>
+
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "core/control/rpc.h"
@@ -17,7 +19,8 @@ std::unique_ptr<Transfer> Transfer::create(ControlLoop& loop, ObjectHost& host, 
                                            const std::string& at) {
   auto made = std::make_unique<Transfer>(loop, host, token);
   if (auto listening = made->listen(at); !listening)
-    log(Level::warning, "this node passes no objects on to others: " + listening.error().message);
+    log(Level::warning,
+        fmt::format("this node cannot serve objects to other nodes: {}", listening.error().message));
   return made;
 }
 
@@ -51,7 +54,7 @@ void Transfer::ask(const ObjectId& id, NodeId failed_source) {
   pull.number = ++last_number_;
   ObjectAsker self{host_.node(), here_.host, here_.port, failed_source};
   std::weak_ptr<int> alive = alive_;
-  loop_.spawn("asking for an object's source",
+  loop_.spawn("looking up an object's source",
               host_.ask_source(id, self)
                   .then([this, alive, id, number = pull.number](ObjectSource source) {
                     if (!alive.expired()) receive_from(id, number, std::move(source));
@@ -64,7 +67,7 @@ void Transfer::ask(const ObjectId& id, NodeId failed_source) {
 void Transfer::receive_from(const ObjectId& id, std::uint64_t number, ObjectSource source) {
   Pull* pull = find(id, number);
   if (pull == nullptr) return;
-  if (pull->stopping) return give_up(id, Error(ErrorKind::cancelled, "nobody waits for it any more"));
+  if (pull->stopping) return give_up(id, Error(ErrorKind::cancelled, "the object is no longer needed"));
   std::weak_ptr<int> alive = alive_;
   kj::Promise<void> room = kj::READY_NOW;
   if (!pull->place) {
@@ -81,13 +84,14 @@ void Transfer::receive_from(const ObjectId& id, std::uint64_t number, ObjectSour
   pull->tries = kept > pull->kept ? 1 : pull->tries + 1;
   pull->kept = kept;
   auto connected = room.then([this, alive, source]() -> kj::Promise<kj::Own<SocketStream>> {
-    if (alive.expired()) return kj_exception(Error(ErrorKind::cancelled, "the store ends"));
+    if (alive.expired())
+      return kj_exception(Error(ErrorKind::cancelled, "the object store is shutting down"));
     troupe::Address address;
     address.host = source.host;
     address.port = source.port;
     return connect_authenticated(loop_, address, token_);
   });
-  loop_.spawn("reaching an object's source",
+  loop_.spawn("connecting to an object's source",
               connected
                   .then([this, alive, id, number](kj::Own<SocketStream> stream) {
                     if (!alive.expired()) receive(id, number, kj::mv(stream));
@@ -100,7 +104,7 @@ void Transfer::receive_from(const ObjectId& id, std::uint64_t number, ObjectSour
 void Transfer::receive(const ObjectId& id, std::uint64_t number, kj::Own<SocketStream> stream) {
   Pull* pull = find(id, number);
   if (pull == nullptr) return;
-  if (pull->stopping) return give_up(id, Error(ErrorKind::cancelled, "nobody waits for it any more"));
+  if (pull->stopping) return give_up(id, Error(ErrorKind::cancelled, "the object is no longer needed"));
   UniqueFd socket = stream->release();
   if (auto prepared = prepare_pull_socket(socket.get()); !prepared)
     return failed(id, number, prepared.error());
@@ -116,7 +120,8 @@ void Transfer::receive(const ObjectId& id, std::uint64_t number, kj::Own<SocketS
               {"fetch", "transfer", std::to_string(size) + " bytes", began, telemetry::unix_ns() - began});
         received(id, number, std::move(result));
       });
-  if (pull->job == 0) failed(id, number, Error(ErrorKind::unavailable, "too many objects are under way"));
+  if (pull->job == 0)
+    failed(id, number, Error(ErrorKind::unavailable, "too many object transfers are in progress"));
 }
 
 void Transfer::received(const ObjectId& id, std::uint64_t number, Result<void> result) {
@@ -125,7 +130,7 @@ void Transfer::received(const ObjectId& id, std::uint64_t number, Result<void> r
   pull->job = 0;
   if (!result) return failed(id, number, result.error());
   // Its memory goes: nobody may go on passing it on.
-  if (pull->stopping) return give_up(id, Error(ErrorKind::cancelled, "nobody waits for it any more"));
+  if (pull->stopping) return give_up(id, Error(ErrorKind::cancelled, "the object is no longer needed"));
   auto filling = pull->filling;
   pulls_.erase(id);
   host_.sealed(id);
@@ -133,7 +138,7 @@ void Transfer::received(const ObjectId& id, std::uint64_t number, Result<void> r
   // Pinned before this turn ends, so that it cannot be given up under those that receive it from here.
   if (passing_.count(filling.get()) == 0) return;
   std::weak_ptr<int> alive = alive_;
-  loop_.spawn("keeping an object for those that receive it",
+  loop_.spawn("pinning an object for its receivers",
               host_.pin_copy(id).then([this, alive, filling](std::optional<ObjectHost::Region> place) {
                 auto at = alive.expired() ? passing_.end() : passing_.find(filling.get());
                 if (!alive.expired() && at != passing_.end() && place) at->second.pin = std::move(place->pin);
@@ -143,13 +148,13 @@ void Transfer::received(const ObjectId& id, std::uint64_t number, Result<void> r
 void Transfer::failed(const ObjectId& id, std::uint64_t number, const Error& why) {
   Pull* pull = find(id, number);
   if (pull == nullptr) return;
-  if (pull->stopping) return give_up(id, Error(ErrorKind::cancelled, "nobody waits for it any more"));
+  if (pull->stopping) return give_up(id, Error(ErrorKind::cancelled, "the object is no longer needed"));
   bool final = why.kind == ErrorKind::object_lost || why.kind == ErrorKind::object_store_full;
   if (final) return give_up(id, why);
   if (pull->tries >= kMostTries) {
-    Error error(ErrorKind::unavailable, "object " + to_string(id) + " could not be fetched in " +
-                                            std::to_string(kMostTries) +
-                                            " tries; the last one: " + why.message);
+    Error error(ErrorKind::unavailable,
+                fmt::format("object {} could not be fetched in {} attempts; last error: {}", to_string(id),
+                            kMostTries, why.message));
     return give_up(id, error);
   }
   NodeId source = std::exchange(pull->source, {}).node;
@@ -162,7 +167,7 @@ void Transfer::failed(const ObjectId& id, std::uint64_t number, const Error& why
                     Pull* pull = alive.expired() ? nullptr : find(id, number);
                     if (pull == nullptr) return;
                     if (pull->stopping)
-                      give_up(id, Error(ErrorKind::cancelled, "nobody waits for it any more"));
+                      give_up(id, Error(ErrorKind::cancelled, "the object is no longer needed"));
                     else
                       ask(id, source);
                   }));
@@ -187,7 +192,7 @@ void Transfer::stop(const ObjectId& id) {
   pull.number = ++last_number_;
   loop_.post([this, alive = std::weak_ptr<int>(alive_), id, number = pull.number] {
     if (!alive.expired() && find(id, number) != nullptr)
-      give_up(id, Error(ErrorKind::cancelled, "nobody waits for it any more"));
+      give_up(id, Error(ErrorKind::cancelled, "the object is no longer needed"));
   });
 }
 

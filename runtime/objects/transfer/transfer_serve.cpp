@@ -1,4 +1,6 @@
 // The other half of Transfer: as the home that gives out sources, and as a source.
+#include <fmt/core.h>
+
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "runtime/objects/transfer/transfer.h"
@@ -14,13 +16,16 @@ PullPlan& Transfer::plan() {
 
 kj::Promise<ObjectSource> Transfer::source(const ObjectId& id, const ObjectAsker& asker) {
   if (!host_.size_of(id)) {
-    return kj_exception(Error(ErrorKind::object_lost, "object " + to_string(id) +
-                                                          " is not known at its home; all references to it "
-                                                          "had ended, or its node began anew"));
+    return kj_exception(Error(
+        ErrorKind::object_lost,
+        fmt::format(
+            "object {} not found on its owner node: all references to it were dropped, or the node restarted",
+            to_string(id))));
   }
   if (here_.port == 0) {
     return kj_exception(
-        Error(ErrorKind::unavailable, "the node of object " + to_string(id) + " passes no objects on"));
+        Error(ErrorKind::unavailable,
+              fmt::format("the node of object {} does not serve objects to other nodes", to_string(id))));
   }
   sweep();
   addresses_[asker.node] = {asker.host, asker.port};
@@ -46,8 +51,8 @@ void Transfer::carry_out(PullPlan::Assignments assignments) {
     asking_.erase(at);
     auto size = host_.size_of(one.id);
     if (!size) {
-      fulfiller->reject(
-          kj_exception(Error(ErrorKind::object_lost, "object " + to_string(one.id) + " is gone")));
+      fulfiller->reject(kj_exception(
+          Error(ErrorKind::object_lost, fmt::format("object {} no longer exists", to_string(one.id)))));
       continue;
     }
     const Address& where = one.source == host_.node() ? here_ : addresses_[one.source];
@@ -78,18 +83,20 @@ void Transfer::serve(kj::Own<SocketStream> stream) {
                      UniqueFd socket = coming->stream->release();
                      if (prepare_pull_socket(socket.get())) serve(std::move(socket), coming->request);
                    });
-  loop_.spawn("a request for an object",
+  loop_.spawn("serving an object request",
               asked.exclusiveJoin(loop_.timer().afterDelay(kRequestTime)).catch_([](kj::Exception&&) {}));
 }
 
 void Transfer::serve(UniqueFd socket, const PullRequest& request) {
   if (request.version != PullRequest::kVersion)
-    return refuse_pull(socket.get(), Error(ErrorKind::mismatch, "this node speaks another version"));
+    return refuse_pull(socket.get(),
+                       Error(ErrorKind::mismatch, "this node uses a different protocol version"));
   ObjectId id = request.id();
   if (auto at = pulls_.find(id); at != pulls_.end()) {
     Pull& pull = at->second;
     if (pull.stopping || (!pull.place && pull.early.size() >= PullPlan::kMostServed))
-      return refuse_pull(socket.get(), Error(ErrorKind::unavailable, "nothing of it is here yet"));
+      return refuse_pull(socket.get(), Error(ErrorKind::unavailable,
+                                             "the source node has not received any of the object yet"));
     if (!pull.place) {
       pull.early.emplace_back(std::move(socket), request);
       return;
@@ -104,7 +111,8 @@ void Transfer::serve(UniqueFd socket, const PullRequest& request) {
           .then([this, alive, held, id, from = request.from](std::optional<ObjectHost::Region> place) {
             if (alive.expired()) return;
             if (!place) {
-              refuse_pull(held->get(), Error(ErrorKind::unavailable, "no copy of it is here"));
+              refuse_pull(held->get(),
+                          Error(ErrorKind::unavailable, "the source node has no copy of the object"));
             } else {
               serve(std::move(*held), from, std::move(*place), nullptr);
             }
@@ -120,13 +128,15 @@ void Transfer::serve_early(Pull& pull) {
 void Transfer::serve(UniqueFd socket, std::uint64_t from, ObjectHost::Region place,
                      std::shared_ptr<Filling> filling) {
   if (threads_.full())
-    return refuse_pull(socket.get(), Error(ErrorKind::unavailable, "too many objects are under way there"));
+    return refuse_pull(socket.get(), Error(ErrorKind::unavailable,
+                                           "too many object transfers are in progress on the source node"));
   PullSource source{place.arena, place.offset, place.size, filling};
   if (filling) ++passing_[filling.get()].users;
   threads_.start(
       std::move(socket), [source, from](int fd) { return send_object(fd, source, from); },
       [this, place, filling](const Result<void>& result) {  // `place` was pinned until now
-        if (!result) log(Level::info, "an object was not sent to its end: " + result.error().message);
+        if (!result)
+          log(Level::info, fmt::format("an object transfer was interrupted: {}", result.error().message));
         auto at = passing_.find(filling.get());
         if (at != passing_.end() && --at->second.users == 0) passing_.erase(at);
       });

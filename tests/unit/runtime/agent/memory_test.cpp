@@ -31,7 +31,7 @@ TEST(MemoryPolicy, EachOneAboveWhatItAskedForEnds) {
   EXPECT_EQ(verdicts[0].process, 2u);
   EXPECT_EQ(verdicts[1].process, 4u);
   EXPECT_EQ(verdicts[1].why.kind, ErrorKind::resource_exhausted);
-  EXPECT_NE(verdicts[1].why.message.find("used 2048 MiB of memory, and its actors had asked for 100 MiB"),
+  EXPECT_NE(verdicts[1].why.message.find("used 2.0GiB of memory, but its actors requested 100MiB"),
             std::string::npos);
 }
 

@@ -297,7 +297,7 @@ TEST_F(NodeAgentTest, AWorkerThatTheHeadDoesNotKnowIsEnded) {
   place(102, {2});
   until([&] { return seen_->ended.count(101) == 1 && seen_->alive.count(2) == 1; });
   EXPECT_EQ(seen_->ended.size(), 1u);
-  EXPECT_NE(seen_->ended[101].message.find("does not know it"), std::string::npos)
+  EXPECT_NE(seen_->ended[101].message.find("has no record of it"), std::string::npos)
       << seen_->ended[101].message;
 }
 
@@ -344,7 +344,7 @@ class StoppedWorkerTest : public NodeAgentTest {
   void expect_end(std::uint64_t process) {
     until([&] { return seen_->ended.count(process) == 1; });
     EXPECT_EQ(seen_->ended[process].kind, ErrorKind::actor_died);
-    EXPECT_NE(seen_->ended[process].message.find("did not answer its agent for 4 s"), std::string::npos)
+    EXPECT_NE(seen_->ended[process].message.find("did not respond to its agent for 4 s"), std::string::npos)
         << seen_->ended[process].message;
   }
 };
@@ -408,7 +408,7 @@ TEST_F(NodeAgentTest, AMissingProgramAndOneWithoutRuntimeAreErrors) {
   start_job("deaf");
   place(102, {2});
   until([&] { return seen_->ended.count(102) == 1; });
-  EXPECT_NE(seen_->ended[102].message.find("exited with status 4 before it made a troupe::Runtime"),
+  EXPECT_NE(seen_->ended[102].message.find("exited with status 4 before it created a troupe::Runtime"),
             std::string::npos)
       << seen_->ended[102].message;
   EXPECT_NE(seen_->ended[102].message.find("no runtime here"), std::string::npos);
@@ -460,7 +460,7 @@ TEST_F(NodeAgentTest, NothingIsLeftWhenTheHeadIsGone) {
   head_ = nullptr;
   auto ended = agent_->ended().then([] { return std::string(); },
                                     [](kj::Exception&& failure) { return error_of(failure).message; });
-  EXPECT_EQ(ended.wait(loop_.scope()), "the connection to the head has ended");
+  EXPECT_EQ(ended.wait(loop_.scope()), "the connection to the head was closed");
   for (auto [actor, pid] : seen_->alive) EXPECT_NE(::kill(pid, 0), 0);
   agent_.reset();
 }

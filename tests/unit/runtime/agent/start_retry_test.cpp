@@ -75,7 +75,7 @@ TEST(StartRetryTest, OnlyWhatMayPassIsTriedAgain) {
 TEST(StartRetryTest, TheLastErrorNamesTheCause) {
   Error why = StartRetry::given_up(fork_error(EAGAIN, "cannot fork a worker"));
   EXPECT_EQ(why.kind, ErrorKind::resource_exhausted);
-  EXPECT_NE(why.message.find("EAGAIN: the limit of processes is reached"), std::string::npos) << why.message;
+  EXPECT_NE(why.message.find("EAGAIN: the process limit was reached"), std::string::npos) << why.message;
   EXPECT_NE(why.message.find("for 5 s"), std::string::npos) << why.message;
 }
 

@@ -30,7 +30,7 @@ TEST(MethodMap, FindsMethodsByNameAndStructure) {
   auto gone = MethodMap(kNew, kOld, kNames)(1);
   ASSERT_FALSE(gone);
   EXPECT_EQ(gone.error().message,
-            "the method rename of class ledger is not known in the other, which has add, total, add");
+            "the method rename of class ledger does not exist in the other, which has add, total, add");
   EXPECT_FALSE(map(3)) << "there is none of that number";
 }
 

@@ -27,9 +27,9 @@ TEST(DeviceMemory, IsAccountedAgainstTheShare) {
   ASSERT_FALSE(more);
   EXPECT_EQ(more.error().kind, ErrorKind::device_memory_exceeded);
   EXPECT_EQ(more.error().message,
-            "cuda:0: 9437184 bytes were asked for, 25165824 are in use by this process, its share is "
-            "33554432 bytes; "
-            "free tensors, or ask for more with ActorOptions().gpus()");
+            "cuda:0: out of memory: 9437184 bytes were requested, this process has 25165824 bytes in use, "
+            "and its share is 33554432 bytes; "
+            "free some tensors, or request a larger share with ActorOptions().gpus()");
   EXPECT_TRUE(memory.empty(Device::cuda(1), DType::u8, {32 * kMiB})) << "another card has its own account";
   EXPECT_TRUE(memory.empty(Device::cuda(0), DType::u8, {8 * kMiB})) << "up to the last byte";
   Tensor view = first->slice(0, 0, 10);
@@ -59,7 +59,7 @@ TEST(DeviceMemory, AFullCardAndAWrongOneAreTypedErrors) {
   auto full = memory.empty(Device::cuda(0), DType::u8, {900 << 10});
   ASSERT_FALSE(full);
   EXPECT_EQ(full.error().kind, ErrorKind::device_memory_exceeded);
-  EXPECT_NE(full.error().message.find("the card has not so much left"), std::string::npos)
+  EXPECT_NE(full.error().message.find("the GPU does not have enough free memory"), std::string::npos)
       << full.error().message;
   EXPECT_EQ(memory.use(Device::cuda(0))->in_use, 0u);
   for (Device wrong : {Device::cuda(1), Device::cuda(-1), Device::cpu()}) {

@@ -75,7 +75,7 @@ TEST(Diagnosis, DeadAndUnreachable) {
   RankReport dead, away;
   dead.rank = 2, dead.state = RankReport::State::dead, dead.note = "killed by signal 9";
   away.rank = 1, away.state = RankReport::State::unreachable;
-  expect({rank(0, {kOpen}), dead, away}, {Kind::dead, {2}, {"rank 2 ended", "signal 9"}});
+  expect({rank(0, {kOpen}), dead, away}, {Kind::dead, {2}, {"rank 2 exited", "signal 9"}});
   expect({rank(0, {kOpen}), rank(2, {kOpen}), away}, {Kind::partitioned, {1}, {"rank 1 cannot be reached"}});
 }
 
@@ -123,7 +123,7 @@ TEST(Diagnosis, SlowAndPartitionedInside) {
   Call a = kOpen, b = kOpen;
   a.waiting_for = 2, b.waiting_for = 0;
   expect({rank(0, {a}), rank(1, {kOpen}), rank(2, {b})},
-         {Kind::partitioned, {0, 2}, {"wait for each other"}});
+         {Kind::partitioned, {0, 2}, {"waiting for each other"}});
 }
 
 TEST(Diagnosis, Messages) {

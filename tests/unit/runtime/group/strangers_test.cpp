@@ -135,7 +135,7 @@ TEST(Strangers, ARankWithAnotherTokenIsNotLetIn) {
       Communicator group(options, meeting.exchange(rank));
       auto result = group.connect(std::chrono::milliseconds(500)).wait();
       ASSERT_FALSE(result);
-      EXPECT_TRUE(contains(text_of(result), rank == 0 ? "rank 1" : "refused this process's cluster token"))
+      EXPECT_TRUE(contains(text_of(result), rank == 0 ? "rank 1" : "rejected this process's cluster token"))
           << text_of(result);
     });
   }

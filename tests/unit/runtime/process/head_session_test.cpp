@@ -67,7 +67,7 @@ TEST_F(HeadSessionTest, WhatWaitsForADeadHeadIsBoundedAndSentInOrder) {
   ASSERT_EQ(failures_.size(), 3u);  // at once
   for (const Error& why : failures_) {
     EXPECT_EQ(why.kind, ErrorKind::overloaded);
-    EXPECT_NE(why.message.find("100000 requests wait already for the head"), std::string::npos)
+    EXPECT_NE(why.message.find("100000 requests are already waiting for the head"), std::string::npos)
         << why.message;
     EXPECT_NE(why.message.find("troupe status"), std::string::npos) << why.message;
   }
@@ -98,7 +98,7 @@ TEST_F(HeadSessionTest, AHeadThatStaysAwayEndsWhatWaitsAndWhatComesAfter) {
   ASSERT_EQ(failures_.size(), 101u);  // at once
   for (const Error& why : failures_) {
     EXPECT_EQ(why.kind, ErrorKind::unavailable);
-    EXPECT_NE(why.message.find("could not be reached for 30 s; see `troupe status`"), std::string::npos)
+    EXPECT_NE(why.message.find("was unreachable for 30 s; check `troupe status`"), std::string::npos)
         << why.message;
   }
   EXPECT_EQ(given_up_.size(), 1u);

@@ -42,7 +42,7 @@ class ScreenTest : public testing::Test {
 
 TEST_F(ScreenTest, EachLineHasAPrefix) {
   EXPECT_EQ(lines(3, {"a", "", "b"}), "(n/3) a\n(n/3) \n(n/3) b\n");
-  EXPECT_EQ(screen.show({"n", 3, false, {}, "", 7}, 80), "(n/3) … 7 lines left out; see `troupe logs`\n");
+  EXPECT_EQ(screen.show({"n", 3, false, {}, "", 7}, 80), "(n/3) … 7 lines omitted; see `troupe logs`\n");
 }
 
 TEST_F(ScreenTest, AHalfLineIsShownAndGoesOn) {

@@ -175,16 +175,16 @@ TEST(PullBytesTest, NonsenseEndsIt) {
     source.join();
     return got ? "" : got.error().message;
   };
-  EXPECT_NE(receive_from({{PullHead::size, 0, 1001, 0}}).find("another size"), std::string::npos);
-  EXPECT_NE(receive_from({{PullHead::data, 0, 10, 0}}).find("no size"), std::string::npos);
+  EXPECT_NE(receive_from({{PullHead::size, 0, 1001, 0}}).find("size does not match"), std::string::npos);
+  EXPECT_NE(receive_from({{PullHead::data, 0, 10, 0}}).find("size is missing"), std::string::npos);
   EXPECT_NE(receive_from({{PullHead::size, 0, 1000, 0}, {PullHead::data, 0, 1001, 0}}).find("more bytes"),
             std::string::npos);
-  EXPECT_NE(receive_from({{PullHead::size, 0, 1000, 0}, {PullHead::end, 0, 0, 0}}).find("its end"),
+  EXPECT_NE(receive_from({{PullHead::size, 0, 1000, 0}, {PullHead::end, 0, 0, 0}}).find("before all bytes"),
             std::string::npos);
-  EXPECT_NE(receive_from({{PullHead::size, 0, 1000, 5}}).find("confirms"), std::string::npos);
+  EXPECT_NE(receive_from({{PullHead::size, 0, 1000, 5}}).find("invalid offset"), std::string::npos);
   EXPECT_NE(receive_from({{PullHead::failed, 0, ~std::uint64_t{0}, 0}}).find("too long"), std::string::npos);
-  EXPECT_NE(receive_from({{99, 0, 0, 0}}).find("nonsense"), std::string::npos);
-  EXPECT_NE(receive_from({}).find("ended"), std::string::npos);
+  EXPECT_NE(receive_from({{99, 0, 0, 0}}).find("protocol error"), std::string::npos);
+  EXPECT_NE(receive_from({}).find("closed the connection"), std::string::npos);
 }
 
 TEST(PullBytesTest, APullerThatLiesIsLeft) {
