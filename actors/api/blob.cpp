@@ -1,5 +1,7 @@
 #include "troupe/blob.h"
 
+#include <fmt/core.h>
+
 #include "core/blobs/cluster_blobs.h"
 #include "core/blobs/s3/bucket.h"
 #include "runtime/process/process.h"
@@ -33,7 +35,7 @@ std::string Blobs::path(const std::string& blob) {
   if (folder_.has(blob)) return folder_.path_of(blob);
   if (far_) return folder_.path_of(value(folder_.add(value(far_->read(blob)))));
   if (!Process::running())
-    throw_failure(Error(ErrorKind::not_found, "there is no blob " + blob + " on this machine"));
+    throw_failure(Error(ErrorKind::not_found, fmt::format("blob {} not found on this machine", blob)));
   check(ClusterBlobs(folder_).fetch(blob));
   return folder_.path_of(blob);
 }

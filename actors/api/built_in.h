@@ -26,7 +26,7 @@ class Vigil final : public Invocation {
   void abandon() override {}
   void grant(std::uint32_t) override {  // the caller has lost interest
     resume();
-    failed(Error(ErrorKind::cancelled, "nobody waits for the actor's end any more"));
+    failed(Error(ErrorKind::cancelled, "the caller stopped waiting for the actor to exit"));
   }
   void encode_result(Writer&) override {}
   void part_with_result() override {}

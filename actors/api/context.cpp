@@ -12,7 +12,8 @@ namespace {
 ActorCell& cell() {
   ActorCell* found = current().cell;
   if (found == nullptr) {
-    throw_failure(Error(ErrorKind::invalid_argument, "troupe::context() belongs to the code of an actor"));
+    throw_failure(
+        Error(ErrorKind::invalid_argument, "troupe::context() can be called only from inside an actor"));
   }
   return *found;
 }
@@ -55,7 +56,8 @@ bool Context::replaying() const {
 void Context::snapshot() const {
   Inside inside;
   if (cell().durable() == nullptr) {
-    throw_failure(Error(ErrorKind::invalid_argument, "context().snapshot() belongs to durable actors"));
+    throw_failure(
+        Error(ErrorKind::invalid_argument, "context().snapshot() can be called only in a durable actor"));
   }
   cell().durable()->request_snapshot();
 }

@@ -1,4 +1,6 @@
 // The actors that run functions, and the crews of them that each lane has.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
 #include <deque>
@@ -105,7 +107,7 @@ class Crews final : public LaneGuest {
     // The light actors of a lane share its crews, which then belong to none of them.
     ActorId owner = room_ ? room_->runner : lane_.hands_off() ? ActorId() : running_actor();
     Crew::Trade trade;
-    trade.what = "the crew of functions";
+    trade.what = "the worker pool for functions";
     trade.spawn = [resources = options.resources(), node = options.node(), owner] {
       return spawn_runner(resources, node, owner);
     };
@@ -229,11 +231,10 @@ FunctionEntry::FunctionEntry(const char* name, Invocation* (*decode)(Reader&))
 }
 
 void FunctionEntry::unknown() const {
-  throw_failure(
-      Error(ErrorKind::invalid_argument,
-            std::string("this function is not known to the workers: it came with a library that was loaded "
-                        "after troupe::Runtime was made: ") +
-                name_));
+  throw_failure(Error(ErrorKind::invalid_argument,
+                      fmt::format("the workers do not know this function, because its library was loaded "
+                                  "after troupe::Runtime was created: {}",
+                                  name_)));
 }
 
 const ClassTable& function_table() {
@@ -245,8 +246,8 @@ const ClassTable& function_table() {
     });
     if (all.size() >= kFirstBuiltIn)
       throw_failure(Error(ErrorKind::invalid_argument,
-                          "a program can submit " + std::to_string(kFirstBuiltIn - 1) +
-                              " functions, and this one names " + std::to_string(all.size())));
+                          fmt::format("a program can submit at most {} distinct functions, got {}",
+                                      kFirstBuiltIn - 1, all.size())));
     static std::vector<MethodEntry> methods;
     for (FunctionEntry* entry : all) {
       entry->number_ = static_cast<std::uint16_t>(methods.size());

@@ -1,5 +1,7 @@
 #include "troupe/future.h"
 
+#include <fmt/core.h>
+
 #include "actors/api/crew/lending.h"
 #include "core/base/clock.h"
 #include "runtime/call/actor_cell.h"
@@ -106,19 +108,20 @@ void Running::left() {
 }
 
 void throw_empty() {
-  throw_failure(
-      Error(ErrorKind::invalid_argument,
-            "this future is empty: get(), then() or co_await has taken its result, or it never had one"));
+  throw_failure(Error(ErrorKind::invalid_argument,
+                      "this future is empty: its result was already consumed by get(), then() or co_await, "
+                      "or it never had one"));
 }
 
 void throw_unanswered() {
-  throw_failure(Error(ErrorKind::cancelled, "the process ends, and nobody is left to answer"));
+  throw_failure(Error(ErrorKind::cancelled, "the process is exiting, so no reply can arrive"));
 }
 
 void expect_no_actor(const char* what) {
   if (current().cell == nullptr) return;
-  throw_failure(Error(ErrorKind::invalid_argument,
-                      std::string(what) + " belongs to the program: an actor's method returns its Task"));
+  throw_failure(Error(
+      ErrorKind::invalid_argument,
+      fmt::format("{} cannot be called inside an actor; return the Task from the method instead", what)));
 }
 
 Lane* actors_lane_beside(const Lane& lane) {

@@ -1,5 +1,7 @@
 #include "troupe/gang.h"
 
+#include <fmt/core.h>
+
 #include <atomic>
 
 #include "actors/api/answered.h"
@@ -106,7 +108,7 @@ GangId Gang::id() const { return held_ ? held_->id : GangId{}; }
 
 ActorOptions Gang::seat(int bundle) const {
   if (bundle < 0 || bundle >= size_)
-    refuse("the gang has " + std::to_string(size_) + " bundles, and none numbered " + std::to_string(bundle));
+    refuse(fmt::format("the bundle index must be 0 to {}, got {}", size_ - 1, bundle));
   ActorOptions options;
   auto place = static_cast<std::uint32_t>(bundle) + 1;
   if (!held_->seats.empty()) {

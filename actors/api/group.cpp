@@ -63,12 +63,13 @@ Group::Group(const std::vector<ActorId>& actors, const GroupOptions& options) {
   std::vector<ActorId> members = actors;
   if (options.with_program_) {
     ActorId program = caller().first;
-    if (!is_program(program)) refuse("only the program makes groups with_program(): this is an actor");
+    if (!is_program(program))
+      refuse("a group with_program() can be created only by the driver program, not by an actor");
     members.insert(members.begin(), program);
   }
-  if (members.empty()) refuse("a group needs members");
+  if (members.empty()) refuse("a group needs at least one member");
   if (std::set<ActorId>(members.begin(), members.end()).size() != members.size()) {
-    refuse("an actor is twice a member of the group");
+    refuse("the same actor is listed twice in the group");
   }
   auto description = std::make_shared<GroupDescription>();
   description->id = Process::get().new_group();
@@ -86,11 +87,12 @@ Group::Group(const std::vector<ActorId>& actors, const GroupOptions& options) {
 
 GroupMember& Group::member() const {
   if (member_ && *member_) return **member_;
-  if (!description_) refuse("this Group is of nobody: make one with make_group");
+  if (!description_) refuse("this Group is empty; create one with make_group");
   auto [who, incarnation] = caller();
   bool ours = false;
   for (auto member : description_->members) ours |= member == who.value;
-  if (!ours && is_program(who)) refuse("the program is no member: make the group with_program()");
+  if (!ours && is_program(who))
+    refuse("the program is not a member of the group; create the group with_program()");
   if (!ours) refuse("actor " + to_string(who) + " is not a member of the group");
   *member_ = GroupMember::of(*description_, who, incarnation);
   return **member_;
@@ -104,7 +106,9 @@ std::shared_ptr<Communicator> Group::communicator() const {
 }
 
 Future<void> Group::form(bool reform) {
-  if (sub_) refuse("a part of a group forms with it: reform() the group and split it again");
+  if (sub_)
+    refuse(
+        "a subgroup cannot be joined or re-formed on its own: reform() the parent group and split it again");
   Promise<void> promise;
   auto future = promise.future();
   member().join(reform, [promise](Result<void> result) mutable {
@@ -209,7 +213,8 @@ Future<void> Group::send_recv(Tensor in, int to, Tensor out, int from) const {
 }
 
 void Group::write(Writer& to) const {
-  if (sub_) refuse("a part of a group belongs to the actor that split it: it is no argument and no result");
+  if (sub_)
+    refuse("a subgroup belongs to the actor that split it and cannot be passed as an argument or returned");
   if (description_) to.note_shared();  // whoever gets it is another rank
   encode(to, description_ ? *description_ : GroupDescription{});
 }

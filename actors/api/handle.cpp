@@ -52,7 +52,7 @@ class DeferredCall final : public LaneTask, public Pooled {
     delete this;
   }
   void drop_task() override {
-    if (call_->state) call_->state->fail(Error(ErrorKind::cancelled, "the process ends"));
+    if (call_->state) call_->state->fail(Error(ErrorKind::cancelled, "the process is exiting"));
     delete this;
   }
 
@@ -65,7 +65,7 @@ class DeferredCall final : public LaneTask, public Pooled {
 
 void submit(Lane& lane, const std::shared_ptr<ActorRef>& actor, CallSource& source,
             const CallRequest& request, CallState* state) {
-  if (!actor) throw_failure(Error(ErrorKind::invalid_argument, "a call on an empty handle"));
+  if (!actor) throw_failure(Error(ErrorKind::invalid_argument, "cannot call a method on an empty handle"));
   Inside inside;
   if (Lane::current() == &lane) {
     Route& route = actor->route(lane);
@@ -113,7 +113,7 @@ WantedConstructor::~WantedConstructor() = default;
 
 void no_such_constructor(const char* class_name, const std::string& structure) {
   throw DecodeError(std::string(class_name) + " has no constructor that takes " +
-                    (structure.empty() ? "what it was made with" : "(" + structure + ")"));
+                    (structure.empty() ? "the arguments that it was spawned with" : "(" + structure + ")"));
 }
 
 Future<void> ping(const std::shared_ptr<ActorRef>& actor) {
@@ -147,7 +147,7 @@ Future<Error> end_of(const std::shared_ptr<ActorRef>& actor) {
 
 void submit_encoded(const std::shared_ptr<ActorRef>& actor, const CallRequest& request,
                     std::span<const std::byte> args, const Attachments* attachments, CallState* state) {
-  if (!actor) throw_failure(Error(ErrorKind::invalid_argument, "a call on an empty handle"));
+  if (!actor) throw_failure(Error(ErrorKind::invalid_argument, "cannot call a method on an empty handle"));
   auto call = std::make_unique<QueuedCall>();
   call->request = request;
   call->args.assign(args.begin(), args.end());

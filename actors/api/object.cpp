@@ -1,5 +1,7 @@
 #include "troupe/object.h"
 
+#include <fmt/core.h>
+
 #include <cstring>
 
 #include "core/tensor/tensor_error.h"
@@ -40,9 +42,8 @@ ObjectSpace object_space(std::uint64_t size, std::chrono::milliseconds patience)
 
 void check_storable(const Writer& encoded) {
   if (encoded.has_attachments())
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              "an object cannot contain references to objects, nor tensors of a GPU: pass them beside it"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        "an object cannot contain object references or GPU tensors; pass them separately"));
 }
 
 Error not_decodable(const std::exception& why) {
@@ -50,8 +51,7 @@ Error not_decodable(const std::exception& why) {
 }
 
 void no_object() {
-  throw_failure(
-      Error(ErrorKind::invalid_argument, "this ObjectRef refers to no object: it was made by ObjectRef()"));
+  throw_failure(Error(ErrorKind::invalid_argument, "this ObjectRef is empty: it was default-constructed"));
 }
 
 Future<ObjectBytes> open_object(const Ref<ObjectHandle>& object, std::chrono::milliseconds patience) {
@@ -98,7 +98,8 @@ ObjectSpace ObjectFormat<Tensor>::write(const Tensor& value, std::uint64_t& size
   std::size_t bytes = 0;
   if (value.defined()) {
     if (!value.device().is_cpu())
-      throw WrongDevice("an object cannot hold " + value.describe() + "; put to_cpu(tensor) of it");
+      throw WrongDevice(
+          fmt::format("an object cannot hold {}; put to_cpu(tensor) instead", value.describe()));
     packed = value.contiguous();
     bytes = packed.nbytes();
     trailer.defined = 1;
@@ -115,16 +116,16 @@ ObjectSpace ObjectFormat<Tensor>::write(const Tensor& value, std::uint64_t& size
 
 std::shared_ptr<const Tensor> ObjectFormat<Tensor>::open(const ObjectBytes& from) {
   TensorTrailer trailer;
-  if (from.bytes.size() < sizeof trailer) throw DecodeError("an object is too short for a tensor");
+  if (from.bytes.size() < sizeof trailer) throw DecodeError("an object is too short to be a tensor");
   std::memcpy(&trailer, from.bytes.data() + from.bytes.size() - sizeof trailer, sizeof trailer);
   if (trailer.mark != TensorTrailer::kMark || trailer.rank > Dims::kMostDims || !is_dtype(trailer.dtype))
-    throw DecodeError("an object is no tensor");
+    throw DecodeError("an object is not a tensor");
   if (!trailer.defined) return std::make_shared<const Tensor>();
   auto type = static_cast<DType>(trailer.dtype);
   Dims shape{std::span<const std::int64_t>(trailer.sizes, trailer.rank)};
   std::int64_t count = elements(shape, size_of(type));
   if (static_cast<std::size_t>(count) * size_of(type) > from.bytes.size() - sizeof trailer)
-    throw DecodeError("a tensor claims more elements than its object has");
+    throw DecodeError("a tensor's element count exceeds the size of its object");
   // Mapped read-only: a write through it ends the program, as a write to any constant may.
   auto* data = const_cast<std::byte*>(from.bytes.data());
   return std::make_shared<const Tensor>(

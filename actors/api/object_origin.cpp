@@ -1,5 +1,7 @@
 #include "troupe/detail/object_origin.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "core/base/clock.h"
@@ -121,9 +123,11 @@ void ObjectOrigin::call(Clock::time_point until) {
     if (allowed) --left_;
   }
   if (!allowed) {
-    return answer(Error(ErrorKind::object_lost, "object " + to_string(current()->id()) +
-                                                    " is lost, and was made again " + std::to_string(times_) +
-                                                    " times, as often as its call allowed"));
+    return answer(Error(
+        ErrorKind::object_lost,
+        fmt::format(
+            "object {} is lost and was already reconstructed {} times, the maximum that its call allows",
+            to_string(current()->id()), times_)));
   }
   Future<Handle> made;
   try {
@@ -148,9 +152,9 @@ void ObjectOrigin::called(Result<Handle> made, Clock::time_point until) {
     return answer({});
   }
   Error why(ErrorKind::object_lost,
-            "object " + to_string(current()->id()) + " is lost, and could not be made again");
+            fmt::format("object {} is lost and could not be reconstructed", to_string(current()->id())));
   if (made) {
-    why.message += ": the call gave a reference to nothing";
+    why.message += ": the call returned an empty reference";
     return answer(why);
   }
   // A source was lost, too, which was not known before: that attempt does not count.

@@ -1,5 +1,7 @@
 #include "troupe/options.h"
 
+#include <fmt/core.h>
+
 #include "troupe/errors.h"
 
 namespace troupe {
@@ -8,7 +10,7 @@ void detail::set_resource(Resources& of, const std::string& name, double amount)
   if (auto set = of.set(name, amount); !set) throw_failure(set.error());
   if (name == "gpu" && amount > 1 && of.units("gpu") % Resources::kOne != 0) {
     throw_failure(Error(ErrorKind::invalid_argument,
-                        "gpus: a share of one GPU (below 1) or whole GPUs, not " + std::to_string(amount)));
+                        fmt::format("gpus must be a fraction below 1 or a whole number, got {}", amount)));
   }
 }
 

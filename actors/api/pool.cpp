@@ -12,9 +12,9 @@ PoolCrew::PoolCrew(const ClassTable& table, ActorOptions options, std::size_t me
   if (!asked.name().empty() || asked.detached() || asked.durability()) {
     throw_failure(
         Error(ErrorKind::invalid_argument,
-              "the actors of a pool have no names, are not durable, and end with it: use spawn for others"));
+              "the actors of a pool cannot be named, detached or durable; use spawn for such actors"));
   }
-  if (members == 0) throw_failure(Error(ErrorKind::invalid_argument, "a pool of no actors does nothing"));
+  if (members == 0) throw_failure(Error(ErrorKind::invalid_argument, "a pool needs at least 1 actor, got 0"));
   if (!asked.on_failure())
     options.on_failure([](const ActorFailure&) {});  // whoever waits for its calls is told
   auto arguments = std::make_shared<const Writer>(std::move(constructor_arguments));
@@ -36,8 +36,9 @@ PoolCrew::PoolCrew(const ClassTable& table, ActorOptions options, std::size_t me
 
 PoolCrew::~PoolCrew() {
   if (!Process::running()) return;
-  run_on(door_.lane,
-         [crew = std::move(door_.crew)] { crew->close(Error(ErrorKind::cancelled, "the pool has ended")); });
+  run_on(door_.lane, [crew = std::move(door_.crew)] {
+    crew->close(Error(ErrorKind::cancelled, "the pool has shut down"));
+  });
 }
 
 void PoolDoor::submit(const CallOptions& options, Piece* piece) const {

@@ -135,7 +135,7 @@ ChildProgram::ChildProgram(const ProgramOptions& options) : state_(std::make_uni
   spawn.directory = options.folder;
   spawn.death_signal = options.ends_with_thread ? SIGKILL : 0;
   int ends[2];
-  if (::pipe2(ends, O_CLOEXEC) != 0) throw_failure(system_error(errno, "cannot make a pipe"));
+  if (::pipe2(ends, O_CLOEXEC) != 0) throw_failure(system_error(errno, "cannot create a pipe"));
   state_->output = UniqueFd(ends[0]);
   UniqueFd out(ends[1]);
   ::fcntl(ends[0], F_SETFL, O_NONBLOCK);
@@ -198,7 +198,7 @@ int ChildProgram::status() const {
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 std::string ChildProgram::ending() const {
-  return state_->wait_status ? describe_exit(*state_->wait_status) : "still runs";
+  return state_->wait_status ? describe_exit(*state_->wait_status) : "is still running";
 }
 bool ChildProgram::left_others_behind() const { return state_->left_others; }
 

@@ -1,6 +1,7 @@
 #include "troupe/record_file.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 
@@ -26,7 +27,9 @@ constexpr std::size_t kLongest = 64U << 20;
 Head head_of(const std::string& kind) {
   Head head;
   if (kind.size() >= sizeof head.kind)
-    throw_failure(Error(ErrorKind::invalid_argument, "the kind of a record file has at most 55 characters"));
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("the kind of a record file must be at most 55 characters, got {}", kind.size())));
   std::memcpy(head.kind, kind.data(), kind.size());
   return head;
 }
@@ -64,7 +67,7 @@ bool check_head(int fd, const std::string& kind, const std::string& path) {
     return false;
   if (static_cast<std::size_t>(n) < sizeof found ||
       std::memcmp(found.magic, wanted.magic, sizeof found.magic) != 0)
-    throw_failure(Error(ErrorKind::invalid_argument, path + " is no file of records"));
+    throw_failure(Error(ErrorKind::invalid_argument, fmt::format("{} is not a record file", path)));
   if (std::memcmp(found.kind, wanted.kind, sizeof found.kind) != 0)
     throw_failure(Error(ErrorKind::invalid_argument,
                         path + " was written as \"" +
@@ -81,7 +84,8 @@ std::size_t take_records(int fd, Position& place, const std::string& path,
                          const RecordFile::OnRecord& on_record) {
   Bytes image = read_rest(fd, place.size, path);
   auto scan = scan_blocks(image, place.last);
-  if (!scan) throw_failure(Error(ErrorKind::internal, path + " is damaged: " + scan.error().message));
+  if (!scan)
+    throw_failure(Error(ErrorKind::internal, fmt::format("{} is corrupt: {}", path, scan.error().message)));
   for (const BlockView& block : scan->blocks) {
     auto records = block.records;
     for (CallRecord record; next_record(records, record);)
@@ -128,8 +132,8 @@ RecordFile& RecordFile::operator=(RecordFile&&) noexcept = default;
 
 void RecordFile::add(std::string_view record) {
   if (record.size() > kLongest)
-    throw_failure(Error(ErrorKind::invalid_argument, "a record has at most 64 MiB, this one has " +
-                                                         std::to_string(record.size()) + " bytes"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("a record must be at most 64 MiB, got {} bytes", record.size())));
   CallRecord call;
   call.args = std::as_bytes(std::span(record));
   state_->added.add(call);
@@ -173,7 +177,8 @@ RecordFollower::RecordFollower(const std::string& path, const std::string& kind)
   state_->path = path;
   state_->kind = kind;
   state_->fd = UniqueFd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!state_->fd && errno == ENOENT) throw_failure(Error(ErrorKind::not_found, "there is no " + path));
+  if (!state_->fd && errno == ENOENT)
+    throw_failure(Error(ErrorKind::not_found, fmt::format("{} not found", path)));
   if (!state_->fd) fail("cannot open", path);
   state_->begun = check_head(state_->fd.get(), kind, path);
 }

@@ -1,5 +1,7 @@
 #include "troupe/runtime.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <cstdlib>
@@ -35,7 +37,7 @@ ProcessOptions process_options(const RuntimeOptions& options) {
     if (end == text || *end != '\0' || value < 0 || value > 1'000'000) {
       throw_failure(
           Error(ErrorKind::invalid_argument,
-                std::string("TROUPE_POLL_US must be microseconds from 0 to 1000000, not \"") + text + "\""));
+                fmt::format("TROUPE_POLL_US must be from 0 to 1000000 microseconds, got \"{}\"", text)));
     }
     out.poll = std::chrono::microseconds(value);
   }
@@ -98,15 +100,16 @@ namespace {
 
 Durability checked(const ClassTable& table, Durability plan) {
   if (table.save == nullptr || table.concurrency != 1) {
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        std::string("a durable actor's class has save and load, and is not concurrent: ") +
-                            table.name + " cannot be durable"));
+    throw_failure(
+        Error(ErrorKind::invalid_argument, fmt::format("{} cannot be durable: a durable actor's class must "
+                                                       "have save and load and must not be concurrent",
+                                                       table.name)));
   }
   if (plan.place == Durability::Place::shared && (plan.path.empty() || plan.path[0] != '/')) {
     throw_failure(
-        Error(ErrorKind::invalid_argument,
-              "JournalPlace::shared needs the absolute path of a folder that all nodes see, not \"" +
-                  plan.path + "\""));
+        Error(ErrorKind::invalid_argument, fmt::format("JournalLocation::shared requires the absolute path "
+                                                       "of a directory that all nodes share, got \"{}\"",
+                                                       plan.path)));
   }
   if (plan.place == Durability::Place::store) {
     plan.journal_limit = std::min(plan.journal_limit, kStoredJournalLimit);
@@ -142,37 +145,41 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
   expect_registered(table);
   if (options.get_or_create() && options.name().empty()) {
     throw_failure(
-        Error(ErrorKind::invalid_argument, "get_or_create needs a name: ActorOptions().name(\"…\")"));
+        Error(ErrorKind::invalid_argument, "get_or_create requires a name: ActorOptions().name(\"…\")"));
   }
   if (options.max_restarts() < -1) {
-    throw_failure(Error(ErrorKind::invalid_argument, "max_restarts must be -1 (without limit), 0 or more"));
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("max_restarts must be >= 0, or -1 for unlimited, got {}", options.max_restarts())));
   }
   if (options.within().count() < 0) {
-    throw_failure(Error(ErrorKind::invalid_argument, "within: a negative time"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("restart_window must be >= 0, got {}ms", options.within().count())));
   }
   if (options.pinned() && options.isolation() == Isolation::light) {
     throw_failure(Error(ErrorKind::invalid_argument, "light actors share a process, which cannot be pinned"));
   }
   if (options.ends_with_handles() && (options.detached() || !options.name().empty())) {
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              "ends_with_handles: whoever knows the name of an actor may find it, and a detached one "
-              "lives on: it cannot end with its handles"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        "ends_with_handles cannot be combined with name or detached: a named or detached "
+                        "actor can outlive its handles"));
   }
   if (options.detached() && options.on_failure()) {
-    throw_failure(Error(ErrorKind::invalid_argument, "a detached actor has no owner to tell of its failure"));
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              "on_failure cannot be combined with detached: a detached actor has no owner to notify"));
   }
   if (args.has_attachments()) {
-    throw_failure(Error(
-        ErrorKind::invalid_argument,
-        "a constructor's arguments cannot refer to objects or to actors that end with their handles, nor be "
-        "tensors of a GPU: pass them in a call"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        "constructor arguments cannot contain object references, handles of "
+                        "ends_with_handles actors, or GPU tensors; pass them in a call"));
   }
   if (args.size() > kMostConstructorBytes) {
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        "constructor arguments of " + std::to_string(args.size()) +
-                            " bytes exceed the limit of " + std::to_string(kMostConstructorBytes) +
-                            " bytes: pass big data in a call"));
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format(
+                  "constructor arguments of {} bytes exceed the limit of {} bytes; pass large data in a call",
+                  args.size(), kMostConstructorBytes)));
   }
   SpawnRequest request;
   request.class_name = table.name;

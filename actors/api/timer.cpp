@@ -1,5 +1,7 @@
 #include "troupe/timer.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <mutex>
 #include <utility>
@@ -89,7 +91,7 @@ class RepeatingTimer::Beat : public std::enable_shared_from_this<Beat> {
       work_();
     } catch (...) {
       Error why = current_error();
-      log(Level::warning, "what a timer does threw " + why.type + ": " + why.message);
+      log(Level::warning, fmt::format("a timer callback threw {}: {}", why.type, why.message));
     }
     if (!stopped_) sleep();
   }
@@ -115,7 +117,8 @@ void RepeatingTimer::stop() {
 
 RepeatingTimer every(std::chrono::nanoseconds period, std::function<void()> work) {
   if (period.count() <= 0)
-    throw_failure(Error(ErrorKind::invalid_argument, "every() needs a period above 0"));
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("the period of every() must be > 0, got {}ns", period.count())));
   RepeatingTimer timer;
   timer.beat_ = std::make_shared<RepeatingTimer::Beat>(period.count(), std::move(work));
   timer.beat_->sleep();

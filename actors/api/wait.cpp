@@ -120,7 +120,7 @@ std::optional<std::size_t> wait_for_one(const std::vector<CallState*>& states, s
   if (!any) {
     throw_failure(
         Error(ErrorKind::invalid_argument,
-              "wait_any: there is no future to wait for: all results were taken, or there is none"));
+              "wait_any: no future to wait for: the list is empty, or all results were already consumed"));
   }
   return endings.next(limit);
 }

@@ -1,5 +1,7 @@
 #include "actors/api/crew/crew.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "actors/api/built_in.h"
@@ -45,7 +47,7 @@ Crew::~Crew() {
 void Crew::submit(Piece* piece) {
   piece->crew = this;
   if (closed_) {
-    piece->fail(Error(ErrorKind::cancelled, trade_.what + " has ended"));
+    piece->fail(Error(ErrorKind::cancelled, fmt::format("{} has shut down", trade_.what)));
     delete piece;
     return;
   }
@@ -173,8 +175,8 @@ void Crew::ended(Piece& piece) {
     plan_.put_back(piece, steady_ns());
   } else {
     if (lost && trade_.name_of && !closed_)
-      piece.fail(Error(why->kind, trade_.name_of(piece.method) +
-                                      " ended the process that ran it, and no retries are left")
+      piece.fail(Error(why->kind, fmt::format("the process that ran {} exited, and no retries are left",
+                                              trade_.name_of(piece.method)))
                      .because(*why));
     else
       piece.settle(*tried);

@@ -40,7 +40,7 @@ TEST(Supervision, AFailureNobodyDealsWithEndsTheProgram) {
   Scene scene;
   auto outcome = scene.run({bin("troupe"), "run", bin("probe"), "careless"});
   EXPECT_EQ(outcome.status, 1) << outcome.output;
-  EXPECT_NE(outcome.output.find("this program ends"), std::string::npos) << outcome.output;
+  EXPECT_NE(outcome.output.find("this program is exiting"), std::string::npos) << outcome.output;
   EXPECT_NE(outcome.output.find("SIGKILL"), std::string::npos) << outcome.output;
   EXPECT_TRUE(scene.all_gone()) << scene.describe_processes();
 }
@@ -49,7 +49,7 @@ TEST(Supervision, OneWayMessagesThatAreLostEndTheProgramToo) {
   Scene scene;
   auto outcome = scene.run({bin("troupe"), "run", bin("probe"), "careless_one_way"});
   EXPECT_EQ(outcome.status, 1) << outcome.output;
-  EXPECT_NE(outcome.output.find("this program ends"), std::string::npos) << outcome.output;
+  EXPECT_NE(outcome.output.find("this program is exiting"), std::string::npos) << outcome.output;
   EXPECT_NE(outcome.output.find("1 one-way message to actor"), std::string::npos) << outcome.output;
   EXPECT_TRUE(scene.all_gone()) << scene.describe_processes();
 }

@@ -84,8 +84,7 @@ TEST(PlainStart, AProgramMakesAClusterOfItsOwn) {
   for (int round = 0; round < 2; ++round) {
     auto outcome = scene.run({bin("hello")});
     EXPECT_EQ(outcome.status, 0) << outcome.output;
-    EXPECT_NE(outcome.output.find("there is no cluster, so this program has one of its own"),
-              outcome.output.npos)
+    EXPECT_NE(outcome.output.find("no cluster found; starting a local cluster"), outcome.output.npos)
         << outcome.output;
     EXPECT_NE(outcome.output.find("\n42\n"), outcome.output.npos) << outcome.output;
     EXPECT_TRUE(scene.all_gone()) << scene.describe_processes();
@@ -101,7 +100,8 @@ TEST(PlainStart, AProgramNeedsNoHome) {
   Scene scene;
   auto outcome = scene.run({"/usr/bin/env", "--unset=TROUPE_HOME", "HOME=/dev/null", bin("hello")});
   EXPECT_EQ(outcome.status, 0) << outcome.output;
-  EXPECT_NE(outcome.output.find("this program has one of its own"), outcome.output.npos) << outcome.output;
+  EXPECT_NE(outcome.output.find("no cluster found; starting a local cluster"), outcome.output.npos)
+      << outcome.output;
   EXPECT_NE(outcome.output.find("\n42\n"), outcome.output.npos) << outcome.output;
 }
 
@@ -125,13 +125,13 @@ TEST(PlainStart, ANamedClusterMustAnswer) {
   scene.set("TROUPE_TOKEN", std::string(64, 'a'));
   auto outcome = scene.run({bin("hello")});
   EXPECT_NE(outcome.status, 0);
-  EXPECT_EQ(outcome.output.find("one of its own"), outcome.output.npos) << outcome.output;
+  EXPECT_EQ(outcome.output.find("starting a local cluster"), outcome.output.npos) << outcome.output;
 }
 
 TEST(Waits, AreToldWithTheirReason) {
   Scene scene;
   auto program = scene.start({bin("troupe"), "run", "--cpus", "2", bin("probe"), "wait_for_room"});
-  EXPECT_TRUE(program.wait_for("(probe.Sampler) waits for cpu 1 to become free; n1 has none free of cpu 2"))
+  EXPECT_TRUE(program.wait_for("(probe.Sampler) waiting for cpu 1 to become free; n1 has none free of cpu 2"))
       << program.seen;
   program.write("go on\n");
   auto outcome = program.finish();

@@ -83,7 +83,7 @@ TEST_F(Corners, ALastMessageThatIsLostIsAFailure) {
   add_node("--cpus 2");
   auto outcome = scene.run({bin("odd"), "lost_word"});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_THAT(outcome.output, testing::HasSubstr("are lost"));
+  EXPECT_THAT(outcome.output, testing::HasSubstr("were lost"));
 }
 
 TEST_F(Corners, WithoutAClusterTheRuntimeIsUnavailable) {

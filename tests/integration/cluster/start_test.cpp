@@ -77,19 +77,19 @@ TEST_F(Start, AWorkerThatNeverHasRoomEndsItsActorsWithTheCause) {
   start_cluster("zygote.child.starve=1");
   spawn("a", "0");
   ask("pid a", "probe: failed: ");
-  EXPECT_NE(driver_.seen.find("had no room to start"), std::string::npos) << driver_.seen;
+  EXPECT_NE(driver_.seen.find("lacked the system resources to start"), std::string::npos) << driver_.seen;
   EXPECT_NE(driver_.seen.find("Too many open files"), std::string::npos) << driver_.seen;
-  EXPECT_NE(driver_.seen.find("again and again for 5 s"), std::string::npos) << driver_.seen;
+  EXPECT_NE(driver_.seen.find("gave up after retrying for 5 s"), std::string::npos) << driver_.seen;
   ends_well();
 }
 
 TEST_F(Start, AForkThatAlwaysFailsEndsItsActorsWithTheCause) {
   start_cluster("zygote.fork.fail=1");
   spawn("a", "0");
-  ask("pid a", "because of resource exhausted");
+  ask("pid a", "caused by resource exhausted");
   EXPECT_NE(driver_.seen.find("on node node-1: cannot fork a worker"), std::string::npos) << driver_.seen;
-  EXPECT_NE(driver_.seen.find("the limit of processes is reached"), std::string::npos) << driver_.seen;
-  EXPECT_NE(driver_.seen.find("again and again for 5 s"), std::string::npos) << driver_.seen;
+  EXPECT_NE(driver_.seen.find("the process limit was reached"), std::string::npos) << driver_.seen;
+  EXPECT_NE(driver_.seen.find("gave up after retrying for 5 s"), std::string::npos) << driver_.seen;
   auto list = scene_.run({bin("troupe"), "list", "nodes"});
   EXPECT_NE(list.output.find("alive"), std::string::npos) << list.output;
   ends_well();

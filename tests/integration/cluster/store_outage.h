@@ -60,8 +60,8 @@ class StoreOutage : public ::testing::Test {
   // Seconds; -1: it is not.
   int store_away() {
     std::string seen = status();
-    auto at = seen.find("store away for ");
-    return at == seen.npos ? -1 : std::atoi(seen.c_str() + at + 15);
+    auto at = seen.find("store unavailable for ");
+    return at == seen.npos ? -1 : std::atoi(seen.c_str() + at + 22);
   }
   void expect_no_node_was_lost() {
     auto list = scene_.run({bin("troupe"), "list", "nodes"});

@@ -78,7 +78,8 @@ TEST_F(Failover, WithoutReplicasNothingIsAcknowledged) {
   for (auto& one : group_->servers)
     if (one.get() != &master) one->stop();
   ask("calls", "calls go on");
-  EXPECT_TRUE(eventually([&] { return status().find("of the 1 replicas") != std::string::npos; }, 120))
+  EXPECT_TRUE(
+      eventually([&] { return status().find("of the 1 required replicas") != std::string::npos; }, 120))
       << status();
   driver_.seen.clear();
   driver_.write("try\n");
@@ -131,8 +132,8 @@ TEST_F(RedisAway, CallsAndListingsGoOnAndSpawnsEndClearly) {
   do {
     ask("calls", "calls go on");
     std::string seen = status(), json = status(true);
-    EXPECT_NE(seen.find("store away for "), seen.npos) << seen;
-    EXPECT_NE(seen.find("warning: the store is away since "), seen.npos) << seen;
+    EXPECT_NE(seen.find("store unavailable for "), seen.npos) << seen;
+    EXPECT_NE(seen.find("warning: the store has been unavailable since "), seen.npos) << seen;
     auto since = json.find("\"store_away_since\": ");
     ASSERT_NE(since, json.npos) << json;
     EXPECT_GT(std::atoll(json.c_str() + since + 20), 1'000'000'000) << json;

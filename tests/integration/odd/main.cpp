@@ -29,7 +29,7 @@ void heritage() {
 void odd_values() {
   auto actor = spawn<Odd>(ActorOptions());
   auto said = [&](int bytes) { return failure_of([&] { actor.call<&Odd::fail>(bytes).get(); }).message; };
-  check(said(-1) == "an exception without a text", "what() is null");
+  check(said(-1) == "an exception without a message", "what() is null");
   check(said(70 << 20).ends_with(" more bytes)"), "a text beyond any message");
   for (odd::Nested deep : {odd::Nested{100'000'000, 0}, odd::Nested{0, 100'000'000}}) {
     auto error = failure_of([&] { actor.call<&Odd::depth>(deep).get(); });

@@ -169,7 +169,7 @@ void restarted_in_line() {
   check(troupe::spawn<Shop>(ActorOptions()).call<&Shop::sell>(7).get() == 7, "and nobody waits behind it");
   auto nowhere = failure_of([] { troupe::spawn<Shop>(ActorOptions().node("n99")).ready().get(); });
   check(nowhere.cause && nowhere.cause->kind == troupe::ErrorKind::infeasible &&
-            nowhere.describe().find("the actor is to run on the node n99") != std::string::npos,
+            nowhere.describe().find("the actor requires node n99") != std::string::npos,
         "there is one node: " + nowhere.describe());
 }
 

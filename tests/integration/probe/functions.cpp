@@ -166,7 +166,7 @@ void deaths() {
   check(dies.get() == 4, "and so does it");
   auto once = failure_of([&] { submit<&die_first>(FunctionOptions().retries(0), folder(), 5).get(); });
   check(once.kind == troupe::ErrorKind::actor_died, "at most once: " + once.describe());
-  check(once.message.find("the function probe::die_first ended the process") != once.message.npos,
+  check(once.message.find("the process that ran the function probe::die_first exited") != once.message.npos,
         "with its name: " + once.message);
 }
 

@@ -376,7 +376,7 @@ void group_program() {
   auto errors = failures_of(sums);
   check(errors.size() == 3, "each of the others hears of it");
   for (const auto& error : errors)
-    check(error.describe().find("rank 0 of the group (the program) is lost: it has left the group") !=
+    check(error.describe().find("rank 0 of the group (the program) was lost: it has left the group") !=
               std::string::npos,
           "and why: " + error.describe());
 }
@@ -408,7 +408,7 @@ void group_program_killed() {
   auto errors = failures_of(sums);
   check(errors.size() == 2, "both hear of it");
   for (const auto& error : errors) {
-    check(error.describe().find("ActorDied: rank 0 of the group (the program) is lost") != std::string::npos,
+    check(error.describe().find("ActorDied: rank 0 of the group (the program) was lost") != std::string::npos,
           "it is named: " + error.describe());
   }
   // They go on without it.

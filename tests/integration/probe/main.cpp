@@ -347,7 +347,7 @@ void wait_then_spawn() {
   std::getline(std::cin, line);
   auto w = troupe::spawn<Worker>(ActorOptions());
   auto error = failure_of([&] { w.call<&Worker::total>().get(); });
-  check(error.describe().find("another build") != std::string::npos,
+  check(error.describe().find("a different build") != std::string::npos,
         "another executable: " + error.describe());
 }
 

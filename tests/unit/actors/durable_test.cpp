@@ -314,7 +314,7 @@ TEST_P(DurableTest, ADamagedJournalIsNotBelieved) {
   ::close(fd);
   auto made = world.place_durable(id, 2, kLedger, 0, folder_ + "/a");
   ASSERT_FALSE(made);
-  EXPECT_NE(made.error().message.find("damaged"), std::string::npos) << made.error().message;
+  EXPECT_NE(made.error().message.find("corrupt"), std::string::npos) << made.error().message;
 }
 
 }  // namespace
