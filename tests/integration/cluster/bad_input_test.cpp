@@ -40,7 +40,7 @@ TEST(BadInput, ImpossibleResources) {
 TEST(BadInput, TextForANumber) {
   Scene scene;
   expect_refused(scene, scene.run({bin("troupe"), "logs", "-n", "x", "a"}), 2,
-                 "Value x not in range 1 to 1000000000\n");
+                 "expected an integer from 1 to 1000000000, got \"x\"\n");
 }
 
 TEST(BadInput, PortInUse) {

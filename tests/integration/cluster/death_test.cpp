@@ -104,7 +104,7 @@ TEST(Death, OfTheOnlyNodeOfALocalClusterEndsTheProgram) {
     ::kill(std::stoi(at[1]), SIGKILL);
     auto outcome = run.finish(120);
     EXPECT_EQ(outcome.status, 128 + SIGTERM) << outcome.output;
-    EXPECT_NE(outcome.output.find("the local cluster has ended"), std::string::npos) << outcome.output;
+    EXPECT_NE(outcome.output.find("the local cluster has stopped"), std::string::npos) << outcome.output;
     EXPECT_TRUE(scene.all_gone()) << scene.describe_processes();
   }
 }

@@ -140,7 +140,7 @@ TEST_F(RedisAway, CallsAndListingsGoOnAndSpawnsEndClearly) {
     expect_no_node_was_lost();
     auto actors = scene_.run({bin("troupe"), "list", "actors"});
     EXPECT_EQ(actors.status, 0) << actors.output;
-    EXPECT_NE(actors.output.find("store is away for "), seen.npos) << actors.output;
+    EXPECT_NE(actors.output.find("store has been unreachable for "), seen.npos) << actors.output;
     if (longer) std::printf("%s\n", seen.c_str());
   } while (std::chrono::steady_clock::now() < least);
   redis_->start();
@@ -150,7 +150,7 @@ TEST_F(RedisAway, CallsAndListingsGoOnAndSpawnsEndClearly) {
   EXPECT_NE(status().find("store ready"), std::string::npos) << status();
   EXPECT_NE(status(true).find("\"store_away_since\": 0"), std::string::npos);
   auto actors = scene_.run({bin("troupe"), "list", "actors"});
-  EXPECT_EQ(actors.output.find("store is away"), std::string::npos) << actors.output;
+  EXPECT_EQ(actors.output.find("store has been unreachable"), std::string::npos) << actors.output;
   ask("check", "all ");
   expect_head_lives();
   end();
