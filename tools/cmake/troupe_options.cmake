@@ -25,6 +25,10 @@ endif()
 if(TROUPE_SANITIZE)
   add_compile_options(-O1)
 endif()
+# The libraries can be linked into a plugin or a Python extension. Without the second flag, the compiler would not inline
+# any function with external linkage.
+set(CMAKE_POSITION_INDEPENDENT_CODE ON)
+add_compile_options(-fno-semantic-interposition)
 if(TROUPE_SANITIZE STREQUAL "address")
   add_compile_options(-fsanitize=address,undefined -fno-sanitize-recover=undefined)
   add_link_options(-fsanitize=address,undefined)
