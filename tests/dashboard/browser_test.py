@@ -51,7 +51,7 @@ class Browser(InBrowser):
         self.start("watched", "loop", "3")
         self.go("actors")
         self.shows("Reserved\tDetails")
-        self.view("actors", "restarts in a loop")
+        self.view("actors", "is in a restart loop")
         self.go("actors?q=loop")
         self.shows("1 result\n")
         self.go("actors?q=loop&sort=actor")

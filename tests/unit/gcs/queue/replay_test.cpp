@@ -48,7 +48,7 @@ TEST(ReplayNumbersTest, AreThoseOfTheJobs) {
   EXPECT_EQ(done.jobs[1].started, 5000);
   EXPECT_EQ(done.jobs[1].ended, 7000);
   EXPECT_EQ(done.jobs[2].ended, -1);  // three GPUs are two nodes
-  EXPECT_EQ(done.jobs[2].reason, "the cluster could not hold 2 different bundles even if it were empty");
+  EXPECT_EQ(done.jobs[2].reason, "the cluster cannot fit 2 different bundles even when idle");
   EXPECT_EQ(done.makespan(), 6000);
   EXPECT_EQ(done.average(), 5000);
   EXPECT_EQ(done.percentile(0.5), 4000);
