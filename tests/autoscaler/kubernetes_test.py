@@ -13,7 +13,7 @@ from cluster import Cluster, eventually
 from kubelet import Kubelet
 
 TOP = Path(__file__).resolve().parents[2]
-POD = 'engine: kubernetes, cpus: 2, memory: 1GB, most: 3, image: "troupe:1", options: [--object-memory, 64MiB]'
+POD = 'provider: kubernetes, cpus: 2, memory: 1GB, max: 3, image: "troupe:1", options: [--object-memory, 64MiB]'
 WAIT = ("sh", "-c", "until [ -e go ]; do sleep 0.1; done")
 
 
@@ -42,14 +42,14 @@ class Kubernetes(unittest.TestCase):
 
     def cluster(self, types: str = "", **other: str) -> Cluster:
         access = {"server": self.api.url, "token_file": f"{self.account}/token", "ca_file": str(self.api.ca), "namespace": "troupe"} | other
-        fleet = f"idle: 2s\nkubernetes: {json.dumps(access)}\ntypes:\n{types}  pod: {{{POD}}}\n"
+        fleet = f"idle_timeout: 2s\nkubernetes: {json.dumps(access)}\ntypes:\n{types}  pod: {{{POD}}}\n"
         return Cluster(fleet, head=("troupe", "head", "--port", str(free_ports(1)[0])))
 
     def test_grows_and_shrinks_to_nothing_also_with_the_head_killed(self) -> None:
         for kills in (False, True):
             with self.subTest(kills=kills), self.cluster() as cluster:
                 self.assertFalse(self.api.pods())
-                job = cluster.submit("--folder", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+                job = cluster.submit("--workdir", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
                 self.assertTrue(eventually(lambda: len(cluster.instances()) == 3), cluster.words())
                 if kills:
                     cluster.kill_head()
@@ -62,23 +62,23 @@ class Kubernetes(unittest.TestCase):
                 self.assertTrue(eventually(lambda: not cluster.instances() and not self.api.pods()), cluster.words())
 
     def test_where_pods_are_refused_or_do_not_start_another_type_does(self) -> None:
-        bad = {"refused": POD + ", pod: {dnsPolicy: odd}", "late": POD.replace("troupe:1", "odd") + ", join: 3s", "ends": POD.replace("64MiB", "odd")}
-        for (name, text), words in zip(bad.items(), ("answers 422", "ErrImagePull", "--object-memory"), strict=True):
-            with self.subTest(name), self.cluster(f"  {name}: {{{text}, cost: 1, least: 1}}\n") as cluster:
+        bad = {"refused": POD + ", pod: {dnsPolicy: odd}", "late": POD.replace("troupe:1", "odd") + ", startup_timeout: 3s", "ends": POD.replace("64MiB", "odd")}
+        for (name, text), words in zip(bad.items(), ("HTTP status 422", "ErrImagePull", "--object-memory"), strict=True):
+            with self.subTest(name), self.cluster(f"  {name}: {{{text}, cost: 1, min: 1}}\n") as cluster:
                 self.assertTrue(eventually(lambda words=words: words in cluster.notes()), cluster.words())
                 cluster.troupe("job", "submit", "--wait", "--", "true")
 
     def test_the_job_of_a_pod_that_is_deleted_saves_and_goes_on(self) -> None:
         with self.cluster() as cluster:
             script = "trap 'echo saved | tee state; exit 1' TERM; if [ -e state ]; then echo goes on; else touch runs; sleep 1000 & wait; fi"
-            job = cluster.submit("--folder", str(cluster.folder), "--", "sh", "-c", script)
+            job = cluster.submit("--workdir", str(cluster.folder), "--", "sh", "-c", script)
             self.assertTrue(eventually((cluster.folder / "runs").exists), cluster.words())
             self.api.ask("DELETE", "pods")
             cluster.troupe("job", "wait", job)
             self.assertEqual(cluster.troupe("job", "logs", job), "saved\ngoes on\n")
 
     def test_a_watch_that_has_expired_is_followed_by_a_list_in_pages(self) -> None:
-        many = POD.replace("most: 3", "most: 110, least: 110, pod: {nodeSelector: {a: b}}")
+        many = POD.replace("max: 3", "max: 110, min: 110, pod: {nodeSelector: {a: b}}")
         with self.cluster(f"  many: {{{many}}}\n") as cluster:
             self.assertTrue(eventually(lambda: len(self.api.pods()) == 110), cluster.words())
             before, names = len(self.api.lists()), {one["name"] for one in cluster.instances()}
@@ -95,7 +95,7 @@ class Kubernetes(unittest.TestCase):
         with self.cluster(token_file=str(token), ca_file=str(ca), namespace="default") as cluster:
             self.assertTrue(eventually(lambda: "certificate" in cluster.notes()), cluster.words())
             shutil.copy(self.api.ca, ca)
-            self.assertTrue(eventually(lambda: "answers 401" in cluster.notes()), cluster.words())
+            self.assertTrue(eventually(lambda: "HTTP status 401" in cluster.notes()), cluster.words())
             shutil.copy(self.account / "token", token)
             self.assertTrue(eventually(lambda: "pods is forbidden" in cluster.notes()), cluster.words())
 

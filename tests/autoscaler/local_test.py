@@ -12,9 +12,9 @@ from pathlib import Path
 from cluster import Cluster, eventually
 
 FLEET = """
-idle: 2s
+idle_timeout: 2s
 types:
-  small: {cpus: 2, memory: 1GB, most: 3, options: [--object-memory, 64MiB]}
+  small: {cpus: 2, memory: 1GB, max: 3, options: [--object-memory, 64MiB]}
 """
 # Runs until there is a file "go".
 WAIT = ("sh", "-c", "until [ -e go ]; do sleep 0.1; done")
@@ -24,7 +24,7 @@ class Local(unittest.TestCase):
     def test_grows_for_a_job_and_shrinks_to_nothing(self) -> None:
         with Cluster(FLEET) as cluster:
             self.assertEqual(cluster.nodes(), 0)
-            job = cluster.submit("--folder", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+            job = cluster.submit("--workdir", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
             self.assertTrue(eventually(lambda: cluster.nodes() == 3), cluster.words())
             self.assertIn("small-1", cluster.troupe("status"))
             (cluster.folder / "go").touch()
@@ -39,7 +39,7 @@ class Local(unittest.TestCase):
 
     def test_a_head_that_was_killed_goes_on_with_its_nodes(self) -> None:
         with Cluster(FLEET) as cluster:
-            job = cluster.submit("--folder", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+            job = cluster.submit("--workdir", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
             self.assertTrue(eventually(lambda: bool(cluster.instances())))
             cluster.kill_head()  # they are on their way
             cluster.head = cluster.start_head()
@@ -66,14 +66,14 @@ class Local(unittest.TestCase):
         with Cluster(FLEET) as cluster:
             holder = subprocess.Popen(["probe", "objects_wait"], env=cluster.environment, cwd=cluster.folder)
             self.addCleanup(holder.kill)
-            self.assertTrue(eventually(lambda: "keeps 1 objects that somebody holds" in cluster.troupe("status")), cluster.words())
+            self.assertTrue(eventually(lambda: "stores 1 objects that are still referenced" in cluster.troupe("status")), cluster.words())
             (cluster.folder / "go").touch()
             self.assertEqual(holder.wait(60), 0)
             self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
 
     def test_objects_move_before_their_node_goes_and_labels_choose_types(self) -> None:
-        types = "".join(f"  {zone}: {{cpus: 1, most: 1, labels: {{zone: {zone}}}, options: [--object-memory, 64MiB]}}\n" for zone in "ab")
-        with Cluster("idle: 1s\ntypes:\n" + types) as cluster:
+        types = "".join(f"  {zone}: {{cpus: 1, max: 1, labels: {{zone: {zone}}}, options: [--object-memory, 64MiB]}}\n" for zone in "ab")
+        with Cluster("idle_timeout: 1s\ntypes:\n" + types) as cluster:
             done = subprocess.run(["probe", "objects_move"], env=cluster.environment, check=False, timeout=200)
             self.assertEqual(done.returncode, 0, cluster.words())
             self.assertIn("cpu 1, zone=b", cluster.troupe("status"))
@@ -85,25 +85,25 @@ class Local(unittest.TestCase):
             self.assertTrue(eventually(lambda: not cluster.processes()), str(cluster.processes()))
 
     def test_nodes_that_do_not_come_are_told_with_their_reason(self) -> None:
-        with Cluster(FLEET.replace("most: 3", "most: 3, join: 5s").replace("64MiB", "much")) as cluster:
+        with Cluster(FLEET.replace("max: 3", "max: 3, startup_timeout: 5s").replace("64MiB", "much")) as cluster:
             waiting = subprocess.Popen(["troupe", "job", "submit", "--", "true"], env=cluster.environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
             self.addCleanup(waiting.wait)
             self.addCleanup(waiting.kill)
-            self.assertTrue(eventually(lambda: "nodes of type small do not come" in cluster.notes()), cluster.words())
+            self.assertTrue(eventually(lambda: "cannot launch nodes of type small" in cluster.notes()), cluster.words())
             self.assertIn("--object-memory", cluster.notes())
 
     def test_what_no_type_could_serve_is_said_in_words(self) -> None:
         with Cluster(FLEET) as cluster:
             job = cluster.submit("--cpus", "64", "--", "true")
-            self.assertTrue(eventually(lambda: "no type of node has room for cpu 64" in cluster.notes()), cluster.words())
-            self.assertIn("no type of node has room for cpu 64", cluster.troupe("status"))
+            self.assertTrue(eventually(lambda: "no node type can fit cpu 64" in cluster.notes()), cluster.words())
+            self.assertIn("no node type can fit cpu 64", cluster.troupe("status"))
             cluster.troupe("job", "stop", job)
             self.assertTrue(eventually(lambda: not cluster.notes()), cluster.notes())
 
     def test_who_waits_for_too_many_nodes_is_told_and_makes_none_come_and_go(self) -> None:
-        with Cluster(FLEET + "  clock: {cpus: 1, most: 1, cost: 9, labels: {is: clock}, options: [--object-memory, 0]}\n") as cluster:
-            self.assertIn("could never hold 4", cluster.troupe("job", "submit", "--nodes", "4", "--cpus", "2", "--", "true"))
-            self.assertTrue(eventually(lambda: "more nodes than there may be" in cluster.notes()), cluster.notes())
+        with Cluster(FLEET + "  clock: {cpus: 1, max: 1, cost: 9, labels: {is: clock}, options: [--object-memory, 0]}\n") as cluster:
+            self.assertIn("can never fit 4", cluster.troupe("job", "submit", "--nodes", "4", "--cpus", "2", "--", "true"))
+            self.assertTrue(eventually(lambda: "more nodes than the maximum allows" in cluster.notes()), cluster.notes())
             with subprocess.Popen(["troupe", "job", "wait", "1"], env=cluster.environment) as waiting:
                 try:
                     kept = set()
@@ -129,19 +129,19 @@ class Local(unittest.TestCase):
     def test_a_wrong_file_is_refused_with_its_line(self) -> None:
         for text, words in {
             "types:\n  small: {cpus: 2}\n": "fleet.yaml:2: ",
-            "types:\n  small:\n    cpus: 2\n    mots: 3\n": "fleet.yaml:4: unknown key mots in type small; did you mean most?",
-            "types:\n  Big Ones: {cpus: 2, most: 1}\n": "small letters",
-            "types:\n  a: {cpus: 2, most: 1, gpus: 0.5}\n": "whole GPUs",
-            "types:\n  a: {cpus: 2, most: 1, memory: 8}\n": "needs its unit",
-            "types:\n  a: {cpus: 2, most: 1, options: --x}\n": "a list of words",
-            "types:\n  a: {cpus: 2, most: 1, join: 0}\n": "above 0",
-            "types:\n  a: {cpus: 2, most: 1, resources: {a b: 1}}\n": "a name of its own",
-            "types:\n  a: {cpus: 2, most: 1, labels: {a: }}\n": "is no label",
-            "types:\n  a: {cpus: 2, most: 1, engine: slurm, time: 30}\n": "as soon as they come",
-            "types:\n  a: {cpus: 2, most: 1, engine: kubernetes}\n": "which image",
-            "types:\n  a: {}\n  a: {}\n": "has a twice",
-            "idle: 1m\n": "there are no types",
-            "types:\n  a: {cpus: 2, most: 1, engine: slrum}\n": "engine must be one of",
+            "types:\n  small:\n    cpus: 2\n    mxa: 3\n": "fleet.yaml:4: unknown key mxa in type small; did you mean max?",
+            "types:\n  Big Ones: {cpus: 2, max: 1}\n": 'lowercase letters, digits and dashes, and not start with a dash, got "Big Ones"',
+            "types:\n  a: {cpus: 2, max: 1, gpus: 0.5}\n": 'gpus must be an integer, got "0.5"',
+            "types:\n  a: {cpus: 2, max: 1, memory: 8}\n": "memory must be at least 1MiB, with a unit",
+            "types:\n  a: {cpus: 2, max: 1, options: --x}\n": "options must be a list of arguments",
+            "types:\n  a: {cpus: 2, max: 1, startup_timeout: 0}\n": "startup_timeout must be a duration > 0",
+            "types:\n  a: {cpus: 2, max: 1, resources: {a b: 1}}\n": "a custom resource name must consist of",
+            "types:\n  a: {cpus: 2, max: 1, labels: {a: }}\n": "is not a valid label",
+            "types:\n  a: {cpus: 2, max: 1, provider: slurm, time: 30}\n": "longer than the grace period of 60s",
+            "types:\n  a: {cpus: 2, max: 1, provider: kubernetes}\n": "image is required",
+            "types:\n  a: {}\n  a: {}\n": "has the key a twice",
+            "idle_timeout: 1m\n": "types must define at least one node type",
+            "types:\n  a: {cpus: 2, max: 1, provider: slrum}\n": "provider must be one of",
         }.items():
             file = Path(self.id() + ".fleet.yaml").absolute()
             file.write_text(text)

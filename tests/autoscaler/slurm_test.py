@@ -16,9 +16,9 @@ from cluster import Cluster, eventually
 
 ENGINE = Path(__file__).with_name("slurm")
 FLEET = """
-idle: 2s
+idle_timeout: 2s
 types:
-  batch: {engine: slurm, partition: main, time: 30m, cpus: 2, most: 3, options: [--comment=test]}
+  batch: {provider: slurm, partition: main, time: 30m, cpus: 2, max: 3, options: [--comment=test]}
 """
 WAIT = ("sh", "-c", "until [ -e go ]; do sleep 0.1; done")
 
@@ -57,7 +57,7 @@ class Slurm(unittest.TestCase):
 
     def test_grows_for_a_job_and_shrinks_to_nothing(self) -> None:
         with Cluster(FLEET, self.environment) as cluster:
-            job = cluster.submit("--folder", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+            job = cluster.submit("--workdir", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
             self.assertTrue(eventually(lambda: cluster.nodes() == 3), cluster.words())
             self.assertEqual(len(self.queue()), 3)
             token = (cluster.folder / "home" / "token").read_text().strip()
@@ -70,7 +70,7 @@ class Slurm(unittest.TestCase):
 
     def test_a_head_that_was_killed_goes_on_with_its_jobs(self) -> None:
         with Cluster(FLEET, self.environment) as cluster:
-            job = cluster.submit("--folder", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+            job = cluster.submit("--workdir", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
             self.assertTrue(eventually(lambda: bool(self.queue())))
             cluster.kill_head()
             cluster.head = cluster.start_head()
@@ -82,17 +82,17 @@ class Slurm(unittest.TestCase):
             self.assertTrue(eventually(lambda: not self.queue()))
 
     def test_where_sbatch_fails_another_type_does(self) -> None:
-        bad = "types:\n  wrong: {engine: slurm, partition: nowhere, cpus: 2, cost: 1, most: 3}"
+        bad = "types:\n  wrong: {provider: slurm, partition: nowhere, cpus: 2, cost: 1, max: 3}"
         with Cluster(FLEET.replace("types:", bad), self.environment) as cluster:
             cluster.troupe("job", "submit", "--wait", "--cpus", "2", "--", "true")
             notes = cluster.notes()
-            self.assertIn("nodes of type wrong do not come: sbatch exited with status 1", notes)
+            self.assertIn("cannot launch nodes of type wrong: sbatch exited with status 1", notes)
             self.assertIn("Invalid partition", notes)
             cluster.troupe("down")
         self.assertTrue(eventually(lambda: not self.queue()))
 
     def test_gpus_come_from_nothing(self) -> None:
-        types = "types:\n  gpu: {engine: slurm, cpus: 1, gpus: 2, most: 1}"
+        types = "types:\n  gpu: {provider: slurm, cpus: 1, gpus: 2, max: 1}"
         with Cluster(FLEET.replace("types:", types), self.environment) as cluster:
             words = cluster.troupe("job", "submit", "--wait", "--gpus", "1", "--", "sh", "-c", "echo sees $CUDA_VISIBLE_DEVICES")
             self.assertRegex(words, r"sees [01]\n")
@@ -100,7 +100,7 @@ class Slurm(unittest.TestCase):
     def test_one_that_slurm_ends_is_replaced(self) -> None:
         with Cluster(FLEET, self.environment) as cluster:
             again = ("sh", "-c", "echo x >> seen; [ $(wc -l < seen) = 2 ] || sleep 1000")
-            job = cluster.submit("--folder", str(cluster.folder), "--retries", "1", "--cpus", "2", "--", *again)
+            job = cluster.submit("--workdir", str(cluster.folder), "--retries", "1", "--cpus", "2", "--", *again)
             self.assertTrue(eventually((cluster.folder / "seen").exists), cluster.words())
             subprocess.run(["scancel", *self.queue()], env={**os.environ, **self.environment}, check=True)
             cluster.troupe("job", "wait", job)
@@ -111,9 +111,9 @@ class Slurm(unittest.TestCase):
 
     def proof_of_the_notice(self) -> None:
         """It waits for a time limit: `tools/test --slurm-notice`."""
-        with Cluster(FLEET.replace("time: 30m", "time: 1m, notice: 20s"), self.environment) as cluster:
+        with Cluster(FLEET.replace("time: 30m", "time: 1m, grace_period: 20s"), self.environment) as cluster:
             script = "trap 'sleep 2; echo saved | tee state; exit 1' TERM; if [ -e state ]; then echo goes on; else sleep 1000 & wait; fi"
-            job = cluster.submit("--folder", str(cluster.folder), "--cpus", "2", "--", "sh", "-c", script)
+            job = cluster.submit("--workdir", str(cluster.folder), "--cpus", "2", "--", "sh", "-c", script)
             cluster.troupe("job", "wait", job)
             self.assertEqual(cluster.troupe("job", "logs", job), "saved\ngoes on\n")
             state = json.loads(cluster.troupe("job", "list", "--json"))

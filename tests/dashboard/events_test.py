@@ -30,15 +30,15 @@ class Events(Watching):
         support.run("sweep", "run", "false", "x=1,2", check=False)
         support.push("broken", {"model.py": "raise RuntimeError('it is broken')"})
         support.run("serve", "deploy", "broken", "--port", "0", check=False)
-        self.soon(lambda: all(words in troupe("events", "--failed") for words in ("2 of 2 trials have failed", "deploying broken")))
+        self.soon(lambda: all(words in troupe("events", "--failed") for words in ("2 of 2 trials failed", "deploying broken")))
 
     def test_restarts_have_their_cause_and_a_loop_is_an_alarm(self) -> None:
         program = self.start("watched", "loop", "3")
         self.assertEqual([one["what"] for one in listed("events", "status", "7")], ["restarts"] * 3)
-        self.assertRegex(troupe("status"), r"alarm: actor .*Model loop.* restarts in a loop.*status 7")
+        self.assertRegex(troupe("status"), r"alert: actor .*Model loop.* is in a restart loop.*status 7")
         self.assertEqual(metric('troupe_alarms{cause="restart_loop"}'), 1)
         program.communicate()
-        self.soon(lambda: "in a loop" not in troupe("status"))
+        self.soon(lambda: "restart loop" not in troupe("status"))
 
     def test_a_node_that_is_asked_to_end_has_not_failed(self) -> None:
         self.node("asked").terminate()

@@ -16,7 +16,7 @@ class Jobs(unittest.TestCase):
     def test_a_script_runs_and_its_end_and_words_are_known(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             Path(folder, "train.py").write_text("import os, sys\nprint('in', os.getcwd(), os.environ['LR'])\nsys.exit(int(sys.argv[1]))\n")
-            options = ("--folder", folder, "--env", "LR=0.1")
+            options = ("--workdir", folder, "--env", "LR=0.1")
             good = submit(*options, "--", sys.executable, "train.py", "0")
             bad = submit(*options, "--retries", "1", "--", sys.executable, "train.py", "3")
             troupe("job", "wait", good)
@@ -33,7 +33,7 @@ class Jobs(unittest.TestCase):
                 Path(folder, name).write_text(text)
             Path(folder, "run").chmod(0o755)
             Path(folder, "link").symlink_to("a b/c.txt")
-            number = submit("--folder", folder, "--ship", "--", "./run")
+            number = submit("--workdir", folder, "--upload-workdir", "--", "./run")
         troupe("job", "wait", number)
         seen = troupe("job", "logs", number)
         for words in ("./a b/c.txt", "./link", "./run", "keptkept"):
@@ -54,7 +54,7 @@ class Jobs(unittest.TestCase):
 
     def test_what_it_writes_can_be_followed(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
-            number = submit("--folder", folder, "--", "sh", "-c", "echo one; until [ -e go ]; do sleep 0.05; done; echo two")
+            number = submit("--workdir", folder, "--", "sh", "-c", "echo one; until [ -e go ]; do sleep 0.05; done; echo two")
             self.assertTrue(eventually(lambda: "one" in troupe("job", "logs", number)))
             with subprocess.Popen(["troupe", "job", "logs", "-f", number], stdout=subprocess.PIPE, text=True) as following:
                 assert following.stdout is not None
@@ -100,7 +100,7 @@ class Jobs(unittest.TestCase):
 
     def test_whoever_runs_it_may_die(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
-            number = submit("--folder", folder, "--retries", "1", "--", "sh", "-c", "echo x >> seen; [ $(wc -l < seen) = 2 ] || sleep 1000")
+            number = submit("--workdir", folder, "--retries", "1", "--", "sh", "-c", "echo x >> seen; [ $(wc -l < seen) = 2 ] || sleep 1000")
             self.assertTrue(eventually(Path(folder, "seen").exists))
             actors = json.loads(troupe("list", "actors", "--json"))
             os.kill(next(actor["pid"] for actor in actors if actor["name"] == f"troupe.job/{number}"), signal.SIGKILL)
@@ -120,7 +120,7 @@ class Jobs(unittest.TestCase):
 
     def test_a_refused_one_leaves_nothing_behind(self) -> None:
         before = troupe("job", "list", "--json")
-        self.assertIn("there is no queue nihgt", troupe("job", "submit", "--queue", "nihgt", "--", "true", status=1))
+        self.assertIn("queue nihgt not found", troupe("job", "submit", "--queue", "nihgt", "--", "true", status=1))
         self.assertEqual(troupe("job", "list", "--json"), before)
         number = submit("--", "sleep", "1000")
         self.assertTrue(eventually(lambda: job(number)["state"] == "running"))
@@ -131,7 +131,7 @@ class Jobs(unittest.TestCase):
         save = "import signal, time\nsignal.signal(signal.SIGTERM, lambda *_: (time.sleep(1), print('saved'), exit()))\nprint('ready', flush=True)\nsignal.pause()\n"
         with tempfile.TemporaryDirectory() as folder:
             Path(folder, "train.py").write_text(save)
-            number = submit("--folder", folder, "--", "sh", "-c", f"{sys.executable} train.py; true")
+            number = submit("--workdir", folder, "--", "sh", "-c", f"{sys.executable} train.py; true")
             self.assertTrue(eventually(lambda: "ready" in troupe("job", "logs", number)))
             troupe("job", "stop", number)
         self.assertIn("saved", troupe("job", "logs", number))
@@ -139,7 +139,7 @@ class Jobs(unittest.TestCase):
     def test_too_much_memory_is_named(self) -> None:
         eat = "import time\nkept = []\nwhile True: kept.append(b'a' * 4_000_000); time.sleep(0.05)"
         seen = troupe("job", "submit", "--wait", "--memory", "64MiB", "--", sys.executable, "-c", eat, status=137)
-        self.assertIn("asked for 64 MiB", seen)
+        self.assertIn("but requested 64MiB", seen)
         self.assertIn("2000MiB", troupe("job", "submit", "--memory", "2000", "--", "true", status=2))
 
     def test_a_gang_finds_room_in_its_own_job(self) -> None:
@@ -149,7 +149,7 @@ class Jobs(unittest.TestCase):
 
     def test_what_cannot_run_says_why(self) -> None:
         self.assertIn("no-such-program", troupe("job", "submit", "--wait", "--", "no-such-program", status=127))
-        self.assertIn("/nowhere", troupe("job", "submit", "--wait", "--folder", "/nowhere", "--", "true", status=127))
+        self.assertIn("/nowhere", troupe("job", "submit", "--wait", "--workdir", "/nowhere", "--", "true", status=127))
         self.assertIn("unknown command sumbit; did you mean submit?", troupe("job", "sumbit", "--", "true", status=2))
         self.assertIn("job 99999", troupe("job", "wait", "99999", status=1))
 

@@ -23,7 +23,7 @@ class Nodes(unittest.TestCase):
             file = Path(folder, "queues.yaml")
             file.write_text("queues: {little: {limit: {cpus: 0.5}}}\n")
             troupe("queue", "set", str(file))
-            self.assertIn("may never have that much", troupe("job", "submit", "--node", "mine", "--queue", "little", "--", "true", status=1))
+            self.assertIn("exceeds the limit of queue", troupe("job", "submit", "--node", "mine", "--queue", "little", "--", "true", status=1))
         low = submit("--node", "mine", "--preemptible", "--", "sleep", "1000")
         self.assertTrue(eventually(lambda: job(low)["state"] == "running"))
         behind = submit("--node", "mine", "--", "true")
@@ -46,7 +46,7 @@ class Nodes(unittest.TestCase):
         troupe("drain", "first")
         with tempfile.TemporaryDirectory() as folder:
             script = "if [ -e began ]; then printf '1%%\\rtwo\\n'; else touch began; echo one; exec sleep 1000; fi"
-            number = submit("--label", "zone=a", "--folder", folder, "--", "sh", "-c", script)
+            number = submit("--label", "zone=a", "--workdir", folder, "--", "sh", "-c", script)
             self.assertTrue(eventually(lambda: "one" in troupe("job", "logs", number)))
             troupe("drain", "first", "--undo")
             troupe("drain", "second", "--in", "60s")

@@ -24,12 +24,12 @@ class Queues(unittest.TestCase):
             urgent = submit("--cpus", "3", "--priority", "1", "--", "sh", "-c", f"ls {state}/names/steps/*")
             troupe("job", "wait", urgent)
             troupe("job", "wait", disturbed)
-            self.assertIn("makes room for others", troupe("job", "logs", disturbed, "-n", "1000"))
+            self.assertIn("training was preempted after", troupe("job", "logs", disturbed, "-n", "1000"))
             self.assertEqual(Path(folder, "alone").read_bytes(), Path(folder, "disturbed").read_bytes())
             self.assertEqual(job(disturbed)["attempts"], 1)
 
     def test_one_that_does_not_heed_its_notice_runs_again_too(self) -> None:
-        stubborn = submit("--cpus", "4", "--preemptible", "--notice", "1s", "--", "sh", "-c", "trap '' TERM; while :; do sleep 0.1; done")
+        stubborn = submit("--cpus", "4", "--preemptible", "--grace-period", "1s", "--", "sh", "-c", "trap '' TERM; while :; do sleep 0.1; done")
         self.assertTrue(eventually(lambda: job(stubborn)["state"] == "running"))
         troupe("job", "wait", submit("--cpus", "4", "--priority", "1", "--", "true"))
         self.assertTrue(eventually(lambda: job(stubborn)["state"] == "running"))
@@ -38,9 +38,9 @@ class Queues(unittest.TestCase):
 
     def test_higher_priorities_come_first_and_reasons_are_told(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
-            first = submit("--cpus", "4", "--folder", folder, "--", "sh", "-c", "until [ -e go ]; do sleep 0.05; done")
+            first = submit("--cpus", "4", "--workdir", folder, "--", "sh", "-c", "until [ -e go ]; do sleep 0.05; done")
             self.assertTrue(eventually(lambda: job(first)["state"] == "running"))
-            write = ("--cpus", "4", "--folder", folder, "--", "sh", "-c")
+            write = ("--cpus", "4", "--workdir", folder, "--", "sh", "-c")
             low = submit("--priority", "1", *write, "echo low >> order")
             high = submit("--priority", "2", *write, "echo high >> order")
             self.assertIn("cpu 4", troupe("queue", "list"))
@@ -52,10 +52,10 @@ class Queues(unittest.TestCase):
 
     def test_a_short_one_goes_ahead_of_one_that_waits_for_all(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
-            first = submit("--cpus", "3", "--time", "1h", "--folder", folder, "--", "sh", "-c", "until [ -e go ]; do sleep 0.05; done")
+            first = submit("--cpus", "3", "--estimate", "1h", "--workdir", folder, "--", "sh", "-c", "until [ -e go ]; do sleep 0.05; done")
             self.assertTrue(eventually(lambda: job(first)["state"] == "running"))
             large = submit("--cpus", "4", "--", "true")
-            troupe("job", "wait", submit("--time", "1m", "--", "true"))
+            troupe("job", "wait", submit("--estimate", "1m", "--", "true"))
             self.assertEqual(job(large)["state"], "waiting")
             Path(folder, "go").touch()
             troupe("job", "wait", large)
@@ -67,7 +67,7 @@ class Queues(unittest.TestCase):
             troupe("queue", "set", str(file))
             self.assertEqual((queue("a")["weight"], queue("c")["parent"]), (2, "b"))
             self.assertIn("nowhere", troupe("job", "submit", "--queue", "nowhere", "--", "true", status=1))
-            self.assertIn("may never have that much", troupe("job", "submit", "--queue", "a", "--cpus", "2", "--", "true", status=1))
+            self.assertIn("exceeds the limit of queue", troupe("job", "submit", "--queue", "a", "--cpus", "2", "--", "true", status=1))
             troupe("job", "wait", submit("--queue", "c", "--", "true"))
             file.write_text("queues:\n  a:\n    wieght: 2\n")
             self.assertIn("queues.yaml:3: unknown key wieght", troupe("queue", "set", str(file), status=1))
@@ -76,7 +76,7 @@ class Queues(unittest.TestCase):
 
     def test_a_drained_node_is_empty_and_its_jobs_go_on_later(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
-            number = submit("--folder", folder, "--", "sh", "-c", "trap 'echo saved > state; exit 1' TERM; [ -e state ] || { touch runs; sleep 1000 & wait; }")
+            number = submit("--workdir", folder, "--", "sh", "-c", "trap 'echo saved > state; exit 1' TERM; [ -e state ] || { touch runs; sleep 1000 & wait; }")
             self.assertTrue(eventually(Path(folder, "runs").exists))
             node = str(job(number)["node"])
             self.assertIn("empty", troupe("drain", node, "--in", "20s"))

@@ -17,9 +17,9 @@ class Heads(Operating):
         taken = self.enterContext(socket.socket())  # so that nobody else gets the port
         taken.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         taken.bind(("127.0.0.1", int(old.address.split(":")[1])))
-        self.says(program, f"the head is away .*{old.address}")
+        self.says(program, f"the head is unavailable .*{old.address}")
         self.head("--grace", "1000")
-        self.says(node, "joined the head again")
+        self.says(node, "rejoined the cluster")
         self.soon(lambda: self.listed("jobs")[0]["phase"] == "running")
         program.stdin.close()
         self.soon(lambda: self.listed("actors")[0]["phase"] == "dead")
@@ -44,7 +44,7 @@ class Heads(Operating):
         self.node("--head", new.address)
         both = f"{old.address},{new.address}"
         # On a busy machine one of them may be too late to be compared.
-        self.soon(lambda: f"{new.address} with 1 nodes is used, {old.address}" in self.done("troupe", "status", "--head", both))
+        self.soon(lambda: f"using {new.address} (1 nodes) and ignoring {old.address}" in self.done("troupe", "status", "--head", both))
 
     def test_the_logs_of_an_ended_actor_are_found_by_its_name(self) -> None:
         self.head()
@@ -53,7 +53,7 @@ class Heads(Operating):
             self.done("watched", "talker", number)
             self.soon(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")))
         self.assertRegex(self.done("troupe", "logs", "talker"), "^.*said 2\n$")
-        self.assertIn("how the last one ended", self.done("troupe", "kill", "talker", status=1))
+        self.assertIn("how the last one exited", self.done("troupe", "kill", "talker", status=1))
 
 
 if __name__ == "__main__":

@@ -52,7 +52,7 @@ class Machines(Operating):
         self.node(LD_LIBRARY_PATH=NVML, FAKE_NVML_CARDS="cut")
         said = self.done("troupe", "job", "submit", "--wait", "--gpus", "3", "--", "printenv", "CUDA_VISIBLE_DEVICES")
         self.assertIn("GPU-0-f,MIG-101-f,MIG-102-f", said)
-        self.assertIn("ask for one GPU each", "".join(log.read_text() for log in self.folder.glob("home/nodes/*/logs/*")))
+        self.assertIn("request one GPU per actor", "".join(log.read_text() for log in self.folder.glob("home/nodes/*/logs/*")))
 
     def test_the_node_that_lacks_the_program_is_named(self) -> None:
         self.head()

@@ -12,7 +12,6 @@
 
 namespace troupe::tools {
 
-inline constexpr const char* kVersion = "0.1.0";
 inline constexpr int kOk = 0, kFailed = 1, kUsage = 2;
 
 // What runs once the arguments were parsed; its result is the exit status. Throws UsageError, or Failed.

@@ -1,15 +1,20 @@
 // The `troupe` command.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include <filesystem>
 #include "actors/support/settings/section.h"
+#include "core/base/version.h"
 #include "core/os/open_files.h"
 #include "runtime/process/workers_folder.h"
 #include "runtime/worker/worker_start.h"
+#include "tools/troupe/cli/help.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/observe/commands.h"
 #include "troupe/runtime.h"
@@ -18,47 +23,69 @@ namespace troupe::tools {
 namespace {
 
 const Command kCommands[] = {
-    {"head", "start a cluster's head on this machine", add_head},
-    {"node", "add this machine to a cluster", add_node},
-    {"run", "run a program on the current cluster, or on one of its own", add_run},
-    {"local", "keep a cluster of its own for whoever started this", add_local},
-    {"job", "run commands on the cluster, and hear of their end", add_job},
-    {"queue", "show in which order jobs come, or say it", add_queue},
-    {"sweep", "try many configurations of a program and find the best", add_sweep},
-    {"model", "keep versions of trained models", add_model},
-    {"serve", "answer HTTP requests with trained models", add_serve},
+    {"head", "start the head of a cluster on this machine", add_head},
+    {"node", "add this machine to a cluster as a node", add_node},
+    {"run", "run a program on the current cluster or on a temporary one", add_run},
+    {"local", "run a temporary cluster for the calling process", add_local},
+    {"job", "submit and manage batch jobs", add_job},
+    {"queue", "list and configure scheduling queues", add_queue},
+    {"sweep", "run and inspect hyperparameter sweeps", add_sweep},
+    {"model", "manage the model registry on this machine", add_model},
+    {"serve", "serve models over HTTP", add_serve},
     {"status", "show the state of the cluster", add_status},
-    {"dashboard", "print a link to the page that shows the cluster", add_dashboard},
-    {"top", "show what nodes and actors use, live", add_top},
-    {"events", "show what has ended, failed and restarted, and why", add_events},
-    {"timeline", "write where the time went, for Perfetto", add_timeline},
+    {"dashboard", "print a login link for the web dashboard", add_dashboard},
+    {"top", "show the live resource usage of nodes and actors", add_top},
+    {"events", "show exits, failures and restarts with their causes", add_events},
+    {"timeline", "export a timeline trace for Perfetto", add_timeline},
     {"list", "list nodes, actors, jobs or objects", add_list},
-    {"memory", "show what the nodes' object stores use", add_memory},
-    {"logs", "show what an actor or a job has written", add_logs},
-    {"kill", "end an actor, a job or a node", add_kill},
-    {"drain", "make a node empty", add_drain},
-    {"down", "end the cluster", add_down},
-    {"bench", "measure this machine and Troupe on it", add_bench},
-    {"simulate", "run a trace of jobs under the scheduler's policies, in simulated time", add_simulate},
-    {"completion", "print a completion script for the shell", add_completion},
+    {"memory", "show the object store usage of each node", add_memory},
+    {"logs", "show the output of an actor or a job", add_logs},
+    {"kill", "terminate an actor, a job or a node", add_kill},
+    {"drain", "stop scheduling work on a node, and optionally evict its work", add_drain},
+    {"down", "shut down the cluster", add_down},
+    {"bench", "run Troupe's benchmarks on this machine", add_bench},
+    {"simulate", "replay a job trace under different scheduling policies", add_simulate},
+    {"completion", "print a shell completion script", add_completion},
     {"version", "print the version", add_version},
 };
 
 using settings::suggestion;
 
 int usage_error(const CLI::App& app, const std::string& message) {
-  std::string name = app.get_name();
-  for (const auto* above = app.get_parent(); above != nullptr; above = above->get_parent())
-    name = above->get_name() + " " + name;
+  std::string name = command_path(app);
   std::fprintf(stderr, "%s: %s\nsee `%s --help`\n", name.c_str(), message.c_str(), name.c_str());
   return kUsage;
 }
 
+const CLI::App& selected_command(const CLI::App& app) {
+  auto chosen = app.get_subcommands();
+  return chosen.empty() ? app : selected_command(*chosen.front());
+}
+
+// Rewords the messages of CLI11 that mention its internal types or counts.
+std::string describe_error(const CLI::App& app, const CLI::ParseError& error) {
+  std::string message = error.what();
+  if (dynamic_cast<const CLI::ConversionError*>(&error) != nullptr) {
+    // Options with a value have validators, so this is a flag, as in --json=maybe.
+    for (const CLI::Option* flag : app.get_options()) {
+      if (flag->empty() || message.find(flag->get_name() + " = ") == std::string::npos) continue;
+      return fmt::format("{} takes no value, got \"{}\"", flag->get_name(), flag->results().back());
+    }
+  }
+  if (dynamic_cast<const CLI::ArgumentMismatch*>(&error) == nullptr) return message;
+  const CLI::Option* option = app.get_option_no_throw(message.substr(0, message.find(':')));
+  if (option == nullptr) return message;
+  int max = option->get_expected_max();
+  if (message.ends_with(" missing") || std::cmp_less_equal(option->count(), max))
+    return fmt::format("{0} requires a value: {0} {1}", option->get_name(), option->get_option_text());
+  return fmt::format("{} takes {}, got \"{}\"", option->get_name(),
+                     max == 1 ? "one value" : fmt::format("at most {} values", max),
+                     CLI::detail::join(option->results(), "\", \""));
+}
+
 int parse_error(CLI::App& app, const CLI::ParseError& error) {
   auto chosen = app.get_subcommands();
-  const CLI::App* deepest = &app;
-  for (auto next = chosen; !next.empty(); next = deepest->get_subcommands()) deepest = next.front();
-  const CLI::App& at = *deepest;
+  const CLI::App& at = selected_command(app);
   if (error.get_exit_code() == static_cast<int>(CLI::ExitCodes::Success)) {
     std::fputs(at.help().c_str(), stdout);
     return kOk;
@@ -68,6 +95,8 @@ int parse_error(CLI::App& app, const CLI::ParseError& error) {
     const auto& extra = extras.front();
     if (extra.rfind("-", 0) == 0) {
       auto name = extra.substr(0, extra.find('='));
+      if (at.get_option_no_throw(name) != nullptr)
+        return usage_error(at, fmt::format("{} must come after `{}`", name, command_path(at)));
       return usage_error(at, "unknown option " + name + similar_option(at, name));
     }
     std::vector<std::string> names;
@@ -79,7 +108,7 @@ int parse_error(CLI::App& app, const CLI::ParseError& error) {
     if (!names.empty()) return usage_error(at, "unknown command " + extra + suggestion(extra, names));
     return usage_error(at, "unexpected argument " + extra);
   }
-  return usage_error(at, error.what());
+  return usage_error(at, describe_error(at, error));
 }
 
 // The first word that should name a command, and does not: CLI11 would take it for something else.
@@ -119,10 +148,15 @@ void drop_separator(std::vector<std::string>& args, const CLI::App& app) {
 }
 
 int run_command(int argc, char** argv) {
-  CLI::App app("Distributed actors in C++: runs and looks after a cluster.", "troupe");
-  app.option_defaults()->always_capture_default();
+  CLI::App app("Troupe runs distributed C++ actors, jobs, sweeps and model serving on a cluster.", "troupe");
+  app.set_help_flag("-h,--help", "print this help");
+  set_help(app, {.notes = {"Run `troupe SUBCOMMAND --help` for the options of a subcommand.",
+                           "A DURATION is a value such as 90 (seconds), 500ms, 5min, 1h30m or 01:30:00.",
+                           "A SIZE is a value such as 8GiB or 8Gi (powers of 1024) or 8GB (powers of 1000)."},
+                 .examples = {"troupe run ./my_program", "troupe job submit --gpus 1 -- python3 train.py",
+                              "troupe status"}});
   app.require_subcommand(0, 1);  // after it, "model" and "events" are words like others
-  app.set_version_flag("--version", kVersion, "print the version");
+  app.set_version_flag("--version", troupe::version(), "print the version");
   std::vector<std::pair<CLI::App*, Run>> runs;
   for (const auto& command : kCommands) {
     auto* sub = app.add_subcommand(command.name, command.help);
@@ -139,7 +173,7 @@ int run_command(int argc, char** argv) {
   try {
     app.parse(args);
   } catch (const CLI::CallForVersion&) {
-    std::printf("%s\n", kVersion);
+    std::printf("%s\n", troupe::version());
     return kOk;
   } catch (const CLI::ParseError& error) {
     return parse_error(app, error);
@@ -149,7 +183,7 @@ int run_command(int argc, char** argv) {
     try {
       return run();
     } catch (const UsageError& error) {
-      return usage_error(*sub, error.what());
+      return usage_error(selected_command(app), error.what());
     } catch (const Failed& error) {
       std::fprintf(stderr, "troupe %s: %s\n", sub->get_name().c_str(), error.what());
       return kFailed;
@@ -158,7 +192,8 @@ int run_command(int argc, char** argv) {
       return kFailed;
     }
   }
-  return usage_error(app, "no command was given");
+  std::fputs(app.help().c_str(), stderr);
+  return kUsage;
 }
 
 // Nodes need not have the folder in which a command is typed, and gateways outlive it.
@@ -179,11 +214,7 @@ ProgramArguments& program_arguments() {
 }
 
 std::string similar_option(const CLI::App& app, const std::string& wrong) {
-  std::vector<std::string> names;
-  for (const auto* option : app.get_options()) {
-    for (const auto& name : option->get_lnames()) names.push_back("--" + name);
-  }
-  return suggestion(wrong, names);
+  return suggestion(wrong, documented_options(app));
 }
 
 }  // namespace troupe::tools

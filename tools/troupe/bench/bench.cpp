@@ -10,6 +10,8 @@
 #include <set>
 #include <vector>
 
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {
@@ -32,11 +34,13 @@ Run add_bench(CLI::App& app) {
     int runs = 0;
   };
   auto options = std::make_shared<Options>();
-  app.add_option("CASE", options->cases, "cases to measure; --list shows them");
-  app.add_flag("--json", options->json, "one JSON object a case");
-  app.add_flag("--list", options->list, "show the cases");
-  app.add_option("--runs", options->runs, "how often each is measured; the median counts")
-      ->check(CLI::Range(1, 1'000'000));
+  app.add_option("CASE", options->cases, "benchmark cases to run");
+  app.add_flag("--json", options->json, "print one JSON object per case");
+  app.add_flag("--list", options->list, "list the available cases");
+  add_integer(app, options->runs,
+              {"--runs", "N", "number of runs per case; the median is reported", "5 for most cases"}, 1,
+              1'000'000);
+  set_help(app, {.examples = {"troupe bench --list", "troupe bench actor_sync --runs 3"}});
   return [options]() -> int {
     namespace fs = std::filesystem;
     fs::path folder = fs::read_symlink("/proc/self/exe").parent_path();
@@ -44,7 +48,7 @@ Run add_bench(CLI::App& app) {
     if (!fs::exists(bench))
       throw Failed("the benchmark is not built: cmake --build build/release --target troupe-bench");
     if (options->list) become({bench, "--list"});
-    if (options->cases.empty()) throw UsageError("name a case; --list shows them");
+    if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
     // How many far hosts a case needs, and the rate of each host's link.
     static const std::map<std::string, std::string> remote = {
         {"actor_remote_sync", "1"}, {"actor_remote_async", "1"},     {"silent_host", "1"},
@@ -54,7 +58,8 @@ Run add_bench(CLI::App& app) {
       auto at = remote.find(name);
       places.insert(at == remote.end() ? "" : at->second);
     }
-    if (places.size() > 1) throw UsageError("cases on other hosts, or other links, are measured apart");
+    if (places.size() > 1)
+      throw UsageError("these cases need different hosts or network links; run them separately");
     const std::string& far = *places.begin();
     // Polling is set for a whole cluster: a case that needs it otherwise comes alone.
     std::vector<std::string> line;

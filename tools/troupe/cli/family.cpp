@@ -1,4 +1,5 @@
 // Commands that have commands of their own: `troupe sweep run`.
+#include <cstdio>
 #include <filesystem>
 #include <memory>
 #include <utility>
@@ -15,7 +16,7 @@ Run add_family(CLI::App& app, std::span<const Command> commands) {
     auto* sub = app.add_subcommand(command.name, command.help);
     runs->emplace_back(sub, command.add(*sub));
   }
-  return [runs] {
+  return [runs, &app] {
     try {
       for (const auto& [sub, run] : *runs)
         if (sub->parsed()) return run();
@@ -24,7 +25,8 @@ Run add_family(CLI::App& app, std::span<const Command> commands) {
     } catch (const std::filesystem::filesystem_error& error) {
       throw Failed(error.code().message() + (error.path1().empty() ? "" : ": " + error.path1().string()));
     }
-    throw UsageError("what is it to do?");
+    std::fputs(app.help().c_str(), stderr);
+    return kUsage;
   };
 }
 

@@ -6,13 +6,13 @@
 
 #include "core/base/labels.h"
 #include "core/base/resources.h"
-#include "core/config/amounts.h"
+#include "core/text/units.h"
 
 namespace troupe::tools {
 namespace {
 
 std::string show(const std::string& name, std::int64_t units) {
-  if (name == "memory") return show_bytes(units / Resources::kOne);
+  if (name == "memory") return text::format_size(static_cast<double>(units) / Resources::kOne);
   char text[32];
   std::snprintf(text, sizeof text, "%.10g", static_cast<double>(units) / Resources::kOne);
   return text;
@@ -23,7 +23,7 @@ std::string show(const std::string& name, std::int64_t units) {
 Table::Table(std::vector<std::string> titles) { add(std::move(titles)); }
 
 void Table::add(std::vector<std::string> row) {
-  for (auto& cell : row) std::replace(cell.begin(), cell.end(), '\n', ' ');
+  for (auto& cell : row) cell = one_line(std::move(cell), std::string::npos);
   rows_.push_back(std::move(row));
 }
 
@@ -71,18 +71,15 @@ std::string show_free(capnp::List<wire::Amount>::Reader free, capnp::List<wire::
 }
 
 std::string show_age(std::int64_t since_unix) {
-  if (since_unix <= 0) return "-";
-  long long seconds = std::max<long long>(0, static_cast<long long>(std::time(nullptr)) - since_unix);
-  char text[48];
-  if (seconds < 60)
-    std::snprintf(text, sizeof text, "%llds", seconds);
-  else if (seconds < 3600)
-    std::snprintf(text, sizeof text, "%lldm%02llds", seconds / 60, seconds % 60);
-  else if (seconds < 86400)
-    std::snprintf(text, sizeof text, "%lldh%02lldm", seconds / 3600, seconds / 60 % 60);
-  else
-    std::snprintf(text, sizeof text, "%lldd%02lldh", seconds / 86400, seconds / 3600 % 24);
-  return text;
+  return since_unix <= 0 ? "-" : text::format_duration(static_cast<double>(std::time(nullptr) - since_unix));
+}
+
+std::string one_line(std::string text, std::size_t max_bytes) {
+  std::replace_if(
+      text.begin(), text.end(), [](unsigned char c) { return c < 0x20 || c == 0x7f; }, ' ');
+  if (text.size() <= max_bytes) return text;
+  while (max_bytes > 0 && (text[max_bytes] & 0xc0) == 0x80) --max_bytes;
+  return text.substr(0, max_bytes) + "…";
 }
 
 }  // namespace troupe::tools

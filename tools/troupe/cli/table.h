@@ -24,5 +24,7 @@ std::string show_amounts(capnp::List<wire::Amount>::Reader amounts);
 // As "free of total" for each of the totals.
 std::string show_free(capnp::List<wire::Amount>::Reader free, capnp::List<wire::Amount>::Reader total);
 std::string show_age(std::int64_t since_unix);  // "3m12s"
+// Replaces control characters, which a terminal would interpret, by spaces. Table does this for its cells.
+std::string one_line(std::string text, std::size_t max_bytes = 200);
 
 }  // namespace troupe::tools

@@ -1,13 +1,16 @@
 // troupe version
 #include <cstdio>
 
+#include "core/base/version.h"
+#include "tools/troupe/cli/help.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {
 
-Run add_version(CLI::App&) {
+Run add_version(CLI::App& app) {
+  set_help(app, {.examples = {"troupe version"}});
   return [] {
-    std::printf("troupe %s\n", kVersion);
+    std::printf("troupe %s\n", troupe::version());
     return kOk;
   };
 }

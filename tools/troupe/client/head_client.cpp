@@ -1,5 +1,9 @@
 #include "tools/troupe/client/head_client.h"
 
+#include <fmt/core.h>
+
+#include "tools/troupe/cli/options.h"
+
 namespace troupe::tools {
 
 HeadClient::HeadClient(const std::optional<std::string>& head) {
@@ -11,8 +15,9 @@ HeadClient::HeadClient(const std::optional<std::string>& head) {
   } catch (const kj::Exception& failure) {
     Error error = error_of(failure);
     if (error.kind == ErrorKind::unavailable) {
-      error.message = "no head answers at " + found->text() + " (from " + found->source +
-                      "): " + error.message + "; start one with `troupe head`";
+      error.message =
+          fmt::format("cannot connect to the head at {} (from {}): {}; start one with `troupe head`",
+                      found->text(), found->source, error.message);
     }
     throw Failed(error);
   }
@@ -31,7 +36,14 @@ bool HeadClient::wait_for_end(kj::Duration patience) {
 }
 
 void add_head_option(CLI::App& app, std::optional<std::string>& head) {
-  app.add_option("--head", head, "address of the head; else $TROUPE_HEAD or the current cluster");
+  add_value(app, head,
+            {"--head", "ADDRESS",
+             "address of the head as HOST:PORT, or a comma-separated list that includes its standbys",
+             "$TROUPE_HEAD, or the current cluster"})
+      ->check([](const std::string& address) -> std::string {
+        // To RuntimeOptions, an empty address would mean the current cluster.
+        return address.empty() ? "expected HOST:PORT, got an empty value" : "";
+      });
 }
 
 }  // namespace troupe::tools

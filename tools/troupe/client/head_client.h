@@ -27,7 +27,7 @@ class HeadClient {
       auto late =
           loop_.timer().afterDelay(30 * kj::SECONDS).then([]() -> decltype(promise.wait(loop_.scope())) {
             kj::throwFatalException(
-                kj_exception(Error(ErrorKind::deadline_exceeded, "the head did not answer in 30 s")));
+                kj_exception(Error(ErrorKind::deadline_exceeded, "the head did not respond within 30s")));
           });
       return kj::Promise<decltype(promise.wait(loop_.scope()))>(kj::mv(promise))
           .exclusiveJoin(kj::mv(late))

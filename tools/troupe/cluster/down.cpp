@@ -1,7 +1,10 @@
 // troupe down
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdio>
 
+#include "tools/troupe/cli/help.h"
 #include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
@@ -17,8 +20,10 @@ void expect_no_successor(const std::string& head) {
   auto found = find_cluster(head);
   if (!found || std::ssize(found->addresses) <= std::count(head.begin(), head.end(), ',') + 1) return;
   std::string now = found->addresses.back().text();
-  throw Failed("the head at " + head + " was replaced by the one at " + now +
-               ": name that to end it; if the old one still runs, kill its process");
+  throw Failed(
+      fmt::format("the head at {0} was replaced by the head at {1}: use --head {1} to shut that down; if the "
+                  "old head is still running, kill its process",
+                  head, now));
 }
 
 kj::Promise<void> ask(HeadClient& client, const Options& options) {
@@ -37,9 +42,9 @@ int down(const Options& options) {
     if (!client.wait_for_end(0 * kj::SECONDS)) throw;
   }
   if (!client.wait_for_end(20 * kj::SECONDS))
-    throw Failed("the head was told to end but still runs after 20 s");
-  std::puts(options.head_only ? "the head has ended; nodes and programs wait for the next one"
-                              : "the cluster has ended");
+    throw Failed("the head is still running 20s after the shutdown request");
+  std::puts(options.head_only ? "the head has shut down; nodes and drivers are waiting for the next head"
+                              : "the cluster has shut down");
   return kOk;
 }
 
@@ -49,11 +54,12 @@ Run add_down(CLI::App& app) {
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
   auto* forget = app.add_flag("--forget", options->forget,
-                              "end detached durable actors for good; else they are there again when the "
-                              "cluster is started on the same state");
+                              "delete detached durable actors, which are otherwise restored when a cluster "
+                              "starts with the same state");
   app.add_flag("--head-only", options->head_only,
-               "end the head alone, for a planned restart: nodes and programs go on and wait for it")
+               "shut down only the head, for a planned restart; nodes and drivers keep running")
       ->excludes(forget);
+  set_help(app, {.examples = {"troupe down", "troupe down --head-only"}});
   return [options] { return down(*options); };
 }
 

@@ -1,9 +1,12 @@
 // troupe drain NODE
+#include <fmt/core.h>
+
 #include <chrono>
 #include <cstdio>
 #include <thread>
 
-#include "tools/troupe/cli/duration_option.h"
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
@@ -11,7 +14,8 @@ namespace {
 
 struct Options {
   std::optional<std::string> head;
-  std::string node, in;
+  std::string node;
+  std::optional<std::chrono::milliseconds> in;
   bool undo = false;
 };
 
@@ -24,7 +28,7 @@ std::optional<unsigned> actors_on(HeadClient& client, const std::string& name) {
 }
 
 int drain(const Options& options) {
-  std::int64_t notice = options.in.empty() ? -1 : duration_of("--in", options.in).count();
+  std::int64_t notice = options.in ? options.in->count() : -1;
   HeadClient client(options.head);
   auto request = client.admin().drainRequest();
   request.setNode(options.node);
@@ -33,7 +37,7 @@ int drain(const Options& options) {
   client.wait(request.send());
   const char* node = options.node.c_str();
   if (options.undo || notice < 0) {
-    std::printf("node %s takes %s\n", node, options.undo ? "actors again" : "nothing new");
+    std::printf("node %s accepts %s\n", node, options.undo ? "new work again" : "no new work");
     return kOk;
   }
   // What is ended at the last moment needs a little longer to be gone.
@@ -43,12 +47,13 @@ int drain(const Options& options) {
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
     auto left = actors_on(client, options.node);
     if (!left || *left == 0) break;
-    if (before != left) std::fprintf(stderr, "%u actors or gangs are left on %s\n", *left, node);
+    if (before != left) std::fprintf(stderr, "%u actors or placement groups remain on %s\n", *left, node);
     before = left;
     if (std::chrono::steady_clock::now() > end)
-      throw Failed("what runs on node " + options.node + " does not end: `troupe list actors` shows it");
+      throw Failed(fmt::format(
+          "node {0} is not empty after the deadline; see `troupe list actors --node {0}`", options.node));
   }
-  std::printf("node %s is empty, and takes nothing new\n", node);
+  std::printf("node %s is empty and accepts no new work\n", node);
   return kOk;
 }
 
@@ -56,11 +61,13 @@ int drain(const Options& options) {
 
 Run add_drain(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("node", options->node, "its name")->required();
-  app.add_option(
-      "--in", options->in,
-      "what runs there leaves within this time, such as 30s, and goes on elsewhere if it may; else it stays");
-  app.add_flag("--undo", options->undo, "the node takes actors again");
+  app.add_option("NODE", options->node, "name of the node")->required();
+  add_duration(app, options->in,
+               {"--in", "DURATION",
+                "deadline for evicting the node's actors and jobs, which restart on other nodes if they can",
+                "no eviction"});
+  app.add_flag("--undo", options->undo, "schedule new work on the node again");
+  set_help(app, {.examples = {"troupe drain gpu-3 --in 30s", "troupe drain gpu-3 --undo"}});
   add_head_option(app, options->head);
   return [options] { return drain(*options); };
 }

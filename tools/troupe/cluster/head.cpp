@@ -1,5 +1,6 @@
 // troupe head
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <poll.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -13,6 +14,7 @@
 #include <thread>
 
 #include "core/base/log.h"
+#include "core/base/version.h"
 #include "core/config/cluster_file.h"
 #include "core/config/find_cluster.h"
 #include "core/config/home.h"
@@ -24,6 +26,8 @@
 #include "gcs/store/redis_lease.h"
 #include "gcs/store/redis_process.h"
 #include "gcs/store/redis_store.h"
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/cluster/lifeline.h"
 #include "tools/troupe/cluster/standby.h"
 #include "tools/troupe/command.h"
@@ -34,6 +38,8 @@
 namespace troupe::tools {
 namespace {
 
+using namespace std::chrono_literals;
+
 constexpr int kLockTries = 100;
 constexpr std::size_t kMostFormer = 100;  // addresses in the cluster file
 constexpr auto kRedisCheck = 1 * kj::SECONDS;
@@ -43,9 +49,9 @@ constexpr auto kLastPatience = 15 * kj::SECONDS;  // with a store that does not 
 struct Options {
   std::string host = "127.0.0.1", redis, state;
   std::uint16_t port = 0;
-  int grace = 30;                // seconds
-  int heartbeat_timeout = 1000;  // milliseconds
-  std::string autoscale;         // a file
+  std::optional<std::chrono::milliseconds> grace;
+  std::optional<std::chrono::milliseconds> heartbeat_timeout;
+  std::string autoscale;  // a file
   bool standby = false;
   int lifeline = -1;
   int dashboard_port = 0;
@@ -64,8 +70,9 @@ UniqueFd lock_state(const std::string& state) {
   // One that was killed a moment ago may not be gone yet.
   for (int tries = 0; ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0; ++tries) {
     if (tries == kLockTries) {
-      throw Failed("another head uses " + state +
-                   ": end it with `troupe down`, or choose another folder with --state");
+      throw Failed(fmt::format(
+          "another head is using {}: stop it with `troupe down`, or choose another directory with --state",
+          state));
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
@@ -92,7 +99,8 @@ void publish(const std::string& home, ClusterFile mine, bool took_over) {
       (mine.state.rfind(home + "/", 0) == 0 || other->address == mine.address || !may_answer(other->address));
   if (!took_over && other && other->head_pid != mine.head_pid && other->head_may_run()) {
     std::fprintf(
-        stderr, "head: %s/cluster names another head (process %d) and stays; reach this one with --head %s\n",
+        stderr,
+        "head: %s/cluster still points to another head (process %d); use --head %s to connect to this one\n",
         home.c_str(), other->head_pid, mine.address.c_str());
     // From now on who names this address means this cluster.
     if (std::erase(other->former, mine.address) != 0) (void)write_cluster_file(home, *other);
@@ -112,7 +120,7 @@ kj::Promise<void> look_after(kj::Timer& timer, gcs::RedisProcess& redis) {
   return timer.afterDelay(kRedisCheck).then([&timer, &redis] {
     if (!redis.running()) {
       std::string why = redis.likely_cause();
-      log(Level::warning, "redis-server has ended and is started again" + (why.empty() ? why : ": " + why));
+      log(Level::warning, "restarting redis-server, which exited" + (why.empty() ? why : ": " + why));
       if (auto again = redis.relaunch(); !again) log(Level::error, again.error().message);
     }
     return look_after(timer, redis);
@@ -124,7 +132,7 @@ std::unique_ptr<Dashboard> show_dashboard(int port, const Token& token, const st
   if (port < 0) return nullptr;
   auto dashboard = Dashboard::start(static_cast<std::uint16_t>(port), token, head);
   if (dashboard) return std::move(*dashboard);
-  log(Level::warning, "there is no dashboard: " + dashboard.error().message);
+  log(Level::warning, "cannot start the dashboard: " + dashboard.error().message);
   return nullptr;
 }
 
@@ -171,15 +179,15 @@ int head(const Options& options) {
   gcs::RedisStore store(loop.io(), address, store_options);
   gcs::HeadServer::Options server_options;
   server_options.address = bound.text();
-  server_options.version = kVersion;
+  server_options.version = troupe::version();
   server_options.events = state + "/events.jsonl";
   // It outlives the listener: its thread may wait for an answer.
   auto dashboard = show_dashboard(options.dashboard_port, token, bound.text());
   if (dashboard) server_options.dashboard = dashboard->port();
   // On a store of its own nobody can take its place.
   if (!options.redis.empty()) server_options.ownership_check = kOwnershipCheck;
-  server_options.heartbeat_timeout = options.heartbeat_timeout * kj::MILLISECONDS;
-  server_options.core.grace = options.grace * 1000;
+  server_options.heartbeat_timeout = options.heartbeat_timeout.value_or(1s).count() * kj::MILLISECONDS;
+  server_options.core.grace = options.grace.value_or(30s).count();
   if (!options.autoscale.empty())
     server_options.fleet =
         make_fleet(fleet, {loop, token, folder, std::filesystem::absolute(state), bound.text()});
@@ -187,7 +195,7 @@ int head(const Options& options) {
   auto force = kj::newPromiseAndFulfiller<void>();
   bool asked = false;
   EndRequests requests(loop, options.lifeline, [&](const std::string& why) {
-    log(Level::info, "ending: " + why);
+    log(Level::info, "shutting down: " + why);
     if (std::exchange(asked, true)) return force.fulfiller->fulfill();
     server.shut_down();
     loop.spawn("ending", loop.timer().afterDelay(kLastPatience).then([&] { force.fulfiller->fulfill(); }));
@@ -222,27 +230,36 @@ int head(const Options& options) {
 
 Run add_head(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("--host", options->host, "address to listen on");
-  app.add_option("--port", options->port, "port to listen on; 0: the kernel chooses one");
-  app.add_option("--redis", options->redis,
-                 "a Redis to use, redis://[:password@]host[:port][/db] or "
-                 "redis+sentinel://host[:port][,host[:port]...]/master; else one of its own");
-  app.add_option("--state", options->state, "folder for its state; else $TROUPE_HOME/head");
-  app.add_option("--autoscale", options->autoscale,
-                 "a YAML file of node types: nodes come when work waits, and go when they idle");
-  app.add_flag("--standby", options->standby,
-               "wait until the active head of the same --state or --redis is gone, then take its place");
-  app.add_option("--grace", options->grace,
-                 "seconds that nodes and programs have to come back after a restart of the head")
-      ->check(CLI::Range(1, 1'000'000));
-  app.add_option("--heartbeat-timeout", options->heartbeat_timeout,
-                 "milliseconds without a sign of life after which a node is lost")
-      ->check(CLI::Range(100, 3'600'000));
-  app.add_option("--dashboard-port", options->dashboard_port,
-                 "port of the dashboard and of /metrics, on loopback; 0: any that is free; -1: none")
-      ->check(CLI::Range(-1, 65535));
-  app.add_option("--lifeline", options->lifeline, "descriptor of a pipe whose end is this command's")
+  add_value(app, options->host, {"--host", "HOST", "address to listen on"});
+  add_integer(app, options->port, {"--port", "PORT", "port to listen on; 0 selects a free port"}, 0, 65535);
+  add_value(app, options->redis,
+            {"--redis", "URL", "external Redis server for the cluster's state", "an embedded server"});
+  add_value(app, options->state, {"--state", "DIR", "state directory", "$TROUPE_HOME/head"});
+  add_value(app, options->autoscale,
+            {"--autoscale", "FILE", "YAML file with the node types for autoscaling", "no autoscaling"});
+  app.add_flag(
+      "--standby", options->standby,
+      "run as a standby that takes over when the active head with the same --state or --redis stops");
+  add_duration(
+      app, options->grace,
+      {"--grace", "DURATION", "time for nodes and drivers to reconnect after the head restarts", "30s"},
+      {.min = 1s, .max = 1'000'000s, .plain_number_unit = 1s});
+  add_duration(app, options->heartbeat_timeout,
+               {"--heartbeat-timeout", "DURATION",
+                "time without a heartbeat after which a node is considered lost; a number without a unit is "
+                "in milliseconds",
+                "1s"},
+               {.min = 100ms, .max = 1h, .plain_number_unit = 1ms});
+  add_integer(app, options->dashboard_port,
+              {"--dashboard-port", "PORT",
+               "loopback port of the dashboard and /metrics; 0 selects a free port, and -1 disables both"},
+              -1, 65535);
+  app.add_option("--lifeline", options->lifeline, "descriptor of a pipe; the head exits when it closes")
       ->group("");
+  set_help(app,
+           {.notes = {"A Redis URL has one of these forms:", "redis://[:password@]host[:port][/db]",
+                      "redis+sentinel://host[:port][,host[:port]...]/master"},
+            .examples = {"troupe head", "troupe head --host 10.0.0.1 --port 7000 --heartbeat-timeout 5s"}});
   return [options] { return head(*options); };
 }
 

@@ -1,6 +1,8 @@
 // troupe kill TARGET
 #include <cstdio>
 
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
@@ -18,7 +20,7 @@ int kill(const Options& options) {
   request.setTarget(options.target);
   request.setNoRestart(options.no_restart);
   auto answer = client.wait(request.send());
-  std::printf("%s\n", answer.getWhat().cStr());
+  std::printf("%s\n", one_line(answer.getWhat(), 1000).c_str());
   return kOk;
 }
 
@@ -26,8 +28,9 @@ int kill(const Options& options) {
 
 Run add_kill(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("target", options->target, "an actor's id or name, job:NUMBER or node:NAME")->required();
-  app.add_flag("--no-restart", options->no_restart, "the actor is not to come back");
+  app.add_option("TARGET", options->target, "actor ID, actor name, job:NUMBER or node:NAME")->required();
+  app.add_flag("--no-restart", options->no_restart, "do not restart the actor");
+  set_help(app, {.examples = {"troupe kill counter --no-restart", "troupe kill job:7"}});
   add_head_option(app, options->head);
   return [options] { return kill(*options); };
 }

@@ -13,7 +13,7 @@ EndRequests::EndRequests(ControlLoop& loop, int lifeline, std::function<void(con
   lifeline_.assign(lifeline);
   lifeline_.async_wait(asio::posix::descriptor_base::wait_read,
                        [this, alive = std::weak_ptr(alive_)](const std::error_code& bad) {
-                         if (!bad && !alive.expired()) on_request_("the command that started it has ended");
+                         if (!bad && !alive.expired()) on_request_("the parent command exited");
                        });
 }
 
@@ -21,7 +21,7 @@ void EndRequests::wait_for_signal() {
   // A signal that has arrived is told even after this is gone.
   signals_.async_wait([this, alive = std::weak_ptr(alive_)](const std::error_code& bad, int number) {
     if (bad || alive.expired()) return;
-    on_request_(number == SIGINT ? "interrupted" : "told to end by a signal");
+    on_request_(number == SIGINT ? "interrupted" : "received SIGTERM");
     wait_for_signal();
   });
 }

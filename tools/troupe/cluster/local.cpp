@@ -10,6 +10,8 @@
 #include <cstdio>
 
 #include "core/os/fd.h"
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/cluster/local_cluster.h"
 #include "tools/troupe/cluster/resource_options.h"
 
@@ -54,8 +56,10 @@ int run(int nodes, const ResourceOptions& resources) {
 Run add_local(CLI::App& app) {
   auto nodes = std::make_shared<int>(1);
   auto resources = std::make_shared<ResourceOptions>();
-  app.footer("It prints the variables that name the cluster, and ends it when its standard input ends.");
-  app.add_option("--nodes", *nodes, "how many nodes it has")->check(CLI::Range(1, 1000));
+  set_help(app, {.notes = {"The command prints TROUPE_HEAD and TROUPE_TOKEN for the new cluster.",
+                           "The cluster shuts down when the command's standard input is closed."},
+                 .examples = {"troupe local --nodes 2 --cpus 4"}});
+  add_integer(app, *nodes, {"--nodes", "N", "number of nodes"}, 1, 1000);
   resources->add_to(app);
   return [nodes, resources] { return run(*nodes, *resources); };
 }

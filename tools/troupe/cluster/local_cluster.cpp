@@ -65,13 +65,13 @@ LocalCluster::LocalCluster(int nodes, const std::vector<std::string>& node_argum
   remove_abandoned();
   folder_ = temporary() + "/" + kPrefix + std::to_string(::getpid()) + "-XXXXXX";
   if (::mkdtemp(folder_.data()) == nullptr)
-    throw Failed(system_error(errno, "cannot make a folder in " + temporary()));
+    throw Failed(system_error(errno, "cannot create a directory in " + temporary()));
   try {
     lock_.reset(::open((folder_ + "/lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
     if (!lock_) throw Failed(system_error(errno, "cannot write to " + folder_));
     ::flock(lock_.get(), LOCK_EX);
     int pipe[2];
-    if (::pipe2(pipe, O_CLOEXEC) != 0) throw Failed(system_error(errno, "cannot make a pipe"));
+    if (::pipe2(pipe, O_CLOEXEC) != 0) throw Failed(system_error(errno, "cannot create a pipe"));
     lifeline_end_.reset(pipe[0]);
     lifeline_.reset(pipe[1]);
     members_.reserve(static_cast<std::size_t>(nodes) + 1);
@@ -81,7 +81,7 @@ LocalCluster::LocalCluster(int nodes, const std::vector<std::string>& node_argum
     address_ = await_line(start("head", std::move(head)), "head: listening on ");
     for (int i = 1; i <= nodes; ++i) {
       std::vector<std::string> arguments = {"node", "--head", address_, "--name", "n" + std::to_string(i),
-                                            "--head-patience", "0",
+                                            "--head-timeout", "0",
                                             // The logs end with the cluster.
                                             "--lines-per-second", "100000"};
       arguments.insert(arguments.end(), node_arguments.begin(), node_arguments.end());
@@ -98,7 +98,7 @@ LocalCluster::~LocalCluster() { end(); }
 
 LocalCluster::Member& LocalCluster::start(const std::string& name, std::vector<std::string> arguments) {
   int pipe[2];
-  if (::pipe2(pipe, O_CLOEXEC) != 0) throw Failed(system_error(errno, "cannot make a pipe"));
+  if (::pipe2(pipe, O_CLOEXEC) != 0) throw Failed(system_error(errno, "cannot create a pipe"));
   UniqueFd out(pipe[0]), out_end(pipe[1]);
   UniqueFd err(
       ::open((folder_ + "/" + name + ".err").c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));

@@ -1,18 +1,19 @@
 // troupe node
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <signal.h>
 #include <sys/file.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <filesystem>
 #include <optional>
 
 #include "core/base/labels.h"
 #include "core/base/log.h"
-#include "core/config/amounts.h"
 #include "core/config/head_connection.h"
 #include "core/config/home.h"
 #include "core/control/kj_error.h"
@@ -21,13 +22,16 @@
 #include "core/telemetry/metric_table.h"
 #include "core/telemetry/scrape.h"
 #include "runtime/agent/node_agent.h"
-#include "tools/troupe/cli/duration_option.h"
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/cluster/lifeline.h"
 #include "tools/troupe/cluster/resource_options.h"
 
 namespace troupe::tools {
 namespace {
+
+using namespace std::chrono_literals;
 
 constexpr auto kPatience = 60 * kj::SECONDS;
 constexpr auto kFirstRetry = 50 * kj::MILLISECONDS;
@@ -41,12 +45,13 @@ std::uint64_t default_object_memory() { return machine_memory().total / 10 * 3; 
 struct Options {
   std::optional<std::uint16_t> metrics_port;
   double price = 0;
-  std::string gpu_idle = "5m";
+  std::optional<std::chrono::milliseconds> gpu_idle;
   std::optional<std::string> head;
-  std::string name, host = "127.0.0.1", state, notice;
+  std::string name, host = "127.0.0.1", state;
+  std::optional<std::chrono::milliseconds> notice;
   ResourceOptions resources;
   std::vector<std::string> labels;
-  int head_patience = 600;  // seconds
+  std::optional<std::chrono::milliseconds> head_patience;
   int lines_per_second = 200;
   int lifeline = -1;
 };
@@ -107,10 +112,7 @@ std::string default_state(const std::string& name) {
 }
 
 std::uint64_t bytes_of(const char* option, const std::optional<std::string>& text, std::uint64_t otherwise) {
-  if (!text) return otherwise;
-  auto bytes = parse_bytes(*text);
-  if (!bytes) throw UsageError(std::string(option) + ": " + bytes.error().message);
-  return static_cast<std::uint64_t>(*bytes);
+  return text ? static_cast<std::uint64_t>(parse_size_option(option, *text)) : otherwise;
 }
 
 std::unique_ptr<HttpServer> serve_metrics(const std::string& host, std::uint16_t port, const Token& token) {
@@ -128,7 +130,8 @@ std::unique_ptr<HttpServer> serve_metrics(const std::string& host, std::uint16_t
 
 int node(const Options& options) {
   if (options.name.find_first_of("/: \n") != std::string::npos) {
-    throw UsageError("--name: a node's name has no blanks, '/' or ':'");
+    throw UsageError(
+        fmt::format("--name: expected a name without spaces, '/' or ':', got \"{}\"", options.name));
   }
   Resources resources = options.resources.resources();
   for (const std::string& label : options.labels) {
@@ -151,7 +154,7 @@ int node(const Options& options) {
   };
   agent_options.reports = true;
   agent_options.price = options.price;
-  agent_options.gpu_idle = duration_of("--gpu-idle", options.gpu_idle);
+  agent_options.gpu_idle = options.gpu_idle.value_or(5min);
   agent_options.reaps_orphans = true;
   agent_options.lines_per_second = options.lines_per_second;
   agent_options.object_memory =
@@ -160,12 +163,14 @@ int node(const Options& options) {
   if (auto made = make_private_directory(agent_options.state); !made) throw Failed(made.error());
   auto lock = lock_state(agent_options.state);
   if (!lock)
-    throw Failed("another node uses " + agent_options.state + ": choose another folder with --state");
+    throw Failed(
+        fmt::format("another node is using {}: choose another directory with --state", agent_options.state));
   log_to(options.name.empty() ? "node" : "node " + options.name);
 
   ControlLoop loop;
-  agent_options.head_patience = options.head_patience * kj::SECONDS;
-  if (options.head_patience > 0) {
+  auto head_timeout = options.head_patience.value_or(10min);
+  agent_options.head_patience = head_timeout.count() * kj::MILLISECONDS;
+  if (head_timeout > 0ms) {
     agent_options.reconnect = [&loop, head = options.head] { return find_head(loop, head); };
   }
   auto metrics = options.metrics_port
@@ -175,7 +180,7 @@ int node(const Options& options) {
   auto stopped = kj::newPromiseAndFulfiller<bool>();
   bool joined = false;
   bool leaves = false;
-  auto notice = duration_of("--notice", options.notice);
+  auto notice = options.notice.value_or(0ms);
   EndRequests requests(loop, options.lifeline, [&](const std::string& why) {
     if (joined && notice.count() > 0 && !std::exchange(leaves, true))
       agent.leave(notice, why);
@@ -204,30 +209,40 @@ int node(const Options& options) {
 Run add_node(CLI::App& app) {
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
-  app.add_option("--name", options->name, "the node's name in the cluster; else the head chooses one");
+  add_value(app, options->name, {"--name", "NAME", "name of the node", "chosen by the head"});
   options->resources.add_to(app);
-  app.add_option("--label", options->labels, "KEY=VALUE, which jobs and actors may ask for; may be repeated")
-      ->allow_extra_args(false);
-  app.add_option(
-      "--host", options->host,
-      "address at which its workers take calls from other machines; auto: where its way to the head begins");
-  app.add_option("--metrics-port", options->metrics_port,
-                 "answer Prometheus here too; the head has all of it");
-  app.add_option("--price", options->price, "what an hour of it costs; jobs bear their part")
-      ->check(CLI::Range(0.0, 1e9));
-  app.add_option("--gpu-idle", options->gpu_idle,
-                 "a reserved GPU that does nothing for so long raises an alarm; 5m");
-  app.add_option("--state", options->state, "folder for logs and sockets; else one below $TROUPE_HOME/nodes");
-  app.add_option("--head-patience", options->head_patience,
-                 "seconds without a head after which the node ends; 0: it ends with its head")
-      ->check(CLI::Range(0, 1'000'000'000));
-  app.add_option("--notice", options->notice,
-                 "how long actors have to leave when the node is asked to end, such as 30s; else none");
-  app.add_option("--lines-per-second", options->lines_per_second,
-                 "how much of a worker's output its program shows; the log has all of it")
-      ->check(CLI::Range(1, 1'000'000));
-  app.add_option("--lifeline", options->lifeline, "descriptor of a pipe whose end is this command's")
+  add_repeated(app, options->labels, {"--label", "KEY=VALUE", "node label that jobs and actors can require"});
+  add_value(app, options->host,
+            {"--host", "HOST",
+             "address on which workers accept calls from other machines; auto selects the address that "
+             "routes to the head"});
+  add_integer(app, options->metrics_port,
+              {"--metrics-port", "PORT",
+               "port for this node's Prometheus metrics, which the head also exports", "none"},
+              0, 65535);
+  add_amount(app, options->price,
+             {"--price", "PRICE", "hourly price of the node, used to compute the cost of jobs"}, 1e9);
+  add_duration(app, options->gpu_idle,
+               {"--gpu-idle", "DURATION", "idle time after which a reserved GPU raises an alert", "5min"});
+  add_value(app, options->state,
+            {"--state", "DIR", "directory for logs and sockets", "a new directory in $TROUPE_HOME/nodes"});
+  add_duration(
+      app, options->head_patience,
+      {"--head-timeout,--head-patience", "DURATION",
+       "time without a head after which the node exits; with 0, it exits as soon as it loses the head",
+       "10min"},
+      {.max = 1'000'000'000s, .plain_number_unit = 1s});
+  add_duration(
+      app, options->notice,
+      {"--grace-period,--notice", "DURATION",
+       "time for actors to save their state and exit when the node receives SIGTERM or SIGINT", "0s"});
+  add_integer(app, options->lines_per_second,
+              {"--lines-per-second", "N",
+               "rate limit for the output that a worker forwards to its driver; the log keeps every line"},
+              1, 1'000'000);
+  app.add_option("--lifeline", options->lifeline, "descriptor of a pipe; the node exits when it closes")
       ->group("");
+  set_help(app, {.examples = {"troupe node", "troupe node --head 10.0.0.1:7000 --host auto --label zone=a"}});
   return [options] { return node(*options); };
 }
 

@@ -1,9 +1,12 @@
 #include "tools/troupe/cluster/resource_options.h"
 
+#include <fmt/core.h>
+
 #include <cmath>
 
 #include "core/config/amounts.h"
 #include "runtime/agent/machine.h"
+#include "tools/troupe/cli/options.h"
 
 namespace troupe::tools {
 namespace {
@@ -21,17 +24,19 @@ double amount_of(const char* option, const std::string& text) {
 }  // namespace
 
 void ResourceOptions::add_to(CLI::App& app) {
-  app.add_option("--cpus", cpus, "CPUs of the node; else those this process may use");
-  app.add_option("--gpus", gpus, "GPU slots of the node; else the GPUs found; may exceed them, for tests");
-  app.add_option("--memory", memory, "memory of the node, like 8GiB; else the machine's");
-  app.add_option("--resource", others, "a further resource, NAME=AMOUNT; may be repeated")
+  add_value(app, cpus, {"--cpus", "N", "number of CPUs of the node", "the CPUs available to this process"});
+  add_value(app, gpus,
+            {"--gpus", "N", "number of GPUs of the node; for tests, it may exceed the real number",
+             "the detected GPUs"});
+  add_value(app, memory, {"--memory", "SIZE", "memory of the node, such as 8GiB", "the machine's memory"});
+  add_repeated(app, others, {"--resource", "NAME=AMOUNT", "custom resource of the node"})
       ->expected(1)
-      ->take_all()
-      ->allow_extra_args(false);
-  app.add_option("--object-memory", object_memory,
-                 "shared memory for objects, like 8GiB; else 30 % of the machine's; 0: none");
-  app.add_option("--object-disk", object_disk,
-                 "disk space for objects that the memory has no room for, like 100GiB; else 64 GiB");
+      ->take_all();
+  add_value(app, object_memory,
+            {"--object-memory", "SIZE", "shared memory for the object store; 0 disables the store",
+             "30% of the machine's memory"});
+  add_value(app, object_disk,
+            {"--object-disk", "SIZE", "disk space for objects that are spilled from memory", "64GiB"});
 }
 
 Resources ResourceOptions::resources() const {
@@ -40,14 +45,12 @@ Resources ResourceOptions::resources() const {
   if (gpus) {
     double count = amount_of("--gpus", *gpus);
     if (count != std::floor(count) || count > 1024)
-      throw UsageError("--gpus: a node has whole GPUs, at most 1024");
+      throw UsageError(fmt::format("--gpus: expected an integer from 0 to 1024, got \"{}\"", *gpus));
     set(out, "gpu", count);
   }
-  if (memory) {
-    auto bytes = parse_bytes(*memory);
-    if (!bytes) throw UsageError("--memory: " + bytes.error().message);
-    set(out, "memory", static_cast<double>(*bytes));
-  }
+  if (memory) set(out, "memory", static_cast<double>(parse_size_option("--memory", *memory)));
+  if (object_memory) (void)parse_size_option("--object-memory", *object_memory);
+  if (object_disk) (void)parse_size_option("--object-disk", *object_disk);
   for (const auto& text : others) {
     auto one = parse_resource(text);
     if (!one) throw UsageError("--resource: " + one.error().message);

@@ -17,6 +17,8 @@
 #include <utility>
 
 #include "core/os/process.h"
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/cluster/local_cluster.h"
 #include "tools/troupe/cluster/resource_options.h"
@@ -58,10 +60,10 @@ std::optional<Cluster> current_cluster(const Options& options) {
     return {};
   }
   if (options.nodes_given || options.resources.given()) {
-    std::fprintf(
-        stderr,
-        "troupe run: using the cluster at %s, so --nodes and resources mean nothing; --local starts one\n",
-        found->text().c_str());
+    std::fprintf(stderr,
+                 "troupe run: using the cluster at %s, so --nodes and the resource options are ignored; use "
+                 "--local to start a temporary cluster\n",
+                 found->text().c_str());
   }
   return Cluster{found->text(), found->token.hex()};
 }
@@ -111,7 +113,7 @@ int attend(int signals, int lifeline, pid_t main_child, const std::function<bool
     pollfd waits[2] = {{signals, POLLIN, 0}, {lifeline, POLLIN, 0}};
     int ready = ::poll(waits, 2, limit);
     if (ready == 0) {
-      std::fprintf(stderr, "troupe run: the local cluster has ended: ending the program\n");
+      std::fprintf(stderr, "troupe run: the local cluster has stopped; terminating the program\n");
       ::kill(main_child, SIGTERM);
       end.reset();
     }
@@ -170,7 +172,7 @@ int work(const Options& options, const std::string& path, std::optional<Cluster>
     HeadClient client(cluster->address);
     write_timeline(client, options.timeline, 0, recorded);
   } catch (const Failed& failure) {
-    std::fprintf(stderr, "troupe run: there is no timeline: %s\n", failure.what());
+    std::fprintf(stderr, "troupe run: cannot write the timeline: %s\n", failure.what());
     if (status == 0) return kFailed;
   }
   return exit_status(status);
@@ -182,14 +184,14 @@ int run(Options options, const CLI::App& app) {
     std::string name = options.program[0].substr(0, options.program[0].find('='));
     throw UsageError("unknown option " + name + " before the program's name" + similar_option(app, name));
   }
-  if (options.program.empty()) throw UsageError("which program? write: troupe run PROGRAM ARGS…");
+  if (options.program.empty()) throw UsageError("PROGRAM is required, as in `troupe run ./my_program`");
   auto path = find_program(options.program[0]);
   if (!path) throw Failed(path.error());
   (void)options.resources.resources();  // bad ones are reported before anything starts
   auto cluster = current_cluster(options);
   // The work is done by a child, so that somebody is left to end everything if this process is killed.
   int pipe[2];
-  if (::pipe2(pipe, O_CLOEXEC) != 0) throw Failed(system_error(errno, "cannot make a pipe"));
+  if (::pipe2(pipe, O_CLOEXEC) != 0) throw Failed(system_error(errno, "cannot create a pipe"));
   UniqueFd watched(pipe[0]), held(pipe[1]);
   std::fflush(nullptr);
   pid_t child = ::fork();
@@ -209,12 +211,19 @@ int run(Options options, const CLI::App& app) {
 Run add_run(CLI::App& app) {
   auto options = std::make_shared<Options>();
   app.prefix_command();
-  app.footer("PROGRAM ARGS… come last. It finds its cluster in TROUPE_HEAD and TROUPE_TOKEN.");
+  set_help(app, {.arguments = "PROGRAM [ARG...]",
+                 .notes = {"Options must come before PROGRAM, which receives all later arguments.",
+                           "The program finds the cluster through TROUPE_HEAD and TROUPE_TOKEN.",
+                           "If no cluster is running, a temporary one is started for the program.",
+                           "--nodes and the resource options apply only to a temporary cluster."},
+                 .examples = {"troupe run ./my_program --epochs 10",
+                              "troupe run --local --nodes 2 --cpus 4 ./my_program"}});
   add_head_option(app, options->head);
-  auto* nodes = app.add_option("--nodes", options->nodes, "nodes of the cluster started for the program")
-                    ->check(CLI::Range(1, 1000));
-  app.add_flag("--local", options->local, "start a cluster even where there is one");
-  app.add_option("--timeline", options->timeline, "record where its time goes, and write that to this file");
+  auto* nodes =
+      add_integer(app, options->nodes, {"--nodes", "N", "number of nodes in the temporary cluster"}, 1, 1000);
+  app.add_flag("--local", options->local, "start a temporary cluster even if a cluster is running");
+  add_value(app, options->timeline,
+            {"--timeline", "FILE", "output file for a timeline trace of the program", "no trace"});
   options->resources.add_to(app);
   return [options, nodes, &app] {
     options->nodes_given = nodes->count() > 0;

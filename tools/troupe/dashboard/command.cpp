@@ -8,6 +8,7 @@
 
 #include "core/config/find_cluster.h"
 #include "core/protocol/fleet.capnp.h"
+#include "tools/troupe/cli/help.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/dashboard/dashboard.h"
@@ -26,14 +27,15 @@ int show(const std::optional<std::string>& head, bool opens) {
   auto asked = client.admin().castAs<wire::FleetAdmin>().dashboardRequest();
   std::string port = std::to_string(client.wait(asked.send()).getPort());
   if (port == "0")
-    throw Failed("the head has no dashboard: it was started with --dashboard-port -1, or the port was taken");
+    throw Failed(
+        "the head has no dashboard: it was started with --dashboard-port -1, or the port was in use");
   std::string link = "http://127.0.0.1:" + port +
                      "/open?key=" + value(make_key(value(cluster_token(false)), std::time(nullptr)));
   std::printf("%s\n", link.c_str());
   std::fflush(stdout);
   if (opens) {
     ::execlp("xdg-open", "xdg-open", link.c_str(), nullptr);
-    throw Failed("xdg-open is not installed: open the link by hand");
+    throw Failed("xdg-open is not installed: open the link in a browser yourself");
   }
   return kOk;
 }
@@ -47,10 +49,10 @@ Run add_dashboard(CLI::App& app) {
   };
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
-  app.add_flag("--open", options->opens, "open it in the browser");
-  app.footer(
-      "The page is served on the head's own machine: from elsewhere go there by `ssh -L "
-      "PORT:127.0.0.1:PORT`.");
+  app.add_flag("--open", options->opens, "open the link in the default browser");
+  set_help(app, {.notes = {"The dashboard listens only on the loopback address of the head's machine.",
+                           "From another machine, forward its port with `ssh -L PORT:127.0.0.1:PORT HOST`."},
+                 .examples = {"troupe dashboard --open"}});
   return [options] { return show(options->head, options->opens); };
 }
 

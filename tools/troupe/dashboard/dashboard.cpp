@@ -72,14 +72,16 @@ void Dashboard::answer(const HttpRequest& request, HttpReply reply) {
   }
   if (path == "/open") return admit(request, std::move(reply));
   if (!visitors_.knows(request.header("Cookie"), cookie_, now()))
-    return reply.send(401, "`troupe dashboard` prints a link that opens this page.\n", kText, {kNoStore});
+    return reply.send(401, "Login required. Run `troupe dashboard` to get a login link.\n", kText,
+                      {kNoStore});
   answer_known(request, std::move(reply));
 }
 
 void Dashboard::admit(const HttpRequest& request, HttpReply reply) {
   std::string cookie = visitors_.admit(parse_query(request.query())["key"], now());
   if (cookie.empty())
-    return reply.send(401, "This link has been used, or is too old: `troupe dashboard` prints another one.\n",
+    return reply.send(401,
+                      "This link has expired or was already used. Run `troupe dashboard` to get a new one.\n",
                       kText, {kNoStore, kNoReferrer});
   std::string set = cookie_ + "=" + cookie + "; Path=/; Max-Age=604800; HttpOnly; SameSite=Strict";
   // A page of another origin has led here, as far as the browser knows: it would not send the cookie at once.
@@ -98,7 +100,7 @@ void Dashboard::answer_known(const HttpRequest& request, HttpReply reply) {
   if (path.rfind("/api/", 0) != 0) {
     std::string file = path == "/" ? "index.html" : path.substr(1);
     const char* text = page_file(file);
-    if (text == nullptr) return reply.send(404, "there is no such page\n", kText);
+    if (text == nullptr) return reply.send(404, "page not found\n", kText);
     return reply.send(200, text, type_of(file),
                       {kOwnOnly, kNoStore, kNoReferrer, {"X-Content-Type-Options", "nosniff"}});
   }
@@ -118,8 +120,8 @@ void Dashboard::answer_known(const HttpRequest& request, HttpReply reply) {
   watcher_.act(
       [out, name = path.substr(5), query](HeadClient& client) {
         auto found = answer_page(client, name, query);
-        out->send(found ? 200 : 404, found.value_or(R"({"error": "there is no such list"})"),
-                  "application/json", {kNoStore});
+        out->send(found ? 200 : 404, found.value_or(R"({"error": "unknown list"})"), "application/json",
+                  {kNoStore});
       },
       refusal(out));
 }
@@ -156,7 +158,7 @@ void Dashboard::act(const HttpRequest& request, HttpReply reply) {
           done(client.wait(drain.send()).getWhat().cStr());
         },
         refusal(out));
-  out->send(404, R"({"error": "that cannot be done here"})");
+  out->send(404, R"({"error": "unknown action"})");
 }
 
 }  // namespace troupe::tools

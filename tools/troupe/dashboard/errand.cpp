@@ -11,7 +11,8 @@
 namespace troupe::tools {
 
 void Errand::start(std::vector<std::string> words, const Done& done) {
-  if (is_busy_.exchange(true)) return done(false, "something else is being stopped: try again in a moment");
+  if (is_busy_.exchange(true))
+    return done(false, "another stop request is in progress; try again in a moment");
   thread_ = std::jthread([this, words = std::move(words), done](const std::stop_token& unwanted) {
     std::string said;
     bool is_good = run(words, said, unwanted);

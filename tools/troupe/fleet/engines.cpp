@@ -1,5 +1,6 @@
 #include "tools/troupe/fleet/engines.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -32,7 +33,7 @@ kj::Promise<std::uint64_t> vacate(ControlLoop& loop, const Token& token, const g
     return request.send().then([](auto&& answer) { return answer.getLeft(); }).attach(kj::mv(connection));
   });
   auto late = loop.timer().afterDelay(kPatience).then([]() -> std::uint64_t {
-    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the node's object store does not answer"));
+    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the node's object store did not respond"));
   });
   return count.exclusiveJoin(kj::mv(late));
 }
@@ -56,8 +57,10 @@ std::shared_ptr<gcs::Provider> make_slurm(const HeadPlace& place) {
 gcs::kubernetes::Cluster cluster_of_pods(const FleetFile& file, const HeadPlace& place) {
   std::string head = file.head_for_pods.empty() ? place.address : file.head_for_pods;
   if (head.starts_with("0.0.0.0:") || head.starts_with("[::]:"))
-    throw Failed("pods cannot reach the head at " + head +
-                 ": say where they do, \"kubernetes: {head: 'HOST:PORT'}\" in the file of --autoscale");
+    throw Failed(
+        fmt::format("pods cannot reach the head at {}; set a reachable address with \"kubernetes: {{head: "
+                    "'HOST:PORT'}}\" in the --autoscale file",
+                    head));
   return {hash_of(place.token.hex() + place.state).substr(0, 8), head, place.token.hex()};
 }
 

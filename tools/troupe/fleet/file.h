@@ -1,18 +1,18 @@
-// Which nodes may come and go by themselves, as people write it in YAML:
+// Reads the autoscaler's YAML file:
 //
-//   idle: 5m                     # a node that nobody needed for so long goes
+//   idle_timeout: 5m             # an idle node is removed after this time
 //   types:
-//     small: {engine: local, cpus: 4, memory: 8GB, most: 10}
+//     small: {provider: local, cpus: 4, memory: 8GB, max: 10}
 //     large:
-//       engine: local            # where they come from
-//       cpus: 32                 # of each; gpus, memory and resources too
+//       provider: local          # local, slurm or kubernetes
+//       cpus: 32                 # per node, as are gpus, memory and resources
 //       gpus: 8
 //       labels: {zone: a}
-//       cost: 24                 # against that of others; else by what it has
-//       least: 0                 # that are there in any case
-//       most: 4
-//       join: 2m                 # in which one must be there once it has begun
-//       options: [--object-memory, 2GiB]  # for the engine's own command
+//       cost: 24                 # relative to other types; default: derived from the resources
+//       min: 0                   # nodes that are kept even when idle
+//       max: 4
+//       startup_timeout: 2m      # time for a started node to join the cluster
+//       options: [--object-memory, 2GiB]  # arguments for the provider's command
 //
 // Thread: one at a time. Errors: Failed, with file and line.
 #pragma once

@@ -1,5 +1,7 @@
 #include "tools/troupe/fleet/kubernetes.h"
 
+#include <fmt/core.h>
+
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -23,7 +25,7 @@ std::string readable(const settings::Section& section, const char* key, const ch
   std::string path =
       std::filesystem::absolute(section.file()).parent_path() / section.text(key, kAccount + of_pods);
   if (!std::ifstream(path))
-    section.fail("cannot read " + path + ": name another as " + key + " under kubernetes",
+    section.fail(fmt::format("cannot read {}; set kubernetes.{} to a readable file", path, key),
                  section.has(key) ? section.node(key) : section.all());
   return path;
 }
@@ -39,12 +41,14 @@ void read_kubernetes(const settings::Section& file, FleetFile& to) {
   access.server = section.text("server", server_of_pods());
   if (!access.server.starts_with("https://"))
     section.fail(
-        "where is the API server? Outside of a pod write \"kubernetes: {server: 'https://HOST:6443', "
-        "token_file: token, ca_file: ca.crt, namespace: NAME}\"");
+        fmt::format("kubernetes.server must be the https:// URL of the API server, got \"{}\"; outside a "
+                    "pod, set \"kubernetes: {{server: 'https://HOST:6443', token_file: token, ca_file: "
+                    "ca.crt, namespace: NAME}}\"",
+                    access.server));
   // What a pod has is for its own server alone.
   for (const char* key : {"token_file", "ca_file", "namespace"}) {
     if (section.has("server") && !section.has(key))
-      section.fail(std::string("kubernetes names a server, so it needs ") + key + " too");
+      section.fail(fmt::format("kubernetes.{} is required when kubernetes.server is set", key));
   }
   while (access.server.ends_with('/')) access.server.pop_back();
   access.token_file = readable(section, "token_file", "token");
@@ -54,8 +58,8 @@ void read_kubernetes(const settings::Section& file, FleetFile& to) {
   if (access.space.empty() ||
       access.space.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos)
     section.fail(
-        "in which namespace are the pods to be? Write \"namespace: NAME\" under kubernetes, in small "
-        "letters");
+        fmt::format("kubernetes.namespace must consist of lowercase letters, digits and dashes, got \"{}\"",
+                    access.space));
   to.kubernetes = access;
   to.head_for_pods = section.text("head");
   if (auto address = parse_address(to.head_for_pods); section.has("head") && !address)

@@ -29,14 +29,14 @@ bool is_on_its_way(wire::InstanceView::Reader instance) {
 }
 
 std::string show_fleet(wire::FleetView::Reader fleet) {
-  Table types({"TYPE", "ENGINE", "NODES", "LEAST", "MOST", "EACH"});
+  Table types({"TYPE", "PROVIDER", "NODES", "MIN", "MAX", "RESOURCES"});
   for (auto type : fleet.getTypes()) {
     types.add({type.getName().cStr(), type.getEngine().cStr(), std::to_string(type.getNodes()),
                std::to_string(type.getLeast()), std::to_string(type.getMost()),
                show_amounts(type.getResources())});
   }
   std::string text = types.text();
-  Table instances({"COMES OR GOES", "STATE", "SINCE", "NOTE"});
+  Table instances({"INSTANCE", "STATE", "SINCE", "NOTE"});
   std::size_t shown = 0;
   for (auto instance : fleet.getInstances()) {
     std::string_view phase = instance.getPhase().cStr();
@@ -47,7 +47,7 @@ std::string show_fleet(wire::FleetView::Reader fleet) {
                    instance.getNote().cStr()});
   }
   if (shown > 0) text += "\n" + instances.text();
-  for (auto note : fleet.getNotes()) text += std::string("waits: ") + note.cStr() + "\n";
+  for (auto note : fleet.getNotes()) text += "waiting: " + one_line(note, std::string::npos) + "\n";
   return text;
 }
 

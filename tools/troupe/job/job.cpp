@@ -6,6 +6,8 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/jobs/job_keeper.h"
+#include "core/text/units.h"
+#include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/job/visit.h"
@@ -21,12 +23,12 @@ using nlohmann::ordered_json;
 std::string show_time(const JobState& job) {
   if (job.began == 0) return "-";
   std::int64_t end = job.has_ended() ? job.ended : static_cast<std::int64_t>(std::time(nullptr));
-  return std::to_string(std::max<std::int64_t>(end - job.began, 0)) + "s";
+  return text::format_duration(static_cast<double>(end - job.began));
 }
 
 // What the head says of the places of those who wait, by their names.
-std::map<std::string, std::string> reasons_to_wait() {
-  HeadClient client({});
+std::map<std::string, std::string> reasons_to_wait(const std::optional<std::string>& head) {
+  HeadClient client(head);
   auto request = client.admin().actorsRequest();
   request.setLimit(0);
   auto answer = client.wait(request.send());
@@ -53,15 +55,15 @@ void print_json(const std::map<std::uint64_t, JobState>& all) {
   }
 }
 
-int list(bool as_json) {
-  auto all = JobVisit().jobs();
+int list(const std::optional<std::string>& head, bool as_json) {
+  auto all = JobVisit(head).jobs();
   if (as_json) return print_json(all), kOk;
   Table table({"JOB", "NAME", "STATE", "NODE", "TIME", "SUBMITTED", "NOTE"});
   auto is_unexplained = [](const JobState& job) {
     return job.phase == JobPhase::waiting && job.note.empty();
   };
   if (std::any_of(all.begin(), all.end(), [&](const auto& one) { return is_unexplained(one.second); })) {
-    auto reasons = reasons_to_wait();
+    auto reasons = reasons_to_wait(head);
     for (auto& [number, job] : all)
       if (is_unexplained(job)) job.note = reasons[jobs::runner_name(number)];
   }
@@ -74,8 +76,11 @@ int list(bool as_json) {
 
 Run add_job_list(CLI::App& app) {
   auto as_json = std::make_shared<bool>(false);
-  app.add_flag("--json", *as_json, "a line of JSON for each job");
-  return [as_json] { return list(*as_json); };
+  auto head = std::make_shared<std::optional<std::string>>();
+  add_head_option(app, *head);
+  app.add_flag("--json", *as_json, "print one JSON object per job");
+  set_help(app, {.examples = {"troupe job list"}});
+  return [head, as_json] { return list(*head, *as_json); };
 }
 
 using Numbers = std::vector<std::uint64_t>;
@@ -102,11 +107,14 @@ int stop(const JobVisit& visit, const Numbers& numbers) {
 template <int (*F)(const JobVisit&, const Numbers&)>
 Run add_numbered(CLI::App& app) {
   auto words = std::make_shared<std::vector<std::string>>();
-  app.add_option("JOB", *words, "their numbers")->required();
-  return [words] {
+  auto head = std::make_shared<std::optional<std::string>>();
+  app.add_option("JOB", *words, "job numbers")->required();
+  add_head_option(app, *head);
+  set_help(app, {.examples = {command_path(app) + " 7", command_path(app) + " 7 8 9"}});
+  return [words, head] {
     Numbers numbers;
     for (const std::string& word : *words) numbers.push_back(job_number(word));
-    return F(JobVisit(), numbers);
+    return F(JobVisit(*head), numbers);
   };
 }
 
@@ -114,13 +122,15 @@ Run add_numbered(CLI::App& app) {
 
 Run add_job(CLI::App& app) {
   constexpr Command kCommands[] = {
-      {"submit", "run a command on the cluster", add_job_submit},
-      {"list", "show what was submitted, and how it ended", add_job_list},
-      {"logs", "show what a job has written", add_job_logs},
-      {"stop", "end jobs, with all that they have started", add_numbered<stop>},
-      {"wait", "wait for the end of jobs, and have the exit status of the first that has failed",
+      {"submit", "submit a command to run on the cluster", add_job_submit},
+      {"list", "list submitted jobs and their states", add_job_list},
+      {"logs", "show the output of a job", add_job_logs},
+      {"stop", "stop jobs and all processes that they started", add_numbered<stop>},
+      {"wait", "wait for jobs to finish, and exit with the status of the first listed job that failed",
        add_numbered<wait>},
   };
+  set_help(app,
+           {.examples = {"troupe job submit --gpus 1 -- python3 train.py", "troupe job logs --follow 7"}});
   return add_family(app, kCommands);
 }
 

@@ -7,6 +7,9 @@
 #include <thread>
 
 #include "actors/jobs/job_runner.h"
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
+#include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/log_news.h"
 #include "tools/troupe/job/visit.h"
@@ -19,14 +22,15 @@ using jobs::JobPhase;
 using jobs::JobState;
 
 struct Options {
+  std::optional<std::string> head;
   std::string job;
   std::uint32_t lines = 100;
   bool follows = false;
 };
 
 // A node's log has what other actors of the job have written too, each line behind its process and actor.
-void read_from_nodes(std::uint64_t number, std::uint64_t log, JobOutput& to) {
-  HeadClient client({});
+void read_from_nodes(const JobVisit& visit, std::uint64_t number, std::uint64_t log, JobOutput& to) {
+  HeadClient client(visit.head());
   auto request = client.admin().logsRequest();
   request.setTarget("job:" + std::to_string(log));
   request.setLines(kAllLines);
@@ -57,7 +61,7 @@ JobState print_news(const JobVisit& visit, std::uint64_t number, LogNews& news, 
   JobState job = visit.job(number);
   if (job.log == 0) return job;
   JobOutput kept = visit.output(number);
-  read_from_nodes(number, job.log, seen);
+  read_from_nodes(visit, number, job.log, seen);
   for (const auto& [process, written] : kept) {
     bool goes_on = job.phase == JobPhase::running && process == kept.rbegin()->first;
     if (seen[process].empty()) seen[process] = as_logged(written, goes_on);
@@ -71,7 +75,7 @@ JobState print_news(const JobVisit& visit, std::uint64_t number, LogNews& news, 
 
 int logs(const Options& options) {
   std::uint64_t number = job_number(options.job);
-  JobVisit visit;
+  JobVisit visit(options.head);
   LogNews news(options.lines);
   JobState job;
   JobOutput seen;
@@ -90,12 +94,13 @@ int logs(const Options& options) {
   }
   auto n = static_cast<unsigned long long>(number);
   if (!job.note.empty() && job.phase != JobPhase::succeeded)
-    std::fprintf(stderr, "job %llu %s: %s\n", n, to_string(job.phase), job.note.c_str());
+    std::fprintf(stderr, "job %llu %s: %s\n", n, to_string(job.phase),
+                 one_line(job.note, std::string::npos).c_str());
   else if (job.phase == JobPhase::waiting)
-    std::fprintf(stderr, "job %llu has not begun: `troupe job list` says why\n", n);
+    std::fprintf(stderr, "job %llu has not started; `troupe job list` shows the reason\n", n);
   if (job.has_ended() && job.log != 0 && seen.empty())
-    std::fprintf(stderr, "job %llu has written nothing, or its node %s does not have it any more\n", n,
-                 job.node.c_str());
+    std::fprintf(stderr, "job %llu produced no output, or node %s no longer has its log\n", n,
+                 one_line(job.node).c_str());
   return kOk;
 }
 
@@ -103,9 +108,11 @@ int logs(const Options& options) {
 
 Run add_job_logs(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("JOB", options->job, "its number")->required();
-  app.add_option("-n,--lines", options->lines, "the last so many");
-  app.add_flag("-f,--follow", options->follows, "and what comes, until it has ended");
+  app.add_option("JOB", options->job, "job number")->required();
+  add_head_option(app, options->head);
+  add_integer(app, options->lines, {"-n,--lines", "N", "number of recent lines to show"}, 0, UINT32_MAX);
+  app.add_flag("-f,--follow", options->follows, "stream new output until the job finishes");
+  set_help(app, {.examples = {"troupe job logs 7", "troupe job logs --follow 7"}});
   return [options] { return logs(*options); };
 }
 

@@ -1,5 +1,9 @@
 #include "tools/troupe/job/plan_file.h"
 
+#include <fmt/core.h>
+
+#include <cmath>
+#include <cstdint>
 #include <filesystem>
 
 #include "actors/support/settings/section.h"
@@ -14,18 +18,17 @@ namespace fs = std::filesystem;
 using settings::Section;
 using settings::YamlNode;
 
-constexpr std::int64_t kMost = 1'000'000;
-
 std::vector<std::string> read_command(const Section& all) {
   const YamlNode& command = all.node("command");
   if (command.kind == YamlNode::Kind::scalar) return {"sh", "-c", command.text};
   std::vector<std::string> words;
   words.reserve(command.items.size());
   for (const YamlNode& word : command.items) {
-    if (word.kind != YamlNode::Kind::scalar) all.fail("command: each word is a text", word);
+    if (word.kind != YamlNode::Kind::scalar)
+      all.fail("each item of command must be a single value, got a list, a mapping or nothing", word);
     words.push_back(word.text);
   }
-  if (words.empty()) all.fail("what is to be run? \"command: python3 train.py\"", command);
+  if (words.empty()) all.fail("command is required, as in \"command: python3 train.py\"", command);
   return words;
 }
 
@@ -33,11 +36,14 @@ std::vector<std::string> read_environment(const Section& all) {
   std::vector<std::string> out;
   if (!all.has("env")) return out;
   const YamlNode& env = all.node("env");
-  if (env.kind != YamlNode::Kind::map) all.fail("env has names and values: \"env: {LR: 0.1}\"", env);
+  if (env.kind != YamlNode::Kind::map)
+    all.fail("env must be a mapping of names to values, as in \"env: {LR: 0.1}\"", env);
   for (const auto& [name, value] : env.pairs) {
     if (name.text.empty() || name.text.find('=') != name.text.npos)
-      all.fail("\"" + name.text + "\" is no name of a variable", name);
-    if (!value.items.empty() || !value.pairs.empty()) all.fail(name.text + " is a text", value);
+      all.fail(fmt::format("env: expected a non-empty variable name without '=', got \"{}\"", name.text),
+               name);
+    if (!value.items.empty() || !value.pairs.empty())
+      all.fail(fmt::format("env: {} must be a single value, got a list or mapping", name.text), value);
     out.push_back(name.text + "=" + value.text);
   }
   return out;
@@ -45,32 +51,36 @@ std::vector<std::string> read_environment(const Section& all) {
 
 double read_amount(const Section& all, const char* key, double otherwise) {
   double amount = all.number(key, otherwise);
-  if (!(amount >= 0 && amount <= kMost)) all.fail(std::string(key) + " is a number from 0 on", all.node(key));
+  if (!std::isfinite(amount) || amount < 0)
+    all.fail(fmt::format("{} must be a finite number >= 0, got \"{}\"", key, all.text(key)), all.node(key));
   return amount;
 }
 
 JobFile read(const Section& all, const fs::path& path) {
-  all.expect({"command", "folder", "ship", "env", "name", "cpus", "gpus", "memory", "nodes", "node", "labels",
-              "retries", "queue", "priority", "time", "preemptible", "notice"});
+  all.expect({"command", "workdir", "upload_workdir", "env", "name", "cpus", "gpus", "memory", "nodes",
+              "node", "labels", "retries", "queue", "priority", "estimate", "preemptible", "grace_period"},
+             {"folder", "ship", "time", "notice"});
   JobFile out;
   jobs::JobPlan& plan = out.plan;
   plan.command = read_command(all);
-  plan.folder = (fs::absolute(path).parent_path() / all.text("folder", ".")).lexically_normal().string();
-  out.ships = all.truth("ship", false);
+  std::string workdir = all.text(all.key("workdir", "folder"), ".");
+  plan.folder = (fs::absolute(path).parent_path() / workdir).lexically_normal().string();
+  out.ships = all.truth(all.key("upload_workdir", "ship"), false);
   plan.environment = read_environment(all);
   plan.name = all.text("name", path.stem().string());
   plan.cpus = read_amount(all, "cpus", plan.cpus);
   plan.gpus = read_amount(all, "gpus", plan.gpus);
   plan.memory = all.bytes("memory");
-  plan.nodes = static_cast<std::uint32_t>(all.integer("nodes", plan.nodes, 1, kMost));
+  plan.nodes = static_cast<std::uint32_t>(all.integer("nodes", plan.nodes, 1, UINT32_MAX));
   plan.node = all.text("node");
   plan.labels = read_labels(all);
-  plan.retries = static_cast<std::uint32_t>(all.integer("retries", plan.retries, 0, kMost));
+  plan.retries = static_cast<std::uint32_t>(all.integer("retries", plan.retries, 0, UINT32_MAX));
   plan.queue = all.text("queue");
-  plan.priority = static_cast<std::int32_t>(all.integer("priority", 0, -kMost, kMost));
-  plan.estimate_ms = static_cast<std::int64_t>(all.seconds("time") * 1000);
+  plan.priority = static_cast<std::int32_t>(all.integer("priority", 0, INT32_MIN, INT32_MAX));
+  plan.estimate_ms = std::llround(all.seconds(all.key("estimate", "time")) * 1000);
   plan.preemptible = all.truth("preemptible", false);
-  if (all.has("notice")) plan.notice_ms = static_cast<std::int64_t>(all.seconds("notice") * 1000);
+  if (const char* key = all.key("grace_period", "notice"); all.has(key))
+    plan.notice_ms = std::llround(all.seconds(key) * 1000);
   return out;
 }
 

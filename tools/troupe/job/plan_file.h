@@ -1,12 +1,12 @@
 // A job as people write it down, for `troupe job submit FILE`:
 //
 //   command: python3 train.py --epochs 10   # as a shell runs it; a list: as it is
-//   folder: .                               # from the file's own folder on, which is the default
-//   ship: true
+//   workdir: .                              # relative to the file's directory, which is the default
+//   upload_workdir: true
 //   env: {LR: 0.1}
 //   name: train                             # default: the file's name
 //   cpus: 2                                 # and gpus, memory, nodes, node, retries,
-//   queue: research                         # priority, time, preemptible, notice
+//   queue: research                         # priority, estimate, preemptible, grace_period
 //
 // Thread: one at a time. Errors: Failed, with file and line.
 #pragma once

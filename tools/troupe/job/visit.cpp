@@ -1,5 +1,7 @@
 #include "tools/troupe/job/visit.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <chrono>
@@ -10,6 +12,7 @@
 
 #include "actors/jobs/job_keeper.h"
 #include "runtime/worker/heritage.h"
+#include "tools/troupe/cli/table.h"
 #include "tools/troupe/fleet/view.h"
 #include "troupe/errors.h"
 
@@ -23,8 +26,8 @@ using jobs::JobState;
 constexpr auto kLook = 100ms;
 constexpr auto kPatience = 20s;  // with whoever knows the jobs
 
-bool is_node_coming() {
-  HeadClient client({});
+bool is_node_coming(const std::optional<std::string>& head) {
+  HeadClient client(head);
   auto fleet = ask_for_fleet(client);
   for (auto one : fleet.getInstances()) {
     bool is_new = one.getPhase() == "joined" && std::time(nullptr) - one.getSinceUnix() < kPatience.count();
@@ -40,23 +43,23 @@ std::uint64_t job_number(const std::string& word) {
   std::uint64_t number = 0;
   auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
   if (error != std::errc() || end != digits.data() + digits.size())
-    throw UsageError("\"" + word + "\" is no number of a job: `troupe job list` shows them");
+    throw UsageError(fmt::format("JOB: expected a job number from `troupe job list`, got \"{}\"", word));
   return number;
 }
 
 std::map<std::uint64_t, JobState> JobVisit::jobs() const {
   try {
     auto all = find<jobs::JobKeeper>(jobs::kKeeperName).call<&jobs::JobKeeper::jobs>();
-    for (int turn = 0; !all.wait_for(kPatience) && is_node_coming(); ++turn) {
+    for (int turn = 0; !all.wait_for(kPatience) && is_node_coming(head_); ++turn) {
       if (turn == 0)
-        std::fputs("the list of jobs waits for a node that is to come: see `troupe status`\n", stderr);
+        std::fputs("waiting for a node to start, which the job manager needs; see `troupe status`\n", stderr);
     }
     return all.get(kLook);
   } catch (const NotFound&) {
     return {};  // nothing was ever submitted
   } catch (const DeadlineExceeded&) {
     throw Failed(
-        "nobody says what became of the jobs: the actor troupe.jobs has no node, or is busy; see `troupe "
+        "the job manager (actor troupe.jobs) is not responding: it is busy or has no node; see `troupe "
         "status`");
   }
 }
@@ -64,8 +67,7 @@ std::map<std::uint64_t, JobState> JobVisit::jobs() const {
 JobState JobVisit::job(std::uint64_t number) const {
   auto all = jobs();
   auto found = all.find(number);
-  if (found == all.end())
-    throw Failed("no job " + std::to_string(number) + " was submitted: `troupe job list` shows them");
+  if (found == all.end()) throw Failed(fmt::format("job {} not found; see `troupe job list`", number));
   return found->second;
 }
 
@@ -83,15 +85,15 @@ int JobVisit::wait_for(std::uint64_t number) const {
     }
     if (!job.has_ended()) continue;
     std::fprintf(stderr, "job %llu %s%s%s\n", static_cast<unsigned long long>(number), to_string(job.phase),
-                 job.note.empty() ? "" : ": ", job.note.c_str());
+                 job.note.empty() ? "" : ": ", one_line(job.note, std::string::npos).c_str());
     return job.phase == JobPhase::succeeded ? kOk : std::max(job.status, 1);
   }
 }
 
-RuntimeOptions JobVisit::options() {
+RuntimeOptions JobVisit::options(const std::optional<std::string>& head) {
   // The keeper that this command may start runs everybody's jobs: not at this one's nice level.
   ::setenv(kHeritageVariable, "", 1);
-  return RuntimeOptions().own_cluster(false);
+  return RuntimeOptions().head(head.value_or("")).own_cluster(false);
 }
 
 }  // namespace troupe::tools

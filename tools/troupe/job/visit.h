@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <string>
 
 #include "actors/jobs/job_outputs.h"
 #include "actors/jobs/job_table.h"
@@ -18,9 +20,11 @@ std::uint64_t job_number(const std::string& word);
 
 class JobVisit {
  public:
-  JobVisit() : runtime_(program_arguments().count, program_arguments().values, {}, options()) {}
+  explicit JobVisit(const std::optional<std::string>& head)
+      : head_(head), runtime_(program_arguments().count, program_arguments().values, {}, options(head)) {}
 
-  std::uint64_t number() const { return runtime_.job().value; }  // of this command's own job
+  const std::optional<std::string>& head() const { return head_; }  // The value of --head.
+  std::uint64_t number() const { return runtime_.job().value; }     // of this command's own job
   std::map<std::uint64_t, jobs::JobState> jobs() const;
   jobs::JobState job(std::uint64_t number) const;
   jobs::JobOutput output(std::uint64_t number) const;  // its end, as the cluster keeps it
@@ -28,8 +32,9 @@ class JobVisit {
   int wait_for(std::uint64_t number) const;
 
  private:
-  static RuntimeOptions options();
+  static RuntimeOptions options(const std::optional<std::string>& head);
 
+  std::optional<std::string> head_;
   Runtime runtime_;
 };
 

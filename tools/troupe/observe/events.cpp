@@ -1,7 +1,9 @@
 // troupe events
 #include <ctime>
 
-#include "tools/troupe/cli/duration_option.h"
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
+#include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/views.h"
 #include "tools/troupe/observe/commands.h"
 #include "tools/troupe/observe/questions.h"
@@ -13,7 +15,7 @@ struct EventOptions {
   std::optional<std::string> head;
   gcs::Query wanted{.limit = 50};
   std::vector<std::string> words;
-  std::string since;
+  std::optional<std::chrono::milliseconds> since;
   bool failed = false, json = false;
 };
 
@@ -35,15 +37,14 @@ void print_event(const nlohmann::json& event) {
 int show_events(EventOptions options) {
   options.wanted.words = CLI::detail::join(options.words, " ");
   if (options.failed) options.wanted.state = "failed";
-  if (!options.since.empty())
-    options.wanted.since = std::time(nullptr) - duration_of("--since", options.since).count() / 1000;
+  if (options.since) options.wanted.since = std::time(nullptr) - options.since->count() / 1000;
   HeadClient client(options.head);
   nlohmann::json found = ask_events(client, options.wanted), &rows = found["rows"];
   std::reverse(rows.begin(), rows.end());
   if (options.json) return print_json(rows), kOk;
   if (std::size_t earlier = found["total"].get<std::size_t>() - rows.size(); earlier > 0)
-    std::printf("… %zu earlier ones; see --limit\n", earlier);
-  if (rows.empty()) std::printf("there are no such events\n");
+    std::printf("… %zu earlier events; see --limit\n", earlier);
+  if (rows.empty()) std::printf("no matching events\n");
   for (const auto& event : rows) print_event(event);
   return kOk;
 }
@@ -53,13 +54,16 @@ int show_events(EventOptions options) {
 Run add_events(CLI::App& app) {
   auto options = std::make_shared<EventOptions>();
   add_head_option(app, options->head);
-  app.add_option("WORDS", options->words, "only those in which they occur: a user, a class, a cause");
-  app.add_flag("--failed", options->failed, "only what nobody asked for");
-  app.add_option("--since", options->since, "only those of the last 30m, 12h, 2d");
-  app.add_option("--job", options->wanted.job, "only those of this job");
-  app.add_option("--node", options->wanted.node, "only those on this node");
-  app.add_option("--limit", options->wanted.limit, "the last so many; 0: all");
+  app.add_option("WORD", options->words, "search terms, such as a user, a class or a cause");
+  app.add_flag("--failed", options->failed, "show only failures");
+  add_duration(app, options->since,
+               {"--since", "DURATION", "maximum age of the events, such as 30m, 12h or 2d", "no limit"});
+  add_integer(app, options->wanted.job, {"--job", "JOB", "job whose events are shown", "all jobs"}, 0);
+  add_value(app, options->wanted.node, {"--node", "NAME", "node whose events are shown", "all nodes"});
+  add_integer(app, options->wanted.limit, {"--limit", "N", "number of recent events to show; 0 shows all"},
+              0);
   app.add_flag("--json", options->json, "print JSON");
+  set_help(app, {.examples = {"troupe events --failed --since 12h", "troupe events --job 7 memory"}});
   return [options] { return show_events(*options); };
 }
 

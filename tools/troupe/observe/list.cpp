@@ -1,6 +1,11 @@
 // troupe list nodes|actors|jobs|objects
+#include <fmt/core.h>
+
+#include <algorithm>
 #include <cstdio>
 
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/store_clients.h"
 #include "tools/troupe/client/views.h"
@@ -105,7 +110,7 @@ void list_objects(HeadClient& client, const Options& options) {
   std::vector<std::string> missing;
   auto stores = object_stores(client, missing);
   auto json = nlohmann::json::array();
-  Table table({"OBJECT", "NODE", "BYTES", "STATE", "HOLDERS", "ON THEIR WAY", "NODES", "READ", "AGE", "PID"});
+  Table table({"OBJECT", "NODE", "BYTES", "STATE", "HOLDERS", "IN TRANSIT", "NODES", "PINNED", "AGE", "PID"});
   std::uint64_t left_out = 0;
   for (auto& store : stores) {
     if (!options.wants("", store.name)) continue;
@@ -132,7 +137,8 @@ void list_objects(HeadClient& client, const Options& options) {
                  std::to_string(object.getPid())});
     }
   }
-  for (const auto& one : missing) std::fprintf(stderr, "troupe list: no answer from %s\n", one.c_str());
+  for (const auto& one : missing)
+    std::fprintf(stderr, "troupe list: no response from %s\n", one_line(one, 1000).c_str());
   if (options.json) return print_json(json);
   std::fputs(table.text().c_str(), stdout);
   if (left_out > 0) std::printf("… %llu more; see --limit\n", static_cast<unsigned long long>(left_out));
@@ -143,19 +149,24 @@ void tell_if_store_is_away(HeadClient& client) {
   auto answer = client.wait(client.admin().statusRequest().send());
   auto cluster = answer.getCluster();
   if (cluster.getStoreAwaySince() == 0) return;
-  std::fprintf(stderr, "troupe list: the head's store is away for %s: changes wait for it\n",
-               show_age(cluster.getStoreAwaySince()).c_str());
+  std::fprintf(
+      stderr,
+      "troupe list: the head's store has been unreachable for %s; changes are delayed until it recovers\n",
+      show_age(cluster.getStoreAwaySince()).c_str());
 }
 
 void check_filters(const Options& options) {
-  std::map<std::string, std::string> states = {{"nodes", " alive gone "},
-                                               {"jobs", " waiting running detached ended "},
-                                               {"actors", " pending starting alive restarting dead "}};
-  if (!options.state.empty() && states[options.what].find(" " + options.state + " ") == std::string::npos)
-    throw UsageError("--state: " + options.what + " have " +
-                     (options.what == "objects" ? "no such filter" : "these:" + states[options.what]));
+  std::map<std::string, std::vector<std::string>> states = {
+      {"nodes", {"alive", "gone"}},
+      {"jobs", {"waiting", "running", "detached", "ended"}},
+      {"actors", {"pending", "starting", "alive", "restarting", "dead"}}};
+  const auto& allowed = states[options.what];
+  if (!options.state.empty() && allowed.empty()) throw UsageError("--state does not apply to objects");
+  if (!options.state.empty() && std::ranges::find(allowed, options.state) == allowed.end())
+    throw UsageError(fmt::format("--state: expected {} for {}, got \"{}\"", list_choices(allowed),
+                                 options.what, options.state));
   if (options.what == "jobs" && !options.node.empty())
-    throw UsageError("--node: jobs have none, their actors do");
+    throw UsageError("--node does not apply to jobs; use `troupe list actors --node NAME`");
 }
 
 int list(const Options& options) {
@@ -177,17 +188,23 @@ int list(const Options& options) {
 
 Run add_list(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("what", options->what, "nodes, actors, jobs or objects")
-      ->required()
-      ->check(CLI::IsMember({"nodes", "actors", "jobs", "objects"}));
+  limit_to(app.add_option("KIND", options->what, "kind of item to list"),
+           {"nodes", "actors", "jobs", "objects"})
+      ->required();
   add_head_option(app, options->head);
   app.add_flag("--json", options->json, "print JSON");
-  app.add_option("--limit", options->limit, "at most so many actors, or objects of a node; 0: all");
-  app.add_option("--job", options->job, "only the actors of this job");
-  app.add_option("--state", options->state, "only those in this state");
-  app.add_option("--node", options->node, "only those of this node");
-  app.add_option("--sort", options->sort, "the actors with most of it first")
-      ->check(CLI::IsMember({"cpu", "memory", "restarts"}));
+  add_integer(app, options->limit,
+              {"--limit", "N", "maximum number of actors, or of objects per node; 0 lists all"}, 0,
+              UINT32_MAX);
+  add_integer(app, options->job, {"--job", "JOB", "job filter for actors and jobs", "all jobs"}, 0);
+  add_value(app, options->state, {"--state", "STATE", "state filter", "all states"});
+  add_value(app, options->node, {"--node", "NAME", "node filter for nodes, actors and objects", "all nodes"});
+  limit_to(add_value(app, options->sort, {"--sort", "KEY", "sort key for actors, highest first", "none"}),
+           {"cpu", "memory", "restarts"});
+  set_help(app, {.notes = {"The states of a node are alive and gone.",
+                           "The states of a job are waiting, running, detached and ended.",
+                           "The states of an actor are pending, starting, alive, restarting and dead."},
+                 .examples = {"troupe list nodes", "troupe list actors --state alive --sort memory"}});
   return [options] { return list(*options); };
 }
 

@@ -3,6 +3,8 @@
 #include <map>
 #include <sstream>
 
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/log_news.h"
 
@@ -74,10 +76,11 @@ int logs(const Options& options) {
 
 Run add_logs(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("target", options->target, "an actor's id or name, or job:NUMBER")->required();
-  app.add_option("-n,--lines", options->lines, "the last so many lines of each node")
-      ->check(CLI::Range(1, 1'000'000'000));
-  app.add_flag("-f,--follow", options->follows, "and what comes, until the job has ended");
+  app.add_option("TARGET", options->target, "actor ID, actor name or job:NUMBER")->required();
+  add_integer(app, options->lines, {"-n,--lines", "N", "number of recent lines to show per node"}, 1,
+              1'000'000'000);
+  app.add_flag("-f,--follow", options->follows, "stream new output; for a job, until it finishes");
+  set_help(app, {.examples = {"troupe logs counter -n 20", "troupe logs --follow job:7"}});
   add_head_option(app, options->head);
   return [options] { return logs(*options); };
 }

@@ -1,6 +1,8 @@
 // troupe memory: what the nodes' object stores use.
 #include <cstdio>
 
+#include "core/text/units.h"
+#include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/store_clients.h"
 #include "tools/troupe/client/views.h"
@@ -13,23 +15,14 @@ struct Options {
   bool json = false;
 };
 
-std::string bytes(std::uint64_t n) {
-  char text[32];
-  if (n < 10 << 20)
-    std::snprintf(text, sizeof text, "%.1fKiB", static_cast<double>(n) / 1024);
-  else if (n < std::uint64_t{10} << 30)
-    std::snprintf(text, sizeof text, "%.1fMiB", static_cast<double>(n) / (1 << 20));
-  else
-    std::snprintf(text, sizeof text, "%.1fGiB", static_cast<double>(n) / (1 << 30));
-  return n == 0 ? "0" : text;
-}
+std::string bytes(std::uint64_t n) { return n == 0 ? "0" : text::format_size(static_cast<double>(n)); }
 
 int memory(const Options& options) {
   HeadClient head(options.head);
   std::vector<std::string> missing;
   auto stores = object_stores(head, missing);
   auto json = nlohmann::json::array();
-  Table table({"NODE", "NAME", "USED/MEMORY", "READ", "RESERVED", "OBJECTS", "SPILLED/DISK", "SPILLS",
+  Table table({"NODE", "NAME", "USED/MEMORY", "PINNED", "RESERVED", "OBJECTS", "SPILLED/DISK", "SPILLS",
                "RESTORES", "PROCESSES", "WAITING"});
   for (auto& store : stores) {
     auto answer = head.wait(store.peer.memoryRequest().send());
@@ -60,7 +53,8 @@ int memory(const Options& options) {
     print_json(json);
   else
     std::fputs(table.text().c_str(), stdout);
-  for (const auto& one : missing) std::fprintf(stderr, "troupe memory: no answer from %s\n", one.c_str());
+  for (const auto& one : missing)
+    std::fprintf(stderr, "troupe memory: no response from %s\n", one_line(one, 1000).c_str());
   return missing.empty() ? kOk : kFailed;
 }
 
@@ -69,7 +63,8 @@ int memory(const Options& options) {
 Run add_memory(CLI::App& app) {
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
-  app.add_flag("--json", options->json, "print JSON; sizes in bytes");
+  app.add_flag("--json", options->json, "print JSON, with sizes in bytes");
+  set_help(app, {.examples = {"troupe memory"}});
   return [options] { return memory(*options); };
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "core/text/units.h"
 #include "tools/troupe/client/views.h"
 
 namespace troupe::tools {
@@ -92,21 +93,8 @@ std::string ask_notes(HeadClient& client, const std::string& board, std::uint64_
   return client.wait(request.send()).getJson();
 }
 
-std::string show_size(double bytes) {
-  char text[32];
-  bool is_large = bytes >= 0x1p30;
-  std::snprintf(text, sizeof text, "%.1f%s", bytes / (is_large ? 0x1p30 : 0x1p20), is_large ? "GiB" : "MiB");
-  return bytes > 0 ? text : "-";
-}
+std::string show_size(double bytes) { return bytes > 0 ? text::format_size(bytes) : "-"; }
 
 std::string show_percent(double part) { return std::to_string(std::lround(100 * part)) + "%"; }
-
-std::string one_line(std::string text, std::size_t most) {
-  std::replace_if(
-      text.begin(), text.end(), [](unsigned char c) { return c < 0x20 || c == 0x7f; }, ' ');
-  if (text.size() <= most) return text;
-  while (most > 0 && (text[most] & 0xc0) == 0x80) --most;
-  return text.substr(0, most) + "…";
-}
 
 }  // namespace troupe::tools

@@ -24,8 +24,7 @@ nlohmann::json ask_events(HeadClient& client, const gcs::Query& wanted);  // as 
 std::string ask_notes(HeadClient& client, const std::string& board, std::uint64_t since);  // as Boards::read
 
 // For tables.
-std::string show_size(double bytes);  // "1.5GiB"; "-" for none
+std::string show_size(double bytes);  // As text::format_size, but "-" for 0.
 std::string show_percent(double part);
-std::string one_line(std::string text, std::size_t most = 200);  // nothing that a terminal would obey
 
 }  // namespace troupe::tools

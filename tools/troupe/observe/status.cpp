@@ -1,6 +1,7 @@
 // troupe status
 #include <cstdio>
 
+#include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/views.h"
@@ -54,8 +55,8 @@ int status(const Options& options) {
   auto queues = client.wait(client.admin().queuesRequest().send());
   if (queues.getGangs().size() > 0) std::printf("\n%s", show_queues(queues).c_str());
   if (cluster.getWarnings().size() > 0) std::printf("\n");
-  for (auto warning : cluster.getWarnings()) std::printf("warning: %s\n", warning.cStr());
-  for (const auto& alarm : ask_alarms(client)) std::printf("alarm: %s\n", one_line(alarm, 1000).c_str());
+  for (auto warning : cluster.getWarnings()) std::printf("warning: %s\n", one_line(warning, 1000).c_str());
+  for (const auto& alarm : ask_alarms(client)) std::printf("alert: %s\n", one_line(alarm, 1000).c_str());
   return kOk;
 }
 
@@ -65,6 +66,7 @@ Run add_status(CLI::App& app) {
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
   app.add_flag("--json", options->json, "print JSON");
+  set_help(app, {.examples = {"troupe status", "troupe status --head 10.0.0.1:7000 --json"}});
   return [options] { return status(*options); };
 }
 

@@ -1,11 +1,15 @@
 // troupe timeline
+#include <fmt/core.h>
 #include <unistd.h>
 
+#include <cmath>
 #include <filesystem>
 #include <fstream>
 #include <thread>
 
-#include "tools/troupe/cli/duration_option.h"
+#include "core/text/units.h"
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/observe/chrome_trace.h"
 #include "tools/troupe/observe/commands.h"
 #include "tools/troupe/observe/questions.h"
@@ -17,7 +21,8 @@ constexpr std::chrono::milliseconds kNextReport{1200};  // by then each process 
 
 struct TimelineOptions {
   std::optional<std::string> head;
-  std::string job, out = "timeline.json", record;
+  std::string job, out = "timeline.json";
+  std::optional<std::chrono::milliseconds> record;
 };
 
 nlohmann::json ask_slices(HeadClient& client, std::uint64_t job, std::uint64_t from) {
@@ -33,7 +38,8 @@ Tracks read_tracks(HeadClient& client, std::uint64_t job, std::uint64_t from) {
   for (std::uint64_t end = UINT64_MAX; from < end;) {
     nlohmann::json some = ask_slices(client, job, from);
     if (some["dropped"] && end == UINT64_MAX)
-      std::fprintf(stderr, "troupe timeline: the head has dropped the oldest slices for newer ones\n");
+      std::fprintf(stderr,
+                   "troupe timeline: the head's buffer was full, so the oldest slices were dropped\n");
     end = std::min<std::uint64_t>(end, some["end"]);
     from = some["next"];
     for (const auto& part : some["parts"]) {
@@ -57,9 +63,9 @@ int show_timeline(const TimelineOptions& options) {
   if (!options.job.empty() &&
       (!CLI::detail::lexical_cast(options.job.substr(options.job.starts_with("job:") ? 4 : 0), job) ||
        job == 0))
-    throw UsageError(options.job + " is no job: write its number, as `troupe list jobs` shows it");
-  auto time = duration_of("--record", options.record);
-  if (time > std::chrono::hours(1)) throw UsageError("--record: an hour at most");
+    throw UsageError(
+        fmt::format("JOB: expected a job number from `troupe list jobs`, got \"{}\"", options.job));
+  auto time = options.record.value_or(std::chrono::milliseconds(0));
   if (::access(std::filesystem::absolute(options.out).parent_path().c_str(), W_OK) != 0 &&
       ::access(options.out.c_str(), W_OK) != 0)
     throw Failed(system_error(errno, "cannot write " + options.out));
@@ -69,8 +75,9 @@ int show_timeline(const TimelineOptions& options) {
     auto request = observer(client).recordRequest();
     request.setMs((time + kNextReport).count());
     client.wait(request.send());
-    std::fprintf(stderr, "recording for %s; after Ctrl-C `troupe timeline` writes what there is\n",
-                 options.record.c_str());
+    std::fprintf(stderr,
+                 "recording for %s; if you interrupt it, `troupe timeline` exports the partial recording\n",
+                 text::format_duration(std::ceil(static_cast<double>(time.count()) / 1000)).c_str());
     std::this_thread::sleep_for(time);
   }
   write_timeline(client, options.out, job, from);
@@ -84,11 +91,12 @@ void write_timeline(HeadClient& client, const std::string& file, std::uint64_t j
   Tracks tracks = read_tracks(client, job, from);
   if (tracks.empty())
     throw Failed(
-        "nothing was recorded: start the program with TROUPE_TIMELINE=1, or use --record 10s while it works");
+        "nothing was recorded: start the program with TROUPE_TIMELINE=1, or use --record 10s while it is "
+        "running");
   std::ofstream out(file);
   if (out) write_chrome_trace(out, std::move(tracks));
   if (!out.flush()) throw Failed(system_error(errno, "cannot write " + file));
-  std::fprintf(stderr, "%s opens in ui.perfetto.dev and chrome://tracing\n", file.c_str());
+  std::fprintf(stderr, "wrote %s; open it in ui.perfetto.dev or chrome://tracing\n", file.c_str());
 }
 
 std::uint64_t end_of_timeline(HeadClient& client) { return ask_slices(client, 0, UINT64_MAX)["end"]; }
@@ -96,11 +104,14 @@ std::uint64_t end_of_timeline(HeadClient& client) { return ask_slices(client, 0,
 Run add_timeline(CLI::App& app) {
   auto options = std::make_shared<TimelineOptions>();
   add_head_option(app, options->head);
-  app.add_option("JOB", options->job, "only this one");
-  app.add_option("-o,--out", options->out, "the file; else timeline.json");
-  app.add_option(
-      "--record", options->record,
-      "record all that works now, for 10s, 2m; else: what programs with TROUPE_TIMELINE=1 have recorded");
+  add_value(app, options->job, {"JOB", "", "number of the job to export", "all jobs"});
+  add_value(app, options->out, {"-o,--out", "FILE", "output file"});
+  add_duration(app, options->record,
+               {"--record", "DURATION", "length of a new recording of all running processes, at most 1h",
+                "no new recording"},
+               {.max = std::chrono::hours(1)});
+  set_help(app, {.notes = {"Without --record, only programs started with TROUPE_TIMELINE=1 are recorded."},
+                 .examples = {"troupe timeline --record 10s -o now.json", "troupe timeline 7"}});
   return [options] { return show_timeline(*options); };
 }
 

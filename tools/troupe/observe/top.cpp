@@ -4,6 +4,8 @@
 
 #include <sstream>
 
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/views.h"
 #include "tools/troupe/observe/commands.h"
@@ -33,8 +35,8 @@ nlohmann::json look_once(HeadClient& client, const gcs::Query& wanted) {
 
 std::string draw_top(const nlohmann::json& seen, std::size_t most_nodes) {
   std::string out = std::to_string(seen["nodes"].size()) + " nodes, " + seen["alive"].dump() + " actors\n";
-  for (const auto& alarm : seen["alarms"]) out += "alarm: " + one_line(alarm) + "\n";
-  Table nodes({"NODE", "CPU", "MEMORY", "OF", "ACTORS", "GPUS"}),
+  for (const auto& alarm : seen["alarms"]) out += "alert: " + one_line(alarm) + "\n";
+  Table nodes({"NODE", "CPU", "MEMORY", "TOTAL", "ACTORS", "GPUS"}),
       actors({"ACTOR", "CPU", "MEMORY", "JOB", "NODE", "RESTARTS", "CLASS", "NAME"});
   for (const auto& node : seen["nodes"]) {
     if (most_nodes-- == 0) break;
@@ -75,12 +77,13 @@ int show_top(TopOptions options) {
 Run add_top(CLI::App& app) {
   auto options = std::make_shared<TopOptions>();
   add_head_option(app, options->head);
-  app.add_option("--sort", options->wanted.sort, "the actors with most of it first")
-      ->check(CLI::IsMember({"cpu", "memory", "restarts"}));
-  app.add_option("--job", options->wanted.job, "only the actors of this job");
-  app.add_option("--node", options->wanted.node, "only this node");
-  app.add_flag("--once", options->once, "as without a terminal; else until Ctrl-C");
-  app.add_flag("--json", options->json, "print JSON, once");
+  limit_to(add_value(app, options->wanted.sort, {"--sort", "KEY", "sort key for actors, highest first"}),
+           {"cpu", "memory", "restarts"});
+  add_integer(app, options->wanted.job, {"--job", "JOB", "job whose actors are shown", "all jobs"}, 0);
+  add_value(app, options->wanted.node, {"--node", "NAME", "node to show", "all nodes"});
+  app.add_flag("--once", options->once, "print one snapshot instead of refreshing until Ctrl-C");
+  app.add_flag("--json", options->json, "print one snapshot as JSON");
+  set_help(app, {.examples = {"troupe top", "troupe top --sort memory --once"}});
   return [options] { return show_top(*options); };
 }
 

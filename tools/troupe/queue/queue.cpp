@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "gcs/head/wire.h"
+#include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/views.h"
@@ -57,10 +58,15 @@ template <int (*F)(const Options&)>
 Run add_one(CLI::App& app) {
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
-  if (F == set)
-    app.add_option("FILE", options->file, "YAML: all queues, with weights, quotas and limits")->required();
-  else
-    app.add_flag("--json", options->json, "a line of JSON for each queue");
+  if (F == set) {
+    app.add_option("FILE", options->file,
+                   "YAML file that defines all queues, with their weights, quotas and limits")
+        ->required();
+    set_help(app, {.examples = {"troupe queue set queues.yaml"}});
+  } else {
+    app.add_flag("--json", options->json, "print one JSON object per queue");
+    set_help(app, {.examples = {"troupe queue list"}});
+  }
   return [options] { return F(*options); };
 }
 
@@ -68,9 +74,10 @@ Run add_one(CLI::App& app) {
 
 Run add_queue(CLI::App& app) {
   constexpr Command kCommands[] = {
-      {"list", "show queues, their shares, and why what waits does", add_one<list>},
-      {"set", "give the cluster other queues", add_one<set>},
+      {"list", "list the queues, their shares and the reasons why jobs are waiting", add_one<list>},
+      {"set", "replace the cluster's queues with those in a file", add_one<set>},
   };
+  set_help(app, {.examples = {"troupe queue set queues.yaml", "troupe queue list"}});
   return add_family(app, kCommands);
 }
 

@@ -1,5 +1,7 @@
 #include "tools/troupe/queue/queue_file.h"
 
+#include <fmt/core.h>
+
 #include <cerrno>
 #include <cstring>
 #include <fstream>
@@ -55,7 +57,8 @@ Resources read_bounds(const Section& queue, const char* key) {
   amounts.expect({"cpus", "gpus", "memory", "resources"});
   for (const char* name : {"cpus", "gpus", "memory"}) {
     if (amounts.has(name) && amounts.node(name).text == "0")
-      amounts.fail(std::string(name) + ": 0 is no " + key + "; leave it out", amounts.node(name));
+      amounts.fail(fmt::format("{} in a {} must be > 0, got 0; omit the key to set no {}", name, key, key),
+                   amounts.node(name));
   }
   return read_amounts(amounts);
 }
@@ -88,7 +91,7 @@ gcs::QueueTree read_tree(const Section& all) {
 
 std::vector<Resources> read_nodes(const Section& all) {
   if (all.node("nodes").items.empty())
-    all.fail("there are no nodes: name some, \"nodes: [{count: 4, gpus: 8}]\"");
+    all.fail("nodes must list at least one node, such as \"nodes: [{count: 4, gpus: 8}]\"");
   std::vector<Resources> nodes;
   for (const auto& item : all.node("nodes").items) {
     Section node(item, all.file(), "a node");

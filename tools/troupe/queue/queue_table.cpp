@@ -17,7 +17,7 @@ std::string percent(double share) {
 }  // namespace
 
 std::string show_queues(wire::Admin::QueuesResults::Reader from) {
-  Table queues({"QUEUE", "IN", "WEIGHT", "WAITING", "RUNNING", "SHARE", "USED"});
+  Table queues({"QUEUE", "PARENT", "WEIGHT", "WAITING", "RUNNING", "SHARE", "USED"});
   for (auto view : from.getQueues()) {
     auto queue = view.getQueue();
     char weight[32];
@@ -26,7 +26,7 @@ std::string show_queues(wire::Admin::QueuesResults::Reader from) {
                 weight, std::to_string(view.getWaiting()), std::to_string(view.getRunning()),
                 percent(view.getShare()), show_amounts(view.getUsed())});
   }
-  Table waiting({"WAITS", "NAME", "QUEUE", "PRIORITY", "SINCE", "REASON"});
+  Table waiting({"WAITING", "NAME", "QUEUE", "PRIORITY", "SINCE", "REASON"});
   bool some = false;
   for (auto gang : from.getGangs()) {
     if (gang.getState().getPhase() != wire::GangPhase::WAITING || gang.getRemoved()) continue;

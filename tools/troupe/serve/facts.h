@@ -1,4 +1,4 @@
-// What --fact says of a model. Pure; UsageError.
+// Parses the values of --metadata. Pure; throws UsageError.
 #pragma once
 
 #include <string>
@@ -13,7 +13,8 @@ inline std::vector<std::pair<std::string, std::string>> read_facts(const std::ve
   std::vector<std::pair<std::string, std::string>> out;
   for (const std::string& one : given) {
     auto equals = one.find('=');
-    if (equals == one.npos || equals == 0) throw UsageError("a fact reads name=value, not \"" + one + "\"");
+    if (equals == one.npos || equals == 0)
+      throw UsageError("--metadata: expected KEY=VALUE, got \"" + one + "\"");
     out.emplace_back(one.substr(0, equals), one.substr(equals + 1));
   }
   return out;

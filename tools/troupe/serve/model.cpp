@@ -1,10 +1,15 @@
 // troupe model push, list, show, promote, delete, pull
+#include <fmt/core.h>
+
 #include <cstdio>
 #include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
 
 #include "actors/serve/registry/registry.h"
+#include "core/text/units.h"
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/serve/facts.h"
@@ -69,7 +74,7 @@ int push(const Options& options) {
 int list(const Options& options) {
   Blobs blobs;
   serve::Registry registry(blobs);
-  Table table({"MODEL", "VERSION", "ID", "FORMAT", "BYTES", "AGE", "LABELS", "FACTS"});
+  Table table({"MODEL", "VERSION", "ID", "FORMAT", "BYTES", "AGE", "LABELS", "METADATA"});
   auto names = options.model.empty() ? registry.models() : std::vector{registry.find(options.model).model};
   for (const std::string& name : names) {
     for (const auto& version : registry.versions(name)) {
@@ -108,7 +113,7 @@ int promote(const Options& options) {
   serve::Registry registry(blobs);
   auto version = registry.find(options.model);
   registry.label(version, options.label);
-  std::printf("%s is %s now\n", version.name().c_str(), options.label.c_str());
+  std::printf("%s now has the label %s\n", version.name().c_str(), options.label.c_str());
   return kOk;
 }
 
@@ -116,11 +121,13 @@ int remove(const Options& options) {
   Blobs blobs;
   serve::Registry registry(blobs);
   if (options.model.find('@') == options.model.npos)
-    throw UsageError("which version? write NAME@VERSION, as `troupe model list` shows it");
+    throw UsageError(fmt::format(
+        "MODEL: expected NAME@VERSION, NAME@LABEL or NAME@ID, got \"{}\"; see `troupe model list`",
+        options.model));
   auto version = registry.find(options.model);
   std::uint64_t bytes = registry.remove(version);
-  std::printf("%s is no longer kept: %llu bytes are free\n", version.name().c_str(),
-              static_cast<unsigned long long>(bytes));
+  std::printf("deleted %s and freed %s\n", version.name().c_str(),
+              text::format_size(static_cast<double>(bytes)).c_str());
   return kOk;
 }
 
@@ -129,55 +136,61 @@ int pull(const Options& options) {
   serve::Registry registry(blobs);
   auto version = registry.find(options.model);
   registry.pull(version, options.path);
-  std::printf("%s is in %s\n", version.name().c_str(), options.path.c_str());
+  std::printf("copied %s to %s\n", version.name().c_str(), options.path.c_str());
   return kOk;
 }
 
-constexpr const char* kWhich = "NAME, NAME@VERSION, NAME@LABEL or NAME@ID";
+constexpr const char* kWhich = "model version: NAME (the latest), NAME@VERSION, NAME@LABEL or NAME@ID";
 
 Run add_push(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("NAME", options->model, "of the model")->required();
-  app.add_option("PATH", options->path, "a file, or a folder with all that the model needs")->required();
-  app.add_option("--fact", options->facts, "name=value: where it comes from, how good it is")
-      ->allow_extra_args(false);
-  app.add_option("--label", options->labels, "a label that it gets, such as stable")->allow_extra_args(false);
-  app.add_flag("--json", options->json, "as JSON");
+  app.add_option("NAME", options->model, "name of the model")->required();
+  app.add_option("PATH", options->path, "model file, or directory with all of the model's files")->required();
+  add_repeated(app, options->facts, {"--metadata,--fact", "KEY=VALUE", "metadata to store with the version"});
+  add_repeated(app, options->labels, {"--label", "LABEL", "label for the new version, such as stable"});
+  app.add_flag("--json", options->json, "print JSON");
+  set_help(app, {.examples = {"troupe model push digits model.onnx --metadata accuracy=0.98"}});
   return [options] { return push(*options); };
 }
 
 Run add_listing(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("NAME", options->model, "only this model");
-  app.add_flag("--json", options->json, "a line of JSON for each version");
+  add_value(app, options->model, {"NAME", "", "model to list", "all models"});
+  app.add_flag("--json", options->json, "print one JSON object per version");
+  set_help(app, {.examples = {"troupe model list", "troupe model list digits"}});
   return [options] { return list(*options); };
 }
 
 Run add_show(CLI::App& app) {
   auto options = std::make_shared<Options>();
   app.add_option("MODEL", options->model, kWhich)->required();
-  app.add_flag("--json", options->json, "as JSON");
+  app.add_flag("--json", options->json, "print JSON");
+  set_help(app, {.examples = {"troupe model show digits@3"}});
   return [options] { return show(*options); };
 }
 
 Run add_promote(CLI::App& app) {
   auto options = std::make_shared<Options>();
   app.add_option("MODEL", options->model, kWhich)->required();
-  app.add_option("LABEL", options->label, "such as stable or canary; it leaves the version that had it")
+  app.add_option("LABEL", options->label,
+                 "label, such as stable or canary; it is removed from any other version")
       ->required();
+  set_help(app, {.examples = {"troupe model promote digits@3 stable"}});
   return [options] { return promote(*options); };
 }
 
 Run add_delete(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("MODEL", options->model, "NAME@VERSION, NAME@LABEL or NAME@ID")->required();
+  app.add_option("MODEL", options->model, "model version: NAME@VERSION, NAME@LABEL or NAME@ID")->required();
+  set_help(app, {.examples = {"troupe model delete digits@1"}});
   return [options] { return remove(*options); };
 }
 
 Run add_pull(CLI::App& app) {
   auto options = std::make_shared<Options>();
   app.add_option("MODEL", options->model, kWhich)->required();
-  app.add_option("FOLDER", options->path, "where its files are written")->required();
+  app.add_option("DIR", options->path, "destination directory")->required();
+  set_help(app, {.examples = {"troupe model pull digits@stable ./digits"}});
   return [options] { return pull(*options); };
 }
 
@@ -185,13 +198,17 @@ Run add_pull(CLI::App& app) {
 
 Run add_model(CLI::App& app) {
   constexpr Command kCommands[] = {
-      {"push", "keep a file or folder as the next version of a model", add_push},
+      {"push", "register a file or directory as a new version of a model", add_push},
       {"list", "list models and their versions", add_listing},
-      {"show", "show all that is known of a version", add_show},
-      {"promote", "give a version a label", add_promote},
-      {"delete", "forget a version", add_delete},
-      {"pull", "write a version's files into a folder", add_pull},
+      {"show", "show the metadata and files of a model version", add_show},
+      {"promote", "assign a label to a model version", add_promote},
+      {"delete", "delete a model version", add_delete},
+      {"pull", "copy the files of a model version to a directory", add_pull},
   };
+  set_help(app, {.notes = {"The registry is stored in $TROUPE_BLOBS, or else in $TROUPE_HOME/blobs.",
+                           "These commands do not contact a cluster.",
+                           "`troupe serve deploy` uploads a model from the registry to the cluster."},
+                 .examples = {"troupe model push digits model.onnx", "troupe model list"}});
   return add_family(app, kCommands);
 }
 

@@ -1,4 +1,5 @@
 // troupe serve deploy, status, scale, rollback, delete, stop
+#include <fmt/core.h>
 #include <signal.h>
 #include <sys/wait.h>
 
@@ -17,8 +18,11 @@
 #include "actors/serve/controller/controller.h"
 #include "actors/serve/gateway/listening.h"
 #include "actors/serve/plan/plan.h"
+#include "core/text/encoding.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/worker/heritage.h"
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/cluster/local_cluster.h"
@@ -39,6 +43,7 @@ constexpr auto kPatience = 60s;  // with a node
 constexpr auto kSilence = 5s;    // after this, people are told what is waited for
 
 struct Options {
+  std::optional<std::string> head;
   std::string what, name, host = "127.0.0.1", key_file, certificate, certificate_key, access_log, node;
   std::vector<std::string> nodes;
   std::uint16_t port = 8000;
@@ -67,7 +72,7 @@ serve::GatewayOptions gateway_of(const Options& options) {
   out.host = options.host;
   out.port = options.port;
   if (options.certificate.empty() && !options.certificate_key.empty())
-    throw UsageError("--certificate-key belongs to a --certificate");
+    throw UsageError("--certificate-key requires --certificate");
   // The gateway runs in another folder.
   auto full = [](const std::string& path) {
     return path.empty() ? path : std::filesystem::absolute(path).lexically_normal().string();
@@ -77,14 +82,16 @@ serve::GatewayOptions gateway_of(const Options& options) {
   out.access_log = full(options.access_log);
   if (out.port == 0) out.port = free_port(options.host);
   if (!options.key_file.empty()) {
-    out.key = read_file(options.key_file);
-    if (out.key.starts_with("\xEF\xBB\xBF")) out.key.erase(0, 3);
+    out.key = text::to_utf8(read_file(options.key_file));
     while (!out.key.empty() && std::isspace(static_cast<unsigned char>(out.key.back())) != 0)
       out.key.pop_back();
-    if (out.key.empty()) throw Failed(options.key_file + " is empty: it must hold the key that clients send");
+    if (out.key.empty())
+      throw Failed(fmt::format("--key-file: {} is empty; it must contain the API key that clients send",
+                               options.key_file));
   } else if (!serve::is_loopback(options.host)) {
-    throw UsageError("others can reach " + options.host +
-                     ": give --key-file with the key that clients must send");
+    throw UsageError(
+        fmt::format("--host {} is reachable from other machines, so --key-file with an API key is required",
+                    options.host));
   }
   return out;
 }
@@ -96,7 +103,8 @@ serve::Deployment deployment_of(const Options& options) {
   std::error_code none;
   bool is_file = std::filesystem::is_regular_file(options.what, none);
   std::string ending = std::filesystem::path(options.what).extension().string();
-  if (!is_file && (ending == ".yaml" || ending == ".yml")) throw Failed("there is no file " + options.what);
+  if (!is_file && (ending == ".yaml" || ending == ".yml"))
+    throw Failed(fmt::format("deployment file {} not found", options.what));
   auto plan = is_file ? serve::read_plan(read_file(options.what), options.what)
                       : serve::read_plan("model: " + ordered_json(options.what).dump(), "the command");
   if (!options.name.empty()) plan.deployment.name = options.name;
@@ -151,8 +159,9 @@ void open_gateways(const Handle<Controller>& all, const Options& options) {
     for (auto end = Clock::now() + kPatience;; std::this_thread::sleep_for(20ms)) {
       if (Clock::now() > end)
         throw Failed(
-            "node " + node +
-            " has no gateway after a minute: `troupe serve status` and `troupe list actors` say more");
+            fmt::format("the gateway on node {} did not start within 60s; see `troupe serve status` and "
+                        "`troupe list actors`",
+                        node));
       auto now = all.call<&Controller::view>().get();
       const auto* gateway = gateway_on(now, node);
       if (gateway == nullptr || !gateway->address.empty()) break;
@@ -187,12 +196,12 @@ ControllerView wait_until_live(const Handle<Controller>& controller, const std::
   for (;; std::this_thread::sleep_for(20ms)) {
     ControllerView view = controller.call<&Controller::view>().get();
     if (auto failed = view.failures.find(name); failed != view.failures.end()) throw Failed(failed->second);
-    if (view.gateways.empty()) throw Failed("the gateways were stopped meanwhile");
+    if (view.gateways.empty()) throw Failed("the gateways were stopped during the deployment");
     auto lost = std::stable_partition(view.gateways.begin(), view.gateways.end(), std::not_fn(is_lost));
     if (lost != view.gateways.begin()) heard = Clock::now();
     if (Clock::now() - heard > kPatience)
-      throw Failed("node " + lost->node +
-                   " does not answer, and changes over when it is back: " + lost->failure);
+      throw Failed(fmt::format("node {} is not responding and will be updated when it reconnects: {}",
+                               lost->node, lost->failure));
     bool is_there = false;
     for (const auto& status : view.deployments) {
       if (status.deployment.name != name) continue;
@@ -202,16 +211,17 @@ ControllerView wait_until_live(const Handle<Controller>& controller, const std::
       if (status.generation > generation && !status.note.empty()) throw Failed(status.note);
       for (; lost != view.gateways.end(); ++lost)
         std::fprintf(stderr,
-                     "node %s does not answer, and changes over when it is back; `troupe serve stop --node "
-                     "%s` forgets it\n",
-                     lost->node.c_str(), lost->node.c_str());
+                     "node %s is not responding and will be updated when it reconnects; `troupe serve stop "
+                     "--node %s` removes its gateway\n",
+                     one_line(lost->node).c_str(), one_line(lost->node).c_str());
       return view;
     }
-    if (!is_there) throw Failed(name + " has been deleted meanwhile");
+    if (!is_there) throw Failed(fmt::format("{} was deleted during the deployment", name));
     if (!has_told && Clock::now() - begun > kSilence) {
       has_told = true;
-      std::fprintf(stderr, "%s is being loaded; `troupe list actors` shows replicas that wait for room\n",
-                   name.c_str());
+      std::fprintf(
+          stderr, "%s is still loading; `troupe list actors` shows replicas that are waiting for resources\n",
+          name.c_str());
     }
   }
 }
@@ -230,7 +240,11 @@ bool is_own_code(const serve::Deployment& deployment) {
 }
 
 // Whether nobody runs a cluster that this command could use.
-bool needs_cluster() {
+bool needs_cluster(const std::optional<std::string>& head) {
+  if (head) {
+    HeadClient client(head);  // Throws if the head is unreachable.
+    return false;
+  }
   if (OwnCluster::is_needed()) return true;
   try {
     HeadClient client({});
@@ -275,9 +289,10 @@ class ClusterMeanwhile {
 int deploy(const Options& options) {
   auto deployment = deployment_of(options);
   std::optional<ClusterMeanwhile> meanwhile;
-  if (needs_cluster()) meanwhile.emplace();
+  if (needs_cluster(options.head)) meanwhile.emplace();
   ::setenv(kHeritageVariable, "", 1);  // the gateways that this may start serve everybody's models
-  auto runtime = std::make_unique<Runtime>(program_arguments().count, program_arguments().values);
+  auto runtime = std::make_unique<Runtime>(program_arguments().count, program_arguments().values, classes<>,
+                                           RuntimeOptions().head(options.head.value_or("")));
   auto all = controller();
   open_gateways(all, options);
   share_files(deployment);
@@ -285,8 +300,9 @@ int deploy(const Options& options) {
   ControllerView view = wait_until_live(all, deployment.name, generation);
   for (const auto& now : view.deployments)
     if (now.deployment.name == deployment.name && now.deployment.versions != deployment.versions)
-      throw Failed(deployment.name +
-                   " has been changed again meanwhile: `troupe serve status` shows what answers");
+      throw Failed(
+          fmt::format("{} was updated by another command during the deployment; see `troupe serve status`",
+                      deployment.name));
   std::string address = address_of(view.gateways.front().address, deployment.name);
   if (options.json) {
     ordered_json versions = ordered_json::array();
@@ -296,17 +312,16 @@ int deploy(const Options& options) {
                     .dump()
                     .c_str());
   } else {
-    std::printf("%s answers at %s\n", deployment.name.c_str(), address.c_str());
+    std::printf("%s is serving at %s\n", deployment.name.c_str(), address.c_str());
     if (is_own_code(deployment) && deployment.name != "metrics" && deployment.name != "v2")
-      std::printf("plain requests go to %s/%s, if it handles them\n", view.gateways.front().address.c_str(),
-                  encode_url(deployment.name).c_str());
+      std::printf("plain HTTP requests go to %s/%s, if the model handles them\n",
+                  view.gateways.front().address.c_str(), encode_url(deployment.name).c_str());
   }
   std::fflush(stdout);
   if (!meanwhile) return kOk;
   std::fprintf(stderr,
-               "until this command ends, with its cluster: there was none. `troupe head` and `troupe node` "
-               "start one that "
-               "stays\n");
+               "no cluster was running, so a temporary one serves the model until this command exits; start "
+               "a permanent one with `troupe head` and `troupe node`\n");
   all = {};
   runtime.reset();
   return meanwhile->attend();
@@ -314,13 +329,15 @@ int deploy(const Options& options) {
 
 // For commands that look at what is there: without a cluster there is nothing.
 struct Visit {
-  Visit() {
+  explicit Visit(const Options& options)
+      : runtime(program_arguments().count, program_arguments().values, {},
+                RuntimeOptions().head(options.head.value_or("")).own_cluster(false)) {
     if (!controller.call<&Controller::view>().wait_for(kPatience))
-      throw Failed(std::string(serve::kControllerName) +
-                   " has not answered for a minute: `troupe list actors` says why");
+      throw Failed(fmt::format(
+          "the serving controller (actor {}) did not respond within 60s; see `troupe list actors`",
+          serve::kControllerName));
   }
-  Runtime runtime{
-      program_arguments().count, program_arguments().values, {}, RuntimeOptions().own_cluster(false)};
+  Runtime runtime;
   Handle<Controller> controller = find<Controller>(serve::kControllerName);
 };
 
@@ -354,7 +371,7 @@ ordered_json to_json(const serve::DeploymentStatus& of, const serve::VersionShar
 int status(const Options& options) {
   ControllerView view;
   try {
-    view = Visit().controller.call<&Controller::view>().get();
+    view = Visit(options).controller.call<&Controller::view>().get();
   } catch (const NotFound&) {
     // Nothing has been served yet.
   }
@@ -382,7 +399,7 @@ int status(const Options& options) {
     }
     return kOk;
   }
-  Table table({"NAME", "STATE", "VERSIONS", "REPLICAS", "ANSWERED", "FAILED", "NOTE"});
+  Table table({"NAME", "STATE", "VERSIONS", "REPLICAS", "SERVED", "FAILED", "NOTE"});
   for (const auto& one : view.deployments) {
     view.failures.erase(one.deployment.name);  // its note has it
     std::string versions;
@@ -400,25 +417,27 @@ int status(const Options& options) {
   for (const auto& [name, why] : view.failures) table.add({name, "failed", "-", "-", "-", "-", why});
   std::fputs(table.text().c_str(), stdout);
   for (const auto& gateway : view.gateways)
-    std::printf("node %s: %s\n", gateway.node.c_str(),
-                gateway.address.empty() ? gateway.failure.c_str() : gateway.address.c_str());
+    std::printf("node %s: %s\n", one_line(gateway.node).c_str(),
+                one_line(gateway.address.empty() ? gateway.failure : gateway.address, 1000).c_str());
   return kOk;
 }
 
 int scale(const Options& options) {
-  Visit visit;
+  Visit visit(options);
   for (auto& one : visit.controller.call<&Controller::view>().get().deployments) {
     if (one.deployment.name != options.name) continue;
     if (one.deployment.scaling.most > 0)
-      throw Failed(options.name + " scales by itself, as its file says under autoscaling: change that");
+      throw Failed(
+          fmt::format("{} uses autoscaling; change the autoscaling section of its deployment file instead",
+                      options.name));
     visit.controller.call<&Controller::scale>(options.name, options.replicas).get();
     return kOk;
   }
-  throw Failed("nothing is served as " + options.name);
+  throw Failed(fmt::format("deployment {} not found; see `troupe serve status`", options.name));
 }
 
 int roll_back(const Options& options) {
-  Visit visit;
+  Visit visit(options);
   auto generation = visit.controller.call<&Controller::roll_back>(options.name).get();
   if (!visit.controller.call<&Controller::view>().get().gateways.empty())
     wait_until_live(visit.controller, options.name, generation);
@@ -426,14 +445,14 @@ int roll_back(const Options& options) {
 }
 
 int remove(const Options& options) {
-  Visit visit;
+  Visit visit(options);
   visit.controller.call<&Controller::remove>(options.name).get();
   Blobs().unshare("serving/" + options.name);
   return kOk;
 }
 
 int stop(const Options& options) {
-  Visit visit;
+  Visit visit(options);
   for (const auto& gateway : visit.controller.call<&Controller::view>().get().gateways)
     if (options.node.empty() || gateway.node == options.node)
       visit.controller.call<&Controller::close_gateway>(gateway.node).get();
@@ -442,22 +461,36 @@ int stop(const Options& options) {
 
 Run add_deploy(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("WHAT", options->what, "a deployment's file, or a model: NAME, NAME@VERSION, NAME@LABEL")
+  app.add_option("SOURCE", options->what,
+                 "deployment file, or model version: NAME, NAME@VERSION or NAME@LABEL")
       ->required();
-  app.add_option("--name", options->name, "what clients call it; else the model's name");
-  auto* host = app.add_option("--host", options->host, "where the gateway listens");
-  auto* port = app.add_option("--port", options->port, "0: any that is free");
-  auto* key = app.add_option("--key-file", options->key_file, "a file with the key that clients must send");
-  auto* certificate =
-      app.add_option("--certificate", options->certificate,
-                     "a file in PEM: clients speak HTTPS. It and the next two lie on the node "
-                     "that answers");
-  app.add_option("--certificate-key", options->certificate_key,
-                 "its private key, unless it is in the same file");
-  auto* log = app.add_option("--access-log", options->access_log, "a file that gets a line for each request");
-  app.add_option("--node", options->nodes, "a node that answers, perhaps one of several; else the first")
-      ->allow_extra_args(false);
-  app.add_flag("--json", options->json, "as JSON");
+  add_head_option(app, options->head);
+  add_value(app, options->name,
+            {"--name", "NAME", "name of the deployment, which clients use",
+             "the name in the file, or the model's name"});
+  auto* host = add_value(app, options->host, {"--host", "HOST", "address on which the gateway listens"});
+  auto* port =
+      add_integer(app, options->port,
+                  {"--port", "PORT", "port on which the gateway listens; 0 selects a free port"}, 0, 65535);
+  auto* key =
+      add_value(app, options->key_file,
+                {"--key-file", "FILE",
+                 "file with the API key that clients must send; required unless --host is a loopback address",
+                 "no authentication"});
+  auto* certificate = add_value(app, options->certificate,
+                                {"--certificate", "FILE", "TLS certificate in PEM format", "plain HTTP"});
+  add_value(app, options->certificate_key,
+            {"--certificate-key", "FILE", "private key of the TLS certificate", "the certificate file"});
+  auto* log = add_value(app, options->access_log,
+                        {"--access-log", "FILE", "access log, with one line per request", "none"});
+  add_repeated(
+      app, options->nodes,
+      {"--node", "NAME", "node that runs a gateway", "a node that has a gateway, or the first node"});
+  app.add_flag("--json", options->json, "print JSON");
+  set_help(app, {.notes = {"The certificate, its key and the access log are files on the gateway's node.",
+                           "If no cluster is running, a temporary one serves until the command exits."},
+                 .examples = {"troupe serve deploy digits@stable --port 8080",
+                              "troupe serve deploy serve.yaml --host 0.0.0.0 --key-file api.key"}});
   return [options, host, port, key, certificate, log] {
     options->has_terms = host->count() + key->count() + certificate->count() + log->count() > 0;
     options->has_address = options->has_terms || port->count() > 0;
@@ -468,26 +501,35 @@ Run add_deploy(CLI::App& app) {
 template <int (*F)(const Options&)>
 Run add_named(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("NAME", options->name, "of the deployment")->required();
+  app.add_option("NAME", options->name, "name of the deployment")->required();
+  add_head_option(app, options->head);
+  set_help(app, {.examples = {command_path(app) + " digits"}});
   return [options] { return F(*options); };
 }
 
 Run add_scale(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("NAME", options->name, "of the deployment")->required();
-  app.add_option("REPLICAS", options->replicas, "in each gateway")->required()->check(CLI::Range(1, 1000));
+  app.add_option("NAME", options->name, "name of the deployment")->required();
+  add_integer(app, options->replicas, {"REPLICAS", "", "number of replicas per gateway"}, 1, 1000)
+      ->required();
+  add_head_option(app, options->head);
+  set_help(app, {.examples = {"troupe serve scale digits 4"}});
   return [options] { return scale(*options); };
 }
 
 Run add_serve_status(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_flag("--json", options->json, "a line of JSON for each deployment");
+  add_head_option(app, options->head);
+  app.add_flag("--json", options->json, "print one JSON object per deployment");
+  set_help(app, {.examples = {"troupe serve status"}});
   return [options] { return status(*options); };
 }
 
 Run add_stop(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("--node", options->node, "only the gateway of this node");
+  add_head_option(app, options->head);
+  add_value(app, options->node, {"--node", "NAME", "node whose gateway is stopped", "all nodes"});
+  set_help(app, {.examples = {"troupe serve stop", "troupe serve stop --node gpu-3"}});
   return [options] { return stop(*options); };
 }
 
@@ -495,13 +537,14 @@ Run add_stop(CLI::App& app) {
 
 Run add_serve(CLI::App& app) {
   constexpr Command kCommands[] = {
-      {"deploy", "answer with a model, or change what answers", add_deploy},
-      {"status", "show what is served, and where", add_serve_status},
-      {"scale", "change how many replicas compute", add_scale},
-      {"rollback", "go back to what answered before", add_named<roll_back>},
-      {"delete", "no longer answer under a name", add_named<remove>},
-      {"stop", "end the gateways", add_stop},
+      {"deploy", "deploy a model or update a deployment", add_deploy},
+      {"status", "show the deployments and the gateway addresses", add_serve_status},
+      {"scale", "set the number of replicas of a deployment", add_scale},
+      {"rollback", "roll a deployment back to its previous version", add_named<roll_back>},
+      {"delete", "delete a deployment", add_named<remove>},
+      {"stop", "stop the HTTP gateways", add_stop},
   };
+  set_help(app, {.examples = {"troupe serve deploy digits", "troupe serve status"}});
   return add_family(app, kCommands);
 }
 

@@ -86,7 +86,7 @@ std::string draw(const Panel& panel, double top, const std::string& unit, const 
   double waiting = scale.waiting, longest = scale.end - scale.begin;
   double capacity = std::max(replay.capacity, 1e-9);
   std::string out = label(kLeft, top + 22, "start", panel.title, " font-weight=\"bold\"");
-  out += label(kWidth - kRight, top + 22, "end", "blue: " + unit + " in use; red: jobs that wait");
+  out += label(kWidth - kRight, top + 22, "end", "blue: " + unit + " in use; red: waiting jobs");
   auto [length, name] = unit_of(longest);
   double step = step_for(longest / length) * length;
   auto first = static_cast<int>(std::ceil(frame.begin / step)), last = static_cast<int>(frame.end / step);

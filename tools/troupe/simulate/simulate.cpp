@@ -5,6 +5,8 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/queue/queue_file.h"
@@ -16,7 +18,7 @@ namespace {
 struct Options {
   std::string cluster, trace, chart;
   std::vector<std::string> policies{"fair"};
-  double notice = 0;
+  std::optional<std::chrono::milliseconds> grace_period;
   bool json = false;
 };
 
@@ -71,7 +73,7 @@ void print_rest(const gcs::Replay& replay, const std::vector<gcs::TraceJob>& tra
   if (rest == 0) return;
   for (std::size_t i = 0; i < trace.size(); ++i) {
     if (replay.jobs[i].ended >= 0) continue;
-    std::printf("%zu of %zu jobs never run, the first of them job %s: %s\n", rest, trace.size(),
+    std::printf("%zu of %zu jobs never ran; the first is job %s: %s\n", rest, trace.size(),
                 trace[i].name.c_str(), replay.jobs[i].reason.c_str());
     return;
   }
@@ -82,11 +84,11 @@ int simulate(const Options& options) {
   auto trace = gcs::read_trace(read_text(options.trace), options.trace);
   if (!trace) throw Failed(trace.error());
   std::vector<gcs::Replay> replays;
-  Table table({"POLICY", "AVERAGE", "MEDIAN", "P90", "P99", "MAKESPAN", "IN USE", "PREEMPTIONS"});
+  Table table({"POLICY", "AVERAGE", "MEDIAN", "P90", "P99", "MAKESPAN", "UTILIZATION", "PREEMPTIONS"});
   for (const std::string& policy : options.policies) {
     const auto& replay =
         replays.emplace_back(gcs::replay(*trace, {kPolicies.at(policy), cluster.queues, cluster.nodes,
-                                                  static_cast<gcs::Time>(options.notice * 1000)}));
+                                                  options.grace_period ? options.grace_period->count() : 0}));
     if (options.json) std::printf("%s\n", to_json(policy, replay, *trace).dump().c_str());
     auto part = [&](double which) { return in_seconds(static_cast<double>(replay.percentile(which))); };
     table.add({policy, in_seconds(replay.average()), part(0.5), part(0.9), part(0.99),
@@ -115,25 +117,29 @@ int simulate(const Options& options) {
 
 Run add_simulate(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("--cluster", options->cluster,
-                 "YAML: nodes: [{count: 4, gpus: 8, cpus: 96}], and queues if you like")
+  add_value(app, options->cluster,
+            {"--cluster", "FILE", "YAML file with the nodes and, optionally, the queues"})
       ->required();
-  app.add_option(
-         "--trace", options->trace,
-         "CSV with the columns job_id, num_gpu, submit_time and duration (seconds); also num_cpu, queue, "
-         "priority, estimate")
-      ->required();
+  add_value(app, options->trace, {"--trace", "FILE", "CSV file with one row per job"})->required();
   std::vector<std::string> names;
   names.reserve(std::size(kPolicies));
   for (const auto& [name, policy] : kPolicies) names.push_back(name);
-  app.add_option("--policy", options->policies, "one or more of attained, backfill, fair, fifo, shortest")
-      ->check(CLI::IsMember(names))
+  limit_to(
+      add_value(app, options->policies, {"--policy", "POLICY...", "scheduling policies to compare", "fair"}),
+      names)
       ->expected(1, static_cast<int>(names.size()));
-  app.add_option("--notice", options->notice,
-                 "seconds that a job keeps its places when it makes room for others")
-      ->check(CLI::Range(0.0, 1e9));
-  app.add_option("--svg", options->chart, "write a chart of the load here");
-  app.add_flag("--json", options->json, "one JSON object for each policy, with every job");
+  add_duration(
+      app, options->grace_period,
+      {"--grace-period,--notice", "DURATION", "time for which a preempted job keeps its resources", "0s"},
+      {.max = std::chrono::seconds(1'000'000'000), .plain_number_unit = std::chrono::seconds(1)});
+  add_value(app, options->chart, {"--svg", "FILE", "output file for a chart of the load", "no chart"});
+  app.add_flag("--json", options->json, "print one JSON object per policy, including every job");
+  set_help(app,
+           {.notes = {"A minimal cluster file is `nodes: [{count: 4, gpus: 8, cpus: 96}]`.",
+                      "The trace needs the columns job_id, num_gpu, submit_time and duration.",
+                      "The columns num_cpu, queue, priority and estimate are optional.",
+                      "Times in the trace are in seconds."},
+            .examples = {"troupe simulate --cluster cluster.yaml --trace trace.csv --policy fair fifo"}});
   return [options] { return simulate(*options); };
 }
 

@@ -1,4 +1,6 @@
 // troupe sweep ask, troupe sweep tell: for programs that run trials themselves.
+#include <fmt/core.h>
+
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
@@ -7,6 +9,7 @@
 
 #include "actors/sweep/conductor.h"
 #include "actors/sweep/folder.h"
+#include "tools/troupe/cli/help.h"
 #include "tools/troupe/sweep/sweep.h"
 #include "troupe/errors.h"
 
@@ -33,7 +36,8 @@ RecordFile lock_when_free(const std::string& folder) {
 
 int ask(const Options& options) {
   if (options.file.empty() && !std::filesystem::exists(sweep::journal_of(options.folder)))
-    throw Failed("there is no sweep in " + options.folder + ": name a sweep file with --file to begin one");
+    throw Failed(
+        fmt::format("no sweep found in {}; pass a sweep file with --file to start one", options.folder));
   std::filesystem::create_directories(options.folder);
   RecordFile lock = lock_when_free(options.folder);
   if (!options.file.empty() && !std::filesystem::exists(sweep::journal_of(options.folder)))
@@ -43,8 +47,9 @@ int ask(const Options& options) {
   message.wants_next = true;
   sweep::Assignment next = conductor.hear(message).next;
   if (next.trial == 0)
-    throw Failed(conductor.state().over() ? "the sweep is over: nothing is left to try"
-                                          : "there is nothing to try now: tell the results of others first");
+    throw Failed(conductor.state().over()
+                     ? "the sweep has finished: no trials are left"
+                     : "no trial is available yet: report the running trials with `troupe sweep tell` first");
   std::printf("{\"number\": %u, \"params\": %s}\n", next.trial,
               to_json(conductor.plan().space.values(next.at)).c_str());
   return kOk;
@@ -55,11 +60,13 @@ int tell(const Options& options) {
   sweep::Conductor conductor(options.folder, true);
   const auto& trials = conductor.state().trials();
   if (options.number == 0 || options.number > trials.size())
-    throw Failed("there is no trial " + std::to_string(options.number));
+    throw Failed(fmt::format("trial {} not found; the sweep has {} trials", options.number, trials.size()));
   const sweep::TrialState& trial = trials[options.number - 1];
   if (trial.standing != sweep::Standing::running)
-    throw Failed("trial " + std::to_string(options.number) + " is " + to_string(trial.standing) + " already");
-  if (options.values.empty() && options.state == "complete") throw Failed("which value did it reach?");
+    throw Failed(
+        fmt::format("trial {} is not running: its state is {}", options.number, to_string(trial.standing)));
+  if (options.values.empty() && options.state == "complete")
+    throw Failed("VALUE is required unless --state is pruned or fail");
   sweep::Message message;
   message.trial = trial.number;
   message.attempt = trial.attempt;
@@ -68,7 +75,7 @@ int tell(const Options& options) {
     message.told.push_back({++step, {{conductor.plan().metric.name, value}}});
   message.ended = true;
   message.ending = options.state == "fail" ? sweep::Ending::failed : sweep::Ending::complete;
-  if (options.state == "fail") message.note = "told to have failed";
+  if (options.state == "fail") message.note = "reported as failed by `troupe sweep tell`";
   (void)conductor.hear(message);
   (void)conductor.view();
   return kOk;
@@ -78,18 +85,27 @@ int tell(const Options& options) {
 
 Run add_sweep_ask(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("FOLDER", options->folder, "the sweep's folder")->required();
-  app.add_option("--file", options->file, "the sweep file, for a folder that is new");
+  app.add_option("DIR", options->folder, "directory of the sweep")->required();
+  add_value(app, options->file, {"--file", "FILE", "sweep file, required if DIR has no sweep yet", "none"});
+  set_help(app, {.examples = {"troupe sweep ask my_sweep --file sweep.yaml"}});
   return [options] { return ask(*options); };
 }
 
 Run add_sweep_tell(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("FOLDER", options->folder, "the sweep's folder")->required();
-  app.add_option("NUMBER", options->number, "of the trial, as `ask` gave it")->required();
-  app.add_option("VALUE", options->values, "of the metric; several: one for each step");
-  app.add_option("--state", options->state, "how it ended")
-      ->check(CLI::IsMember({"complete", "pruned", "fail"}));
+  app.add_option("DIR", options->folder, "directory of the sweep")->required();
+  add_integer(app, options->number, {"NUMBER", "", "trial number from `troupe sweep ask`"}, 0, UINT32_MAX)
+      ->required();
+  app.add_option("VALUE", options->values, "value of the metric, or one value per step")
+      ->check([](const std::string& input) -> std::string {
+        double value = 0;
+        if (input.empty() || CLI::detail::lexical_cast(input, value)) return {};
+        return fmt::format("expected a number, got \"{}\"", input);
+      });
+  limit_to(add_value(app, options->state, {"--state", "STATE", "final state of the trial"}),
+           {"complete", "pruned", "fail"});
+  set_help(app,
+           {.examples = {"troupe sweep tell my_sweep 1 0.93", "troupe sweep tell my_sweep 2 --state fail"}});
   return [options] { return tell(*options); };
 }
 

@@ -7,6 +7,7 @@
 #include <cmath>
 #include <cstdio>
 
+#include "core/text/units.h"
 #include "tools/troupe/cli/table.h"
 
 namespace troupe::tools {
@@ -15,13 +16,9 @@ namespace {
 using namespace std::chrono_literals;
 using Clock = std::chrono::steady_clock;
 
-struct Size {
-  std::size_t columns = 80, rows = 24;
-};
-Size terminal() {
+std::size_t terminal_rows() {
   winsize size{};
-  if (::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) return {};
-  return {size.ws_col, size.ws_row};
+  return ::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_row : 24;
 }
 
 std::string short_number(double number) {
@@ -29,16 +26,6 @@ std::string short_number(double number) {
   char text[32];
   std::snprintf(text, sizeof text, "%.5g", number);
   return text;
-}
-
-// At most so many characters of UTF-8.
-std::string cut(const std::string& text, std::size_t most) {
-  std::size_t at = 0;
-  for (std::size_t count = 0; at < text.size(); ++at) {
-    if ((static_cast<unsigned char>(text[at]) & 0xc0) == 0x80) continue;
-    if (count++ == most) break;
-  }
-  return text.substr(0, at);
 }
 
 }  // namespace
@@ -59,23 +46,8 @@ std::string sparkline(const std::vector<double>& values) {
   return out;
 }
 
-std::string show_seconds(double seconds) {
-  auto whole = static_cast<long long>(std::max(seconds, 0.0));
-  char text[48];
-  if (whole < 60)
-    std::snprintf(text, sizeof text, "%llds", whole);
-  else if (whole < 3600)
-    std::snprintf(text, sizeof text, "%lldm%02llds", whole / 60, whole % 60);
-  else
-    std::snprintf(text, sizeof text, "%lldh%02lldm", whole / 3600, whole / 60 % 60);
-  return text;
-}
-
 SweepDisplay::SweepDisplay(const sweep::Plan& plan, std::string title)
-    : plan_(plan),
-      title_(std::move(title)),
-      is_terminal_(::isatty(STDOUT_FILENO) == 1),
-      began_(Clock::now()) {}
+    : plan_(plan), title_(std::move(title)), began_(Clock::now()) {}
 
 std::string SweepDisplay::summary(const sweep::View& view) const {
   std::uint32_t ended = view.complete + view.stopped + view.failed;
@@ -93,14 +65,13 @@ std::string SweepDisplay::summary(const sweep::View& view) const {
 }
 
 std::string SweepDisplay::table(const sweep::View& view) const {
-  Size size = terminal();
   double passed = std::chrono::duration<double>(Clock::now() - began_).count();
-  std::string out = title_ + "  " + summary(view) + "  " + show_seconds(passed) + "\n";
+  std::string out = title_ + "  " + summary(view) + "  " + text::format_duration(passed) + "\n";
   if (view.best.trial != 0) out += "best: " + view.best.parameters + "\n";
   if (!view.running.empty()) {
     Table rows(
         {"TRIAL", "STEP", plan_.metric.name.empty() ? "VALUE" : plan_.metric.name, "CURVE", "PARAMETERS"});
-    std::size_t fit = size.rows > 8 ? size.rows - 6 : 2;
+    std::size_t fit = std::max<std::size_t>(terminal_rows(), 8) - 6;
     for (const auto& row : view.running) {
       if (fit-- == 0) break;
       rows.add({std::to_string(row.trial),
@@ -109,29 +80,21 @@ std::string SweepDisplay::table(const sweep::View& view) const {
     }
     out += rows.text();
   }
-  std::string cut_lines;
-  for (std::size_t from = 0, end; (end = out.find('\n', from)) != out.npos; from = end + 1)
-    cut_lines += cut(out.substr(from, end - from), size.columns - 1) + "\n";
-  return cut_lines;
-}
-
-void SweepDisplay::erase() {
-  if (lines_ > 0) std::printf("\x1b[%dF\x1b[J", lines_);
-  lines_ = 0;
+  out.pop_back();  // The final newline.
+  return out;
 }
 
 void SweepDisplay::show(const sweep::View& view) {
-  if (!view.news.empty()) {
-    erase();
-    for (const std::string& one : view.news)
-      std::fprintf(is_terminal_ ? stdout : stderr, "%s\n", one.c_str());
+  for (const std::string& one : view.news) {
+    if (status_.is_terminal())
+      status_.print(one);
+    else
+      std::fprintf(stderr, "%s\n", one.c_str());
   }
   auto now = Clock::now();
-  if (is_terminal_) {
-    std::string text = table(view);
-    erase();
-    std::fputs(text.c_str(), stdout);
-    lines_ = static_cast<int>(std::count(text.begin(), text.end(), '\n'));
+  if (status_.is_terminal()) {
+    last_ = table(view);
+    status_.update(last_);
   } else if (std::string text = summary(view); text != last_ && (now - shown_ > 5s || view.over)) {
     std::printf("%s\n", text.c_str());
     last_ = text;
@@ -140,6 +103,10 @@ void SweepDisplay::show(const sweep::View& view) {
   std::fflush(stdout);
 }
 
-void SweepDisplay::end() { erase(); }
+void SweepDisplay::end() { status_.clear(); }
+
+void SweepDisplay::keep() {
+  if (status_.is_terminal()) status_.print(last_);
+}
 
 }  // namespace troupe::tools

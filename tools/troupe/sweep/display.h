@@ -8,28 +8,27 @@
 #include <string>
 
 #include "actors/sweep/conductor.h"
+#include "core/text/status_line.h"
 
 namespace troupe::tools {
 
 // "▁▂▅█": the shape of a curve; values that are no numbers are gaps.
 std::string sparkline(const std::vector<double>& values);
-std::string show_seconds(double seconds);  // "48s", "3m12s", "2h05m"
 
 class SweepDisplay {
  public:
   SweepDisplay(const sweep::Plan& plan, std::string title);
   void show(const sweep::View& view);
-  void end();  // what follows is printed below
+  void end();   // Erases the table.
+  void keep();  // Leaves the table on the screen. Later output appears below it.
 
  private:
   std::string table(const sweep::View& view) const;
   std::string summary(const sweep::View& view) const;
-  void erase();
 
   const sweep::Plan& plan_;
   std::string title_, last_;
-  bool is_terminal_;
-  int lines_ = 0;
+  text::StatusLine status_{stdout};
   std::chrono::steady_clock::time_point began_, shown_{};
 };
 

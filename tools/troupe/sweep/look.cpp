@@ -1,4 +1,6 @@
 // troupe sweep status, best, trials, stop: what a sweep's folder says, whoever runs it.
+#include <fmt/core.h>
+
 #include <cmath>
 #include <cstdio>
 #include <filesystem>
@@ -8,6 +10,8 @@
 
 #include "actors/sweep/folder.h"
 #include "actors/sweep/view.h"
+#include "core/text/units.h"
+#include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/serve/facts.h"
 #include "tools/troupe/sweep/display.h"
@@ -36,8 +40,9 @@ struct Options {
 
 std::shared_ptr<Options> options_of(CLI::App& app, bool has_json = true) {
   auto options = std::make_shared<Options>();
-  app.add_option("FOLDER", options->folder, "the sweep's folder; else the newest under sweeps/");
-  if (has_json) app.add_flag("--json", options->json, "as JSON");
+  add_value(app, options->folder, kSweepDirectory);
+  if (has_json) app.add_flag("--json", options->json, "print JSON");
+  set_help(app, {.examples = {command_path(app), command_path(app) + " sweeps/train"}});
   return options;
 }
 
@@ -59,11 +64,13 @@ int status(const Options& options) {
   SweepDisplay display(all.plan(), folder);
   for (;;) {
     display.show(view);
-    if (view.closed.empty() && !sweep::is_driven(folder)) {
-      std::printf("nobody runs it: go on with `troupe sweep resume %s`\n", folder.c_str());
+    bool is_interrupted = view.closed.empty() && !sweep::is_driven(folder);
+    if (is_interrupted || !options.watch || !view.closed.empty()) {
+      display.keep();
+      if (is_interrupted)
+        std::printf("the sweep is not running; resume it with `troupe sweep resume %s`\n", folder.c_str());
       return kOk;
     }
-    if (!options.watch || !view.closed.empty()) return kOk;
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
     all.look();
     view = all.view();
@@ -76,9 +83,10 @@ void push(const Options& options, const sweep::Onlooker& all, const sweep::Trial
   fs::path files = fs::path(sweep::folder_of(folder, trial.number)) / "files";
   std::error_code none;
   if (fs::is_empty(files, none) || none)
-    throw Failed("trial " + std::to_string(trial.number) +
-                 " has saved nothing: what it writes to $TROUPE_TRIAL_DIR (in a program to Trial::folder()) "
-                 "can be pushed");
+    throw Failed(
+        fmt::format("trial {} saved no files; a trial must write its model to $TROUPE_TRIAL_DIR "
+                    "(Trial::directory() in C++)",
+                    trial.number));
   std::vector<fs::path> entries(fs::directory_iterator(files), {});
   std::vector<std::pair<std::string, std::string>> facts = {
       {"sweep", fs::absolute(folder).string()},
@@ -117,7 +125,7 @@ int trials(const Options& options) {
     }
     table.add({std::to_string(trial.number), to_string(trial.standing),
                std::isnan(trial.best) ? "-" : sweep::show_number(trial.best), std::to_string(trial.step),
-               show_seconds(trial.took), sweep::show(all.plan().space.values(trial.at))});
+               text::format_duration(trial.took), sweep::show(all.plan().space.values(trial.at))});
   }
   if (!options.json) std::fputs(table.text().c_str(), stdout);
   return kOk;
@@ -125,15 +133,15 @@ int trials(const Options& options) {
 
 int stop(const Options& options) {
   std::string folder = sweep_folder(options.folder);
-  if (!sweep::ask_to_stop(folder)) throw Failed("nobody runs the sweep in " + folder);
+  if (!sweep::ask_to_stop(folder)) throw Failed(fmt::format("the sweep in {} is not running", folder));
   // Its trials have their time to end, so that it can be gone on with at once.
   constexpr int kTries = 300;
   for (int tries = 0; sweep::is_driven(folder); ++tries) {
     if (tries == kTries)
-      throw Failed("it has been asked to stop, and runs still: its trials take long to end");
+      throw Failed("the sweep is still running 30s after the stop request; its trials are slow to exit");
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
-  std::printf("stopped; go on with: troupe sweep resume %s\n", folder.c_str());
+  std::printf("stopped; resume with: troupe sweep resume %s\n", folder.c_str());
   return kOk;
 }
 
@@ -141,7 +149,7 @@ int stop(const Options& options) {
 
 std::string sweep_folder(const std::string& named) {
   if (!named.empty()) {
-    if (!fs::exists(sweep::journal_of(named))) throw Failed(named + " has no sweep");
+    if (!fs::exists(sweep::journal_of(named))) throw Failed(fmt::format("no sweep found in {}", named));
     return named;
   }
   std::string newest;
@@ -153,21 +161,22 @@ std::string sweep_folder(const std::string& named) {
     newest = entry.path().string();
     latest = time;
   }
-  if (newest.empty()) throw Failed("there is no sweep under sweeps/ here: name its folder");
+  if (newest.empty()) throw Failed("no sweep found in sweeps/; pass the sweep's directory as DIR");
   return newest;
 }
 
 Run add_sweep_status(CLI::App& app) {
   auto options = options_of(app);
-  app.add_flag("--watch", options->watch, "until it ends");
+  app.add_flag("--watch", options->watch, "refresh until the sweep finishes");
   return [options] { return status(*options); };
 }
 Run add_sweep_best(CLI::App& app) {
   auto options = options_of(app);
-  app.add_option("--push", options->model, "make what the trial has saved the next version of this model");
-  app.add_option("--fact", options->facts, "NAME=VALUE, kept with that version: its data, for example")
-      ->needs("--push")
-      ->allow_extra_args(false);
+  add_value(app, options->model,
+            {"--push", "MODEL", "model that receives the best trial's files as a new version", "none"});
+  add_repeated(app, options->facts,
+               {"--metadata,--fact", "KEY=VALUE", "metadata to store with the version that --push creates"})
+      ->needs("--push");
   return [options] { return best(*options); };
 }
 Run add_sweep_trials(CLI::App& app) {

@@ -1,4 +1,6 @@
 // troupe sweep preview: what a sweep file would do, without doing it.
+#include <fmt/core.h>
+
 #include <cstdio>
 #include <fstream>
 #include <memory>
@@ -6,6 +8,7 @@
 
 #include "actors/sweep/stopping/rules.h"
 #include "actors/sweep/view.h"
+#include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/sweep/sweep.h"
 
@@ -20,7 +23,7 @@ void print_steps(const char* what, const std::vector<std::int64_t>& steps) {
 }
 
 void print_brackets(const sweep::HyperbandOptions& options) {
-  Table table({"BRACKET", "TRIALS", "STEPS", "ALL STEPS"});
+  Table table({"BRACKET", "TRIALS", "STEPS", "TOTAL STEPS"});
   std::int64_t sum = 0;
   auto brackets = sweep::hyperband_brackets(options);
   for (std::size_t b = 0; b < brackets.size(); ++b) {
@@ -33,8 +36,8 @@ void print_brackets(const sweep::HyperbandOptions& options) {
       sum += steps;
     }
   }
-  std::printf("%sin all %lld steps, where paused trials go on from what they have saved\n",
-              table.text().c_str(), static_cast<long long>(sum));
+  std::printf("%s%lld steps in total, if paused trials resume from their checkpoints\n", table.text().c_str(),
+              static_cast<long long>(sum));
 }
 
 int preview(const std::string& file, const std::vector<std::string>& changes) {
@@ -42,24 +45,23 @@ int preview(const std::string& file, const std::vector<std::string>& changes) {
   std::ifstream in(file, std::ios::binary);
   std::ostringstream text;
   text << in.rdbuf();
-  if (!in) throw Failed("cannot read " + file + ": is it there?");
+  if (!in) throw Failed(fmt::format("cannot read the sweep file {}", file));
   sweep::Plan plan = sweep::read_plan({file, text.str(), "", changes});
   std::printf("searcher: %s\n", plan.searcher.c_str());
   if (plan.space.places() != 0)
-    std::printf("places on the grid: %llu\n", static_cast<unsigned long long>(plan.space.places()));
+    std::printf("grid points: %llu\n", static_cast<unsigned long long>(plan.space.places()));
   if (plan.trials != 0) std::printf("trials: at most %u\n", plan.trials);
   const sweep::Stopping& stopping = plan.stopping;
   if (stopping.kind == Kind::bands)
-    print_steps("the worse trials end at the steps",
-                sweep::band_steps({stopping.min, stopping.max, stopping.brackets,
-                                   static_cast<double>(stopping.eta), false}));
+    print_steps("early stopping at steps", sweep::band_steps({stopping.min, stopping.max, stopping.brackets,
+                                                              static_cast<double>(stopping.eta), false}));
   if (stopping.kind == Kind::asha)
-    print_steps(stopping.promote ? "trials pause at the steps" : "the worse trials end at the steps",
+    print_steps(stopping.promote ? "trials pause at steps" : "early stopping at steps",
                 sweep::rung_steps({stopping.min, stopping.max, stopping.eta}));
   if (stopping.kind == Kind::median)
-    std::printf("trials end when they are worse than half of those before\n");
+    std::printf("early stopping for trials that are worse than the median of earlier trials\n");
   if (stopping.kind == Kind::hyperband) print_brackets({stopping.min, stopping.max, stopping.eta});
-  std::printf("the first three:\n");
+  std::printf("first three trials:\n");
   for (std::uint32_t number = 1; number <= 3; ++number) {
     sweep::SweepState state(plan);
     for (std::uint32_t i = 1; i < number; ++i)
@@ -74,8 +76,9 @@ int preview(const std::string& file, const std::vector<std::string>& changes) {
 Run add_sweep_preview(CLI::App& app) {
   auto file = std::make_shared<std::string>();
   auto changes = std::make_shared<std::vector<std::string>>();
-  app.add_option("FILE", *file, "the sweep file")->required();
-  app.add_option("--set", *changes, "another value of the file: --set troupe.retries=2");
+  app.add_option("FILE", *file, "sweep file")->required();
+  add_value(app, *changes, kSweepOverrides);
+  set_help(app, {.examples = {"troupe sweep preview sweep.yaml"}});
   return [file, changes] { return preview(*file, *changes); };
 }
 

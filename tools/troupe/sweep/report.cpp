@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "actors/sweep/report/tensorboard.h"
+#include "tools/troupe/cli/help.h"
 #include "tools/troupe/sweep/sweep.h"
 
 namespace troupe::tools {
@@ -13,8 +14,9 @@ namespace troupe::tools {
 Run add_sweep_report(CLI::App& app) {
   auto folder = std::make_shared<std::string>();
   auto tensorboard = std::make_shared<bool>(false);
-  app.add_option("FOLDER", *folder, "the sweep's folder; else the newest under sweeps/");
-  app.add_flag("--tensorboard", *tensorboard, "event files for TensorBoard instead");
+  add_value(app, *folder, kSweepDirectory);
+  app.add_flag("--tensorboard", *tensorboard, "write TensorBoard event files instead of HTML");
+  set_help(app, {.examples = {"troupe sweep report", "troupe sweep report sweeps/train --tensorboard"}});
   return [folder, tensorboard] {
     std::string from = sweep_folder(*folder), path = from + "/report.html";
     if (*tensorboard) {

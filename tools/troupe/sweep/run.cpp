@@ -1,4 +1,5 @@
 // troupe sweep run, troupe sweep resume
+#include <fmt/core.h>
 #include <signal.h>
 
 #include <atomic>
@@ -15,6 +16,8 @@
 #include "actors/sweep/folder.h"
 #include "actors/sweep/plan/typed_sweep.h"
 #include "core/os/process.h"
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/client/head_client.h"
 #include "tools/troupe/sweep/display.h"
 #include "tools/troupe/sweep/sweep.h"
 #include "troupe/program.h"
@@ -31,7 +34,7 @@ std::atomic<int> interruption{0};
 std::string read_file(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
   std::ostringstream text;
-  if (!in || fs::is_directory(path)) throw Failed("cannot read " + path + ": is it there?");
+  if (!in || fs::is_directory(path)) throw Failed(fmt::format("cannot read the sweep file {}", path));
   text << in.rdbuf();
   return text.str();
 }
@@ -50,21 +53,22 @@ std::string folder_for(const std::string& file, const std::string& program) {
 }
 
 void print_end(const sweep::View& view, const sweep::Plan& plan, const std::string& folder) {
-  if (view.closed != sweep::kDone) std::printf("ended: %s\n", view.closed.c_str());
+  if (view.closed != sweep::kDone) std::printf("sweep ended: %s\n", view.closed.c_str());
   if (view.best.trial != 0)
     std::printf("best %s: %s in trial %u\n  %s\n", plan.metric.name.c_str(),
                 sweep::show_number(view.best.best).c_str(), view.best.trial, view.best.parameters.c_str());
   std::string paused = view.paused > 0 ? ", " + std::to_string(view.paused) + " paused" : "";
-  std::printf("%u trials: %u complete, %u stopped early, %u failed%s; all of them in %s/trials.csv\n",
-              view.begun, view.complete, view.stopped, view.failed, paused.c_str(), folder.c_str());
+  std::printf("%u trials: %u complete, %u stopped early, %u failed%s; see %s/trials.csv\n", view.begun,
+              view.complete, view.stopped, view.failed, paused.c_str(), folder.c_str());
 }
 
-int conduct_programs(const std::string& folder) {
-  Runtime runtime(program_arguments().count, program_arguments().values);
+int conduct_programs(const std::string& folder, const std::optional<std::string>& head) {
+  Runtime runtime(program_arguments().count, program_arguments().values, {},
+                  RuntimeOptions().head(head.value_or("")));
   for (int number : {SIGINT, SIGTERM}) ::signal(number, [](int which) { interruption = which; });
   sweep::Driver driver(fs::absolute(folder).string(), sweep::launch_programs());
   for (const std::string& key : driver.plan().unused)
-    std::printf("%s means nothing here, and is left aside\n", key.c_str());
+    std::printf("ignoring the key %s, which Troupe does not use\n", key.c_str());
   SweepDisplay display(driver.plan(), folder);
   auto pause = 10ms;
   for (;;) {
@@ -78,10 +82,10 @@ int conduct_programs(const std::string& folder) {
     int number = sweep::is_asked_to_stop(folder) ? SIGTERM : interruption.load();
     if (number != 0) {
       display.end();
-      std::printf("interrupted: asking the running trials to end\n");
+      std::printf("interrupted: stopping the running trials\n");
       std::fflush(stdout);
       driver.interrupt();
-      std::printf("go on with: troupe sweep resume %s\n", folder.c_str());
+      std::printf("resume with: troupe sweep resume %s\n", folder.c_str());
       return 128 + number;
     }
     std::this_thread::sleep_for(pause);
@@ -90,10 +94,12 @@ int conduct_programs(const std::string& folder) {
 }
 
 // Trials that are functions of the program: it runs them itself, and this command watches.
-int watch_program(const std::string& folder, const sweep::Plan& plan) {
-  std::string path = fs::absolute(folder).string();
+int watch_program(const std::string& folder, const sweep::Plan& plan,
+                  const std::optional<std::string>& head) {
+  std::vector<std::string> environment = {"TROUPE_SWEEP=" + fs::absolute(folder).string()};
+  if (head) environment.push_back("TROUPE_HEAD=" + *head);
   ChildProgram program({.command = {plan.program},
-                        .environment = {"TROUPE_SWEEP=" + path},
+                        .environment = environment,
                         .folder = plan.folder,
                         .ends_with_thread = true});
   for (int number : {SIGINT, SIGTERM}) ::signal(number, [](int which) { interruption = which; });
@@ -113,23 +119,24 @@ int watch_program(const std::string& folder, const sweep::Plan& plan) {
   display.end();
   sweep::View view = all.view();
   if (interruption != 0) {
-    std::printf("interrupted; go on with: troupe sweep resume %s\n", folder.c_str());
+    std::printf("interrupted; resume with: troupe sweep resume %s\n", folder.c_str());
     return 128 + interruption;
   }
   if (!view.over || program.status() != 0)
-    throw Failed(plan.program + " " + program.ending() + " before the sweep was over" +
-                 (said.empty() ? "" : ":\n" + said));
+    throw Failed(fmt::format("{} {} before the sweep finished{}", plan.program, program.ending(),
+                             said.empty() ? "" : ":\n" + said));
   print_end(view, plan, folder);
   return kOk;
 }
 
-int conduct(const std::string& folder) {
+int conduct(const std::string& folder, const std::optional<std::string>& head) {
   sweep::Plan plan = sweep::read_plan(sweep::decode_record(sweep::plan_record(folder)).source);
   (void)sweep::is_asked_to_stop(folder);  // of an earlier time
-  return plan.command.empty() ? watch_program(folder, plan) : conduct_programs(folder);
+  return plan.command.empty() ? watch_program(folder, plan, head) : conduct_programs(folder, head);
 }
 
 struct Options {
+  std::optional<std::string> head;
   std::vector<std::string> what;
   std::string out, metric, goal, searcher;
   std::optional<std::uint32_t> trials;
@@ -151,17 +158,19 @@ sweep::PlanSource source_of_options(const Options& options) {
   const std::string& first = options.what.front();
   if (is_sweep_file(first)) {
     if (options.what.size() > 1)
-      throw UsageError("a sweep file has its parameters inside; others are set with --set: " +
-                       options.what[1]);
+      throw UsageError(
+          fmt::format("unexpected argument \"{}\" after the sweep file; use --set to override its values",
+                      options.what[1]));
     if (!options.metric.empty()) changes.push_back("metric.name=" + options.metric);
     if (!options.goal.empty()) changes.push_back("metric.goal=" + options.goal);
     if (!options.searcher.empty()) changes.push_back("troupe.searcher=" + options.searcher);
     return source_of(first, std::move(changes));
   }
   if (options.what.size() < 2)
-    throw UsageError("which parameters? write: troupe sweep run " + first + " lr=0.1,0.01");
+    throw UsageError(
+        fmt::format("at least one parameter is required, as in `troupe sweep run {} lr=0.1,0.01`", first));
   if (!fs::exists(first) && !find_program(first))
-    throw Failed("there is no program " + first + " here or in PATH");
+    throw Failed(fmt::format("program {} not found in the current directory or in PATH", first));
   std::vector<std::string> parameters(options.what.begin() + 1, options.what.end());
   return {
       "the command line",
@@ -173,10 +182,11 @@ int run(const Options& options) {
   sweep::PlanSource source = source_of_options(options);
   sweep::Plan plan = sweep::read_plan(source);
   if (plan.program.empty() && plan.command.empty())
-    throw Failed(source.file + ": program is missing: what a trial runs");
+    throw Failed(
+        fmt::format("{}: program is missing; set it to the program that each trial runs", source.file));
   std::string folder = options.out.empty() ? new_folder(options.what.front()) : options.out;
   sweep::begin_sweep(folder, source);
-  return conduct(folder);
+  return conduct(folder, options.head);
 }
 
 }  // namespace
@@ -189,27 +199,40 @@ sweep::PlanSource source_of(const std::string& file, std::vector<std::string> ch
 
 Run add_sweep_run(CLI::App& app) {
   auto options = std::make_shared<Options>();
-  app.add_option("WHAT", options->what,
-                 "a sweep file; or a program and its parameters: train.py lr=0.1,0.01 n=int(1,9)")
+  app.add_option("ARG", options->what, "sweep file, or program followed by its parameters as NAME=VALUES")
       ->required();
-  app.add_option("--metric", options->metric, "what trials report that counts");
-  app.add_option("--goal", options->goal, "what is good of it")
-      ->check(CLI::IsMember({"minimize", "maximize"}));
-  app.add_option("--searcher", options->searcher, "random, grid, sobol, tpe, bayes or cma-es");
-  app.add_option("--out", options->out, "the folder for its results; else one under sweeps/");
-  app.add_option("--trials", options->trials, "how many; else run_cap of the file")
-      ->check(CLI::Range(1U, 1'000'000'000U));
-  app.add_option("--concurrency", options->concurrency,
-                 "how many run at once; else as many as there is room for");
-  app.add_option("--seed", options->seed, "of all random choices");
-  app.add_option("--set", options->changes, "another value of the file: --set troupe.retries=2");
+  add_head_option(app, options->head);
+  add_value(app, options->metric, {"--metric", "NAME", "metric to optimize", "the file's metric"});
+  limit_to(add_value(app, options->goal,
+                     {"--goal", "GOAL", "optimization direction", "the file's goal, or minimize"}),
+           {"minimize", "maximize"});
+  add_value(app, options->searcher,
+            {"--searcher", "NAME", "search algorithm: random, grid, sobol, tpe, bayes or cma-es",
+             "the file's searcher; without a file, grid for lists of values and random otherwise"});
+  add_value(app, options->out, {"--out", "DIR", "directory for the results", "a new directory in sweeps/"});
+  add_integer(app, options->trials,
+              {"--trials", "N", "maximum number of trials", "the file's run_cap, or no limit"}, 1,
+              1'000'000'000);
+  add_integer(
+      app, options->concurrency,
+      {"--concurrency", "N", "maximum number of concurrent trials", "the file's value, or as many as fit"}, 1,
+      100'000);
+  add_integer(app, options->seed, {"--seed", "N", "random seed", "the file's seed, or 0"}, 0);
+  add_value(app, options->changes, kSweepOverrides);
+  set_help(app,
+           {.examples = {"troupe sweep run sweep.yaml --trials 30",
+                         "troupe sweep run train.py lr=0.1,0.01 layers=2,4 --metric loss",
+                         "troupe sweep run train.py 'lr=loguniform(1e-5,0.1)' --metric loss --trials 20"}});
   return [options] { return run(*options); };
 }
 
 Run add_sweep_resume(CLI::App& app) {
   auto folder = std::make_shared<std::string>();
-  app.add_option("FOLDER", *folder, "the sweep's folder; else the newest under sweeps/");
-  return [folder] { return conduct(sweep_folder(*folder)); };
+  auto head = std::make_shared<std::optional<std::string>>();
+  add_value(app, *folder, kSweepDirectory);
+  add_head_option(app, *head);
+  set_help(app, {.examples = {"troupe sweep resume sweeps/train"}});
+  return [folder, head] { return conduct(sweep_folder(*folder), *head); };
 }
 
 }  // namespace troupe::tools

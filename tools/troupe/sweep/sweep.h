@@ -5,9 +5,15 @@
 #include <vector>
 
 #include "actors/sweep/plan/plan.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {
+
+inline constexpr OptionSpec kSweepDirectory{"DIR", "", "directory of the sweep",
+                                            "the most recent one in sweeps/"};
+inline constexpr OptionSpec kSweepOverrides{"--set", "KEY=VALUE...",
+                                            "overrides for the sweep file, such as troupe.retries=2", "none"};
 
 Run add_sweep_run(CLI::App& app);
 Run add_sweep_resume(CLI::App& app);

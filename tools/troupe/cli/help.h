@@ -1,0 +1,32 @@
+// Formats --help. The output does not depend on the version of CLI11.
+//
+// tools/debian/describe builds the man page from this output. It relies on the section titles and on the
+// column in which descriptions start. Thread: main.
+#pragma once
+
+#include <CLI/CLI.hpp>
+
+#include <string>
+#include <vector>
+
+namespace troupe::tools {
+
+struct CommandHelp {
+  // Replaces the generated list of arguments in the usage line.
+  std::string arguments;
+  // Sentences that follow the options. Each starts on a new line.
+  std::vector<std::string> notes;
+  // Complete command lines.
+  std::vector<std::string> examples;
+};
+// Every command calls this once. For options, the help shows option_text() and default_str().
+void set_help(CLI::App& app, CommandHelp help);
+
+// Returns, for example, "troupe job submit".
+std::string command_path(const CLI::App& app);
+// Returns all subcommands, whether or not they are on the command line.
+std::vector<const CLI::App*> subcommands_of(const CLI::App& app);
+// Returns the long options with their dashes, except for internal options and old names.
+std::vector<std::string> documented_options(const CLI::App& app);
+
+}  // namespace troupe::tools
