@@ -15,7 +15,7 @@ std::shared_ptr<AgentState> locked(const std::weak_ptr<AgentState>& weak) {
   return state;
 }
 
-std::string text(capnp::Text::Reader from) { return std::string(from.cStr(), from.size()); }
+std::string string_of(capnp::Text::Reader from) { return std::string(from.cStr(), from.size()); }
 
 }  // namespace
 
@@ -23,12 +23,12 @@ kj::Promise<void> AgentServant::startJob(StartJobContext context) {
   auto info = context.getParams().getInfo();
   JobDescription job;
   job.id = info.getJob();
-  job.name = text(info.getName());
-  job.executable = text(info.getExecutable());
-  job.directory = text(info.getDirectory());
+  job.name = string_of(info.getName());
+  job.executable = string_of(info.getExecutable());
+  job.directory = string_of(info.getDirectory());
   job.fingerprint = info.getFingerprint();
-  for (auto argument : info.getArguments()) job.arguments.push_back(text(argument));
-  for (auto variable : info.getEnvironment()) job.environment.push_back(text(variable));
+  for (auto argument : info.getArguments()) job.arguments.push_back(string_of(argument));
+  for (auto variable : info.getEnvironment()) job.environment.push_back(string_of(variable));
   return locked(state_)->in_order(head_, [this, job = std::move(job)]() mutable {
     locked(state_)->start_job(std::move(job));
     return kj::Promise<void>(kj::READY_NOW);
@@ -55,7 +55,7 @@ kj::Promise<void> AgentServant::endJob(EndJobContext context) {
 }
 
 kj::Promise<void> AgentServant::shutdown(ShutdownContext context) {
-  shutdown_(text(context.getParams().getReason()));
+  shutdown_(string_of(context.getParams().getReason()));
   return kj::READY_NOW;
 }
 
