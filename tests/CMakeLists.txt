@@ -157,7 +157,7 @@ if(TROUPE_INSTALL AND NOT TROUPE_SANITIZE)
   add_test(NAME Package.contents COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/contents ${troupe_BINARY_DIR})
   set_tests_properties(Package.contents PROPERTIES TIMEOUT ${long_limit} LABELS package)
 endif()
-add_library(older_program OBJECT package/older_program.cpp)  # it has to compile
+add_library(older_program OBJECT package/older_program.cpp package/description_in_namespace.cpp)  # They must compile.
 target_link_libraries(older_program PRIVATE troupe_actors)
 add_executable(test_aliases compatibility/aliases_test.cpp)
 target_link_libraries(test_aliases PRIVATE troupe::data troupe::train troupe::sweep GTest::gtest GTest::gtest_main)

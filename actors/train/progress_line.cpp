@@ -13,7 +13,7 @@ constexpr std::uint64_t kLinesWithoutTerminal = 6;
 }  // namespace
 
 struct ProgressLine::State {
-  text::StatusLine status;
+  text::StatusLine status{stdout};
   std::chrono::steady_clock::time_point start = std::chrono::steady_clock::now();
   std::uint64_t milestone = 0;
   std::string straggler;

@@ -107,10 +107,14 @@ template <class T>
 class Stream;
 template <class Signature>
 class ActorCallback;
+template <class T>
+class Generator;
+class Dims;
 class Group;
 class Tensor;
 struct Device;
 enum class DType : std::uint8_t;
+enum class ReduceOp : std::uint8_t;
 
 }  // namespace troupe
 
@@ -128,13 +132,18 @@ using troupe::ActorCallback;
 using troupe::ActorId;
 using troupe::describe;
 using troupe::Device;
+using troupe::Dims;
 using troupe::DType;
 using troupe::Future;
+using troupe::Generator;
 using troupe::Group;
 using troupe::Handle;
+using troupe::JobId;
+using troupe::NodeId;
 using troupe::Object;
 using troupe::ObjectRef;
 using troupe::overload;
+using troupe::ReduceOp;
 using troupe::SharedFuture;
 using troupe::Stream;
 using troupe::Task;

@@ -175,7 +175,7 @@ class Trainer {
   OnReport on_report_;
 };
 
-// Shows the progress on standard error: redrawn in place on a terminal, and as a few lines otherwise. Copies
+// Shows the progress on standard output: redrawn in place on a terminal, and as a few lines otherwise. Copies
 // share one display.
 class ProgressLine {
  public:

@@ -142,11 +142,11 @@ std::string format_duration(double seconds) {
 std::string format_size(double bytes) {
   constexpr const char* kUnits[] = {"B", "KiB", "MiB", "GiB", "TiB"};
   std::size_t unit = 0;
-  while (bytes >= 1024 && unit + 1 < std::size(kUnits)) {
+  while (bytes >= 1023.5 && unit + 1 < std::size(kUnits)) {
     bytes /= 1024;
     ++unit;
   }
-  return fmt::format("{:.{}f}{}", bytes, unit == 0 || bytes >= 100 ? 0 : 1, kUnits[unit]);
+  return fmt::format("{:.{}f}{}", bytes, unit == 0 || bytes >= 99.95 ? 0 : 1, kUnits[unit]);
 }
 
 }  // namespace troupe::text

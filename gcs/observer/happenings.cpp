@@ -94,7 +94,7 @@ void Observer::look_at(JobId id, Time now) {
           "job",
           "job " + to_string(id),
           failed          ? "has failed"
-          : job->live > 0 ? "continues detached"
+          : job->live > 0 ? "goes on detached"  // wording: a stored value
                           : "has ended",
           failed,
           {job->reason},

@@ -13,6 +13,7 @@ import sys
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 ALIAS_PAGE = "docs/reference/aliases.md"
+STORED_VALUE = "// wording: a stored value"  # Marks a literal that is part of a format and cannot change.
 STANDARD_TERMS = {
     r"anew|made again": "restarted, recreated",
     r"(is|are) no (number|text|job)s?": "is NaN, is invalid",
@@ -75,8 +76,9 @@ def texts_of(name, source):
 
 
 def findings(name, source):
+    lines = [*source.split("\n"), ""]
     for line, text in texts_of(name, source):
-        if " " not in text:
+        if " " not in text or STORED_VALUE in lines[line - 1]:
             continue
         for rule, advice in RULES:
             for match in rule.finditer(text.replace("\n", " ")):

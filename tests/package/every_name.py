@@ -11,7 +11,7 @@ import sys
 
 # Descriptions may use these without `troupe::`, so a user's class of such a name needs `::`. Never add to this list.
 RESERVED = {"ActorCallback", "ActorId", "Device", "DType", "Future", "Group", "Handle", "Object", "ObjectRef"}
-RESERVED |= {"SharedFuture", "Stream", "Task", "Tensor"}
+RESERVED |= {"SharedFuture", "Stream", "Task", "Tensor", "Dims", "Generator", "JobId", "NodeId", "ReduceOp"}
 
 
 def declared_names(headers):

@@ -40,9 +40,9 @@ class Training(unittest.TestCase):
     def test_a_killed_program_goes_on_and_ends_with_the_same_model(self) -> None:
         run, alone, again = (str(self.folder / name) for name in ("run", "alone", "again"))
         digits("--steps", "3000", "--save", alone)
-        with subprocess.Popen(["digits", "--steps", "3000", "--checkpoint", run], stderr=subprocess.PIPE, text=True) as program:
-            assert program.stderr is not None
-            self.assertTrue(any("step" in line for line in program.stderr))
+        with subprocess.Popen(["digits", "--steps", "3000", "--checkpoint", run], stdout=subprocess.PIPE, text=True) as program:
+            assert program.stdout is not None
+            self.assertTrue(any("step" in line for line in program.stdout))
             self.assertTrue(eventually(lambda: len(list(Path(run, "names", "steps").glob("*"))) > 0))
             program.send_signal(signal.SIGKILL)
         # The lock is the dead program's no more.

@@ -159,14 +159,14 @@ bool Section::truth(const char* key, bool otherwise) const {
 }
 
 double Section::seconds(const char* key) const {
-  if (!has(key)) return 0;
+  if (text(key).empty()) return 0;
   Result<double> parsed = text::try_parse_seconds(text(key));
   if (!parsed) fail(fmt::format("{}: {}", key, parsed.error().message), node(key));
   return *parsed;
 }
 
 double Section::bytes(const char* key) const {
-  if (!has(key)) return 0;
+  if (text(key).empty()) return 0;
   Result<std::int64_t> parsed = text::try_parse_size(text(key));
   if (!parsed) fail(fmt::format("{}: {}", key, parsed.error().message), node(key));
   return static_cast<double>(*parsed);

@@ -25,8 +25,10 @@ void print_event(const nlohmann::json& event) {
   std::tm parts{};
   char clock[32];
   std::strftime(clock, sizeof clock, "%F %T", ::localtime_r(&time, &parts));
+  std::string action = at("what");
+  if (action == "goes on detached") action = "continues detached";  // wording: a stored value
   std::string line =
-      at("who") + (at("node").empty() || at("kind") == "node" ? "" : " on " + at("node")) + " " + at("what");
+      at("who") + (at("node").empty() || at("kind") == "node" ? "" : " on " + at("node")) + " " + action;
   if (event["others"] != 0) line += ", and " + event["others"].dump() + " more";
   if (event["job"] != 0)
     line += "  [job " + event["job"].dump() + ", " + at("user") + ": " + at("command") + "]";

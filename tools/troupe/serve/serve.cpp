@@ -82,7 +82,9 @@ serve::GatewayOptions gateway_of(const Options& options) {
   out.access_log = full(options.access_log);
   if (out.port == 0) out.port = free_port(options.host);
   if (!options.key_file.empty()) {
-    out.key = text::to_utf8(read_file(options.key_file));
+    out.key = read_file(options.key_file);
+    // Without a BOM, the bytes are the secret, whatever their encoding.
+    if (text::detect_encoding(out.key).bom_size > 0) out.key = text::to_utf8(out.key);
     while (!out.key.empty() && std::isspace(static_cast<unsigned char>(out.key.back())) != 0)
       out.key.pop_back();
     if (out.key.empty())

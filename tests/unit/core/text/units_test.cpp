@@ -66,6 +66,8 @@ TEST(Units, FormatsValuesThatParseBack) {
   EXPECT_EQ(format_size(512), "512B");
   EXPECT_EQ(format_size(3 << 29), "1.5GiB");
   EXPECT_EQ(format_size(100 << 20), "100MiB");
+  EXPECT_EQ(format_size((1 << 20) - 1), "1.0MiB");
+  EXPECT_EQ(format_size((100 << 20) - 1), "100MiB");
   EXPECT_EQ(format_duration(-1), "0s");
   EXPECT_EQ(format_duration(192.9), "3m12s");
   EXPECT_EQ(format_duration(7500), "2h05m");

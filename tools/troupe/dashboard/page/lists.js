@@ -21,7 +21,7 @@ const percent = (part) => (part === undefined ? "" : `${Math.round(100 * part)} 
 const bytes = (amount) => (!amount ? "" : amount < 2 ** 30 ? `${Math.ceil(amount / 2 ** 20)} MiB` : size("memory", amount));
 
 const ends = [["time", "Time", (time) => new Date(time).toLocaleString("sv")], ["who", "Source", (who, row) => (row.others ? `${who} and ${row.others} more` : who)],
-  ["phase", "Event", (_, row) => row.what], ["node", "Node"], ["causes", "Cause", (causes) => causes.join("\n↳ because ")], ["user", "User"], ["command", "Command"]];
+  ["phase", "Event", (_, row) => (row.what.endsWith("detached") ? "continues detached" : row.what)], ["node", "Node"], ["causes", "Cause", (causes) => causes.join("\n↳ caused by ")], ["user", "User"], ["command", "Command"]];
 
 // links: [words, list, its filters]; actions: [route, words, target]. A choice is a value, or [value, words].
 export const lists = {
