@@ -139,7 +139,7 @@ class Jobs(unittest.TestCase):
     def test_too_much_memory_is_named(self) -> None:
         eat = "import time\nkept = []\nwhile True: kept.append(b'a' * 4_000_000); time.sleep(0.05)"
         seen = troupe("job", "submit", "--wait", "--memory", "64MiB", "--", sys.executable, "-c", eat, status=137)
-        self.assertIn("but requested 64MiB", seen)
+        self.assertIn("but requested 64.0MiB", seen)
         self.assertIn("2000MiB", troupe("job", "submit", "--memory", "2000", "--", "true", status=2))
 
     def test_a_gang_finds_room_in_its_own_job(self) -> None:

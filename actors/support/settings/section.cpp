@@ -51,7 +51,8 @@ std::string suggestion(const std::string& wrong, const std::vector<std::string>&
   std::string best;
   std::size_t least = std::min<std::size_t>(3, wrong.size());
   for (const auto& one : candidates) {
-    if (std::size_t d = distance(wrong, one); d < least) {
+    bool has_swapped_letters = std::is_permutation(wrong.begin(), wrong.end(), one.begin(), one.end());
+    if (std::size_t d = has_swapped_letters ? 1 : distance(wrong, one); d < least) {
       least = d;
       best = one;
     }

@@ -92,6 +92,14 @@ def command_line(pid):
         return ""
 
 
+def parent(pid):
+    try:
+        with open(f"/proc/{pid}/stat") as file:
+            return int(file.read().rpartition(")")[2].split()[1])
+    except (OSError, IndexError):
+        return 0
+
+
 def marked(mark):
     """{pid: environment} of the living processes with this mark, which is the run's folder. A redis-server writes its
     title over its environment: it has the folder in its title."""

@@ -113,9 +113,15 @@ class Verdict:
 
     def processes(self, what, allowed):
         """None with our mark but these, and their own redis-server."""
+        def prefaults_memory(pid):
+            """An agent's clone of itself touches the object memory, and waits as long as the machine is busy."""
+            parent = programs.parent(pid)
+            return parent in allowed and programs.command_line(parent) == programs.command_line(pid)
+
         def left():
             return [pid for pid in programs.marked(self.cluster.mark)
-                    if pid not in allowed and not (allowed and "redis-server" in programs.command_line(pid))]
+                    if pid not in allowed and not prefaults_memory(pid)
+                    and not (allowed and "redis-server" in programs.command_line(pid))]
         self._within(what, lambda: not left(),
                      lambda: "; ".join(f"{pid} {programs.command_line(pid)}" for pid in left()))
         self.orphans += len(left())
