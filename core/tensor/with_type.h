@@ -13,7 +13,7 @@ void with_type(DType dtype, F f) {
       return f(float16());
     case DType::bf16:
       return f(bfloat16());
-    case DType::f32:
+    case DType::f32:  // NOLINT(bugprone-branch-clone): the types differ
       return f(float());
     case DType::f64:
       return f(double());

@@ -57,7 +57,7 @@ class Messages {
   };
 
   Direction& direction(bool sends, int peer) {
-    return directions_[static_cast<std::size_t>(2 * peer + (sends ? 1 : 0))];
+    return directions_[2 * static_cast<std::size_t>(peer) + (sends ? 1 : 0)];
   }
   void announce(Direction& direction);
   void arrived(OpenMesh::Note note);

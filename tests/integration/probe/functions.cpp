@@ -86,7 +86,7 @@ namespace {
 
 std::string folder() {
   const char* path = std::getenv("PROBE_FOLDER");
-  check(path != nullptr, "PROBE_FOLDER names no folder");
+  if (path == nullptr) throw Wrong("PROBE_FOLDER is not set");
   return path;
 }
 
