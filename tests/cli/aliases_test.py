@@ -30,6 +30,18 @@ class Commands(Operating):
         return str(next(job["state"] for job in jobs if str(job["job"]) == number))
 
 
+class Files(Commands):
+    def test_a_sweep_file_means_the_same_in_every_encoding(self) -> None:
+        text = "program: a\r\nmethod: grid\r\nmetric: {name: loss}\r\nparameters:\r\n  a: {values: [é€]}\r\n"
+        for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32", "cp1252"):
+            file = self.folder / f"{encoding}.yaml"
+            file.write_bytes(text.encode(encoding))
+            self.assertIn('"a":"é€"', self.troupe("sweep", "ask", str(self.folder / encoding), "--file", str(file)), encoding)
+
+    def test_help_is_also_a_command(self) -> None:
+        self.assertEqual(self.troupe("help", "job"), self.troupe("job", "--help"))
+
+
 class Jobs(Commands):
     def setUp(self) -> None:
         super().setUp()

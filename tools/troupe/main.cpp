@@ -167,6 +167,10 @@ int run_command(int argc, char** argv) {
     return kUsage;
   }
   std::vector<std::string> args(argv + 1, argv + argc);
+  if (args.front() == "help") {
+    args.erase(args.begin());
+    args.emplace_back("--help");
+  }
   if (auto refused = refuse_unknown(args, app)) return *refused;
   drop_separator(args, app);
   std::reverse(args.begin(), args.end());  // as CLI11 wants them

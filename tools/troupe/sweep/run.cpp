@@ -22,6 +22,7 @@
 #include "tools/troupe/sweep/sweep.h"
 #include "troupe/program.h"
 #include "troupe/runtime.h"
+#include "troupe/text.h"
 
 namespace troupe::tools {
 namespace {
@@ -192,7 +193,8 @@ int run(const Options& options) {
 }  // namespace
 
 sweep::PlanSource source_of(const std::string& file, std::vector<std::string> changes) {
-  sweep::PlanSource source{file, read_file(file), "", std::move(changes)};
+  // The journal stores the text as JSON, which cannot hold other encodings.
+  sweep::PlanSource source{file, text::to_utf8(read_file(file)), "", std::move(changes)};
   source.folder = folder_for(file, sweep::read_plan(source).program);
   return source;
 }
