@@ -24,7 +24,8 @@ RELEASES = {
     "f7f83ad": COMMON,
     "ff7d47d": [
         *COMMON,
-        *(f"{LOCAL} {name}" for name in ("halo_exchange", "monte_carlo", "order", "publish_subscribe", "warehouse")),
+        *(f"{LOCAL} {name}" for name in ("halo_exchange", "monte_carlo", "publish_subscribe")),
+        f"{LOCAL} sh -c 'warehouse && order'",
         f"{LOCAL} tree_reduction 20000000",
         f"{LOCAL} word_count examples/README.md",
         *(f"{LOCAL} snippet_{name}" for name in ("builds", "function", "gang", "metrics", "training")),
