@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "core/base/error.h"
 #include "core/base/log.h"
 #include "core/os/memory_use.h"
 
