@@ -8,14 +8,19 @@
 
 namespace troupe::detail {
 
-// The last in each table: answers in its turn. Handle::ready() calls it.
-class Ping final : public Invocation {
+// The base of built-in methods that return nothing.
+class VoidInvocation : public Invocation {
  public:
-  void start(void*) override { finished(); }
   void abandon() override {}
   void encode_result(Writer&) override {}
   void part_with_result() override {}
   void deliver(CallState& state) override { static_cast<FutureState<void>&>(state).value.emplace(); }
+};
+
+// The last in each table: answers in its turn. Handle::ready() calls it.
+class Ping final : public VoidInvocation {
+ public:
+  void start(void*) override { finished(); }
 };
 
 // Another one: never answers, and holds nobody up. Who calls it hears of the actor's end.

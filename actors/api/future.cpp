@@ -21,7 +21,7 @@ bool wait(CallState& state, std::int64_t limit_ns) {
   if (state.done()) return true;
   Inside inside;
   ActorCell* cell = current().cell;
-  if (cell == nullptr) return state.lane().wait(state, limit_ns);
+  if (cell == nullptr) return wait_outside_actors(state, limit_ns);
   if (CallState* result = current().result) {
     struct Beside {
       Current here = current();
@@ -36,13 +36,13 @@ bool wait(CallState& state, std::int64_t limit_ns) {
       result->follow(&state);
       if (cell->in_get) cell->waits_beside(state);
     }
+    FunctionWait lending(*cell, limit_ns != 0);
     return state.lane().wait(state, limit_ns);
   }
   struct Wait {
     Current here = current();
     Wait() { here.cell->in_get = true; }
     ~Wait() {
-      function_waits(*here.cell, false);
       here.cell->in_get = false;
       here.cell->waits_for(nullptr);
       here.cell->call_waits_for(here.call, nullptr);
@@ -51,7 +51,7 @@ bool wait(CallState& state, std::int64_t limit_ns) {
   } waiting;
   cell->waits_for(&state, limit_ns == 0);
   cell->call_waits_for(current().call, &state);
-  function_waits(*cell, true);
+  FunctionWait lending(*cell, limit_ns != 0);
   return state.lane().wait(state, limit_ns);
 }
 
@@ -132,6 +132,7 @@ Lane* actors_lane_beside(const Lane& lane) {
 void answer_waits_for(Invocation& call, CallState* state) {
   if (call.cell->table().concurrency == 1) call.cell->answers_with(state);
   call.cell->call_waits_for(&call, state);
+  function_waits(*call.cell, state != nullptr);
 }
 
 Error failure_of(std::exception_ptr exception) {

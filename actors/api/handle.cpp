@@ -4,6 +4,7 @@
 
 #include "actors/api/answered.h"
 #include "actors/api/built_in.h"
+#include "actors/api/call_order.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
@@ -44,11 +45,11 @@ namespace {
 // A call from a thread that could not get the baton: encoded, in the order of the lane's queue.
 class DeferredCall final : public LaneTask, public Pooled {
  public:
-  DeferredCall(std::shared_ptr<ActorRef> actor, std::unique_ptr<QueuedCall> call)
-      : actor_(std::move(actor)), call_(std::move(call)) {}
+  DeferredCall(std::shared_ptr<ActorRef> actor, CallerId caller, std::unique_ptr<QueuedCall> call)
+      : actor_(std::move(actor)), caller_(caller), call_(std::move(call)) {}
   void run_task() override {
     Lane& lane = *Lane::current();
-    lane.routes().submit_encoded(actor_->route(lane), std::move(call_));
+    send_in_order(lane, actor_->route(lane), caller_, std::move(call_));
     delete this;
   }
   void drop_task() override {
@@ -58,8 +59,31 @@ class DeferredCall final : public LaneTask, public Pooled {
 
  private:
   std::shared_ptr<ActorRef> actor_;
+  CallerId caller_;
   std::unique_ptr<QueuedCall> call_;
 };
+
+std::unique_ptr<QueuedCall> encoded_call(CallSource& source, const CallRequest& request, CallState* state) {
+  Writer args;
+  source.encode(args);
+  auto call = std::make_unique<QueuedCall>();
+  call->request = request;
+  call->args.assign(args.bytes().begin(), args.bytes().end());
+  call->attachments = args.take_attachments();
+  call->state = Ref<CallState>::share(state);
+  return call;
+}
+
+// Returns false if the call may be sent now. Waiting for an actor's exit is not ordered with calls.
+[[gnu::noinline]] bool hold(Lane& lane, Route& route, bool was_on_lane, CallSource& source,
+                            const CallRequest& request, CallState* state) {
+  CallerId caller = current_caller(was_on_lane);
+  if (!is_held(route, caller) || request.method == kVigil) return false;
+  std::unique_ptr<QueuedCall> call = encoded_call(source, request, state);
+  make_chain(call->chain, 0);
+  send_in_order(lane, route, caller, std::move(call));
+  return true;
+}
 
 }  // namespace
 
@@ -69,6 +93,8 @@ void submit(Lane& lane, const std::shared_ptr<ActorRef>& actor, CallSource& sour
   Inside inside;
   if (Lane::current() == &lane) {
     Route& route = actor->route(lane);
+    if (route.held && hold(lane, route, !inside.was_outside(), source, request, state)) [[unlikely]]
+      return;
     lane.routes().submit(route, source, request, state);
     if (!route.waiting.empty()) lane.hurry();
     lane.publish();  // whoever calls may go on for long before it waits
@@ -79,17 +105,13 @@ void submit(Lane& lane, const std::shared_ptr<ActorRef>& actor, CallSource& sour
       Lane& lane;
       ~Leave() { lane.leave(); }
     } leave{lane};
-    lane.routes().submit(actor->route(lane), source, request, state);
+    Route& route = actor->route(lane);
+    if (route.held && hold(lane, route, false, source, request, state)) [[unlikely]]
+      return;
+    lane.routes().submit(route, source, request, state);
     return;
   }
-  Writer args;
-  source.encode(args);
-  auto call = std::make_unique<QueuedCall>();
-  call->request = request;
-  call->args.assign(args.bytes().begin(), args.bytes().end());
-  call->attachments = args.take_attachments();
-  call->state = Ref<CallState>::share(state);
-  lane.post(new DeferredCall(actor, std::move(call)));
+  lane.post(new DeferredCall(actor, current_caller(false), encoded_call(source, request, state)));
 }
 
 namespace {
@@ -104,12 +126,6 @@ struct EmptySource final : CallSource {
 
 Invocation* decode_ping(Reader&) { return new Ping; }
 Invocation* decode_vigil(Reader&) { return new Vigil; }
-
-WantedConstructor::WantedConstructor(Reader& args) {
-  decode(args, number);
-  if ((number & kByStructure) != 0) decode(args, structure);
-}
-WantedConstructor::~WantedConstructor() = default;
 
 void no_such_constructor(const char* class_name, const std::string& structure) {
   throw DecodeError(std::string(class_name) + " has no constructor that takes " +
@@ -156,9 +172,9 @@ void submit_encoded(const std::shared_ptr<ActorRef>& actor, const CallRequest& r
   // A callback of its own is a message to itself too.
   if (state == nullptr && running_actor() == actor->id()) call->chain.push_back({actor->id()});
   Lane& lane = calling_lane();
-  run_on(lane, [&lane, actor, queued = call.release()] {
+  run_on(lane, [&lane, actor, caller = current_caller(Lane::current() != nullptr), queued = call.release()] {
     Route& route = actor->route(lane);
-    lane.routes().submit_encoded(route, std::unique_ptr<QueuedCall>(queued));
+    send_in_order(lane, route, caller, std::unique_ptr<QueuedCall>(queued));
     if (!route.waiting.empty()) lane.hurry();
     lane.publish();
   });

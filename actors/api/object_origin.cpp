@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <atomic>
 
 #include "core/base/clock.h"
 #include "runtime/lane/lane.h"
@@ -16,12 +17,7 @@ std::chrono::milliseconds left_until(std::chrono::steady_clock::time_point until
   return std::max(left, std::chrono::milliseconds(1));
 }
 
-bool tells_of_loss(const Error& why) {
-  for (const Error* at = &why; at != nullptr; at = at->cause.get()) {
-    if (at->kind == ErrorKind::object_lost) return true;
-  }
-  return false;
-}
+constinit thread_local OriginCollector* collector = nullptr;
 
 void finish(const Ref<FutureState<ObjectBytes>>& state, Result<ObjectBytes> bytes) {
   run_on(state->lane(), [state, bytes = std::move(bytes)]() mutable {
@@ -33,6 +29,42 @@ void finish(const Ref<FutureState<ObjectBytes>>& state, Result<ObjectBytes> byte
 }
 
 }  // namespace
+
+bool tells_of_loss(const Error& why) {
+  for (const Error* at = &why; at != nullptr; at = at->cause.get()) {
+    if (at->kind == ErrorKind::object_lost) return true;
+  }
+  return false;
+}
+
+OriginCollector::OriginCollector() { collector = this; }
+OriginCollector::~OriginCollector() { collector = nullptr; }
+
+void OriginCollector::note(const std::shared_ptr<ObjectOrigin>& origin) {
+  if (collector != nullptr) collector->origins.push_back(origin);
+}
+
+void ObjectOrigin::recompute_lost(const Sources& sources, std::function<void(Result<void>)> then) {
+  struct Progress {
+    std::atomic<std::size_t> left;
+    std::atomic<bool> has_failed;
+    Renewed then;
+  };
+  auto progress = std::make_shared<Progress>();
+  progress->left = sources.size() + 1;
+  progress->then = std::move(then);
+  auto finish_one = [progress](const Result<void>& renewed) {
+    if (!renewed && !progress->has_failed.exchange(true)) progress->then(renewed.error());
+    if (--progress->left == 0 && !progress->has_failed) progress->then({});
+  };
+  for (const auto& source : sources) {
+    if (Handle object = source->current(); object->lost())
+      source->renew(object, finish_one);
+    else
+      finish_one({});
+  }
+  finish_one({});
+}
 
 ObjectOrigin::ObjectOrigin(Handle made, int times, Sources sources, Again again)
     : sources_(std::move(sources)),

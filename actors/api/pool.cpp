@@ -4,6 +4,23 @@
 #include "runtime/process/process.h"
 
 namespace troupe::detail {
+namespace {
+
+void check_size(std::size_t size) {
+  if (size == 0) throw_failure(Error(ErrorKind::invalid_argument, "a pool needs at least 1 actor, got 0"));
+}
+
+// Runs f on the pool's lane, after everything that this thread has handed to the pool before.
+template <class F>
+void run_in_order(Lane& lane, F f) {
+  Inside inside;
+  if (&calling_lane() == &lane) {
+    if (OnLane here(lane); here) return f();
+  }
+  lane.post_function(std::move(f));
+}
+
+}  // namespace
 
 PoolCrew::PoolCrew(const ClassTable& table, ActorOptions options, std::size_t members,
                    Writer constructor_arguments)
@@ -14,7 +31,7 @@ PoolCrew::PoolCrew(const ClassTable& table, ActorOptions options, std::size_t me
         Error(ErrorKind::invalid_argument,
               "the actors of a pool cannot be named, detached or durable; use spawn for such actors"));
   }
-  if (members == 0) throw_failure(Error(ErrorKind::invalid_argument, "a pool needs at least 1 actor, got 0"));
+  check_size(members);
   if (!asked.on_failure())
     options.on_failure([](const ActorFailure&) {});  // whoever waits for its calls is told
   auto arguments = std::make_shared<const Writer>(std::move(constructor_arguments));
@@ -27,11 +44,7 @@ PoolCrew::PoolCrew(const ClassTable& table, ActorOptions options, std::size_t me
   rules.most = members;
   rules.fixed = true;
   door_.crew = std::make_shared<Crew>(door_.lane, rules, std::move(trade));
-  Inside inside;
-  if (OnLane here(door_.lane); here)
-    door_.crew->work();
-  else
-    door_.lane.post_function([crew = door_.crew] { crew->work(); });
+  run_in_order(door_.lane, [crew = door_.crew] { crew->work(); });
 }
 
 PoolCrew::~PoolCrew() {
@@ -45,11 +58,16 @@ void PoolDoor::submit(const CallOptions& options, Piece* piece) const {
   piece->retries = std::max(options.retries(), 0);
   piece->after_exceptions = options.after_exceptions();
   if (options.deadline().count() > 0) piece->deadline = limit_after(options.deadline());
-  Inside inside;
-  if (&calling_lane() == &lane) {
-    if (OnLane here(lane); here) return crew->submit(piece);
-  }
-  lane.post_function([crew = crew, piece] { crew->submit(piece); });
+  run_in_order(lane, [crew = crew, piece] { crew->submit(piece); });
+}
+
+void PoolDoor::resize(std::size_t size) const {
+  check_size(size);
+  run_in_order(lane, [crew = crew, size] { crew->resize(size); });
+}
+
+void PoolDoor::with_members(std::function<void(const Result<std::vector<ActorId>>&)> use) const {
+  run_in_order(lane, [crew = crew, use = std::move(use)] { use(crew->member_ids()); });
 }
 
 }  // namespace troupe::detail

@@ -199,7 +199,7 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
   request.owner = owner.value_or(running_actor());
   request.seat = options.seat();
   use_reservation(request);
-  if (!request.resources.empty()) want_room(default_lane());
+  if (!request.resources.empty()) release_idle_workers();
   if (request.name.empty()) return Process::get().spawn(std::move(request));
   return wait_for_answer<ActorId>(
       [&](Answer<ActorId> answer) { Process::get().spawn_named(std::move(request), std::move(answer)); });
@@ -233,13 +233,18 @@ std::shared_ptr<ActorRef> spawn_ref(const ClassTable& table, const ActorOptions&
   const ActorCell* cell = current().cell;
   bool of_function = cell != nullptr && &cell->table() == &function_table();
   bool counts = options.ends_with_handles() || (of_function && !options.detached() && options.name().empty());
-  if (!counts) return std::make_shared<ActorRef>(spawn(table, options, args));
+  auto create = [&] {
+    ActorId id = spawn(table, options, args);
+    if (of_function && !options.detached()) keep_worker_while_alive(id);
+    return id;
+  };
+  if (!counts) return std::make_shared<ActorRef>(create());
   auto space = ObjectClient::get().reserve_now(1, kObjectPatience.count());
-  if (!space && !options.ends_with_handles()) return std::make_shared<ActorRef>(spawn(table, options, args));
+  if (!space && !options.ends_with_handles()) return std::make_shared<ActorRef>(create());
   if (!space) throw_failure(space.error());
   auto life = std::make_shared<Life>();
   auto object = space->seal(1, life);
-  life->actor = spawn(table, options, args);
+  life->actor = create();
   return std::make_shared<ActorRef>(life->actor, std::move(object));
 }
 

@@ -3,14 +3,20 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <atomic>
 #include <mutex>
+#include <optional>
 #include <utility>
 
+#include "actors/api/alarm.h"
+#include "actors/api/built_in.h"
 #include "core/base/clock.h"
 #include "core/base/log.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/class_table.h"
+#include "runtime/durable/durable_actor.h"
 #include "runtime/lane/lane.h"
+#include "runtime/process/process.h"
 
 namespace troupe {
 
@@ -26,8 +32,6 @@ void take_the_end(LaterState<void>& slept, const FutureState<void>& alarm) {
   slept.finish_value();
 }
 
-}  // namespace
-
 Ref<FutureState<void>> sleep_on(Lane& lane, std::int64_t at) {
   auto alarm = Ref<FutureState<void>>::adopt(new FutureState<void>(lane));
   auto slept = Ref<LaterState<void>>::adopt(new LaterState<void>(lane, alarm.get()));
@@ -36,6 +40,7 @@ Ref<FutureState<void>> sleep_on(Lane& lane, std::int64_t at) {
   return Ref<FutureState<void>>::adopt(slept.leave());
 }
 
+}  // namespace
 }  // namespace detail
 
 Future<void> sleep_for(std::chrono::nanoseconds time) {
@@ -56,73 +61,175 @@ Future<void> sleep_for(std::chrono::nanoseconds time) {
   return Future<void>(Ref<detail::FutureState<void>>::adopt(slept.leave()));
 }
 
-// One timer: sleeps, works, sleeps again.
-class RepeatingTimer::Beat : public std::enable_shared_from_this<Beat> {
+class RepeatingTimer::Schedule {
  public:
-  Beat(std::int64_t period, std::function<void()> work)
-      : period_(period), next_(steady_ns()), work_(std::move(work)), shared_(current().cell == nullptr) {}
+  Schedule(std::int64_t period, std::function<void()> work)
+      : period_(period), next_(steady_ns()), work_(std::move(work)) {}
+  virtual ~Schedule() = default;
+  virtual void arm() = 0;
+  virtual void stop() = 0;
 
-  void sleep() {
-    auto lock = guard();
-    std::int64_t now = steady_ns();
-    next_ = std::max(next_ + period_, now);
-    waits_ =
-        sleep_for(std::chrono::nanoseconds(next_ - now)).then([self = shared_from_this()] { self->beat(); });
+ protected:
+  // Returns the time of the next tick in steady nanoseconds.
+  std::int64_t advance() {
+    next_ = std::max(next_ + std::min(period_, kMaxPeriod), steady_ns());
+    return next_;
   }
-  void stop() {
-    auto lock = guard();
-    if (std::exchange(stopped_, true) || !waits_.valid()) return;
-    waits_.cancel();
-    waits_ = {};
-  }
-
- private:
-  // The program's threads are many: who stops a timer there waits until its function has returned. All code
-  // of an actor is in one another's turn.
-  std::unique_lock<std::recursive_mutex> guard() {
-    return shared_ ? std::unique_lock(mutex_) : std::unique_lock<std::recursive_mutex>();
-  }
-
-  void beat() {
-    auto lock = guard();
-    if (stopped_) return;
-    waits_ = {};
+  void run_work() {
     try {
       work_();
     } catch (...) {
       Error why = current_error();
       log(Level::warning, fmt::format("a timer callback threw {}: {}", why.type, why.message));
     }
-    if (!stopped_) sleep();
   }
 
-  std::int64_t period_, next_;
+ private:
+  static constexpr std::int64_t kMaxPeriod = std::int64_t{1} << 61;
+  std::int64_t period_;
+  std::int64_t next_;
   std::function<void()> work_;
-  Future<void> waits_;
-  const bool shared_;
-  bool stopped_ = false;
-  std::recursive_mutex mutex_;
 };
+
+namespace {
+
+// Runs as a continuation. Any thread may stop it, and then waits for a running callback to return.
+class ProgramTimer final : public RepeatingTimer::Schedule,
+                           public std::enable_shared_from_this<ProgramTimer> {
+ public:
+  using Schedule::Schedule;
+
+  void arm() override {
+    std::lock_guard lock(mutex_);
+    std::chrono::nanoseconds delay(advance() - steady_ns());
+    sleep_ = sleep_for(delay).then([self = shared_from_this()] { self->tick(); });
+  }
+  void stop() override {
+    std::lock_guard lock(mutex_);
+    if (std::exchange(is_stopped_, true) || !sleep_.valid()) return;
+    sleep_.cancel();
+    sleep_ = {};
+  }
+
+ private:
+  void tick() {
+    std::lock_guard lock(mutex_);
+    if (is_stopped_) return;
+    sleep_ = {};
+    run_work();
+    if (!is_stopped_) arm();
+  }
+
+  std::recursive_mutex mutex_;
+  Future<void> sleep_;
+  bool is_stopped_ = false;
+};
+
+// Puts each tick into the actor's mailbox. It is used under the baton of the actor's lane.
+class ActorTimer final : public RepeatingTimer::Schedule, public std::enable_shared_from_this<ActorTimer> {
+ public:
+  ActorTimer(ActorCell& cell, std::int64_t period, std::function<void()> work, TimerAccess access)
+      : Schedule(period, std::move(work)), lane_(cell.lane()), life_(cell.life()), access_(access) {}
+
+  void arm() override {
+    if (is_stopped_ || *life_ == nullptr || (*life_)->ended()) return;
+    alarm_ = detail::set_alarm(lane_, advance(), [self = shared_from_this()] { self->queue_tick(); });
+  }
+  void stop() override {
+    is_stopped_ = true;
+    if (!Process::running() && !detail::holds(lane_)) return;
+    detail::run_on(lane_, [self = shared_from_this()] {
+      if (self->alarm_) self->alarm_->fail(Error(ErrorKind::cancelled, "the timer was stopped"));
+    });
+  }
+
+ private:
+  class Tick final : public detail::VoidInvocation {
+   public:
+    explicit Tick(std::shared_ptr<ActorTimer> timer) : timer_(std::move(timer)) { method = kPing; }
+    // A tick can also be dropped without running, for example while the journal cannot be written.
+    ~Tick() override {
+      if (detail::holds(timer_->lane_)) timer_->arm();
+    }
+    void start(void*) override { timer_->run(*this); }
+
+   private:
+    std::shared_ptr<ActorTimer> timer_;
+  };
+
+  void queue_tick() {
+    ActorCell* cell = *life_;
+    if (is_stopped_ || cell == nullptr || cell->ended()) return;
+    auto found = lane_.actors().find(cell->identity().id);
+    if (found == lane_.actors().end() || found->second != cell)
+      return arm();  // The constructor is still running.
+    cell->accept_timer(new Tick(shared_from_this()));
+  }
+
+  void run(Tick& tick) {
+    if (is_stopped_) return tick.finished();
+    ActorCell& cell = *tick.cell;
+    bool may_change_state = cell.durable() != nullptr && access_ == TimerAccess::read_write;
+    std::optional<Bytes> before = may_change_state ? saved_state(cell) : std::nullopt;
+    {
+      Outside outside;
+      run_work();
+    }
+    if (!may_change_state || cell.ended()) return tick.finished();
+    std::optional<Bytes> after = saved_state(cell);
+    if (!after || after == before) return tick.finished();
+    cell.durable()->persist(std::move(*after), [&tick] { tick.finished(); });
+  }
+
+  static std::optional<Bytes> saved_state(ActorCell& cell) {
+    try {
+      Writer state;
+      cell.table().save(cell.object(), state);
+      return Bytes(state.bytes().begin(), state.bytes().end());
+    } catch (...) {
+      log(Level::error,
+          fmt::format("changes that a timer makes to {} are not durable, because save() threw: {}",
+                      cell.table().name, current_error().message));
+      return std::nullopt;
+    }
+  }
+
+  Lane& lane_;
+  std::shared_ptr<ActorCell*> life_;
+  TimerAccess access_;
+  Ref<detail::FutureState<void>> alarm_;
+  std::atomic<bool> is_stopped_ = false;
+};
+
+}  // namespace
 
 RepeatingTimer& RepeatingTimer::operator=(RepeatingTimer&& other) noexcept {
   if (this == &other) return *this;
   stop();
-  beat_ = std::move(other.beat_);
+  schedule_ = std::move(other.schedule_);
   return *this;
 }
 
 void RepeatingTimer::stop() {
-  if (auto beat = std::move(beat_)) beat->stop();
+  if (auto schedule = std::move(schedule_)) schedule->stop();
 }
 
-RepeatingTimer every(std::chrono::nanoseconds period, std::function<void()> work) {
+RepeatingTimer every(std::chrono::nanoseconds period, std::function<void()> work, TimerAccess access) {
   if (period.count() <= 0)
     throw_failure(Error(ErrorKind::invalid_argument,
                         fmt::format("the period of every() must be > 0, got {}ns", period.count())));
+  Inside inside;
   RepeatingTimer timer;
-  timer.beat_ = std::make_shared<RepeatingTimer::Beat>(period.count(), std::move(work));
-  timer.beat_->sleep();
+  if (ActorCell* cell = current().cell)
+    timer.schedule_ = std::make_shared<ActorTimer>(*cell, period.count(), std::move(work), access);
+  else
+    timer.schedule_ = std::make_shared<ProgramTimer>(period.count(), std::move(work));
+  timer.schedule_->arm();
   return timer;
+}
+
+RepeatingTimer every(std::chrono::nanoseconds period, std::function<void()> work) {
+  return every(period, std::move(work), TimerAccess::read_write);
 }
 
 }  // namespace troupe

@@ -13,6 +13,10 @@ class Endings::Watch final : public Watcher {
  public:
   ~Watch();
   void add(CallState& state, std::size_t tag);
+  bool any() {
+    std::lock_guard lock(mutex_);
+    return !done_.empty();
+  }
   std::optional<std::size_t> next(std::int64_t limit);
 
  private:
@@ -99,6 +103,7 @@ std::optional<std::size_t> Endings::Watch::next(std::int64_t limit) {
 Endings::Endings() : watch_(std::make_unique<Watch>()) {}
 Endings::~Endings() = default;
 void Endings::add(CallState& state, std::size_t tag) { watch_->add(state, tag); }
+bool Endings::any() const { return watch_->any(); }
 std::optional<std::size_t> Endings::next(std::int64_t limit) { return watch_->next(limit); }
 
 std::optional<std::size_t> wait_for_one(const std::vector<CallState*>& states, std::int64_t limit) {

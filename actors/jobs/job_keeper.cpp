@@ -35,7 +35,10 @@ void forget_folder(std::uint64_t number) {
 
 }  // namespace
 
-JobKeeper::JobKeeper() : self_(context().self<JobKeeper>()), timer_(every(kLook, [this] { look_after(); })) {}
+JobKeeper::JobKeeper()
+    : self_(context().self<JobKeeper>()),
+      timer_(every(
+          kLook, [this] { look_after(); }, TimerAccess::read_only)) {}
 
 void JobKeeper::submit(std::uint64_t number, const JobPlan& plan, std::int64_t now) {
   table_.add(number, plan, now);

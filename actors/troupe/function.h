@@ -1,19 +1,17 @@
-// Remote functions: any free function, static method or lambda without captures runs where there is room.
+// Remote functions (tasks). A free function, static method or lambda without captures runs on any node with
+// free resources.
 //
 //   long hits(long samples, int seed);
 //
-//   troupe::Future<long> piece = troupe::submit<&hits>(1'000'000, seed);
+//   troupe::Future<long> count = troupe::submit<&hits>(1'000'000, seed);
 //   auto on_a_gpu = troupe::submit<&train>(troupe::FunctionOptions().gpus(1).retries(0), model);
 //
-// Functions run in worker processes that are used again, one at a time in each; many that wait cost memory
-// only, and callers of many small ones pay microseconds for each. What a function keeps in static variables
-// is there for the next one in the same process, and may be gone at any time. A function that waits for
-// others that it has submitted lends its place to them. One whose process or node dies runs again: it may
-// then have run more than once; so does one whose result is a reference to an object that is lost. An
-// argument may be a future: the function is submitted when that is there.
+// Functions run in reusable worker processes. Static variables persist between functions in one worker, but
+// may be lost at any time. A function that waits lends its CPUs. A function is retried if its process or node
+// dies, or if an object that it returned is lost, so it can run more than once. An argument may be a future.
 //
-// Any thread, and inside of functions and actors. The Future throws as that of a call does: ActorError for
-// what the function threw, Infeasible when no node could ever run it.
+// submit() is thread-safe and also works in functions and actors. The future throws ActorError if the
+// function threw, and Infeasible if no node could ever run it.
 #pragma once
 
 #include <chrono>
@@ -35,22 +33,22 @@ namespace troupe {
 
 class FunctionOptions {
  public:
-  // Reserved while it runs; fractions of 1/10,000. Defaults: one CPU, nothing else.
+  // Reserve resources while the function runs, in steps of 1/10,000 (default: one CPU).
   FunctionOptions& cpus(double value) { return resource("cpu", value); }
   FunctionOptions& gpus(double value) { return resource("gpu", value); }
   FunctionOptions& memory(double bytes) { return resource("memory", bytes); }
   FunctionOptions& resource(const std::string& name, double amount);
-  // Only on the node of this name. Default: any node.
+  // Requires the named node (default: any node).
   FunctionOptions& node(std::string name) {
     node_ = std::move(name);
     return *this;
   }
-  // How often it runs again when its process or node died. 0: at most once, -1: without limit. Default: 3.
+  // Sets the max retries after a process or node dies. 0 is at most once, and -1 is unlimited (default: 3).
   FunctionOptions& retries(int n) {
     retries_ = n < 0 ? std::numeric_limits<int>::max() : n;
     return *this;
   }
-  // Also when it has thrown. Default: an exception is its result.
+  // Also retries when the function throws (default: off).
   FunctionOptions& retry_exceptions(bool value = true) { return after_exceptions(value); }
   FunctionOptions& after_exceptions(bool value = true) {
     after_exceptions_ = value;
@@ -112,7 +110,7 @@ auto submit(const FunctionOptions& options, A&&... arguments) {
                 "a method runs in an actor: spawn one, or use troupe::ActorPool");
   if constexpr ((detail::is_waited<A> || ...)) {
     return detail::when_there<F>(
-        options,
+        detail::NoTurn(), options,
         [](const FunctionOptions& left, auto&&... value) {
           return submit<F>(left, std::forward<decltype(value)>(value)...);
         },
@@ -140,19 +138,21 @@ requires(!detail::begins_with_options<A...>) auto submit(A&&... arguments) {
   return submit<F>(usual, std::forward<A>(arguments)...);
 }
 
-// The function's results for all elements of a range, in their order; it may have no end:
+// Submits F(element, fixed…) for each element of a range, which may be unbounded, and returns a range of the
+// results. A MapOptions or a ResultOrder may precede the fixed arguments.
 //
 //   for (long hits : troupe::results_of<&sample>(troupe::numbers_from(1)))
-//     if (enough(sum += hits)) break;  // what runs for later elements is cancelled
-template <auto F, class Range>
-auto results_of(const FunctionOptions& options, Range&& pieces, ResultOrder order = ResultOrder::input) {
-  auto call = [options](auto&& piece) { return submit<F>(options, std::forward<decltype(piece)>(piece)); };
-  return detail::Mapped<Range, decltype(call)>(std::forward<Range>(pieces), call, order);
+//     if (enough(sum += hits)) break;  // This cancels the functions for later elements.
+template <auto F, class Range, class... A>
+auto results_of(const FunctionOptions& options, Range&& inputs, A&&... options_and_fixed) {
+  auto call = [options](auto&&... arguments) {
+    return submit<F>(options, std::forward<decltype(arguments)>(arguments)...);
+  };
+  return detail::map_over(std::forward<Range>(inputs), call, std::forward<A>(options_and_fixed)...);
 }
-template <auto F, class Range>
-requires(!detail::begins_with_options<Range>) auto results_of(Range&& pieces,
-                                                              ResultOrder order = ResultOrder::input) {
-  return results_of<F>(FunctionOptions(), std::forward<Range>(pieces), order);
+template <auto F, class Range, class... A>
+requires(!detail::begins_with_options<Range>) auto results_of(Range&& inputs, A&&... options_and_fixed) {
+  return results_of<F>(FunctionOptions(), std::forward<Range>(inputs), std::forward<A>(options_and_fixed)...);
 }
 
 }  // namespace troupe

@@ -80,8 +80,8 @@ class LaterState final : public FutureState<R> {
   LaterState(Lane& lane, CallState* source) : FutureState<R>(lane), source_(source) {}
   // Null before `source` may be gone.
   void follow(CallState* source) override { source_ = source; }
-  void add_needed(std::vector<CallState*>& calls) override {
-    if (source_ != nullptr && &source_->lane() == &this->lane()) source_->add_needed(calls);
+  void add_awaited(std::vector<CallState*>& out) override {
+    if (source_ != nullptr && &source_->lane() == &this->lane()) out.push_back(source_);
   }
   void add_sources(std::vector<CallState*>& out) override {
     // A stream goes on when nobody waits for its next item any more.

@@ -1,6 +1,6 @@
 // Handle<T>: the address of an actor of class T, or of one derived from it, wherever it lives. Copyable, an
-// argument and a result of calls; any thread. Calls of one handle run in the order they were made; one whose
-// arguments are futures is made when those are there. A handle keeps its actor alive only if that was spawned
+// argument and a result of calls; any thread. Calls of one thread run in the order they were made, also
+// when their arguments are futures. A handle keeps its actor alive only if that was spawned
 // with ActorOptions::ends_with_handles().
 #pragma once
 
@@ -293,7 +293,7 @@ class Handle {
       static_assert(!detail::Outcome<typename Traits::Returned>::streams,
                     "the arguments of a stream cannot be futures: get() them first");
       return detail::when_there<M>(
-          options,
+          detail::CallTurn(actor_), options,
           [handle = *this](const Options& left, auto&&... value) {
             return handle.template call_with<M>(left, std::forward<decltype(value)>(value)...);
           },

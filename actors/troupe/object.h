@@ -190,10 +190,12 @@ class ObjectRef {
   // Inside Task, Generator: suspends the coroutine, not the thread.
   auto operator co_await() const { return detail::FutureAwaiter<Object<T>>(future().release()); }
 
+  using Referent = T;  // for Structure
   static std::string structure() { return "reference to " + Structure::of<T>(); }
   template <class Archive>
   void save(Archive& archive) const {
     std::uint32_t place = 0;  // among the message's attachments, from 1; 0: none
+    if (origin_) detail::OriginCollector::note(origin_);
     if (object_) place = static_cast<std::uint32_t>(archive.writer().attach(attachment()) + 1);
     archive(place);
   }

@@ -1,14 +1,16 @@
-// A pool: actors of one class that share the work.
+// An actor pool load-balances calls over several actors of one class.
 //
-//   troupe::ActorPool<Sampler> pool(troupe::ActorOptions().cpus(1), 8);      // eight Samplers
-//   for (long hits : pool.map<&Sampler::hits>(pieces)) sum += hits;          // each piece to whoever is free
+//   troupe::ActorPool<Sampler> pool(troupe::ActorOptions().cpus(1), 8);
+//   for (long hits : pool.map<&Sampler::hits>(seeds)) sum += hits;
 //
-// Owner: the program or actor that made it; all its actors end with it. Any thread may call; a range that
-// map() gives belongs to one.
+// Destroying the pool terminates its actors. Any thread may call it, but a range from map() belongs to one
+// thread.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "troupe/detail/mapped.h"
 #include "troupe/detail/piece.h"
@@ -18,9 +20,12 @@ namespace troupe {
 
 namespace detail {
 
-// The way into a pool. It may outlive it: what comes then is cancelled.
+// A reference to a pool. It may outlive the pool, in which case its calls are canceled.
 struct PoolDoor {
   void submit(const CallOptions& options, Piece* piece) const;
+  void resize(std::size_t size) const;
+  // Calls `use` on the pool's lane, in order with submit().
+  void with_members(std::function<void(const Result<std::vector<ActorId>>&)> use) const;
   Lane& lane;
   std::shared_ptr<Crew> crew;
 };
@@ -43,28 +48,59 @@ class PoolCrew {
 template <class T>
 class ActorPool {
  public:
-  // Makes that many actors, each with these constructor arguments. One that dies is made again, without its
-  // state. InvalidArgument for options with a name, and for none at all.
+  // Spawns `members` actors with the same constructor arguments. An actor that dies, or that keeps running
+  // for 5 s after its call has timed out, is replaced by a new one. Throws InvalidArgument for a size of 0,
+  // and for named, detached or durable actors.
   template <class... A>
   ActorPool(const ActorOptions& options, std::size_t members, A&&... arguments)
       : crew_(detail::TableOf<T>::table, options, members,
               detail::constructor_arguments<T>(std::forward<A>(arguments)...)) {}
 
-  // A call of whichever actor is free; others wait in line.
+  // Calls a free actor. The call is queued if all actors are busy.
   template <auto M, class... A>
   auto call(A&&... arguments) const {
     return call_with<M>(CallOptions(), std::forward<A>(arguments)...);
   }
 
-  // The results for all elements of a range, in their order. What a piece throws is thrown when its turn
-  // comes.
-  template <auto M, class Range>
-  auto map(Range&& pieces, ResultOrder order = ResultOrder::input) const {
-    return map_with<M>(CallOptions(), std::forward<Range>(pieces), order);
+  // Calls M(element, fixed…) for each element of a range, and returns a range of the results. A MapOptions or
+  // a ResultOrder may precede the fixed arguments. An exception is thrown when its result is read.
+  template <auto M, class Range, class... A>
+  auto map(Range&& inputs, A&&... options_and_fixed) const {
+    return map_with<M>(CallOptions(), std::forward<Range>(inputs), std::forward<A>(options_and_fixed)...);
   }
 
-  // pool.with(CallOptions().retries(3)).map<&T::method>(…): a piece whose actor died goes to another, up to 3
-  // times.
+  // Calls every actor, for example to load new weights, and returns all results (Future<void> for a void
+  // method). Calls that this thread makes later run after it, and calls that are still queued may too. An
+  // actor that is added or replaced later does not get the call. Fails with Unavailable if actors have failed
+  // to start.
+  template <auto M, class... A>
+  auto call_all(A&&... arguments) const {
+    using Calls = std::vector<detail::CallResult<M>>;
+    Promise<Calls> calls;
+    auto results = calls.future().then([](Calls made) { return when_all(std::move(made)); });
+    auto values = std::make_shared<const typename detail::MethodTraits<decltype(M)>::Arguments>(
+        detail::arguments_for<M>(std::forward<A>(arguments)...));
+    crew_.door().with_members([calls, values](const Result<std::vector<ActorId>>& members) mutable {
+      if (!members) return calls.set_error(members.error());
+      try {
+        Calls made;
+        for (ActorId member : *members) {
+          auto call = [&](const auto&... value) { return Handle<T>(member).template call<M>(value...); };
+          made.push_back(std::apply(call, *values));
+        }
+        calls.set_value(std::move(made));
+      } catch (...) {
+        calls.set_error(detail::failure_of(std::current_exception()));
+      }
+    });
+    return results;
+  }
+
+  // Changes the number of actors without waiting. A removed actor first finishes its calls. Throws
+  // InvalidArgument for 0.
+  void resize(std::size_t members) { crew_.door().resize(members); }
+
+  // Applies options to calls: pool.with(CallOptions().retries(3)).map<&T::method>(…).
   class Bound {
    public:
     Bound(const ActorPool& pool, CallOptions options) : pool_(pool), options_(options) {}
@@ -72,9 +108,10 @@ class ActorPool {
     auto call(A&&... arguments) const {
       return pool_.template call_with<M>(options_, std::forward<A>(arguments)...);
     }
-    template <auto M, class Range>
-    auto map(Range&& pieces, ResultOrder order = ResultOrder::input) const {
-      return pool_.template map_with<M>(options_, std::forward<Range>(pieces), order);
+    template <auto M, class Range, class... A>
+    auto map(Range&& inputs, A&&... options_and_fixed) const {
+      return pool_.template map_with<M>(options_, std::forward<Range>(inputs),
+                                        std::forward<A>(options_and_fixed)...);
     }
 
    private:
@@ -88,7 +125,7 @@ class ActorPool {
   auto call_with(const CallOptions& options, A&&... arguments) const {
     if constexpr ((detail::is_waited<A> || ...)) {
       return detail::when_there<M>(
-          options,
+          detail::NoTurn(), options,
           [door = crew_.door()](const CallOptions& left, auto&&... value) {
             return ActorPool::template call_now<M>(door, left, std::forward<decltype(value)>(value)...);
           },
@@ -110,12 +147,12 @@ class ActorPool {
     return future;
   }
 
-  template <auto M, class Range>
-  auto map_with(const CallOptions& options, Range&& pieces, ResultOrder order) const {
-    auto submit = [this, options](auto&& piece) {
-      return this->template call_with<M>(options, std::forward<decltype(piece)>(piece));
+  template <auto M, class Range, class... A>
+  auto map_with(const CallOptions& options, Range&& inputs, A&&... options_and_fixed) const {
+    auto submit = [this, options](auto&&... arguments) {
+      return this->template call_with<M>(options, std::forward<decltype(arguments)>(arguments)...);
     };
-    return detail::Mapped<Range, decltype(submit)>(std::forward<Range>(pieces), submit, order);
+    return detail::map_over(std::forward<Range>(inputs), submit, std::forward<A>(options_and_fixed)...);
   }
 
   detail::PoolCrew crew_;

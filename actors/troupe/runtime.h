@@ -189,13 +189,15 @@ Writer constructor_arguments(A&&... arguments) {
   static_assert(which >= 0,
                 "no constructor in troupe::actor<T> takes these arguments: list it with .constructor<…>()");
   Writer args;
+  using Chosen = std::tuple_element_t<which, Constructors>;
   if constexpr (is_shared<T>) {
-    encode(args, kByStructure);
-    encode(args, structure_of(std::tuple_element_t<which, Constructors>{}));
+    std::string names = begin_shared_arguments(args, structure_of(Chosen{}), names_in(Chosen{}));
+    encode_as(args, Chosen{}, std::forward<A>(arguments)...);
+    args.append(names.data(), names.size());
   } else {
     encode(args, static_cast<std::uint16_t>(which));
+    encode_as(args, Chosen{}, std::forward<A>(arguments)...);
   }
-  encode_as(args, std::tuple_element_t<which, Constructors>{}, std::forward<A>(arguments)...);
   return args;
 }
 
@@ -211,6 +213,20 @@ template <class T, class... A>
 Handle<T> spawn(const DurableActorOptions& options, A&&... arguments) {
   static_assert(detail::check_durable<T>());
   return spawn<T>(static_cast<const ActorOptions&>(options), std::forward<A>(arguments)...);
+}
+
+namespace detail {
+template <class... A>
+inline constexpr bool begins_with_actor_options = false;
+template <class First, class... A>
+inline constexpr bool begins_with_actor_options<First, A...> =
+    std::is_convertible_v<First, const ActorOptions&>;
+}  // namespace detail
+
+// Spawns an actor with the default options.
+template <class T, class... A>
+requires(!detail::begins_with_actor_options<A...>) Handle<T> spawn(A&&... arguments) {
+  return spawn<T>(ActorOptions(), std::forward<A>(arguments)...);
 }
 
 template <class T>

@@ -1,7 +1,7 @@
-// Time: waiting for so long, and what is done again and again.
+// Sleeping and periodic timers.
 //
-//   co_await troupe::sleep_for(100ms);                       // in a coroutine: others of the actor run meanwhile
-//   auto refill = troupe::every(100ms, [this] { fill(); });  // as long as `refill` lives
+//   co_await troupe::sleep_for(100ms);                       // Suspends the coroutine, not the thread.
+//   auto refill = troupe::every(100ms, [this] { fill(); });  // Runs until `refill` is destroyed.
 #pragma once
 
 #include <chrono>
@@ -13,34 +13,37 @@
 
 namespace troupe {
 
-// Done when so much time has passed. Any thread; it goes on on the lane of the caller.
+// Returns a future that completes after `time`, on the caller's lane. Thread-safe.
 Future<void> sleep_for(std::chrono::nanoseconds time);
 
-// What every() does ends with it. Move-only; it belongs to the actor that made it, or to the program.
+// Tells a durable actor whether a timer's callback can change the state that save() writes.
+enum class TimerAccess : std::uint8_t { read_write, read_only };
+
+// Stops its timer when it is destroyed. It is move-only, and belongs to the actor or program that created it.
 class [[nodiscard]] RepeatingTimer {
  public:
   RepeatingTimer() = default;
   RepeatingTimer(RepeatingTimer&&) noexcept = default;
   RepeatingTimer& operator=(RepeatingTimer&& other) noexcept;
   ~RepeatingTimer() { stop(); }
-  // It may be called from the function itself.
+  // The timer's own callback may call this.
   void stop();
 
+  class Schedule;  // This is an implementation detail.
+
  private:
-  friend RepeatingTimer every(std::chrono::nanoseconds period, std::function<void()> work);
-  class Beat;
-  std::shared_ptr<Beat> beat_;
+  friend RepeatingTimer every(std::chrono::nanoseconds period, std::function<void()> work,
+                              TimerAccess access);
+  std::shared_ptr<Schedule> schedule_;
 };
 
-// Calls `work` every `period`, the first time after one. In an actor it runs as the actor's code does,
-// between its calls; in the program on the thread that sees to its calls. When it is late, beats are left
-// out, not made up for. What it throws is logged. InvalidArgument for a period that is not above 0.
+// Calls `work` once per `period`, starting after one period. Missed ticks are skipped, and exceptions are
+// logged. Throws InvalidArgument if the period is not positive.
+//
+// In an actor, each tick is a call: it never runs during a method, and it goes ahead of the calls in the
+// mailbox. In a durable actor, a tick that changes the saved state writes a snapshot before the next call
+// runs. Detecting a change calls save() twice per tick, which TimerAccess::read_only avoids.
+RepeatingTimer every(std::chrono::nanoseconds period, std::function<void()> work, TimerAccess access);
 RepeatingTimer every(std::chrono::nanoseconds period, std::function<void()> work);
 
-namespace detail {
-
-// The same as sleep_for, on a given lane, whose baton this thread holds.
-Ref<FutureState<void>> sleep_on(Lane& lane, std::int64_t at);
-
-}  // namespace detail
 }  // namespace troupe

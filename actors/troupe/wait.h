@@ -30,6 +30,7 @@ class Endings {
   Endings& operator=(const Endings&) = delete;
 
   void add(CallState& state, std::size_t tag);
+  bool any() const;  // Returns whether next() would return without waiting.
   // Waits for the next one; none when the limit (steady nanoseconds, 0: none) has passed.
   std::optional<std::size_t> next(std::int64_t limit);
 

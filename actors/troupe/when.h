@@ -25,9 +25,9 @@ class CombinedState final : public FutureState<R> {
   CombinedState(Lane& lane, std::size_t parts, bool all) : FutureState<R>(lane), parts_(parts), all_(all) {}
   void set_part(std::size_t i, CallState& part) { parts_[i] = &part; }
   void part_done(std::size_t i) { parts_[i] = nullptr; }
-  void add_needed(std::vector<CallState*>& calls) override {
+  void add_awaited(std::vector<CallState*>& out) override {
     for (CallState* part : parts_) {
-      if (all_ && part != nullptr && &part->lane() == &this->lane()) part->add_needed(calls);
+      if (all_ && part != nullptr && &part->lane() == &this->lane()) out.push_back(part);
     }
   }
   void add_sources(std::vector<CallState*>& out) override {

@@ -89,6 +89,12 @@ class Reader {
     at_ += size;
   }
   std::size_t remaining() const { return static_cast<std::size_t>(end_ - at_); }
+  // Takes the last `size` bytes off the message.
+  void read_back(void* to, std::size_t size) {
+    if (size > remaining()) fail();
+    end_ -= size;
+    if (size != 0) std::memcpy(to, end_, size);
+  }
   // What the message has attached at that place; throws DecodeError when there is nothing of that kind.
   Attachment& attachment(std::size_t index, Attachment::Kind kind = Attachment::Kind::object) const;
 

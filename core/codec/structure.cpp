@@ -12,6 +12,10 @@ std::string type_in(const char* function) {
   return std::string(text.substr(from + 4, to - from - 4));
 }
 
+void Structure::note(member_names::Type type) {
+  if (!type.members.empty()) names_[static_cast<std::uint32_t>(text_.size())] = std::move(type);
+}
+
 bool Structure::enter(const void* aggregate) {
   auto known = std::find(open_.begin(), open_.end(), aggregate);
   if (known != open_.end()) {

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "core/codec/archive.h"
+#include "core/codec/member_names.h"
 
 namespace troupe {
 
@@ -26,8 +27,15 @@ class Structure {
   template <class... T>
   static std::string of() {
     Structure made;
-    made.list<T...>();
+    made.list<false, T...>();
     return std::move(made.text_);
+  }
+  // The names of the fields and enumerators in that text. Only code that calls this pays for compiling them.
+  template <class... T>
+  static member_names::Types names_of() {
+    Structure made;
+    made.list<true, T...>();
+    return std::move(made.names_);
   }
 
  private:
@@ -38,99 +46,118 @@ class Structure {
   template <class T>
   static constexpr char tag = 0;
 
-  template <class... T>
+  template <bool Named, class... T>
   void list() {
     [[maybe_unused]] bool first = true;
-    ((text_ += std::exchange(first, false) ? "" : ", ", add<T>()), ...);
+    ((text_ += std::exchange(first, false) ? "" : ", ", add<Named, T>()), ...);
   }
-  template <class T>
+  template <bool Named, class T>
   void enclosed(const char* before, const char* after) {
     text_ += before;
-    add<T>();
+    add<Named, T>();
     text_ += after;
   }
 
-  template <class T>
+  template <bool Named, class T>
   void add() {
     if constexpr (std::is_same_v<T, bool>) {
       text_ += "bool";
     } else if constexpr (std::is_void_v<T>) {
       text_ += "nothing";
     } else if constexpr (std::is_enum_v<T>) {
-      add<std::underlying_type_t<T>>();
+      if constexpr (Named && !std::is_same_v<T, std::byte>) note_names<T>();
+      add<Named, std::underlying_type_t<T>>();
     } else if constexpr (std::is_arithmetic_v<T>) {
       text_ += std::is_floating_point_v<T> ? "float" : std::is_signed_v<T> ? "int" : "uint";
       text_ += std::to_string(8 * sizeof(T));
     } else if constexpr (std::is_array_v<T>) {
-      enclosed<std::remove_extent_t<T>>("[", (" x " + std::to_string(std::extent_v<T>) + "]").c_str());
+      enclosed<Named, std::remove_extent_t<T>>("[", (" x " + std::to_string(std::extent_v<T>) + "]").c_str());
+    } else if constexpr (Named && requires {
+                           T::structure();
+                           typename T::Referent;
+                         }) {
+      text_ += T::structure();
+      // Its text ends with that of the type to which it refers.
+      text_.resize(text_.size() - of<typename T::Referent>().size());
+      add<Named, typename T::Referent>();
     } else if constexpr (requires { T::structure(); }) {
       text_ += T::structure();
     } else {
-      add_class<T>();
+      add_class<Named, T>();
     }
   }
 
-  template <class T>
+  template <bool Named, class T>
   void add_class() {
     if constexpr (requires { typename T::traits_type; }) {
       text_ += sizeof(typename T::value_type) == 1 ? "text" : "wide text";
     } else if constexpr (requires { typename T::mapped_type; }) {
-      enclosed<typename T::key_type>("{", ": ");
-      enclosed<typename T::mapped_type>("", "}");
+      enclosed<Named, typename T::key_type>("{", ": ");
+      enclosed<Named, typename T::mapped_type>("", "}");
     } else if constexpr (requires {
                            typename T::value_type;
                            std::tuple_size<T>::value;
                          }) {
-      enclosed<typename T::value_type>("[", (" x " + std::to_string(std::tuple_size_v<T>) + "]").c_str());
+      enclosed<Named, typename T::value_type>("[",
+                                              (" x " + std::to_string(std::tuple_size_v<T>) + "]").c_str());
     } else if constexpr (requires { std::tuple_size<T>::value; }) {
       text_ += "(";
-      [this]<std::size_t... I>(std::index_sequence<I...>) { list<std::tuple_element_t<I, T>...>(); }
+      [this]<std::size_t... I>(std::index_sequence<I...>) { list<Named, std::tuple_element_t<I, T>...>(); }
       (std::make_index_sequence<std::tuple_size_v<T>>{});
       text_ += ")";
     } else if constexpr (requires { std::variant_size<T>::value; }) {
       text_ += "one of (";
-      [this]<std::size_t... I>(std::index_sequence<I...>) { list<std::variant_alternative_t<I, T>...>(); }
+      [this]<std::size_t... I>(std::index_sequence<I...>) {
+        list<Named, std::variant_alternative_t<I, T>...>();
+      }
       (std::make_index_sequence<std::variant_size_v<T>>{});
       text_ += ")";
     } else if constexpr (requires(T value) {
                            value.has_value();
                            typename T::value_type;
                          }) {
-      enclosed<typename T::value_type>("", " or nothing");
+      enclosed<Named, typename T::value_type>("", " or nothing");
     } else if constexpr (requires { typename T::element_type; }) {
-      enclosed<typename T::element_type>("pointer to ", "");
+      enclosed<Named, typename T::element_type>("pointer to ", "");
     } else if constexpr (requires { typename T::period; }) {
-      enclosed<typename T::rep>("", " of ");
+      enclosed<Named, typename T::rep>("", " of ");
       text_ += std::to_string(T::period::num) + "/" + std::to_string(T::period::den) + " s";
     } else if constexpr (requires { typename T::value_type; } &&
                          (
                              requires { typename T::iterator; } ||
                              requires { typename T::container_type; })) {
-      enclosed<typename T::value_type>("[", "]");
+      enclosed<Named, typename T::value_type>("[", "]");
     } else if constexpr (PlainAggregate<OutArchive, T>) {
-      add_fields<T>();
+      add_fields<Named, T>();
     } else {
       text_ += type_in(function<T>());
     }
   }
 
-  template <class T>
+  template <bool Named, class T>
   void add_fields() {
     if (!enter(&tag<T>)) return;
+    if constexpr (Named) note_names<T>();
     text_ += "(";
     T value{};
     bool first = true;
     for_each_field(value, [&](auto& field) {
       text_ += std::exchange(first, false) ? "" : ", ";
-      add<std::remove_reference_t<decltype(field)>>();
+      add<Named, std::remove_reference_t<decltype(field)>>();
     });
     text_ += ")";
     leave();
   }
-  bool enter(const void* aggregate);  // false: it is open, as in a tree, and the text says so
+  template <class T>
+  void note_names() {
+    note(member_names::of<T>(type_in(function<T>())));
+  }
+  void note(member_names::Type type);  // of the type whose text comes next
+  bool enter(const void* aggregate);   // false: it is open, as in a tree, and the text says so
   void leave();
 
   std::string text_;
+  member_names::Types names_;
   std::vector<const void*> open_;  // aggregates around this place
 };
 

@@ -70,9 +70,11 @@ void Job::start_launcher() {
   };
   callbacks.cannot_fork = [this](int threads) {
     executes_ = switch_ = true;
-    log_.append("0 zygote: ", fmt::format("this program starts {} threads before main, so its workers are "
-                                          "executed separately instead of forked, which is slower",
-                                          threads));
+    std::string reason = threads > 1 ? fmt::format("starts {} threads before main", threads)
+                                     : "obtains a random seed before it creates the Runtime";
+    log_.append("0 zygote: ", fmt::format("this program {}, so its workers are executed separately instead "
+                                          "of forked, which is slower",
+                                          reason));
   };
   callbacks.started = [this](std::uint64_t token, pid_t pid) {
     auto at = launched_.find(token);

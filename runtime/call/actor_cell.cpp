@@ -104,10 +104,27 @@ void ActorCell::accept(Invocation* call) {
   if (std::uint64_t through = came_back_by(*call)) lane_.doubt(identity_->id, through);
 }
 
+void ActorCell::accept_timer(Invocation* call) {
+  call->cell = this;
+  call->is_timer = true;
+  Invocation** link = &head_;
+  auto skip_timers = [&] {
+    while (*link != nullptr && (*link)->is_timer) link = &(*link)->next;
+  };
+  skip_timers();
+  if (last_was_timer_ && *link != nullptr) link = &(*link)->next;
+  skip_timers();
+  call->next = std::exchange(*link, call);
+  if (call->next == nullptr) tail_ = call;
+  ++waiting_;
+  lane_.note_expired_timer();
+  if (active_ < table_.concurrency) wake();
+}
+
 void ActorCell::run() {
   scheduled_ = false;
   for (int runs = 0; head_ != nullptr && active_ < table_.concurrency && !ended_; ++runs) {
-    if (runs == kRunsInARow) {
+    if (runs == kRunsInARow || (runs > 0 && lane_.take_expired_timer())) {
       // Beyond that a caller is to fill its link, which holds more than the mailbox.
       if (waiting_ < kMailboxLimit / 4) lane_.read_on();
       wake();
@@ -117,6 +134,7 @@ void ActorCell::run() {
     head_ = call->next;
     if (head_ == nullptr) tail_ = nullptr;
     --waiting_;
+    last_was_timer_ = call->is_timer;
     // A reply must not wait for the end of a long call after it.
     lane_.publish();
     if (durable_ != nullptr) durable_->before_run();

@@ -73,6 +73,9 @@ class ActorCell final : public Runnable {
   Error died() const;
   // Takes the invocation; it may be refused at once (overloaded, a cycle, the wrong incarnation).
   void accept(Invocation* call);
+  // Queues the call of a timer ahead of the other calls. Timers and other calls alternate if both are
+  // waiting.
+  void accept_timer(Invocation* call);
   bool full() const;
   Error overloaded() const;  // what a call is told when it is
   void run() override;
@@ -119,6 +122,8 @@ class ActorCell final : public Runnable {
   Lane& lane() const { return lane_; }
   void* object() const { return object_; }
   bool ended() const { return ended_; }
+  const std::vector<Invocation*>& started() const { return started_; }
+  void set_cpus(double cpus) { identity_->cpus = cpus; }
   bool busy() const { return active_ > 0; }
   std::uint32_t turns() const { return turns_; }  // calls started so far
   // For code that is to run later on this lane: points to null from when the object is gone.
@@ -155,6 +160,7 @@ class ActorCell final : public Runnable {
   std::uint32_t turns_ = 0;         // calls started
   std::uint32_t probes_ = 0;
   std::shared_ptr<ActorCell*> life_;  // once asked for
+  bool last_was_timer_ = false;
   bool scheduled_ = false;
   bool ended_ = false;
   Error end_;

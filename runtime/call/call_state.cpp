@@ -79,7 +79,12 @@ bool CallState::sleep_until_done(std::int64_t nanoseconds) {
 }
 
 void CallState::add_needed(std::vector<CallState*>& calls) {
-  if (in_flight.call != 0) calls.push_back(this);
+  std::vector<CallState*> states{this};  // A chain of futures can be too long for recursion.
+  for (std::size_t i = 0; i < states.size(); ++i) {
+    CallState* state = states[i];
+    if (state->in_flight.call != 0) calls.push_back(state);
+    state->add_awaited(states);
+  }
 }
 
 bool CallState::mark_watched() {

@@ -66,7 +66,9 @@ class CallState : public Pooled {
   virtual void take_item(Reader&) {}
   // The calls without which this cannot be done: itself, or what it is made of. Who waits for it waits for
   // them, which is how cycles are found.
-  virtual void add_needed(std::vector<CallState*>& calls);
+  void add_needed(std::vector<CallState*>& calls);
+  // Adds the states on this lane that this one waits for directly.
+  virtual void add_awaited(std::vector<CallState*>&) {}
   // What this is made of, which is cancelled with it. Each is there until this has heard of its end.
   virtual void add_sources(std::vector<CallState*>&) {}
   // Of a stream: how many items have come.

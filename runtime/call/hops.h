@@ -42,6 +42,7 @@ class HopList {
   bool empty() const { return size_ == 0; }
   const Hop* begin() const { return more_ != nullptr ? more_ : few_; }
   const Hop* end() const { return begin() + size_; }
+  Hop& back() { return (more_ != nullptr ? more_ : few_)[size_ - 1]; }
   void clear() { size_ = 0; }
   void push_back(Hop hop) {
     if (size_ == room_) grow();

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <mutex>
 
@@ -26,6 +27,74 @@ std::string names_of(const ClassInterface& from) {
   return text.empty() ? "none" : text;
 }
 
+// The layout of release ff7d47d: for each class its name, and for each method its name, takes and gives.
+using PlainInterfaces = std::vector<std::pair<std::string, std::vector<std::array<std::string, 3>>>>;
+
+constexpr std::uint8_t kExtensionVersion = 1;
+
+void write_plain(Writer& to, const Interfaces& all, bool callbacks_only) {
+  PlainInterfaces plain;
+  for (const ClassInterface& one : all) {
+    if (one.callbacks_only != callbacks_only) continue;
+    auto& methods = plain.emplace_back(one.name, PlainInterfaces::value_type::second_type()).second;
+    for (const MethodSignature& method : one.methods)
+      methods.push_back({method.name, method.takes, method.gives});
+  }
+  encode(to, plain);
+}
+
+void read_plain(Reader& from, Interfaces& all, bool callbacks_only) {
+  PlainInterfaces plain;
+  decode(from, plain);
+  for (const auto& [name, methods] : plain) {
+    ClassInterface one{name, {}, callbacks_only};
+    for (const auto& [method, takes, gives] : methods) one.methods.push_back({method, takes, gives});
+    all.push_back(std::move(one));
+  }
+}
+
+void write_member_names(Writer& to, const Interfaces& all) {
+  std::vector<const member_names::Types*> lists;
+  for (const ClassInterface& one : all) {
+    if (one.callbacks_only) continue;
+    for (const MethodSignature& method : one.methods) {
+      lists.push_back(&method.takes_names);
+      lists.push_back(&method.gives_names);
+    }
+  }
+  encode(to, member_names::encode_lists(lists));
+}
+
+void read_member_names(Reader& from, Interfaces& all) {
+  std::string encoded;
+  decode(from, encoded);
+  std::vector<member_names::Types> lists = member_names::decode_lists(encoded);
+  if (lists.empty()) return;
+  std::size_t next = 0;
+  for (ClassInterface& one : all) {
+    for (MethodSignature& method : one.methods) {
+      method.takes_names = std::move(lists.at(next++));
+      method.gives_names = std::move(lists.at(next++));
+    }
+  }
+}
+
+// Describes a field or enumerator that has moved between two methods of the same structure, if there is one.
+std::string moved_member(const MethodSignature& from, const MethodSignature& to, MethodMap::Names names) {
+  std::string conflict = member_names::find_conflict(from.takes_names, to.takes_names, names.from, names.to);
+  if (!conflict.empty()) return conflict;
+  return member_names::find_conflict(from.gives_names, to.gives_names, names.from, names.to);
+}
+
+// Overloads can have the same structure, so one whose member names agree as well is preferred.
+auto find_counterpart(const MethodSignature& wanted, const std::vector<MethodSignature>& methods) {
+  auto identical = std::find(methods.begin(), methods.end(), wanted);
+  if (identical != methods.end()) return identical;
+  return std::find_if(methods.begin(), methods.end(), [&](const MethodSignature& method) {
+    return method.name == wanted.name && method.takes == wanted.takes && method.gives == wanted.gives;
+  });
+}
+
 }  // namespace
 
 std::uint64_t MethodSignature::key() const {
@@ -35,7 +104,10 @@ std::uint64_t MethodSignature::key() const {
 
 std::string encode_interfaces(const Interfaces& all) {
   Writer to;
-  encode(to, all);
+  write_plain(to, all, false);
+  encode(to, kExtensionVersion);
+  write_member_names(to, all);
+  write_plain(to, all, true);
   return {reinterpret_cast<const char*>(to.bytes().data()), to.size()};
 }
 
@@ -43,7 +115,13 @@ Result<Interfaces> decode_interfaces(std::span<const std::byte> from) {
   Interfaces all;
   try {
     Reader reader(from);
-    decode(reader, all);
+    read_plain(reader, all, false);
+    std::uint8_t extension = 0;
+    if (reader.remaining() > 0) decode(reader, extension);
+    if (extension == kExtensionVersion) {
+      read_member_names(reader, all);
+      read_plain(reader, all, true);
+    }
   } catch (...) {
     return codec_error(ErrorKind::internal, "a method list could not be decoded");
   }
@@ -58,9 +136,13 @@ const ClassInterface* find_in(const Interfaces& all, const std::string& class_na
 MethodMap::MethodMap(const ClassInterface& from, const ClassInterface& to, Names names) {
   for (const MethodSignature& wanted : from.methods) {
     Entry entry;
-    auto same = std::find(to.methods.begin(), to.methods.end(), wanted);
+    auto same = find_counterpart(wanted, to.methods);
     if (same != to.methods.end()) {
       entry.to = static_cast<std::uint16_t>(same - to.methods.begin());
+      if (std::string moved = moved_member(wanted, *same, names); !moved.empty()) {
+        entry.problem =
+            fmt::format("the types of the method {} of class {} differ: {}", wanted.name, to.name, moved);
+      }
     } else {
       auto other = std::find_if(to.methods.begin(), to.methods.end(),
                                 [&](const auto& method) { return method.name == wanted.name; });
@@ -98,6 +180,15 @@ const ClassInterface& InterfaceEntry::get() const {
   auto [at, fresh] = made->try_emplace(this);
   if (fresh) at->second = make_();
   return at->second;
+}
+
+Interfaces callback_interfaces() {
+  Interfaces found;
+  for (const InterfaceEntry* entry : entries()) {
+    const ClassInterface& one = entry->get();
+    if (one.callbacks_only) found.push_back(one);
+  }
+  return found;
 }
 
 const ClassInterface* find_interface(const std::string& class_name) {

@@ -13,22 +13,27 @@
 #include <vector>
 
 #include "core/base/error.h"
+#include "core/codec/member_names.h"
 
 namespace troupe {
 
 struct MethodSignature {
   std::string name, takes, gives;
+  // Empty unless the class is shared, and in lists that release ff7d47d wrote.
+  member_names::Types takes_names = {}, gives_names = {};
   bool operator==(const MethodSignature&) const = default;
-  std::uint64_t key() const;  // tells it from others, in every build
+  std::uint64_t key() const;  // tells it from others, in every build; the member names are no part of it
 };
 
 // The place of a method is its number.
 struct ClassInterface {
   std::string name;
   std::vector<MethodSignature> methods;
+  bool callbacks_only = false;  // the class is not shared: other programs reach it only through callbacks
 };
 using Interfaces = std::vector<ClassInterface>;
 
+// What release ff7d47d does not know follows at the end, where that release ignores it.
 std::string encode_interfaces(const Interfaces& all);
 Result<Interfaces> decode_interfaces(std::span<const std::byte> from);
 
@@ -43,7 +48,8 @@ class MethodMap {
   };
   MethodMap() = default;
   MethodMap(const ClassInterface& from, const ClassInterface& to, Names names);
-  // mismatch: there is none of that name, or it takes or gives something else.
+  // mismatch: there is none of that name, it takes or gives something else, or a field or enumerator of
+  // its types has moved.
   Result<std::uint16_t> operator()(std::uint16_t method) const;
 
  private:
@@ -61,12 +67,16 @@ class InterfaceEntry {
 
  private:
   friend const ClassInterface* find_interface(const std::string& class_name);
+  friend Interfaces callback_interfaces();
   const char* name_;
   ClassInterface (*make_)();
 };
 
 // Of this program's classes; null: it has none of that name, or calls it by number only.
 const ClassInterface* find_interface(const std::string& class_name);
+
+// This program's classes that are not shared, but of whose methods it makes callbacks.
+Interfaces callback_interfaces();
 
 // The name of a method out of what the compiler calls a function template with the argument M = &Class::name.
 constexpr std::string_view method_in(std::string_view function) {

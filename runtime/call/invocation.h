@@ -67,6 +67,7 @@ class Invocation : public LaneTask, public Pooled {
   Lane* states_lane =
       nullptr;  // kept here: a look at the state would take its memory from the caller's processor
   bool one_way = false;
+  bool is_timer = false;
   bool refused = false;  // the mailbox was full
   bool cancelled = false;
   bool running = false;

@@ -9,6 +9,7 @@
 #include "core/base/throws_error.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/class_table.h"
+#include "runtime/call/held_calls.h"
 #include "runtime/call/invocation.h"
 #include "runtime/call/meter.h"
 #include "runtime/call/peer.h"
@@ -64,6 +65,18 @@ Route& RouteTable::of(ActorId actor) {
   auto& slot = routes_[actor];
   if (!slot) slot = std::make_unique<Route>(actor);
   return *slot;
+}
+
+Route* RouteTable::find(ActorId actor) {
+  auto at = routes_.find(actor);
+  return at == routes_.end() ? nullptr : at->second.get();
+}
+
+bool RouteTable::has_pending_calls() const {
+  return std::any_of(routes_.begin(), routes_.end(), [](const auto& entry) {
+    const Route& route = *entry.second;
+    return !is_idle(route) || route.held || (route.state == Route::open && route.peer->backlog() > 0);
+  });
 }
 
 Route& RouteTable::add_handle(ActorId actor) {
@@ -236,6 +249,7 @@ void RouteTable::submit_encoded(Route& route, std::unique_ptr<QueuedCall> call) 
   if (route.state == Route::open && (lane_.behind() || route.peer->is_unread()))
     read(*route.peer, lane_.behind());
   call->number = lane_.next_call_number();
+  if (!call->chain.empty()) call->chain.back().call = call->number;
   call->request.trace = arrow_to(route.actor);
   if (state != nullptr) {
     state->in_flight.call = call->number;

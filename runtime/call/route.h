@@ -56,6 +56,7 @@ struct Tells {
   Ref<CallState> ping;
 };
 
+class HeldCalls;
 class RouteViews;
 
 struct Route {
@@ -89,6 +90,8 @@ struct Route {
   std::string broke;                                             // why the link ended that they were on
   std::shared_ptr<const Error> death;
   std::unique_ptr<Tells> tells;
+  std::unique_ptr<HeldCalls> held;  // Null unless a call waits for its arguments.
+  bool has_held_warning = false;    // A warning about held calls is scheduled or was logged.
 };
 
 class RouteTable {
@@ -104,6 +107,7 @@ class RouteTable {
   ~RouteTable();
 
   Route& of(ActorId actor);
+  Route* find(ActorId actor);
   Route& add_handle(ActorId actor);  // what a route that merely rests knew counts only for kRestNs
   void drop_handle(ActorId actor);
 
@@ -126,6 +130,8 @@ class RouteTable {
   void send_to_itself(ActorId actor);
   // The actors for which one-way messages have not left this process yet.
   std::vector<ActorId> untold() const;
+  // Returns whether any call or message is still waiting or in flight.
+  bool has_pending_calls() const;
 
   // From the directory.
   void learn(const ActorNews& news);

@@ -5,6 +5,7 @@
 
 #include "core/base/clock.h"
 #include "runtime/call/actor_cell.h"
+#include "runtime/call/held_calls.h"
 #include "runtime/call/peer.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
@@ -166,6 +167,7 @@ std::vector<ActorId> RouteTable::untold() const {
   for (const auto& [actor, route] : routes_) {
     bool waits = std::any_of(route->waiting.begin(), route->waiting.end(),
                              [](const auto& entry) { return !entry.second->state; });
+    waits = waits || (route->held && route->held->holds_one_way_message());
     bool may_have_told = route->durable || (route->tells && route->tells->ping);
     if (waits || (may_have_told && route->state == Route::open && route->peer->backlog() > 0))
       out.push_back(actor);

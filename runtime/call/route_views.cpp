@@ -18,6 +18,12 @@ const ClassInterface* own_interface(const std::string& class_name) {
   return shared ? &table->face->interface->get() : find_interface(class_name);
 }
 
+Error not_shared(const std::string& class_name) {
+  return Error(ErrorKind::mismatch,
+               "the actor runs in another program, or another build of this one, where its class " +
+                   class_name + " is not shared: add .shared() to its description there");
+}
+
 }  // namespace
 
 RouteViews::RouteViews(std::string class_name, const Interfaces* theirs)
@@ -30,11 +36,9 @@ RouteViews::RouteViews(std::string class_name, const Interfaces* theirs)
 
 Result<const ClassInterface*> RouteViews::there() const {
   if (there_ != nullptr) return there_;
+  if (foreign_) return not_shared(class_name_);
   return Error(ErrorKind::mismatch,
-               foreign_
-                   ? "the actor runs in another program, or another build of this one, where its class " +
-                         class_name_ + " is not shared: add .shared() to its description there"
-                   : fmt::format("the actor is of class {}, which does not match this handle", class_name_));
+               fmt::format("the actor is of class {}, which does not match this handle", class_name_));
 }
 
 Result<std::uint16_t> RouteViews::find(const ClassFace& of, std::uint16_t method) {
@@ -42,6 +46,7 @@ Result<std::uint16_t> RouteViews::find(const ClassFace& of, std::uint16_t method
   if (known != maps_.end()) return known->second(method);
   auto there = this->there();
   if (!there) return there.error();
+  if (foreign_ && (*there)->callbacks_only) return not_shared(class_name_);
   const ClassInterface* here = of.interface != nullptr ? &of.interface->get() : find_interface(of.name);
   if (here == nullptr) {
     return Error(

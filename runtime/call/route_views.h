@@ -29,7 +29,7 @@ class RouteViews {
 
   std::string class_name_;
   bool foreign_;
-  const ClassInterface* there_;  // null: it is not shared
+  const ClassInterface* there_;  // null: it is neither shared nor used for callbacks
   std::vector<std::pair<const ClassFace*, MethodMap>> maps_;
   std::vector<std::uint64_t> keys_;  // by number
 };

@@ -4,7 +4,7 @@
 // off.
 //
 // A record of the method kNames tells what the numbers of those after it mean, so that another build of the
-// program can run them. Where none comes first, the numbers are the reader's own.
+// program can run them. Calls before the first such record are checked (unnamed_calls.h).
 //
 // Pure: no I/O. Any thread. Values lie in memory order.
 #pragma once

@@ -64,6 +64,7 @@ class DurableCore {
   void stalled(Error why);  // the append under way is tried again until it succeeds
   void snapshotted(bool good);
   bool snapshot_due(std::int64_t now_ms) const;
+  bool is_snapshotting() const { return snapshotting_; }
   void request_snapshot() { requested_ = true; }
   // With the object's state after the call at last().
   void snapshot(std::span<const std::byte> state, std::int64_t now_ms);

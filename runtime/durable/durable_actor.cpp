@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <cstdlib>
+
 #include "core/base/clock.h"
 #include "core/base/log.h"
 #include "core/base/throws_error.h"
@@ -9,6 +11,7 @@
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/invocation.h"
 #include "runtime/call/peer.h"
+#include "runtime/durable/unnamed_calls.h"
 #include "runtime/lane/lane.h"
 
 namespace troupe {
@@ -206,6 +209,20 @@ void DurableActor::snapshot_if_due() {
   names_due_ = true;
 }
 
+void DurableActor::persist(Bytes state, std::function<void()> done) {
+  unpersisted_ = std::move(state);
+  on_persisted_ = std::move(done);
+  start_persisting();
+}
+
+void DurableActor::start_persisting() {
+  if (!unpersisted_ || core_.is_snapshotting()) return;
+  core_.snapshot(*unpersisted_, now_ms());
+  unpersisted_.reset();
+  names_due_ = true;
+  pump();
+}
+
 void DurableActor::pump() {
   if (ended_) return;
   auto next = core_.next();
@@ -251,9 +268,14 @@ void DurableActor::on_stalled(Error why) {
 void DurableActor::on_snapshot(Result<void> outcome) {
   bool good = static_cast<bool>(outcome);
   if (!good) log(Level::warning, fmt::format("{}: snapshot failed: {}", name_, outcome.error().message));
-  on_lane([good](DurableActor& self) {
+  on_lane([good, outcome](DurableActor& self) {
     if (self.ended_) return;
     self.core_.snapshotted(good);
+    if (self.on_persisted_ && !self.unpersisted_) {
+      if (!good) return self.on_lost(outcome.error());
+      std::exchange(self.on_persisted_, nullptr)();
+    }
+    self.start_persisting();
     self.pump();
   });
 }
@@ -284,7 +306,24 @@ void DurableActor::detach() {
   cell_ = nullptr;
 }
 
+Result<void> DurableActor::check_unnamed_calls(const Recovered& from) {
+  const ClassTable& table = cell_->table();
+  std::vector<CallRecord> calls = unnamed_calls::find(from);
+  if (calls.empty() || table.face == nullptr || table.face->interface == nullptr) return {};
+  const ClassInterface& current = table.face->interface->get();
+  const char* setting = std::getenv(unnamed_calls::kOrderVariable);
+  if (auto old = unnamed_calls::stated_order(setting != nullptr ? setting : "", current)) {
+    written_by_.emplace(*old, current, MethodMap::Names{unnamed_calls::kOrderVariable, "this build"});
+  } else if (auto checked = unnamed_calls::check(calls, table); !checked) {
+    return Error(checked.error().kind,
+                 fmt::format("the journal of {} cannot be replayed: {}", name_, checked.error().message));
+  }
+  core_.request_snapshot();  // so that no later build has to interpret these calls
+  return {};
+}
+
 Result<void> DurableActor::recover(const Recovered& from) {
+  if (auto checked = check_unnamed_calls(from); !checked) return checked;
   if (from.snapshot_at != 0 || !from.snapshot.empty()) {
     auto state = core_.restore(from.snapshot, from.snapshot_at);
     if (!state) return state.error();

@@ -43,6 +43,9 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   bool begin(Invocation* call);  // false: it is settled
   void finished(Invocation* call);
   void after_runs();
+  // Writes a state that no journaled call has produced as a snapshot, and calls `done` when it is durable. No
+  // call may run in between. If the write fails, the incarnation ends, so the change is never observed.
+  void persist(Bytes state, std::function<void()> done);
   void end();     // what is held goes back as gone
   void detach();  // the cell goes
 
@@ -59,6 +62,7 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
     RememberedPtr answer;  // null: the call carries its own
   };
   Result<void> replay(const BlockView& block, std::uint64_t after);
+  Result<void> check_unnamed_calls(const Recovered& from);
   void journal_names();
   Result<std::uint16_t> method_of(const CallRecord& record) const;
   RememberedPtr outcome_of(Invocation& call);
@@ -66,6 +70,7 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   void release();
   void fail_held(const Error& why);
   void snapshot_if_due();
+  void start_persisting();
   void pump();
   template <class F>
   void on_lane(F f);
@@ -76,6 +81,8 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   std::shared_ptr<Journal> journal_;
   Lost lost_;
   std::deque<Held> held_;
+  std::optional<Bytes> unpersisted_;  // Waits for the snapshot in progress.
+  std::function<void()> on_persisted_;
   std::string name_;
   std::uint64_t opened_ = 0;             // time stamp counter at the open block's first record
   std::optional<MethodMap> written_by_;  // replaying: from the journal's numbers to those of this build

@@ -12,6 +12,7 @@
 #include <filesystem>
 
 #include "core/config/home.h"
+#include "runtime/durable/stray_journal.h"
 
 namespace troupe {
 namespace {
@@ -82,6 +83,9 @@ JournalIo& JournalIo::real() {
 
 Result<JournalFile> JournalFile::open(const std::string& folder, const JournalOwner& owner,
                                       Recovered& recovered, JournalIo& io) {
+  if (owner.served) {
+    if (auto adopted = adopt_stray_journal(folder); !adopted) return adopted.error();
+  }
   if (auto made = make_private_directory(folder); !made) return made.error();
   JournalFile file(folder, owner, io);
   file.directory_.reset(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
@@ -139,9 +143,12 @@ Result<void> JournalFile::recover(Recovered& out) {
     return Error(ErrorKind::internal,
                  fmt::format("{} is missing, although a snapshot exists", path("journal")));
   if (!there && owner_.served) {
-    return Error(ErrorKind::not_found,
-                 fmt::format("{} is missing, so the actor's state is lost; kill the actor to discard it",
-                             path("journal")));
+    return Error(
+        ErrorKind::not_found,
+        fmt::format("{} is missing. If the node ran with another --state or TROUPE_HOME before, move "
+                    "the files of the directory journals/{} from there to {}; otherwise the "
+                    "actor's state is lost: kill the actor to discard it",
+                    path("journal"), journal_name(owner_), folder_));
   }
   if (!there) return create_journal(0);
   out.found = true;

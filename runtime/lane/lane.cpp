@@ -250,6 +250,10 @@ bool Lane::look_after() {
   if (read_ahead_ < kMostReadAhead) progress |= receive();
   if (!deadlines_.empty()) fire_deadlines();
   if (!doubts_.empty()) ask_doubtful();
+  for (ReadyQueue items = ready_.take_those_for_attendant(); Runnable* item = items.pop();) {
+    item->run();
+    progress = true;
+  }
   flush();
   if (closing_) reap();
   return progress;
@@ -308,10 +312,16 @@ bool Lane::run_ready() {
 void Lane::fire_deadlines() {
   std::int64_t now = steady_ns();
   while (CallState* call = deadlines_.pop_expired(now)) {
+    note_expired_timer();
     call->retain();
     routes_->abandon(*call, Error(ErrorKind::deadline_exceeded, "no reply before the call's deadline"));
     call->release();
   }
+}
+
+void Lane::check_timers() {
+  timers_checked_ = cpu_ticks();
+  if (!stepped_) fire_deadlines();
 }
 
 void Lane::probe_blocked() {

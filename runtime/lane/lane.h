@@ -24,6 +24,7 @@
 #include <string>
 #include <thread>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "core/base/ids.h"
@@ -162,6 +163,12 @@ class Lane {
   // posted.
   bool behind() const { return !stepped_ && cpu_ticks() - turned_ > kLongTurn; }
   bool catch_up();
+  // Between two calls of an actor: returns true if a timer has expired, so that the actor should yield.
+  bool take_expired_timer() {
+    if (!deadlines_.empty() && cpu_ticks() - timers_checked_ > kLongTurn) check_timers();
+    return has_expired_timer_ && std::exchange(has_expired_timer_, false);
+  }
+  void note_expired_timer() { has_expired_timer_ = !stepped_; }
   // Tells those who have called an actor that this incarnation has ended.
   void tell_callers(const Callers& callers, ActorId actor, std::uint32_t incarnation);
   std::uint64_t next_call_number() {
@@ -180,6 +187,7 @@ class Lane {
   void watch();
   void watch_doorbell(int how);
   void fire_deadlines();
+  void check_timers();
   void probe_blocked();
   void ask_doubtful();
   void flush();
@@ -238,6 +246,8 @@ class Lane {
   std::uint64_t peer_serial_ = 0;
   std::vector<Peer*> busy_, dirty_;
   std::uint64_t looked_ = 0, turned_ = 0, watched_ = 0;  // time stamp counter
+  std::uint64_t timers_checked_ = 0;
+  bool has_expired_timer_ = false;
   bool reads_on_ = false;
   std::size_t read_ahead_ = 0;  // bytes of calls since the last turn
   bool closing_ = false;        // some peer is closed: reap

@@ -30,6 +30,7 @@ class Inside {
   ~Inside();
   Inside(const Inside&) = delete;
   Inside& operator=(const Inside&) = delete;
+  bool was_outside() const { return lane_ != nullptr; }
 
  private:
   Lane* lane_;

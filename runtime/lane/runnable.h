@@ -10,6 +10,9 @@ class Runnable {
   // The lane ends: dispose of the work without running it.
   virtual void discard() = 0;
 
+  // It runs no user code, so the attendant may run it while a method occupies the lane.
+  bool runs_during_methods = false;
+
  protected:
   ~Runnable() = default;
 
@@ -23,6 +26,7 @@ class ReadyQueue {
   bool empty() const { return head_ == nullptr; }
   void push(Runnable* item) {
     item->next_ready_ = nullptr;
+    may_run_during_methods_ |= item->runs_during_methods;
     if (tail_ != nullptr)
       tail_->next_ready_ = item;
     else
@@ -37,8 +41,18 @@ class ReadyQueue {
     }
     return item;
   }
+  // Removes and returns the items that may run during a method. Both queues keep their order.
+  ReadyQueue take_those_for_attendant() {
+    ReadyQueue taken;
+    if (!may_run_during_methods_) return taken;
+    ReadyQueue rest;
+    while (Runnable* item = pop()) (item->runs_during_methods ? taken : rest).push(item);
+    *this = rest;
+    return taken;
+  }
 
  private:
+  bool may_run_during_methods_ = false;
   Runnable* head_ = nullptr;
   Runnable* tail_ = nullptr;
 };

@@ -37,11 +37,20 @@ kj::Promise<void> Farewell::done() {
   return kj::mv(paf.promise);
 }
 
+void Farewell::detach() {
+  std::lock_guard lock(mutex_);
+  is_detached_ = true;
+  tell_ = nullptr;
+}
+
 void Farewell::leave(std::shared_ptr<Farewell> whole) {
   Farewell& self = *whole;
+  std::shared_ptr<Farewell> keep = whole;
+  std::lock_guard lock(self.mutex_);
+  if (self.is_detached_) return;
   bool last = --self.left_ == 0;
   self.loop_.post([whole = std::move(whole), last] {
-    if (last) whole->tell_->fulfill();
+    if (last && whole->tell_.get() != nullptr) whole->tell_->fulfill();
   });
 }
 

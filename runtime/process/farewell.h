@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <memory>
+#include <mutex>
 #include <vector>
 
 #include "core/control/executor.h"
@@ -43,11 +44,15 @@ class Farewell : public std::enable_shared_from_this<Farewell> {
   std::shared_ptr<Part> add();
   // Once: resolves when no part is waited for any more.
   kj::Promise<void> done();
+  // Called before the control loop is destroyed. Parts that leave later no longer report to it.
+  void detach();
 
  private:
   static void leave(std::shared_ptr<Farewell> whole);
 
   Executor& loop_;
+  std::mutex mutex_;
+  bool is_detached_ = false;
   std::vector<std::weak_ptr<Part>> parts_;
   std::atomic<int> left_{1};  // one is done()'s own
   kj::Own<kj::PromiseFulfiller<void>> tell_;

@@ -171,7 +171,8 @@ Participant::Outside Process::Impl::outside(const Token& token) {
   };
   outside.fail = [this](const Error& why) {
     if (leaving) return;
-    log(Level::error, fmt::format("this program is exiting: {}", why.describe()));
+    log(Level::error, fmt::format("{}: {}", host ? "this worker keeps running" : "this program is exiting",
+                                  why.describe()));
     std::fflush(nullptr);
     if (host || failed.exchange(true)) return;
     // What its actors wrote last may tell why.

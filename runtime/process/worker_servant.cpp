@@ -119,7 +119,7 @@ WorkerServant::WorkerServant(Executor& loop, Participant& participant, const Wor
   participant.host_on(this);
 }
 
-WorkerServant::~WorkerServant() noexcept(false) = default;
+WorkerServant::~WorkerServant() noexcept(false) { farewell_->detach(); }
 
 void WorkerServant::start(Endpoint place, wire::WorkersAgent::Client agent,
                           std::function<void(const std::string& why)> give_up) {

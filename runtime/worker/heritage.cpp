@@ -12,6 +12,8 @@
 #include <fstream>
 #include <sstream>
 
+#include "runtime/worker/entropy.h"
+
 namespace troupe {
 
 namespace {
@@ -65,7 +67,8 @@ std::string own_heritage() {
   std::ostringstream out;
   out.imbue(std::locale::classic());
   out << ignored_signals() << ' ' << own_umask() << ' ' << ::getpriority(PRIO_PROCESS, ::getpid()) << ' '
-      << limit_of(RLIMIT_STACK).rlim_cur << ' ' << limit_of(RLIMIT_CORE).rlim_cur;
+      << limit_of(RLIMIT_STACK).rlim_cur << ' ' << limit_of(RLIMIT_CORE).rlim_cur << ' '
+      << entropy::c_seeds();
   return out.str();
 }
 
@@ -86,6 +89,7 @@ void take_heritage() {
     if ((of_the_node >> number & 1) != 0) std::signal(number, SIG_DFL);
   }
   if (!in) return;
+  if (std::uint64_t seeds = 0; in >> seeds) entropy::set_driver_seeds(seeds);
   ::umask(mask);
   if (nice > ::getpriority(PRIO_PROCESS, 0)) ::setpriority(PRIO_PROCESS, 0, nice);
   set_soft_limit(RLIMIT_CORE, core);

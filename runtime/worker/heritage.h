@@ -1,7 +1,7 @@
 // What a process hands down to its children besides environment and folder. Workers are children of their
 // node, and take it from their program instead: umask, nice level, the limits of stack and core files, and
 // which signals are not ignored. It travels in the job's environment. What the node's own limits forbid is
-// left as it is.
+// left as it is. It also carries a hash of the program's seeds (entropy.h).
 #pragma once
 
 #include <string>

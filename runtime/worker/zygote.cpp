@@ -14,6 +14,7 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <memory>
 #include <vector>
@@ -22,6 +23,8 @@
 #include "core/base/fault_point.h"
 #include "core/os/fd.h"
 #include "core/os/process.h"
+#include "runtime/worker/entropy.h"
+#include "runtime/worker/thread_libraries.h"
 
 namespace troupe {
 namespace {
@@ -32,6 +35,12 @@ using zygote::Notice;
 using zygote::Request;
 
 FaultPoint fork_fails("zygote.fork.fail"), child_starves("zygote.child.starve");
+
+// Where the process started, because main may change the directory before it creates the Runtime.
+const std::string initial_directory = [] {
+  std::error_code ignored;
+  return std::filesystem::current_path(ignored).string();
+}();
 
 class Zygote {
  public:
@@ -46,17 +55,18 @@ class Zygote {
     // If the system itself runs out of memory: workers before agents, heads and stores.
     std::ofstream("/proc/self/oom_score_adj") << 500;
     if (program_.empty()) {
+      bool drew_entropy = entropy::was_drawn();  // before OpenSSL may draw some
       prepare_proofs();
-      if (int threads = threads_of_this_process(); threads > 1) {
+      if (int threads = threads_of_this_process(); threads > 1 || drew_entropy) {
         Notice notice;
         notice.what = Notice::threads;
         notice.number = threads;
         say(notice);
         ::_exit(0);
       }
-    } else {
-      read_arguments();
+      threads_are_fixed_ = std::getenv(kThreads) == nullptr && zygote::has_thread_library();
     }
+    read_arguments();
     sigset_t child;
     sigemptyset(&child);
     sigaddset(&child, SIGCHLD);
@@ -113,7 +123,7 @@ class Zygote {
     if (fds[2] < 0)
       return failed(token, Error(ErrorKind::resource_exhausted, "no file descriptors are available"), EMFILE);
     if (fork_fails.fires()) return failed(token, fork_error(EAGAIN, "cannot fork a worker"), EAGAIN);
-    if (!program_.empty()) return execute(token, text, fds);
+    if (!program_.empty() || needs_own_thread_count(text)) return execute(token, text, fds);
     bool starves = child_starves.fires();
     // Parsed only in the child: the parent has more to fork.
     pid_t pid = ::fork();
@@ -123,6 +133,13 @@ class Zygote {
     }
     if (pid < 0) return failed(token, fork_error(errno, "cannot fork a worker"), errno);
     started(token, pid);
+  }
+
+  // Only a new process reads OMP_NUM_THREADS again.
+  bool needs_own_thread_count(std::string_view text) const {
+    if (!threads_are_fixed_) return false;
+    auto start = WorkerStart::decode(text);
+    return start && start->threads > 0;
   }
 
   static void leave_no_descriptors() {
@@ -156,6 +173,11 @@ class Zygote {
     SpawnOptions options;
     options.executable = program_;
     options.arguments = arguments_;
+    if (program_.empty()) {
+      options.executable = own_executable();
+      options.arguments.insert(options.arguments.begin(), program_arg0_);
+      options.directory = initial_directory;
+    }
     std::vector<std::string> more = {std::string(kRoleVariable) + "=worker",
                                      std::string(kWorkerVariable) + "=" + start->encode()};
     more.push_back("TROUPE_PROCESS=" + std::to_string(start->process));
@@ -247,6 +269,7 @@ class Zygote {
   std::string program_, program_arg0_;
   std::vector<std::string> arguments_;
   pid_t self_;
+  bool threads_are_fixed_ = false;  // a library has already chosen its number of threads
   int ended_ = -1;
   sigset_t mask_;
   std::vector<pid_t> children_;

@@ -1,6 +1,8 @@
 // The zygote: a job's executable stopped in its worker role while it has one thread, which forks workers on
 // demand; or, as a launcher, the agent's executable that executes a program for each worker. Either is the
-// parent of its workers and outlives its agent just long enough to kill them.
+// parent of its workers and outlives its agent just long enough to kill them. A program that has started
+// threads or drawn entropy (entropy.h) is not forked, and neither is a worker that needs its own OpenMP
+// thread count.
 //
 // Messages on a SOCK_SEQPACKET socket. Agent to zygote: Request + WorkerStart::encode, with the descriptors
 // channel, stdout, stderr. Zygote to agent: Notice (+ text of a failure). End of the socket means: kill all
@@ -28,7 +30,7 @@ struct Notice {
   enum What : std::uint32_t { ready, threads, started, failed, ended } what = ready;
   std::int32_t pid = 0;     // started, ended
   std::uint64_t token = 0;  // started, failed
-  std::int32_t number = 0;  // threads: how many; failed: errno; ended: wait status
+  std::int32_t number = 0;  // threads: how many, 1 if it drew entropy; failed: errno; ended: wait status
   std::int32_t kind = 0;    // failed: ErrorKind; a text follows
 };
 

@@ -4,21 +4,17 @@
 
 #include <algorithm>
 
-#include "actors/api/built_in.h"
+#include "actors/api/alarm.h"
 #include "core/base/clock.h"
-#include "core/base/log.h"
 #include "core/base/throws_error.h"
 #include "runtime/call/route.h"
 #include "runtime/process/process.h"
-#include "troupe/timer.h"
+#include "troupe/detail/object_origin.h"
 
 namespace troupe::detail {
 namespace {
 
-constexpr std::int64_t kStrikeNs = 200'000'000;  // more before each further try
 constexpr std::int64_t kLookNs = 250'000'000;
-constexpr std::int64_t kVainNs = 1'000'000'000;   // how long members are awaited that nobody needs any more
-constexpr std::int64_t kStuckNs = 5'000'000'000;  // and one whose function was given up and goes on
 
 // The member has died, or nobody can tell.
 bool is_lost(const Error& error, ActorId member) {
@@ -29,11 +25,6 @@ bool is_lost(const Error& error, ActorId member) {
 bool is_given_up(const Error& error) {
   return error.kind == ErrorKind::cancelled || error.kind == ErrorKind::deadline_exceeded;
 }
-
-struct PingSource final : CallSource {
-  void encode(Writer&) override {}
-  Invocation* make_local() override { return new Ping; }
-};
 
 }  // namespace
 
@@ -51,7 +42,7 @@ void Crew::submit(Piece* piece) {
     delete piece;
     return;
   }
-  if (piece->deadline != 0) lane_.set_deadline(piece->result(), piece->deadline);
+  if (piece->deadline != 0 && piece->member == nullptr) lane_.set_deadline(piece->result(), piece->deadline);
   piece->alone |= piece->retries == 0;
   plan_.add(*piece, steady_ns());
   work();
@@ -60,10 +51,16 @@ void Crew::submit(Piece* piece) {
 void Crew::work() {
   if (closed_) return;
   std::int64_t now = steady_ns();
-  while (PlanMember* idle = plan_.to_let_go(now)) let_go(static_cast<CrewMember&>(*idle));
-  while (auto turn = plan_.next(now)) send(static_cast<Piece&>(*turn->item), *turn->member);
+  while (PlanMember* idle = plan_.to_let_go(now)) retire(static_cast<CrewMember&>(*idle));
+  while (WorkItem* item = plan_.local_candidate()) {
+    CrewMember* member = local_member_for(static_cast<Piece&>(*item));
+    if (member == nullptr) break;
+    send(static_cast<Piece&>(*plan_.next_local(now).item), *member);
+  }
+  while (auto turn = plan_.next(now))
+    send(static_cast<Piece&>(*turn->item), static_cast<CrewMember&>(*turn->member));
   if (trade_.others_wait && trade_.others_wait()) {
-    while (PlanMember* idle = plan_.to_let_go(now, true)) let_go(static_cast<CrewMember&>(*idle));
+    while (PlanMember* idle = plan_.to_let_go(now, true)) retire(static_cast<CrewMember&>(*idle));
   }
   if (now >= ask_at_) {
     std::size_t more = plan_.to_ask(now);
@@ -71,23 +68,23 @@ void Crew::work() {
     if (more > 0 && trade_.waits) trade_.waits();
   }
   if (!plan_.asks_in_vain()) needed_ = now;
-  if (!looks_ && (plan_.waiting() > 0 || now < ask_at_ || (!rules_.fixed && !members_.empty()))) look_again();
+  bool has_members_to_check = rules_.fixed ? plan_.asks() : !members_.empty();
+  if (!looks_ && (plan_.waiting() > 0 || now < ask_at_ || has_members_to_check)) look_again();
 }
 
 void Crew::look_again() {
   looks_ = true;
   std::int64_t soon = rules_.patience > 0 ? rules_.patience : CrewPlan::kWorthAMember;
-  auto slept = sleep_on(lane_, steady_ns() + (plan_.waiting() > 0 && !rules_.fixed ? soon : kLookNs));
-  when_done(slept, [weak = weak_from_this()](const FutureState<void>& state) {
+  auto look = [weak = weak_from_this()] {
     auto self = weak.lock();
-    if (!self || state.status() == CallState::kFailed) return;
+    if (!self || self->closed_) return;
     self->looks_ = false;
-    if (!self->rules_.fixed) {
-      self->let_go_of_those_that_do_not_come();
-      self->take_turns();
-    }
+    self->let_go_of_those_that_do_not_come();
+    if (!self->rules_.fixed) self->take_turns();
     self->work();
-  });
+  };
+  set_alarm(lane_, steady_ns() + (plan_.waiting() > 0 && !rules_.fixed ? soon : kLookNs), std::move(look),
+            Runs::during_methods);
 }
 
 // A program with a million functions has all processes otherwise, for as long as they take.
@@ -101,44 +98,56 @@ void Crew::take_turns() {
       auto self = weak.lock();
       if (!self || self->closed_) return;
       PlanMember* one = self->plan_.retire();
-      if (one != nullptr && one->pieces == 0) self->let_go(static_cast<CrewMember&>(*one));
+      if (one != nullptr && one->pieces == 0) self->retire(static_cast<CrewMember&>(*one));
     });
   });
 }
 
-void Crew::let_go_of_those_that_do_not_come() {
-  std::int64_t now = steady_ns();
-  bool in_vain = plan_.asks_in_vain() && now - needed_ > kVainNs;
-  std::vector<std::shared_ptr<CrewMember>> late;
-  for (auto& [id, member] : members_) {
-    bool stuck = member->pieces == 0 && member->ended > 0 && now - member->asked > kStuckNs;
-    if (member->asked != 0 && !member->gone && (in_vain || stuck)) late.push_back(member);
-  }
-  for (auto& member : late) let_go(*member);
+void Crew::lend(int change) {
+  plan_.lend(change);
+  if (change > 0) work();
 }
 
-void Crew::send(Piece& piece, PlanMember& to) {
-  bool here = &to == &plan_.self();
-  CrewMember& member = here ? *self_ : static_cast<CrewMember&>(to);
-  if (piece.result().done()) {  // nobody waits for it any more
-    plan_.ended(to, piece, steady_ns(), false);
+// ---- pieces ----
+
+void Crew::begin_call() {
+  if (under_way_++ == 0) held_ = shared_from_this();
+}
+
+void Crew::end_call() {
+  if (--under_way_ == 0) held_ = nullptr;
+}
+
+void Crew::account_for_end(CrewMember& member, Piece& piece, bool is_good) {
+  std::int64_t now = steady_ns();
+  bool is_local = member.is_stand_in || &member == self_.get();
+  plan_.ended(is_local ? plan_.self() : member, piece, now, is_good);
+  if (!member.is_stand_in) return;
+  --member.pieces;
+  member.last = now;
+}
+
+void Crew::send(Piece& piece, CrewMember& member) {
+  if (member.is_stand_in) ++member.pieces;
+  if (piece.result().done()) {  // It was canceled or has timed out.
+    account_for_end(member, piece, false);
     delete &piece;
     return;
   }
   piece.member = &member;
-  piece.last_try = here && !piece.after_exceptions;
+  piece.last_try = &member == self_.get() && !piece.after_exceptions;
   piece.tried = piece.begin(lane_);
   CallRequest request;
   request.method = piece.method;
   request.deadline = piece.deadline;
-  if (under_way_++ == 0) held_ = shared_from_this();
+  begin_call();
   Route& route = member.ref.route(lane_);
   try {
     lane_.routes().submit(route, piece, request, piece.tried.get());
   } catch (...) {
     piece.fail(codec_error(ErrorKind::invalid_argument, "the arguments could not be encoded"));
-    plan_.ended(to, piece, steady_ns(), false);
-    if (--under_way_ == 0) held_ = nullptr;
+    account_for_end(member, piece, false);
+    end_call();
     delete &piece;
     return;
   }
@@ -154,21 +163,26 @@ void Crew::ended(Piece& piece) {
   Ref<CallState> tried = std::move(piece.tried);
   piece.tried = nullptr;
   const Error* why = tried->status() == CallState::kFailed ? &tried->error() : nullptr;
-  plan_.ended(here ? plan_.self() : member, piece, steady_ns(), why == nullptr);
+  account_for_end(member, piece, why == nullptr);
   ++member.ended;
-  if (--under_way_ == 0) held_ = nullptr;
+  end_call();
   bool lost = !here && why != nullptr && is_lost(*why, member.id);
-  bool leaves = !here && member.leaving && member.pieces == 0;
-  if ((lost || leaves) && !member.gone) {
+  if (here || member.gone) {
+    // There is no member to update.
+  } else if (lost) {
     let_go(member);
-  } else if (!here && why != nullptr && is_given_up(*why) && member.where != PlanMember::away) {
-    // It may go on for long: the member is back when it answers.
-    plan_.left(member);
-    plan_.asked();
-    greet(kept);
+  } else if (why != nullptr && is_given_up(*why)) {
+    // The method may still be running. A pool's actors have state, so only a timeout replaces them.
+    member.is_replaceable |= !rules_.fixed || why->kind == ErrorKind::deadline_exceeded;
+    suspend_until_responsive(member);
+  } else if (member.leaving && member.pieces == 0) {
+    retire(member);
   }
   bool again = lost || (piece.after_exceptions && why != nullptr && why->kind == ErrorKind::actor_error);
-  if (again && piece.retries > 0 && !piece.result().done() && !closed_ && !lane_.stopping()) {
+  bool may_retry = piece.retries > 0 && !piece.result().done() && !closed_ && !lane_.stopping();
+  if (may_retry && why != nullptr && recompute_arguments(piece, *why)) {
+    // retry_or_fail() continues with the piece.
+  } else if (may_retry && again) {
     // Whether it was this one that ended the member is not known: alone it takes no other along.
     --piece.retries;
     piece.alone |= lost;
@@ -186,92 +200,39 @@ void Crew::ended(Piece& piece) {
   work();
 }
 
-void Crew::dropped(Piece& piece) {
-  auto keep = held_;
-  if (--under_way_ == 0) held_ = nullptr;
+// Returns true if the piece has failed on a lost argument that this process can recompute.
+bool Crew::recompute_arguments(Piece& piece, const Error& why) {
+  if (piece.last_try || !tells_of_loss(why)) return false;
+  ObjectOrigin::Sources origins;
+  try {
+    OriginCollector collector;
+    Writer survey = Writer::survey();
+    piece.encode(survey);
+    origins = std::move(collector.origins);
+  } catch (...) {
+    return false;  // The original error is reported.
+  }
+  if (origins.empty()) return false;
+  --piece.retries;
+  piece.result().follow(nullptr);
+  begin_call();
+  ObjectOrigin::recompute_lost(origins, [self = shared_from_this(), &piece](const Result<void>& recomputed) {
+    self->lane_.post_function([self, &piece, recomputed] { self->retry_or_fail(piece, recomputed); });
+  });
+  return true;
+}
+
+void Crew::retry_or_fail(Piece& piece, const Result<void>& recomputed) {
+  end_call();
+  if (recomputed) return submit(&piece);
+  piece.fail(recomputed.error());
   delete &piece;
 }
 
-// ---- members ----
-
-void Crew::ask() {
-  std::shared_ptr<CrewMember> member;
-  try {
-    member = std::make_shared<CrewMember>(trade_.spawn());
-  } catch (const Failure& failure) {
-    return strike(failure.error());
-  }
-  plan_.asked();
-  members_[member->id] = member;
-  greet(member);
-}
-
-void Crew::greet(const std::shared_ptr<CrewMember>& member) {
-  member->asked = steady_ns();
-  auto greeting = Ref<FutureState<void>>::adopt(new CallFutureState<void>(lane_));
-  PingSource source;
-  CallRequest request;
-  request.method = kPing;
-  Route& route = member->ref.route(lane_);
-  lane_.routes().submit(route, source, request, greeting.get());
-  if (!route.waiting.empty()) lane_.hurry();
-  when_done(greeting, [self = shared_from_this(), member](const FutureState<void>& state) {
-    self->greeted(*member, state);
-  });
-}
-
-void Crew::greeted(CrewMember& member, const CallState& greeting) {
-  if (closed_ || member.gone) return;
-  if (greeting.status() == CallState::kFailed) {
-    let_go(member);
-    strike(greeting.error());
-  } else {
-    member.asked = strikes_ = 0;
-    plan_.came(member, steady_ns());
-  }
-  work();
-}
-
-// A member does not come. Another may, unless none ever could: the next is asked for after a while.
-void Crew::strike(const Error& why) {
-  ask_at_ = steady_ns() + std::min(strikes_, kMostStrikes) * kStrikeNs;
-  ++strikes_;
-  bool enough = strikes_ >= (rules_.fixed ? kMostOfAPool : kMostStrikes) || why.kind == ErrorKind::infeasible;
-  if (lane_.stopping() || (enough && plan_.members() == 0)) fail_all(why);
-}
-
-void Crew::fail_all(const Error& why) {
-  while (WorkItem* item = plan_.take_first()) {
-    auto* piece = static_cast<Piece*>(item);
-    piece->fail(why);
-    delete piece;
-  }
-}
-
-void Crew::let_go(CrewMember& member) {
-  plan_.left(member);
-  if (std::exchange(member.asked, 0) != 0) plan_.refused();
-  member.gone = true;
-  if (Process::running()) (void)kill(member.id, true);
-  if (member.pieces == 0) members_.erase(member.id);
-}
-
-void Crew::close(const Error& why) {
-  if (closed_) return;
-  closed_ = true;
-  fail_all(why);
-  std::vector<std::shared_ptr<CrewMember>> all;
-  all.reserve(members_.size());
-  for (auto& [id, member] : members_) all.push_back(member);
-  for (auto& member : all) {
-    if (!member->gone) let_go(*member);
-  }
-}
-
-void Crew::lend(ActorId self, int change) {
-  if (!self_) self_ = std::make_unique<CrewMember>(self);
-  plan_.lend(change);
-  if (change > 0) work();
+void Crew::dropped(Piece& piece) {
+  auto keep = held_;
+  end_call();
+  delete &piece;
 }
 
 }  // namespace troupe::detail

@@ -7,8 +7,10 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
+#include <vector>
 
 #include "actors/api/crew/plan.h"
 #include "core/base/ids.h"
@@ -23,8 +25,10 @@ struct CrewMember : PlanMember {
   ActorId id;
   ActorRef ref;
   bool gone = false;
-  std::int64_t asked = 0;   // when it was greeted and has not answered; else 0
-  std::uint64_t ended = 0;  // pieces
+  bool is_stand_in = false;
+  bool is_replaceable = false;  // It is killed if it does not answer the greeting in time.
+  std::int64_t asked = 0;       // when it was greeted and has not answered; else 0
+  std::uint64_t ended = 0;      // pieces
 };
 
 class Crew final : public std::enable_shared_from_this<Crew> {
@@ -40,6 +44,12 @@ class Crew final : public std::enable_shared_from_this<Crew> {
     std::function<bool()> others_wait;
     std::function<void()> waits;
     std::function<std::string(std::uint16_t method)> name_of;  // for messages; may be empty
+    // If this is set, a member that has run pieces is killed only after it has replied to this method.
+    std::optional<std::uint16_t> retire_method;
+    // For the local slots of CrewPlan. A piece runs either in the actor `self` or in a stand-in.
+    ActorId self;
+    std::function<bool(std::uint16_t method)> runs_inline;
+    std::function<ActorId()> spawn_stand_in;
   };
   Crew(Lane& lane, CrewRules rules, Trade trade)
       : lane_(lane), plan_(rules), trade_(std::move(trade)), rules_(rules) {}
@@ -53,17 +63,36 @@ class Crew final : public std::enable_shared_from_this<Crew> {
   void dropped(Piece& piece);    // the lane ends
   void close(const Error& why);  // all members end, and all pieces
   bool lacks_members() const { return plan_.waiting() > 0 && plan_.asks(); }
-  void lend(ActorId self, int change);  // so many functions of this very process wait
+  bool has_busy_stand_in() const { return stand_in_ && stand_in_->pieces > 0; }
+  bool is_busy() const { return plan_.waiting() > 0 || under_way_ > 0 || retiring_ > 0 || !members_.empty(); }
+  void lend(int change);  // Changes the number of local slots.
+
+  // For crews of a fixed size.
+  void resize(std::size_t size);
+  // Fails with unavailable while the crew has fewer members than its size.
+  Result<std::vector<ActorId>> member_ids();
 
  private:
-  void send(Piece& piece, PlanMember& to);
+  void send(Piece& piece, CrewMember& member);
+  CrewMember* local_member_for(const Piece& piece);
+  void account_for_end(CrewMember& member, Piece& piece, bool is_good);
+  bool recompute_arguments(Piece& piece, const Error& why);
+  void retry_or_fail(Piece& piece, const Result<void>& recomputed);
+  void begin_call();
+  void end_call();
+  Ref<FutureState<void>> call_built_in(CrewMember& member, std::uint16_t method);
+  std::vector<std::shared_ptr<CrewMember>> staying_members() const;
   void ask();
   void greet(const std::shared_ptr<CrewMember>& member);
   void greeted(CrewMember& member, const CallState& greeting);
   void strike(const Error& why);
+  void remove(CrewMember& member);
   void let_go(CrewMember& member);
+  void retire(CrewMember& member);
+  void suspend_until_responsive(CrewMember& member);
   void let_go_of_those_that_do_not_come();
   void fail_all(const Error& why);
+  void update_pool_size();
   void look_again();
   void take_turns();
 
@@ -71,9 +100,13 @@ class Crew final : public std::enable_shared_from_this<Crew> {
   CrewPlan plan_;
   Trade trade_;
   const CrewRules rules_;
+  std::size_t size_ = rules_.most;                                    // The size of a pool.
   std::unordered_map<ActorId, std::shared_ptr<CrewMember>> members_;  // also those that were asked for
   std::unique_ptr<CrewMember> self_;
+  std::shared_ptr<CrewMember> stand_in_;
+  std::int64_t stand_in_retry_at_ = 0;
   std::size_t under_way_ = 0;
+  std::size_t retiring_ = 0;
   std::shared_ptr<Crew> held_;  // itself, while calls are under way
   int strikes_ = 0;
   std::int64_t ask_at_ = 0;  // not before

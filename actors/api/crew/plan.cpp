@@ -93,16 +93,8 @@ PlanMember* CrewPlan::with_room(std::int64_t ns, std::int64_t most) {
   return nullptr;
 }
 
-bool CrewPlan::may_run_here(const WorkItem& item, std::int64_t now) const {
-  constexpr std::int64_t kOfNewOnes = 3, kOfLongOnes = 10;
-  std::int64_t ns = item.kind->ns.load(std::memory_order_relaxed);
-  if (ns != 0 && ns <= kAhead) return true;
-  return now - item.since >= rules_.patience * (ns == 0 ? kOfNewOnes : kOfLongOnes);
-}
-
 std::optional<CrewPlan::Turn> CrewPlan::next(std::int64_t now) {
   if (first_ == nullptr) return std::nullopt;
-  if (self_.pieces < lent_ && may_run_here(*last_, now)) return give(*last_, self_, now);
   std::int64_t ns = first_->kind->ns.load(std::memory_order_relaxed);
   bool joins = !first_->alone && ns != 0;
   PlanMember* member = joins && ns < kTiny ? with_room(ns, kWake) : nullptr;
@@ -121,7 +113,7 @@ std::size_t CrewPlan::to_ask(std::int64_t now) const {
   if (have >= rules_.most || asked_ >= std::min(waiting_, std::max(kFirstAsked, members_))) return 0;
   std::int64_t ns = std::min(first_->kind->ns.load(std::memory_order_relaxed), kWorthAMember),
                age = now - first_->since;
-  if (age < rules_.patience && (lent_ == 0 || may_run_here(*first_, now))) return 0;
+  if (age < rules_.patience) return 0;
   // Many small pieces are done before another process is there, unless they turn out to be large.
   auto here = static_cast<std::int64_t>(members_) + (lent_ > 0 ? 1 : 0);
   if (here > 0 && ns != 0 && static_cast<std::int64_t>(waiting_) * ns / here < kWorthAMember &&

@@ -6,10 +6,8 @@
 // soon be: a process that has to ask for each would wait longer than it works. What is not known to be small
 // goes to free members only.
 //
-// A crew in a process that runs functions itself has that process as a member too, whenever one of them
-// waits: it takes the newest piece, since that is what is waited for. So small functions that call functions
-// need no other process. What may take long goes there only when nobody else has come for it, since nothing
-// else is done there meanwhile, not even a wait with a limit that is over.
+// While a function waits, the pool of its nested functions has one more slot, which uses the waiting
+// function's resources. That local slot takes the newest piece, because it is the likeliest to be awaited.
 //
 // Owner: Crew. Thread: its lane.
 #pragma once
@@ -59,13 +57,17 @@ class CrewPlan {
   void refused() { --asked_; }                      // it will not come
   void ended(PlanMember& member, WorkItem& item, std::int64_t now, bool good);
   void left(PlanMember& member);
-  void lend(int change) { lent_ += change; }  // so many functions of this process wait now
+  void resize(std::size_t members) { rules_.most = members; }  // Requires CrewRules::fixed.
+  void lend(int change) { lent_ += change; }                   // so many functions of this process wait now
 
   // ---- decisions ----
   struct Turn {
     WorkItem* item;
     PlanMember* member;
   };
+  // Returns the piece for a free local slot, or null. next_local() assigns it to self().
+  WorkItem* local_candidate() const { return self_.pieces < lent_ ? last_ : nullptr; }
+  Turn next_local(std::int64_t now) { return give(*last_, self_, now); }
   std::optional<Turn> next(std::int64_t now);
   std::size_t to_ask(std::int64_t now) const;
   // One that has idled for too long, or at all when others wait for its place; null: none.
@@ -81,7 +83,6 @@ class CrewPlan {
   std::size_t waiting() const { return waiting_; }
 
  private:
-  bool may_run_here(const WorkItem& item, std::int64_t now) const;
   void take_out(WorkItem& item);
   Turn give(WorkItem& item, PlanMember& member, std::int64_t now);
   PlanMember* with_room(std::int64_t ns, std::int64_t most);

@@ -22,7 +22,9 @@ constexpr std::uint32_t kFormat = 1;
 }  // namespace
 
 Controller::Controller()
-    : self_(context().self<Controller>()), timer_(every(kLook, [this] { look_after_gateways(); })) {}
+    : self_(context().self<Controller>()),
+      timer_(every(
+          kLook, [this] { look_after_gateways(); }, TimerAccess::read_only)) {}
 
 void Controller::open_gateway(const std::string& node, const std::optional<GatewayOptions>& options) {
   auto found = gateways_.find(node);

@@ -1,6 +1,7 @@
 // Arguments that are not there yet, or come in braces: call<&Table::fill>({1, 2, 3}, std::move(key)).
 //
-// Any thread; a call whose arguments are futures is made when all are there, by the lane of the first.
+// Any thread; a call whose arguments are futures is made when all are there, by the lane of the first
+// or, for a call to an actor, by the lane of the caller.
 #pragma once
 
 #include <initializer_list>
@@ -9,6 +10,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "troupe/detail/call_turn.h"
 #include "troupe/detail/method.h"
 #include "troupe/detail/object_origin.h"
 #include "troupe/future.h"
@@ -94,9 +96,10 @@ void fail_at(CallState& state, std::int64_t limit);
 std::chrono::nanoseconds time_until(std::int64_t limit);
 
 // Calls f(options, values…) when all futures among the arguments are there. The others are converted to the
-// parameters at once, so that they may end with the statement.
-template <auto M, class Options, class F, class... A>
-auto when_there(Options options, F f, A&&... arguments) {
+// parameters at once, so that they may end with the statement. It also waits for `turn`, and holds it until f
+// has returned or an argument has failed.
+template <auto M, class Turn, class Options, class F, class... A>
+auto when_there(Turn turn, Options options, F f, A&&... arguments) {
   using Parameters = typename MethodTraits<decltype(M)>::Arguments;
   using Result = typename Outcome<typename MethodTraits<decltype(M)>::Returned>::Value;
   static_assert(sizeof...(A) == std::tuple_size_v<Parameters>, "wrong number of arguments");
@@ -110,7 +113,7 @@ auto when_there(Options options, F f, A&&... arguments) {
     else
       return std::decay_t<P>(std::forward<V>(value));
   };
-  auto futures = std::tuple_cat(taken(std::forward<A>(arguments))...);
+  auto futures = std::tuple_cat(future_of_turn(turn), taken(std::forward<A>(arguments))...);
   auto plain = [&]<std::size_t... I>(std::index_sequence<I...>) {
     return std::make_tuple(keep(std::integral_constant<std::size_t, I>{}, std::forward<A>(arguments))...);
   }
@@ -119,12 +122,13 @@ auto when_there(Options options, F f, A&&... arguments) {
   std::int64_t limit = options.deadline().count() > 0 ? limit_after(options.deadline()) : 0;
   fail_at(*all.state(), limit);
   auto result = std::move(all).then([options = std::move(options), limit, f = std::move(f),
-                                     plain = std::move(plain)](auto there) mutable {
+                                     turn = std::move(turn), plain = std::move(plain)](auto there) mutable {
     // Who makes a lost result again has all of the time again.
     if (limit != 0 && !Recomputable<Result>::possible) options.deadline(time_until(limit));
     auto value = [&]<std::size_t I, class V>(std::integral_constant<std::size_t, I>, std::type_identity<V>) {
       if constexpr (is_waited<V>)
-        return std::move(std::get<place_among_futures<I, A...>()>(there));
+        return std::move(
+            std::get<place_among_futures<I, A...>() + (std::is_same_v<Turn, NoTurn> ? 0 : 1)>(there));
       else
         return std::move(std::get<I>(plain));
     };

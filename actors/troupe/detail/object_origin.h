@@ -36,6 +36,8 @@ class ObjectOrigin : public std::enable_shared_from_this<ObjectOrigin> {
   // Opens the object; makes it again when it turns out to be lost.
   Future<ObjectBytes> open(std::chrono::milliseconds patience);
   ObjectBytes open_now(std::chrono::milliseconds patience);  // and waits
+  // Recomputes those of the objects that are lost, and then calls `then` once, on any lane.
+  static void recompute_lost(const Sources& sources, std::function<void(Result<void>)> then);
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -57,6 +59,20 @@ class ObjectOrigin : public std::enable_shared_from_this<ObjectOrigin> {
   int left_;
   std::vector<Renewed> waiting_;  // for the attempt under way; none: there is no attempt
 };
+
+// Collects the origins of the references that this thread encodes while the collector exists.
+class OriginCollector {
+ public:
+  OriginCollector();
+  ~OriginCollector();
+  OriginCollector(const OriginCollector&) = delete;
+  static void note(const std::shared_ptr<ObjectOrigin>& origin);
+
+  ObjectOrigin::Sources origins;
+};
+
+// Returns whether the error or one of its causes is object_lost.
+bool tells_of_loss(const Error& why);
 
 // What a result must be to be made again: specialised where it can (object.h).
 template <class Value>

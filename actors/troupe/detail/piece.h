@@ -33,6 +33,7 @@ struct WorkItem {
 
 class Piece : public CallSource, public Runnable, public Pooled, public WorkItem {
  public:
+  Piece() { runs_during_methods = true; }
   virtual ~Piece() = default;
   virtual Ref<CallState> begin(Lane& lane) = 0;  // the state of one try
   virtual void settle(CallState& tried) = 0;     // its outcome is the result

@@ -67,6 +67,15 @@ std::string structure_of(Constructor<A...>) {
   return Structure::of<std::decay_t<A>...>();
 }
 
+template <class... A>
+member_names::Types names_in(std::tuple<A...>*) {
+  return Structure::names_of<A...>();
+}
+template <class... A>
+member_names::Types names_in(Constructor<A...>) {
+  return Structure::names_of<std::decay_t<A>...>();
+}
+
 template <auto M>
 MethodSignature signature_of() {
   using Traits = MethodTraits<decltype(M)>;
@@ -75,10 +84,27 @@ MethodSignature signature_of() {
           (Given::streams ? "a stream of " : "") + Structure::of<typename Given::Value>()};
 }
 
+template <auto M>
+MethodSignature named_signature_of() {
+  using Traits = MethodTraits<decltype(M)>;
+  using Given = Outcome<typename Traits::Returned>;
+  MethodSignature signature = signature_of<M>();
+  signature.takes_names = names_in(static_cast<typename Traits::Arguments*>(nullptr));
+  signature.gives_names = Structure::names_of<typename Given::Value>();
+  return signature;
+}
+
+template <class T, auto... M>
+ClassInterface interface_with(MethodList<M...>) {
+  if constexpr (is_shared<T>)
+    return {actor<T>.name, {named_signature_of<M>()...}, false};
+  else
+    return {actor<T>.name, {signature_of<M>()...}, true};
+}
+
 template <class T>
 ClassInterface interface_of() {
-  return [&]<auto... M>(MethodList<M...>) { return ClassInterface{actor<T>.name, {signature_of<M>()...}}; }
-  (typename DescriptionOf<T>::Listed{});
+  return interface_with<T>(typename DescriptionOf<T>::Listed{});
 }
 
 // Whoever names the entry makes the class known by name, in all processes of the program.
@@ -98,14 +124,22 @@ template <class T>
 inline constexpr ClassFace face_of{actor<T>.name, shared_interface<T>()};
 
 // A constructor's arguments lie in the control store as long as the actor lives, and may be read by a later
-// build: those of shared classes begin with this and their structure.
+// build: those of shared classes begin with this and their structure. The lower bits give the size of the
+// member names, which follow the arguments.
 inline constexpr std::uint16_t kByStructure = 0x8000;
+
+// Writes what precedes the arguments, and returns what must follow them.
+std::string begin_shared_arguments(Writer& args, const std::string& structure,
+                                   const member_names::Types& names);
 
 struct WantedConstructor {
   explicit WantedConstructor(Reader& args);
   ~WantedConstructor();
+  // Throws DecodeError if a field or enumerator has moved since the arguments were written.
+  void check_names(const member_names::Types& here) const;
   std::uint16_t number = 0;
   std::string structure;
+  std::string names;  // encoded
 };
 
 template <class T>
@@ -119,6 +153,7 @@ void* construct_nth(Reader& args) {
       if (wanted.number & kByStructure ? wanted.structure != structure_of(Constructor<A...>{})
                                        : at++ != wanted.number)
         return;
+      wanted.check_names(names_in(Constructor<A...>{}));
     } else {
       if (at++ != wanted.number) return;
     }

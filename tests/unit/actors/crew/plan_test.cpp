@@ -23,7 +23,7 @@ class CrewPlanTest : public testing::Test {
     plan.came(member, now);
   }
   PlanMember* next() {
-    auto turn = plan.next(now);
+    auto turn = plan.local_candidate() != nullptr ? plan.next_local(now) : plan.next(now);
     last = turn ? turn->item : nullptr;
     return turn ? turn->member : nullptr;
   }
@@ -167,24 +167,18 @@ TEST_F(CrewPlanTest, OneQuickCallDoesNotMakeAFunctionSmall) {
   EXPECT_EQ(plan.to_ask(now + 25 * kMs), 1u) << "the first takes longer than was thought";
 }
 
-TEST_F(CrewPlanTest, WhatMayTakeLongRunsBesideAWaitingFunctionOnlyWhenNobodyElseComes) {
+TEST_F(CrewPlanTest, ANestedFunctionRequestsAnotherWorkerOnlyAfterTheDelay) {
   CrewRules rules;
   rules.patience = 10 * kMs;
-  CrewPlan inner(rules);
-  WorkKind slow{1'000 * kMs};
-  Piece small_one(small), new_one(unknown), slow_one(slow);
-  inner.lend(1);
-  inner.add(small_one, now);
-  EXPECT_EQ(inner.next(now)->member, &inner.self());
-  inner.ended(inner.self(), small_one, now, true);
-  for (auto [piece, patience] : {std::pair(&new_one, 30 * kMs), std::pair(&slow_one, 100 * kMs)}) {
-    inner.add(*piece, now);
-    EXPECT_FALSE(inner.next(now));
-    EXPECT_EQ(inner.to_ask(now), 1u) << "at once";
-    EXPECT_FALSE(inner.next(now + patience - 1));
-    EXPECT_EQ(inner.next(now + patience)->member, &inner.self());
-    inner.ended(inner.self(), *piece, now, false);
-  }
+  CrewPlan nested(rules);
+  Piece first(unknown), second(unknown);
+  nested.lend(1);
+  nested.add(first, now);
+  nested.add(second, now);
+  EXPECT_EQ(nested.next_local(now).item, &second);
+  EXPECT_EQ(nested.local_candidate(), nullptr);
+  EXPECT_EQ(nested.to_ask(now + 9 * kMs), 0u);
+  EXPECT_EQ(nested.to_ask(now + 10 * kMs), 1u);
 }
 
 TEST_F(CrewPlanTest, APoolHasAsManyAsItWasMadeWith) {

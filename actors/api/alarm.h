@@ -1,0 +1,37 @@
+// One-shot timers and continuations for the library's own bookkeeping. Both need the baton of the lane.
+#pragma once
+
+#include <cstdint>
+#include <utility>
+
+#include "runtime/lane/lane.h"
+#include "troupe/future.h"
+
+namespace troupe::detail {
+
+enum class Runs : bool {
+  between_methods,
+  // The callback runs no user code, so it may also run while a long method occupies the lane.
+  during_methods
+};
+
+template <class State, class F>
+void when_done(const Ref<State>& state, Runs when, F f) {
+  auto* continuation = new Continuation<State, F>(state, std::move(f));
+  continuation->runs_during_methods = when == Runs::during_methods;
+  state->set_continuation(continuation);
+}
+
+// Calls f() at a time in steady nanoseconds, unless the lane stops or the returned state is canceled first.
+template <class F>
+Ref<FutureState<void>> set_alarm(Lane& lane, std::int64_t at, F f, Runs when = Runs::between_methods) {
+  auto alarm = Ref<FutureState<void>>::adopt(new FutureState<void>(lane));
+  if (lane.stopping()) return alarm;
+  when_done(alarm, when, [f = std::move(f)](const FutureState<void>& expired) mutable {
+    if (expired.error().kind == ErrorKind::deadline_exceeded) f();
+  });
+  lane.set_deadline(*alarm, at);
+  return alarm;
+}
+
+}  // namespace troupe::detail

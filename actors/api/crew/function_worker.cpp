@@ -1,0 +1,285 @@
+#include "actors/api/crew/function_worker.h"
+
+#include <algorithm>
+
+#include "actors/api/alarm.h"
+#include "actors/api/built_in.h"
+#include "actors/api/crew/function_pools.h"
+#include "actors/api/crew/lending.h"
+#include "actors/api/reservation.h"
+#include "core/base/clock.h"
+#include "core/base/log.h"
+#include "runtime/call/route.h"
+#include "runtime/process/process.h"
+
+namespace troupe::detail {
+namespace {
+
+constexpr std::int64_t kMillisecond = 1'000'000;
+constexpr std::int64_t kLendAfter = 20 * kMillisecond;
+constexpr std::int64_t kSlowPollInterval = 250 * kMillisecond;
+// A restarted head does not know about loans, so they are repeated.
+constexpr std::int64_t kLoanRepeatInterval = 1'000 * kMillisecond;
+constexpr std::int64_t kOrphanInterval = 5'000 * kMillisecond;
+constexpr std::int64_t kWarnRetainedAfter = 30'000 * kMillisecond;
+constexpr int kMaxStandInDepth = 3;
+
+using Amounts = std::vector<std::pair<std::string, std::int64_t>>;
+
+// The worker of this process and its parent, for the threads that functions start.
+std::atomic<ActorId> process_worker;
+std::atomic<ActorId> process_parent;
+
+ActorId spawn_worker(const Resources& resources, const std::string& node, ActorId owner, int depth) {
+  SpawnRequest request;
+  request.class_name = function_table().name;
+  Writer args;
+  encode(args, resources.all());
+  encode(args, depth > 0 ? owner.value : 0);
+  encode(args, depth);
+  request.args.assign(args.bytes().begin(), args.bytes().end());
+  if (depth == 0) request.resources = resources;
+  request.node = node;
+  request.on_failure = [](const ActorFailure&) {};  // The pool retries its functions.
+  request.owner = owner;
+  use_reservation(request);
+  return Process::get().spawn(std::move(request));
+}
+
+// Only the worker with the reservation can lend it, so a stand-in reports to its parent.
+void lend_cpus(ActorId worker, ActorId parent, bool lends) {
+  if (!Process::running()) return;
+  if (!parent) return Process::get().lend_cpus(worker, lends);
+  Writer args;
+  encode(args, lends);
+  CallRequest request;
+  request.method = FunctionWorker::retire_method() + 1;
+  submit_encoded(std::make_shared<ActorRef>(parent), request, args.bytes(), nullptr, nullptr);
+}
+
+bool is_idle(Lane& lane) {
+  FunctionPools* pools = FunctionPools::existing(lane);
+  if (pools != nullptr) pools->release_idle_workers(kSlowPollInterval);
+  return !lane.routes().has_pending_calls() && (pools == nullptr || !pools->is_busy());
+}
+
+}  // namespace
+
+class FunctionWorker::Retire final : public VoidInvocation {
+ public:
+  void start(void* worker) override {
+    worker_ = static_cast<FunctionWorker*>(worker);
+    worker_->retire_call_ = this;
+    worker_->check_retirement(0);
+  }
+  void abandon() override { worker_->retire_call_ = nullptr; }
+
+ private:
+  FunctionWorker* worker_ = nullptr;
+};
+
+class FunctionWorker::StandInReport final : public VoidInvocation {
+ public:
+  explicit StandInReport(bool is_idle) : is_idle_(is_idle) {}
+  void start(void* worker) override {
+    static_cast<FunctionWorker*>(worker)->on_stand_in_report(is_idle_);
+    finished();
+  }
+
+ private:
+  bool is_idle_;
+};
+
+void* FunctionWorker::construct(Reader& args) {
+  auto [amounts, parent, depth] = decode_tuple<std::tuple<Amounts, std::uint64_t, int>>(args);
+  Resources resources;
+  for (const auto& [name, units] : amounts) resources.set_units(name, units);
+  Inside inside;
+  return new FunctionWorker(std::move(resources), ActorId{parent}, depth);
+}
+
+Invocation* FunctionWorker::decode_retire(Reader&) { return new Retire; }
+Invocation* FunctionWorker::decode_stand_in_report(Reader& args) {
+  return new StandInReport(decode_one<bool>(args));
+}
+
+ActorId FunctionWorker::spawn(const Resources& resources, const std::string& node, ActorId owner) {
+  return spawn_worker(resources, node, owner, 0);
+}
+
+FunctionWorker* FunctionWorker::of(const ActorCell* cell) {
+  bool runs_functions = cell != nullptr && &cell->table() == &function_table();
+  return runs_functions ? static_cast<FunctionWorker*>(cell->object()) : nullptr;
+}
+
+// Calls f(worker) later, unless the worker has exited.
+template <class F>
+Ref<FutureState<void>> FunctionWorker::after(std::int64_t nanoseconds, F f) {
+  return set_alarm(cell_.lane(), steady_ns() + nanoseconds, [life = cell_.life(), f] {
+    if (FunctionWorker* worker = of(*life)) f(*worker);
+  });
+}
+
+FunctionWorker::FunctionWorker(Resources resources, ActorId parent, int depth)
+    : cell_(*current().cell),
+      resources_(std::move(resources)),
+      parent_(parent),
+      depth_(depth),
+      is_in_process_(static_cast<bool>(Process::get().program())),
+      pools_(std::make_shared<FunctionPools>(cell_.lane(), this)) {
+  cell_.lane().lend_when_blocked();
+  cell_.set_cpus(resources_.amount("cpu"));
+  if (!is_in_process_) {
+    process_parent = parent_;
+    process_worker = id();
+  }
+  check_orphaned(~std::uint32_t{0});
+}
+
+FunctionWorker::~FunctionWorker() {
+  if (holds(cell_.lane())) orphan_alarm_->fail(Error(ErrorKind::cancelled, "the worker has exited"));
+  pools_->close();
+}
+
+// ---- nested functions ----
+
+bool FunctionWorker::can_host(const Resources& resources, const std::string& node) const {
+  return resources_.covers(resources) && (node.empty() || node == cell_.identity().node_name);
+}
+
+bool FunctionWorker::runs_inline(std::uint16_t method, const Resources& resources) const {
+  if (depth_ >= kMaxStandInDepth || resources.units("gpu") > 0) return true;
+  // A function that submits itself already has to be reentrant. It cannot time out while the lane is busy.
+  auto is_same = [&](const Invocation* call) {
+    return call->method == method || call->method >= function_count();
+  };
+  return timed_waits_ == 0 && std::all_of(cell_.started().begin(), cell_.started().end(), is_same);
+}
+
+ActorId FunctionWorker::spawn_stand_in(const Resources& resources) const {
+  return spawn_worker(resources, cell_.identity().node_name, id(), depth_ + 1);
+}
+
+// ---- lending CPUs to the cluster ----
+
+void FunctionWorker::on_wait(bool begins, bool has_timeout) {
+  int change = begins ? 1 : -1;
+  waiting_ += change;
+  if (has_timeout) timed_waits_ += change;
+  has_new_waits_ = true;
+  pools_->set_waiting(waiting_);
+  if (!begins) set_lending(false);
+  if (waiting_ > 0) check_wait_later(kLendAfter);
+}
+
+void FunctionWorker::check_wait_later(std::int64_t nanoseconds) {
+  if (std::exchange(is_checking_waits_, true)) return;
+  has_new_waits_ = false;
+  after(nanoseconds, [](FunctionWorker& worker) { worker.check_wait(); });
+}
+
+// This runs between methods, so no function is computing in this process.
+void FunctionWorker::check_wait() {
+  is_checking_waits_ = false;
+  if (waiting_ == 0) return;
+  bool stand_in_computes = pools_->has_busy_stand_in() && steady_ns() >= stand_in_idle_until_;
+  set_lending(!stand_in_computes && !has_new_waits_);
+  check_wait_later(has_new_waits_ ? kLendAfter : kSlowPollInterval);
+}
+
+void FunctionWorker::on_stand_in_report(bool is_idle) {
+  stand_in_idle_until_ = is_idle ? steady_ns() + 2 * kLoanRepeatInterval : 0;
+  set_lending(is_idle && waiting_ > 0);
+}
+
+void FunctionWorker::set_lending(bool lends) {
+  if (retire_call_ != nullptr) lends = !parent_;  // A retired stand-in no longer uses its parent's CPUs.
+  bool has_changed = std::exchange(is_lending_, lends) != lends;
+  if (!has_changed && (!lends || steady_ns() - lent_at_ < kLoanRepeatInterval)) return;
+  lent_at_ = steady_ns();
+  lend_cpus(id(), parent_, lends);
+}
+
+// ---- exiting ----
+
+void FunctionWorker::keep_while_alive(ActorId actor) {
+  if (spawner_of(actor) != cell_.lane().directory().self()) return;  // get_or_create found an existing actor.
+  ++live_actors_;
+  when_done(end_of(std::make_shared<ActorRef>(actor)).release(), [life = cell_.life()](const CallState&) {
+    if (FunctionWorker* worker = of(*life)) --worker->live_actors_;
+  });
+}
+
+bool FunctionWorker::has_obligations() {
+  pools_->release_idle_workers(kSlowPollInterval);
+  bool is_busy = live_actors_ > 0 || pools_->is_busy();
+  if (is_in_process_) return is_busy;  // The lanes and their calls outlive this worker.
+  // Threads that functions start use the next lane, and its state arrives by the next check.
+  Lane* thread_lane = Process::get().lane_at(static_cast<std::uint16_t>(cell_.lane().index() + 1));
+  if (thread_lane != nullptr && thread_lane->started()) {
+    is_busy = is_busy || !*is_thread_lane_idle_;
+    thread_lane->post_function([thread_lane, idle = is_thread_lane_idle_] { *idle = is_idle(*thread_lane); });
+  }
+  return !is_idle(cell_.lane()) || is_busy;
+}
+
+void FunctionWorker::check_retirement(std::int64_t waited) {
+  if (retire_call_ == nullptr || !Process::running()) return;
+  if (!has_obligations()) return std::exchange(retire_call_, nullptr)->finished();
+  set_lending(true);
+  std::int64_t delay = std::clamp(waited, kMillisecond, kSlowPollInterval);
+  bool holds_other_resources = !parent_ && resources_.all().size() > (resources_.units("cpu") > 0 ? 1U : 0U);
+  if (holds_other_resources && waited < kWarnRetainedAfter && waited + delay >= kWarnRetainedAfter) {
+    log(Level::warning,
+        "this function worker keeps its GPUs, memory and custom resources, because actors, functions "
+        "or calls that its functions started have not finished");
+  }
+  after(delay, [total = waited + delay](FunctionWorker& worker) { worker.check_retirement(total); });
+}
+
+// A worker whose submitter has disappeared is never retired, so it exits by itself.
+void FunctionWorker::check_orphaned(std::uint32_t turns) {
+  if (!cell_.busy() && cell_.turns() == turns && Process::running()) (void)kill(id(), true);
+  orphan_alarm_ =
+      after(kOrphanInterval, [now = cell_.turns()](FunctionWorker& worker) { worker.check_orphaned(now); });
+}
+
+// ---- lending.h ----
+
+void function_waits(const ActorCell& cell, bool begins, bool has_timeout) {
+  if (FunctionWorker* worker = FunctionWorker::of(&cell)) worker->on_wait(begins, has_timeout);
+}
+
+bool wait_outside_actors(CallState& state, std::int64_t limit) {
+  ActorId worker = process_worker.load(std::memory_order_relaxed);
+  if (!worker) return state.lane().wait(state, limit);
+  bool has_lent = false;
+  bool is_done = false;
+  for (std::int64_t until = steady_ns() + kLendAfter;; until += kLoanRepeatInterval) {
+    bool is_last = limit != 0 && limit <= until;
+    is_done = state.lane().wait(state, is_last ? limit : until);
+    if (is_done || is_last || state.lane().stopping()) break;
+    has_lent = true;
+    lend_cpus(worker, process_parent, true);
+  }
+  if (has_lent) lend_cpus(worker, process_parent, false);
+  return is_done;
+}
+
+void keep_worker_while_alive(ActorId actor) {
+  Inside inside;
+  if (FunctionWorker* worker = FunctionWorker::of(current().cell)) worker->keep_while_alive(actor);
+}
+
+void release_idle_workers() {
+  constexpr std::int64_t kDuration = 1'000 * kMillisecond;
+  Inside inside;
+  if (FunctionWorker* worker = FunctionWorker::of(current().cell))
+    return worker->pools().release_idle_workers(kDuration);
+  default_lane().post_function([] {
+    if (FunctionPools* pools = FunctionPools::existing(*Lane::current()))
+      pools->release_idle_workers(kDuration);
+  });
+}
+
+}  // namespace troupe::detail

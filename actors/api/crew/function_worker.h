@@ -1,0 +1,90 @@
+// The actor that runs remote functions. docs/design/functions.md explains lending, stand-ins and retirement.
+//
+// Its ActorCell owns it. Non-static methods require the baton of the cell's lane.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "core/base/resources.h"
+#include "runtime/call/actor_cell.h"
+#include "troupe/future.h"
+
+namespace troupe::detail {
+
+class FunctionPools;
+
+// Returns a phrase such as "the function hits". functions.cpp defines both.
+std::string name_of_function(std::uint16_t method);
+std::uint16_t function_count();
+
+class FunctionWorker {
+ public:
+  // The entries of the class table. The two methods follow the program's functions.
+  static void* construct(Reader& args);
+  static Invocation* decode_retire(Reader& args);
+  static Invocation* decode_stand_in_report(Reader& args);
+  // A worker replies to this method when it can be killed without losing any effect of its functions.
+  static std::uint16_t retire_method() { return function_count(); }
+
+  // Throws Failure if the worker cannot be requested.
+  static ActorId spawn(const Resources& resources, const std::string& node, ActorId owner);
+  // Returns null if the cell is null or runs no functions.
+  static FunctionWorker* of(const ActorCell* cell);
+
+  FunctionWorker(Resources resources, ActorId parent, int depth);
+  ~FunctionWorker();
+  FunctionWorker(const FunctionWorker&) = delete;
+
+  ActorId id() const { return cell_.identity().id; }
+  FunctionPools& pools() { return *pools_; }
+
+  // Returns whether a nested function can use this worker's resources while its parent waits.
+  bool can_host(const Resources& resources, const std::string& node) const;
+  // Returns whether such a function runs in this process, rather than in a stand-in.
+  bool runs_inline(std::uint16_t method, const Resources& resources) const;
+  // Spawns a worker on this node that reserves nothing, because it runs on this worker's resources.
+  ActorId spawn_stand_in(const Resources& resources) const;
+
+  void on_wait(bool begins, bool has_timeout);
+  void keep_while_alive(ActorId actor);
+
+ private:
+  class Retire;
+  class StandInReport;
+
+  template <class F>
+  Ref<FutureState<void>> after(std::int64_t nanoseconds, F f);
+  void check_wait_later(std::int64_t nanoseconds);
+  void check_wait();
+  void on_stand_in_report(bool is_idle);
+  void set_lending(bool lends);
+  void check_retirement(std::int64_t waited);
+  bool has_obligations();
+  void check_orphaned(std::uint32_t turns);
+
+  ActorCell& cell_;
+  const Resources resources_;
+  const ActorId parent_;  // It is empty unless this worker is a stand-in.
+  const int depth_;       // The number of stand-ins from the worker with the reservation to this one.
+  const bool is_in_process_;
+  std::shared_ptr<FunctionPools> pools_;
+
+  int waiting_ = 0;
+  int timed_waits_ = 0;
+  bool has_new_waits_ = false;  // A wait has begun or finished since the last check was scheduled.
+  bool is_checking_waits_ = false;
+  bool is_lending_ = false;
+  std::int64_t lent_at_ = 0;
+  std::int64_t stand_in_idle_until_ = 0;
+
+  Invocation* retire_call_ = nullptr;
+  std::size_t live_actors_ = 0;
+  std::shared_ptr<std::atomic<bool>> is_thread_lane_idle_ = std::make_shared<std::atomic<bool>>(false);
+  Ref<FutureState<void>> orphan_alarm_;
+};
+
+}  // namespace troupe::detail

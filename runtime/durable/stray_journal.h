@@ -1,0 +1,19 @@
+// A node of release f7f83ad that ran without --state kept its journals in
+// $TROUPE_HOME/nodes/NAME.PID/journals, and so does a node whose name is in use. A later node looks in
+// $TROUPE_HOME/journals/NAME instead.
+//
+// Any thread; blocks on the disk.
+#pragma once
+
+#include <string>
+
+#include "core/base/error.h"
+
+namespace troupe {
+
+// If `folder`, the directory of one actor, has no journal, moves the one that an earlier node of the same
+// $TROUPE_HOME left behind there. Succeeds if there is none. Fails with already_exists while a process still
+// writes to that journal; other errors name the command that completes the move.
+Result<void> adopt_stray_journal(const std::string& folder);
+
+}  // namespace troupe
