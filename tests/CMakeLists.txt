@@ -79,6 +79,7 @@ troupe_paths(test_integration_cluster "kProgramsFolder=${troupe_BINARY_DIR}/bin"
              "kSlowSyncLibrary=$<TARGET_FILE:slow_sync>")
 add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-bench probe odd ledger_1 ledger_2 hello digits
                  halo_exchange monte_carlo order publish_subscribe tree_reduction warehouse word_count)
+add_subdirectory(integration/behavior)
 
 # With libtorch and CUDA, where they are.
 if(TROUPE_HAS_TORCH)
@@ -162,6 +163,7 @@ target_link_libraries(older_program PRIVATE troupe_actors)
 add_executable(test_aliases compatibility/aliases_test.cpp)
 target_link_libraries(test_aliases PRIVATE troupe::data troupe::train troupe::sweep GTest::gtest GTest::gtest_main)
 gtest_discover_tests(test_aliases DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${short_limit} LABELS compatibility)
+include(compatibility/programs.cmake)
 add_test(NAME Diagnostics.NamesOfTroupesOwn
   COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I${troupe_SOURCE_DIR}/actors -I${troupe_SOURCE_DIR}
           -I${troupe_BINARY_DIR} -idirafter ${PFR_INCLUDE} ${CMAKE_CURRENT_SOURCE_DIR}/package/own_names.cpp)
@@ -249,6 +251,13 @@ foreach(test heads machines redis)
   set_tests_properties(Operations.${test} PROPERTIES TIMEOUT ${long_limit} LABELS operations
                        ENVIRONMENT TROUPE_SANITIZE=${TROUPE_SANITIZE})
 endforeach()
+
+add_test(NAME Compatibility.samples COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/stored_test.py)
+set_tests_properties(Compatibility.samples PROPERTIES TIMEOUT ${long_limit} LABELS compatibility)
+
+add_subdirectory(shipping)
+add_test(NAME Shipping COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/shipping/shipping_test.py)
+set_tests_properties(Shipping PROPERTIES TIMEOUT ${long_limit} LABELS shipping SKIP_RETURN_CODE 77)
 
 foreach(test help aliases)
   add_test(NAME Cli.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/cli/${test}_test.py)

@@ -22,16 +22,26 @@ void when_done(const Ref<State>& state, Runs when, F f) {
   state->set_continuation(continuation);
 }
 
-// Calls f() at a time in steady nanoseconds, unless the lane stops or the returned state is canceled first.
-template <class F>
-Ref<FutureState<void>> set_alarm(Lane& lane, std::int64_t at, F f, Runs when = Runs::between_methods) {
+// Calls f() at a time in steady nanoseconds. If the lane stops or the returned state is canceled first, it
+// calls on_canceled(error) instead. Neither is called on a lane that has already stopped.
+template <class F, class OnCanceled>
+Ref<FutureState<void>> set_alarm(Lane& lane, std::int64_t at, F f, Runs when, OnCanceled on_canceled) {
   auto alarm = Ref<FutureState<void>>::adopt(new FutureState<void>(lane));
   if (lane.stopping()) return alarm;
-  when_done(alarm, when, [f = std::move(f)](const FutureState<void>& expired) mutable {
-    if (expired.error().kind == ErrorKind::deadline_exceeded) f();
-  });
+  when_done(alarm, when,
+            [f = std::move(f), on_canceled = std::move(on_canceled)](const FutureState<void>& ended) mutable {
+              if (ended.error().kind == ErrorKind::deadline_exceeded)
+                f();
+              else
+                on_canceled(ended.error());
+            });
   lane.set_deadline(*alarm, at);
   return alarm;
+}
+
+template <class F>
+Ref<FutureState<void>> set_alarm(Lane& lane, std::int64_t at, F f, Runs when = Runs::between_methods) {
+  return set_alarm(lane, at, std::move(f), when, [](const Error&) {});
 }
 
 }  // namespace troupe::detail

@@ -29,6 +29,11 @@ struct ProgramOptions {
   std::chrono::milliseconds grace{5000};   // The grace period between SIGTERM and SIGKILL.
 };
 
+// Returns the paths of the shared libraries that an executable loads on this machine, except for those of the
+// operating system's packages and the GPU driver. No code of the executable runs. Returns an empty list if
+// this machine cannot load the file.
+std::vector<std::string> private_libraries_of(const std::string& executable);
+
 class ChildProgram {
  public:
   // Receives standard output and standard error.

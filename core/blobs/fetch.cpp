@@ -26,10 +26,12 @@ auto read_piece(ControlLoop& loop, wire::BlobStore::Client& from, const std::str
 }
 
 Result<void> copy_blob(ControlLoop& loop, wire::BlobStore::Client from, const std::string& blob,
-                       const BlobFolder& to, kj::Duration patience) {
+                       const BlobFolder& to, kj::Duration patience,
+                       const std::function<bool()>& is_canceled) {
   auto writer = to.write();
   if (!writer) return writer.error();
   for (std::uint64_t at = 0;;) {
+    if (is_canceled && is_canceled()) return Error(ErrorKind::cancelled, "the download was canceled");
     auto answer = read_piece(loop, from, blob, at, patience);
     auto bytes = answer.getBytes();
     if (auto done = writer->add({bytes.asChars().begin(), bytes.size()}); !done) return done.error();
@@ -53,14 +55,14 @@ std::vector<Address> some_nodes(ControlLoop& loop, wire::Door::Client& head) {
   return out;
 }
 
-bool fetch_from_node(ControlLoop& loop, const Address& node, const std::string& blob,
-                     const BlobFolder& to) try {
+bool fetch_from_node(ControlLoop& loop, const Address& node, const std::string& blob, const BlobFolder& to,
+                     const std::function<bool()>& is_canceled) try {
   auto token = cluster_token(false);
   if (!token) return false;
   auto connection =
       loop.timer().timeoutAfter(kNodePatience, rpc_connect(loop, node, *token)).wait(loop.scope());
   auto store = connection->bootstrap().castAs<wire::NodeDoor>().blobsRequest().send().getStore();
-  return static_cast<bool>(copy_blob(loop, store, blob, to, kNodePatience));
+  return static_cast<bool>(copy_blob(loop, store, blob, to, kNodePatience, is_canceled));
 } catch (const kj::Exception&) {
   return false;  // it lacks the blob, or is gone
 }
@@ -68,14 +70,14 @@ bool fetch_from_node(ControlLoop& loop, const Address& node, const std::string& 
 }  // namespace
 
 Result<void> fetch_blob(ControlLoop& loop, wire::Door::Client& head, const std::string& blob,
-                        const BlobFolder& to) {
+                        const BlobFolder& to, const std::function<bool()>& is_canceled) {
   auto store = head.blobsRequest().send().getStore();
   bool is_large = read_piece(loop, store, blob, BlobFolder::kPiece, kHeadPatience).getBytes().size() > 0;
   if (is_large) {
     for (const Address& node : some_nodes(loop, head))
-      if (fetch_from_node(loop, node, blob, to)) return {};
+      if (fetch_from_node(loop, node, blob, to, is_canceled)) return {};
   }
-  return copy_blob(loop, store, blob, to, kHeadPatience);
+  return copy_blob(loop, store, blob, to, kHeadPatience, is_canceled);
 }
 
 }  // namespace troupe

@@ -2,9 +2,11 @@
 // hundred nodes does not leave the head a hundred times. The head steps in for a node that fails or whose
 // copy is damaged.
 //
-// Thread: the loop's, on which it waits. Errors: unavailable, not_found, mismatch.
+// Thread: the loop's, on which it waits. Errors: unavailable, not_found, mismatch, and cancelled if
+// `is_canceled` returns true between two pieces.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "core/blobs/blob_folder.h"
@@ -14,6 +16,6 @@
 namespace troupe {
 
 Result<void> fetch_blob(ControlLoop& loop, wire::Door::Client& head, const std::string& blob,
-                        const BlobFolder& to);
+                        const BlobFolder& to, const std::function<bool()>& is_canceled = nullptr);
 
 }  // namespace troupe

@@ -9,6 +9,8 @@ $Cxx.namespace("troupe::wire");
 interface Door extends(Cluster.Head) {
   # The bootstrap capability of the head's port.
   blobs @0 () -> (store :BlobStore);
+  programFile @1 (job :UInt64, index :UInt32) -> (blob :Text);
+  # Returns when a file of the job's manifest is in the head's blob store.
 }
 
 interface NodeDoor extends(Objects.OtherStore) {

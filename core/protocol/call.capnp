@@ -56,6 +56,7 @@ struct LinkHello {
   callee @4 :UInt64;
   shared @5 :Bool;          # rings in shared memory follow as file descriptors
   lane @6 :UInt16;          # which lane of the callee
+  release @7 :UInt32;       # Release.protocol; releases f7f83ad and ff7d47d send 0
 }
 
 struct LinkWelcome {

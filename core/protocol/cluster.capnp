@@ -15,6 +15,21 @@ struct NodeInfo {
   resources @4 :List(Common.Amount);  # "cpu", "gpu", "memory" (bytes), custom names
   objectsPath @5 :Text;     # where its object store takes processes with the same host id; empty: it has none
   objectsPort @6 :UInt16;   # and the agents of other nodes, at `address`
+  release @7 :Release;
+}
+
+struct Release {
+  # Mirrors troupe::Release (core/cluster/release.h). Releases f7f83ad and ff7d47d do not send it.
+  version @0 :Text;
+  protocol @1 :UInt32;
+  oldestProtocol @2 :UInt32;
+}
+
+struct ProgramManifest {
+  # Mirrors troupe::ProgramManifest (core/programs/manifest.h).
+  machine @0 :UInt16;
+  files @1 :List(File);
+  struct File { path @0 :Text; build @1 :Text; size @2 :UInt64; }
 }
 
 struct JobInfo {
@@ -27,6 +42,8 @@ struct JobInfo {
   directory @6 :Text;
   hostId @7 :Text;
   pid @8 :Int32;
+  release @9 :Release;
+  manifest @10 :ProgramManifest;  # null: the nodes run `executable` as it is installed there
 }
 
 enum JournalPlace { node @0; shared @1; store @2; }
@@ -116,7 +133,8 @@ struct NodeEvent {
   union {
     actorAlive :group { of @0 :Incarnation; endpoint @1 :Common.Endpoint; }
     actorFailed :group { of @2 :Incarnation; failure @3 :Common.Failure; }   # its constructor threw, or it ended alone
-    processEnded :group { process @4 :UInt64; failure @5 :Common.Failure; }  # and every actor in it
+    processEnded :group { process @4 :UInt64; failure @5 :Common.Failure; cannotRun @12 :Bool; }  # and every actor in it
+    # `cannotRun`: the process never started, because this node cannot run the job's program.
     output :group { job @6 :UInt64; process @7 :UInt64; lines @8 :List(Text); dropped @9 :UInt64;
                     error @10 :Bool; unfinished @11 :Text; }
     # `error`: of its standard error. `unfinished`: what stands on the line after those, so far; it comes again, with
@@ -126,10 +144,10 @@ struct NodeEvent {
 
 interface Head {
   # Bootstrap capability of the head's port.
-  join @0 (info :NodeInfo, agent :Agent, jobs :List(UInt64), was :UInt64) -> (node :UInt64, name :Text, membership :Membership);
+  join @0 (info :NodeInfo, agent :Agent, jobs :List(UInt64), was :UInt64) -> (node :UInt64, name :Text, membership :Membership, release :Release);
   # An agent that comes back names the node it was and the jobs it still runs. It gets its old number if it was not declared lost; with
   # another number, nothing of before may go on.
-  openJob @1 (info :JobInfo, client :JobClient) -> (job :UInt64, process :UInt64, session :Session);
+  openJob @1 (info :JobInfo, client :JobClient) -> (job :UInt64, process :UInt64, session :Session, release :Release);
   # With info.job set a driver comes back to its job.
   admin @2 () -> (admin :Admin);
   alive @3 () -> (sure :Bool = true, head :UInt64);   # as heartbeat
@@ -150,7 +168,7 @@ interface Membership {
 }
 
 interface Agent {
-  startJob @0 (info :JobInfo) -> ();
+  startJob @0 (info :JobInfo, driverExited :Bool) -> ();
   place @1 (placements :List(Placement)) -> ();   # outcomes come as events
   destroy @2 (actors :List(Incarnation)) -> ();   # idempotent; own processes are killed with their group
   endJob @3 (job :UInt64) -> ();                  # kills every process of the job
@@ -203,6 +221,8 @@ interface Session {
   gangAwait @20 (gang :UInt64, after :UInt32, now :Bool) -> (state :GangState);  # cancellable
   # Answers when it was placed more often than that, or is known to fit nowhere; `now`: at once.
   gangRemove @21 (gang :UInt64) -> ();                 # with its actors
+  retainProgram @22 () -> ();  # cancellable
+  # Returns when the head has stored the program that the job's detached actors need. A driver waits for it before it exits.
 }
 
 struct GroupRank { actor @0 :UInt64; incarnation @1 :UInt32; process @2 :UInt64; node @3 :UInt64; }
@@ -224,6 +244,8 @@ interface JobClient {
   groupBroken @3 (group :UInt64, generation :UInt64, rank :UInt32, failure :Common.Failure) -> ();
   leaveSoon @4 (noticeMs :UInt32, why :Text) -> ();
   # The actors of this process must leave their places. Answered when they have saved what they want to.
+  readProgramFile @5 (index :UInt32, at :UInt64) -> (bytes :Data);
+  # Returns the next piece of a file in the driver's manifest, or no bytes at the end of the file.
 }
 
 interface WorkersAgent @0xc81be73999c7039f {

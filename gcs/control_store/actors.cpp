@@ -204,7 +204,8 @@ void ControlStore::enqueue(ActorRecord& record) {
   Seat seat = record.spec->seat;
   const GangRecord* gang = this->gang(seat.gang);
   seat.queued = seat.elsewhere && gang != nullptr && node.empty() && !record.spec->resources.empty();
-  placement_.wait(record.spec->actor, record.spec->resources, node, record.avoided, seat);
+  placement_.wait(record.spec->actor, record.spec->resources, node, record.avoided, seat,
+                  excluded_nodes(record));
   if (seat.queued) beyond_.push_back(record.spec->actor);
 }
 

@@ -15,6 +15,7 @@ void ControlStore::submit(ActorRecord& record, const GangRecord& of) {
   demand.notice = of.spec->demand.notice;
   demand.submitted = now_;
   scheduler_.submit(std::move(demand), now_);
+  scheduler_.exclude({record.spec->actor.value}, excluded_nodes(record));
   record.queued = true;
   ++alone_;
   settled_changes_ = ~std::uint64_t{0};

@@ -197,8 +197,15 @@ class ControlStore {
   void end_gangs_of_the_lost(Actions& out);
   std::string check_gangs(const std::map<GangId, std::uint32_t>& members) const;
 
+  // Nodes that cannot run a job's program (refusals.cpp).
+  void on_refusal(ProcessId process, const Cause& why, Actions& out);
+  std::vector<NodeId> excluded_nodes(const ActorRecord& record) const;
+  std::vector<NodeId> excluded_nodes(const GangRecord& record) const;
+  bool can_move(const ActorRecord& record) const;
+  void update_exclusions();
+
   // Processes, jobs, nodes.
-  void process_over(ProcessId id, Cause why, Actions& out);
+  void process_over(ProcessId id, Cause why, Actions& out, bool was_refused = false);
   void end_job(JobId id, const std::string& reason, Actions& out);
   void end_job_on(NodeId node, JobId job, Actions& out);
   void close_job_if_gone(JobId id);

@@ -144,6 +144,7 @@ struct ProcessEnded {
   NodeId node;
   ProcessId process;
   Cause failure;
+  bool cannot_run = false;  // The node cannot run the job's program.
 };
 struct ActorDestroyed {
   NodeId node;

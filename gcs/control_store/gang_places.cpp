@@ -58,6 +58,7 @@ void ControlStore::judge_gangs(Actions& out) {
       judged_chance_ = cluster.judge(record.spec->demand);
     judged_ = record.spec;
     apply_judgement(record, out);
+    scheduler_.exclude(id, excluded_nodes(record));
   }
 }
 
@@ -67,6 +68,7 @@ void ControlStore::judge_new(GangRecord& record, Actions& out) {
     judged_chance_ = Emptied(*this).judge(record.spec->demand);
   judged_ = record.spec;
   apply_judgement(record, out);
+  scheduler_.exclude(record.spec->demand.id, excluded_nodes(record));
 }
 
 void ControlStore::apply_judgement(GangRecord& record, Actions& out) {

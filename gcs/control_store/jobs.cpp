@@ -178,11 +178,12 @@ void ControlStore::on(ProcessEnded& e, Actions& out) {
   auto at = processes_.find(e.process);
   if (at == processes_.end() || at->second.node != e.node || !e.node) return;
   Cause why = e.failure ? e.failure : std::make_shared<Error>(ErrorKind::actor_died, "its process exited");
+  if (e.cannot_run) return on_refusal(e.process, why, out);
   process_over(e.process, std::move(why), out);
 }
 
 // The process is gone: the actors it hosted lose their incarnation, those it had spawned their owner.
-void ControlStore::process_over(ProcessId id, Cause why, Actions& out) {
+void ControlStore::process_over(ProcessId id, Cause why, Actions& out, bool was_refused) {
   auto at = processes_.find(id);
   if (at == processes_.end() || at->second.over) return;
   ProcessRecord& process = at->second;
@@ -197,7 +198,10 @@ void ControlStore::process_over(ProcessId id, Cause why, Actions& out) {
     }
     nodes_.at(node_id).processes.erase(id);
   }
-  process.hosted.each([&](ActorRecord& record) { incarnation_over(record, why, Lease::gone, true, out); });
+  process.hosted.each([&](ActorRecord& record) {
+    if (was_refused && !record.served) record.home.clear();  // It has no files there.
+    incarnation_over(record, why, Lease::gone, true, out, !was_refused || !can_move(record));
+  });
   process.owned.each([&](ActorRecord& record) {
     process.owned.remove(record);
     doomed_.push_back(

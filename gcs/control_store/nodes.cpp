@@ -56,6 +56,7 @@ void ControlStore::on(NodeJoin& e, Actions& out) {
   persist(Table::nodes, id.value, out);
   reply(e.request, NodeJoined{id, node.info.name}, turn_, out);
   nodes_.emplace(id, std::move(node));
+  update_exclusions();
   if (!ending_) return;
   out.push_back({turn_, ShutdownNode{id, "the cluster was shut down"}});
   lose_node(id, "the cluster was shut down", out);
@@ -104,6 +105,7 @@ void ControlStore::lose_node(NodeId id, const std::string& reason, Actions& out)
   }
   node.jobs.clear();
   placement_.remove_node(id);
+  update_exclusions();
   nodes_changed_ = true;
   std::vector<GangId> gangs;
   for (const auto& [gang, record] : gangs_) gangs.push_back(gang);

@@ -164,6 +164,7 @@ struct JobRecord {
   Time deadline = 0;
   std::string reason;
   std::map<NodeId, OnNode> nodes;
+  std::set<NodeId> refusing_nodes;  // They cannot run its program. The next head learns this again.
   Chain<&ActorRecord::in_job> actors;
   std::uint32_t live = 0;   // actors that are not dead
   std::uint32_t heirs = 0;  // actors that are about to be its own

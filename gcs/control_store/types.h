@@ -12,6 +12,7 @@
 #include "core/base/resources.h"
 #include "core/cluster/durability.h"
 #include "core/cluster/records.h"
+#include "core/programs/manifest.h"
 #include "gcs/placement/bundles.h"
 #include "gcs/queue/demand.h"
 
@@ -50,6 +51,7 @@ struct JobInfo {
   std::string directory;
   std::string host_id;
   std::int32_t pid = 0;
+  ProgramManifest manifest = {};
 };
 
 struct ActorSpec {

@@ -44,6 +44,9 @@ class HeadServer {
     std::uint64_t number = 0;     // another for each start of a head; 0: chosen at random
     std::shared_ptr<const FleetOptions> fleet = {};  // nodes that come and go by themselves (fleet.h)
     std::string events = {};  // the file of its observer (gcs/observer); empty: it has none
+    // Tells this cluster's programs apart from others in a shared blob store. If it is empty, the cluster is
+    // temporary, and keeps no programs for detached actors.
+    std::string cluster_key = {};
   };
 
   HeadServer(kj::Timer& timer, Store& store, Options options);

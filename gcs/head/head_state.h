@@ -25,6 +25,7 @@
 #include "gcs/head/groups.h"
 #include "gcs/head/head_end.h"
 #include "gcs/head/head_server.h"
+#include "gcs/head/program_files.h"
 #include "gcs/head/turns.h"
 #include "gcs/store/store.h"
 
@@ -80,6 +81,7 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   const HeadServer::Options& options() const { return options_; }
   kj::Timer& timer() { return timer_; }
   Groups& groups() { return groups_; }
+  ProgramFiles& program_files() { return program_files_; }
   HeadEnd& end() { return end_; }
   Fleet* fleet() { return fleet_.get(); }           // null: nodes come and go by hand
   Observer* observer() { return observer_.get(); }  // null: none was asked for
@@ -124,6 +126,7 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   Connections peers_;
   Groups groups_;
   HeadEnd end_;
+  ProgramFiles program_files_{*this};
   std::unique_ptr<Fleet> fleet_;
   std::shared_ptr<Observer> observer_;
   kj::TaskSet tasks_;  // uses all of the above

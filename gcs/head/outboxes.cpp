@@ -34,6 +34,8 @@ void NodeOutbox::start_job(const JobInfo& info) {
   flush();
   auto request = agent_.startJobRequest();
   write(request.initInfo(), info);
+  const JobRecord* job = head_.core().job(info.job);
+  request.setDriverExited(job == nullptr || job->ended);
   tasks_.add(request.send().ignoreResult());
 }
 

@@ -65,6 +65,7 @@ class ClientOutbox {
  public:
   ClientOutbox(HeadState& head, ProcessId process, std::uint64_t generation, wire::JobClient::Client client);
 
+  wire::JobClient::Client client() { return client_; }
   std::uint64_t generation() const { return generation_; }
   void changed(ActorState state);
   struct Output {  // as in wire::NodeEvent

@@ -1,9 +1,12 @@
 #include "gcs/head/servants.h"
 
+#include <algorithm>
+
 #include "gcs/head/cancellation.h"
 
 #include "core/blobs/blob_servant.h"
 #include "core/control/kj_error.h"
+#include "core/control/release_wire.h"
 #include "gcs/head/views.h"
 #include "gcs/head/wire.h"
 
@@ -43,6 +46,20 @@ kj::Promise<void> job_over(std::weak_ptr<HeadState> weak, JobId id, std::vector<
       [weak, id, nodes = std::move(nodes), limit] { return job_over(weak, id, nodes, limit); });
 }
 
+// Of the two releases that state no version, only ff7d47d sends TROUPE_CALLED_AS.
+Release release_of_driver(wire::JobInfo::Reader info) {
+  if (info.hasRelease()) return read_release(info.getRelease());
+  for (auto entry : info.getEnvironment()) {
+    if (entry.startsWith("TROUPE_CALLED_AS=")) return Release::ff7d47d();
+  }
+  return Release::f7f83ad();
+}
+
+void require_compatible(const char* role, const Release& release) {
+  auto compatible = check_compatible(role, release, "the head", Release::current());
+  if (!compatible) kj::throwFatalException(kj_exception(compatible.error()));
+}
+
 }  // namespace
 
 HeadState& Servant::head() const {
@@ -55,6 +72,9 @@ kj::Promise<void> HeadServant::join(JoinContext context) {
   head().refuse_if_overloaded();
   auto params = context.getParams();
   NodeInfo info = read(params.getInfo());
+  // Nodes of f7f83ad and ff7d47d look alike here. A program detects the former when it starts there.
+  if (params.getInfo().hasRelease())
+    require_compatible("this node", read_release(params.getInfo().getRelease()));
   std::vector<JobId> jobs;
   for (auto job : params.getJobs()) jobs.push_back({job});
   NodeId was{params.getWas()};
@@ -73,6 +93,7 @@ kj::Promise<void> HeadServant::join(JoinContext context) {
         const auto& joined = std::get<NodeJoined>(*answer);
         auto results = context.getResults();
         results.setNode(joined.node.value);
+        write_current_release(results.initRelease());
         results.setName(text(joined.name));
         results.setMembership(kj::heap<MembershipServant>(head_, joined.node, head().node(joined.node)));
       });
@@ -82,6 +103,7 @@ kj::Promise<void> HeadServant::openJob(OpenJobContext context) {
   head().refuse_if_overloaded();
   auto params = context.getParams();
   JobInfo info = read(params.getInfo());
+  if (!info.job) require_compatible("this program", release_of_driver(params.getInfo()));
   auto client = params.getClient();
   context.releaseParams();
   auto generation = std::make_shared<std::uint64_t>(0);
@@ -97,6 +119,7 @@ kj::Promise<void> HeadServant::openJob(OpenJobContext context) {
         const auto& opened = std::get<JobOpened>(*answer);
         auto results = context.getResults();
         results.setJob(opened.job.value);
+        write_current_release(results.initRelease());
         results.setProcess(opened.process.value);
         results.setSession(kj::heap<SessionServant>(head_, opened.process, *generation));
       });
@@ -110,6 +133,12 @@ kj::Promise<void> HeadServant::admin(AdminContext context) {
 kj::Promise<void> HeadServant::blobs(BlobsContext context) {
   context.getResults().setStore(kj::heap<BlobServant>());
   return kj::READY_NOW;
+}
+
+kj::Promise<void> HeadServant::programFile(ProgramFileContext context) {
+  auto blob = head().program_files().blob_of({context.getParams().getJob()}, context.getParams().getIndex());
+  return blob.then(
+      [context](const std::string& hash) mutable { context.getResults().setBlob(hash.c_str()); });
 }
 
 kj::Promise<void> HeadServant::alive(AliveContext context) {
@@ -142,8 +171,10 @@ void MembershipServant::report_one(wire::NodeEvent::Reader event) {
     }
     case wire::NodeEvent::PROCESS_ENDED: {
       auto ended = event.getProcessEnded();
-      head().apply(ProcessEnded{
-          node_, {ended.getProcess()}, std::make_shared<Error>(read_failure(ended.getFailure()))});
+      head().apply(ProcessEnded{node_,
+                                {ended.getProcess()},
+                                std::make_shared<Error>(read_failure(ended.getFailure())),
+                                ended.getCannotRun()});
       break;
     }
     case wire::NodeEvent::OUTPUT: {
@@ -228,6 +259,10 @@ kj::Promise<void> SessionServant::spawn(SpawnContext context) {
   auto actors = context.getParams().getActors();
   spawn.actors.reserve(actors.size());
   for (auto actor : actors) spawn.actors.push_back(read(actor));
+  const ProcessRecord* process = head().core().process(process_);
+  bool outlives_driver = std::any_of(spawn.actors.begin(), spawn.actors.end(),
+                                     [](const SpecPtr& spec) { return spec->detached; });
+  if (process != nullptr && outlives_driver) head().program_files().retain(process->job);
   context.releaseParams();
   allow_cancellation(context);
   return head()
@@ -288,6 +323,8 @@ kj::Promise<void> SessionServant::kill(KillContext context) {
 kj::Promise<void> SessionServant::takeOver(TakeOverContext context) {
   head().refuse_if_overloaded();
   ActorId actor{context.getParams().getActor()};
+  if (const ProcessRecord* process = head().core().process(process_))
+    head().program_files().retain(process->job);
   allow_cancellation(context);
   return head()
       .ask([&](RequestId request) {
@@ -312,6 +349,13 @@ kj::Promise<void> SessionServant::giveWay(GiveWayContext context) {
 kj::Promise<void> SessionServant::nodes(NodesContext context) {
   view_nodes(head().core(), [&](unsigned n) { return context.getResults().initNodes(n); });
   return kj::READY_NOW;
+}
+
+kj::Promise<void> SessionServant::retainProgram(RetainProgramContext context) {
+  allow_cancellation(context);
+  const ProcessRecord* process = head().core().process(process_);
+  if (process == nullptr) return kj::READY_NOW;
+  return head().program_files().when_retained(process->job);
 }
 
 kj::Promise<void> SessionServant::limits(LimitsContext context) {

@@ -32,6 +32,7 @@ class HeadServant final : public wire::Door::Server, private Servant {
   kj::Promise<void> admin(AdminContext context) override;
   kj::Promise<void> alive(AliveContext context) override;
   kj::Promise<void> blobs(BlobsContext context) override;
+  kj::Promise<void> programFile(ProgramFileContext context) override;
 };
 
 class MembershipServant final : public wire::ObservedMembership::Server, private Servant {
@@ -71,6 +72,7 @@ class SessionServant final : public wire::ObservedSession::Server, private Serva
   kj::Promise<void> limits(LimitsContext context) override;
   kj::Promise<void> flushOutput(FlushOutputContext context) override;
   kj::Promise<void> leave(LeaveContext context) override;
+  kj::Promise<void> retainProgram(RetainProgramContext context) override;
   kj::Promise<void> why(WhyContext context) override;
   // observer_servant.cpp
   kj::Promise<void> observe(ObserveContext context) override;

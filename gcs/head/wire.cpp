@@ -1,6 +1,7 @@
 #include "gcs/head/wire.h"
 
 #include "core/control/kj_error.h"
+#include "core/programs/manifest_wire.h"
 
 namespace troupe::gcs {
 namespace {
@@ -46,6 +47,7 @@ JobInfo read(wire::JobInfo::Reader from) {
   info.directory = text(from.getDirectory());
   info.host_id = text(from.getHostId());
   info.pid = from.getPid();
+  info.manifest = read_manifest(from.getManifest());
   return info;
 }
 
@@ -91,6 +93,7 @@ void write(wire::JobInfo::Builder to, const JobInfo& from) {
   write_texts([&](unsigned n) { return to.initArguments(n); }, from.arguments);
   write_texts([&](unsigned n) { return to.initEnvironment(n); }, from.environment);
   to.setDirectory(text(from.directory));
+  if (!from.manifest.files.empty()) write_manifest(to.initManifest(), from.manifest);
   to.setHostId(text(from.host_id));
   to.setPid(from.pid);
 }

@@ -49,15 +49,17 @@ bool Placement::is_open(NodeId id) const {
 }
 
 void Placement::wait(ActorId actor, const Resources& wanted, const std::string& affinity,
-                     const std::vector<NodeId>& avoid, const Seat& seat) {
+                     const std::vector<NodeId>& avoid, const Seat& seat,
+                     const std::vector<NodeId>& excluded) {
   cancel(actor);
-  Shape& shape = shapes_[Key{wanted.all(), affinity, avoid, seat}];
+  Shape& shape = shapes_[Key{wanted.all(), affinity, avoid, seat, excluded}];
   bool fresh = shape.queue.empty();
   if (fresh) {
     shape.wanted = wanted;
     shape.affinity = affinity;
     shape.avoid = avoid;
     shape.seat = seat;
+    shape.excluded = excluded;
     ready_.insert({next_order_, &shape});
   }
   shape.queue.emplace(next_order_, actor);
@@ -92,7 +94,8 @@ void Placement::cancel(ActorId actor) {
 }
 
 void Placement::drop_shape_if_empty(Shape& shape) {
-  if (shape.queue.empty()) shapes_.erase(Key{shape.wanted.all(), shape.affinity, shape.avoid, shape.seat});
+  if (shape.queue.empty())
+    shapes_.erase(Key{shape.wanted.all(), shape.affinity, shape.avoid, shape.seat, shape.excluded});
 }
 
 void Placement::give_back(NodeId id, const Resources& wanted, const GpuSlots& gpus) {
@@ -166,7 +169,7 @@ bool Placement::reserved_against(NodeId node, const Shape& shape) const {
 NodeId Placement::choose(const Shape& shape) const {
   if (shape.seat.gang && (!shape.seat.elsewhere || shape.seat.queued)) return {};
   auto usable = [&](NodeId id) {
-    return nodes_.at(id).slots.fits(shape.wanted) && !reserved_against(id, shape);
+    return nodes_.at(id).slots.fits(shape.wanted) && !reserved_against(id, shape) && !shape.excludes(id);
   };
   if (!shape.affinity.empty()) {
     auto named = by_name_.find(shape.affinity);
@@ -225,7 +228,7 @@ void Placement::update_reservation() {
   for (const auto& [head, shape] : blocked_) {
     if (shape->passes < kMostPasses) continue;
     for (const Order& order : spread_) {
-      if (!could_hold(nodes_.at(order.id), *shape)) continue;
+      if (!could_hold(nodes_.at(order.id), *shape) || shape->excludes(order.id)) continue;
       reserving_ = shape;
       reserved_ = order.id;
       break;
@@ -259,7 +262,8 @@ void Placement::settle(Settled& out) {
   judged_.clear();
   while (!ready_.empty()) {
     auto [order, shape] = *ready_.begin();
-    if (std::uint32_t bundle = bundles_.choose(shape->seat, shape->wanted); bundle != kAnyBundle) {
+    std::uint32_t bundle = bundles_.choose(shape->seat, shape->wanted);
+    if (bundle != kAnyBundle && !shape->excludes(bundles_.part(shape->seat.gang, bundle)->node)) {
       GangId gang = shape->seat.gang;
       ActorId actor = shape->queue.begin()->second;
       out.granted.push_back(

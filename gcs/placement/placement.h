@@ -10,6 +10,7 @@
 // Thread: that of the owner (the control store). Errors: none; preconditions are noted.
 #pragma once
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
 #include <map>
@@ -50,9 +51,11 @@ class Placement {
   void expect(const std::vector<Resources>& nodes);
   bool is_open(NodeId id) const;
 
-  // `avoid` is a wish: another node is taken when one fits now, else the first of these that does.
+  // `avoid` is a wish: another node is taken when one fits now, else the first of these that does. A node
+  // in `excluded` is never taken.
   void wait(ActorId actor, const Resources& wanted, const std::string& affinity,
-            const std::vector<NodeId>& avoid, const Seat& seat = {});
+            const std::vector<NodeId>& avoid, const Seat& seat = {},
+            const std::vector<NodeId>& excluded = {});
   void cancel(ActorId actor);  // no effect if it does not wait
   void give_back(NodeId node, const Resources& wanted, const GpuSlots& gpus);
   bool claim(NodeId node, const Resources& wanted, const GpuSlots& gpus);
@@ -107,6 +110,7 @@ class Placement {
     std::string affinity;
     std::vector<NodeId> avoid;
     Seat seat;
+    std::vector<NodeId> excluded;
     auto operator<=>(const Key&) const = default;
   };
   struct Shape {
@@ -114,11 +118,13 @@ class Placement {
     std::string affinity;
     std::vector<NodeId> avoid;
     Seat seat;
+    std::vector<NodeId> excluded;
     std::map<std::uint64_t, ActorId> queue;  // by order of arrival
     bool blocked = false;                    // did not fit when it was last tried
     bool infeasible = false;
     bool may_be = false;       // infeasible, but nodes may come that hold it
     std::uint32_t passes = 0;  // grants to younger ones while its head was blocked
+    bool excludes(NodeId node) const { return std::count(excluded.begin(), excluded.end(), node) > 0; }
   };
   using Shapes = std::map<Key, Shape>;
   struct Node {

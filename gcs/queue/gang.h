@@ -18,12 +18,21 @@ inline constexpr Time kNever = std::numeric_limits<Time>::max();
 struct Shape {
   std::vector<Resources> bundles;
   Strategy strategy = Strategy::pack;
+  std::vector<NodeId> excluded;  // No bundle is placed on these nodes.
   std::vector<double> need;      // in all; see Shares::amounts()
   double width = 0;              // GPUs; of those without any, CPUs
   std::uint64_t full = 0;        // the round in which it did not fit
   std::uint64_t too_long = 0;    // the round in which it fitted only for a while
   std::uint64_t impossible = 0;  // the cluster that could not hold it if it were empty; see State::cluster
   std::uint64_t possible = 0;    // the last one that could, as far as it was asked
+
+  bool excludes(NodeId node) const { return std::count(excluded.begin(), excluded.end(), node) > 0; }
+  std::optional<std::vector<NodeId>> plan_on(const std::vector<Host>& hosts) const {
+    if (excluded.empty()) return plan_gang(hosts, bundles, strategy);
+    std::vector<Host> allowed = hosts;
+    std::erase_if(allowed, [this](const Host& host) { return excludes(host.id); });
+    return plan_gang(allowed, bundles, strategy);
+  }
 };
 
 struct Rank {  // the smallest is first

@@ -61,6 +61,7 @@ class Search {
       std::int64_t most = shape_.strategy == Strategy::strict_spread ? 1 : all;
       std::int64_t count = count_fitting(*room.hosts()[host].slots, shape_.bundles[0], most);
       if (shape_.strategy == Strategy::strict_pack && count < all) count = 0;
+      if (shape_.excludes(room.hosts()[host].id)) count = 0;
       sum += count - std::exchange(fitting[host], count);
     };
     for (std::size_t host = 0; host < fitting.size(); ++host) judge(host);
@@ -140,7 +141,7 @@ Reservation::Reservation(const Room& now, const Room& soon, Time soon_at, const 
   if (!nodes) {  // others than gangs are in the way
     std::vector<Host> hosts = now.hosts();
     for (Host& host : hosts) host.slots = &empty.emplace_back(host.slots->total());
-    nodes = plan_gang(hosts, shape.bundles, shape.strategy);
+    nodes = shape.plan_on(hosts);
     if (!nodes) return;
   }
   for (const Held& wanted : sum_by_node(shape, *nodes)) {

@@ -46,7 +46,7 @@ void Room::changed(std::size_t host) {
 }
 
 std::optional<std::vector<NodeId>> Room::plan_often(const Shape& shape) {
-  if (shape.bundles.size() != 1) return plan(shape);
+  if (shape.bundles.size() != 1 || !shape.excluded.empty()) return plan(shape);
   if (keys_.empty()) {
     for (std::size_t i = 0; i < hosts_.size(); ++i) keys_.push_back(tight(i));
     tightest_ = keys_;

@@ -18,9 +18,7 @@ class Room {
   Room(const Room& below);                 // stands on it
   Room(Room&&) = default;
 
-  std::optional<std::vector<NodeId>> plan(const Shape& shape) const {
-    return plan_gang(hosts_, shape.bundles, shape.strategy);
-  }
+  std::optional<std::vector<NodeId>> plan(const Shape& shape) const { return shape.plan_on(hosts_); }
   // The same, for a room that is asked often: single bundles are found by an index.
   std::optional<std::vector<NodeId>> plan_often(const Shape& shape);
   // Precondition: it fits there.

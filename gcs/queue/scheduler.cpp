@@ -31,11 +31,14 @@ Gang* Scheduler::State::find(GangId id) {
   return found == gangs.end() ? nullptr : &found->second;
 }
 
-std::shared_ptr<Shape> Scheduler::State::share_shape(std::vector<Resources> bundles, Strategy strategy) {
+std::shared_ptr<Shape> Scheduler::State::share_shape(std::vector<Resources> bundles, Strategy strategy,
+                                                     std::vector<NodeId> excluded) {
   std::size_t hash = hash_of(bundles, strategy);
   auto [at, end] = shapes.equal_range(hash);
   for (; at != end; ++at) {
-    if (at->second->strategy == strategy && at->second->bundles == bundles) return at->second;
+    if (at->second->strategy == strategy && at->second->bundles == bundles &&
+        at->second->excluded == excluded)
+      return at->second;
   }
   if (shapes.size() >= most_shapes) {
     std::erase_if(shapes, [](const auto& entry) { return entry.second.use_count() == 1; });
@@ -53,6 +56,7 @@ std::shared_ptr<Shape> Scheduler::State::share_shape(std::vector<Resources> bund
   shape->width = gpus > 0 ? gpus : cpus;
   shape->bundles = std::move(bundles);
   shape->strategy = strategy;
+  shape->excluded = std::move(excluded);
   shapes.emplace(hash, shape);
   return shape;
 }
@@ -95,7 +99,7 @@ bool Scheduler::State::impossible(Shape& shape, const std::vector<Host>& hosts) 
     std::deque<NodeSlots> empty;
     std::vector<Host> all = hosts;
     for (Host& host : all) host.slots = &empty.emplace_back(host.slots->total());
-    (plan_gang(all, shape.bundles, shape.strategy) ? shape.possible : shape.impossible) = cluster;
+    (shape.plan_on(all) ? shape.possible : shape.impossible) = cluster;
   }
   return shape.impossible == cluster;
 }
@@ -127,6 +131,14 @@ void Scheduler::submit(Demand demand, Time now) {
   gang.rank = {turn, demand.submitted, demand.id};
   gang.demand = std::move(demand);
   state_->enter(gang);
+}
+
+void Scheduler::exclude(GangId id, std::vector<NodeId> nodes) {
+  Gang* gang = state_->find(id);
+  if (gang == nullptr || gang->shape->excluded == nodes) return;
+  state_->leave(*gang);
+  gang->shape = state_->share_shape(gang->shape->bundles, gang->shape->strategy, std::move(nodes));
+  state_->enter(*gang);
 }
 
 void Scheduler::started(GangId id, std::vector<BundlePlace> places, Time now) {

@@ -81,6 +81,8 @@ class Scheduler {
 
   // Waits from now on. After a restart of the head: for each gang, then started() for those that ran.
   void submit(Demand demand, Time now);
+  // Keeps the gang's next placements off these nodes. It has no effect on an unknown gang.
+  void exclude(GangId gang, std::vector<NodeId> nodes);
   // It has taken these places, one for each bundle. At a restart `now` may lie in the past.
   void started(GangId gang, std::vector<BundlePlace> places, Time now);
   // It has given back its places for good, or was withdrawn while it waited. No effect on unknown ones.

@@ -18,7 +18,8 @@ struct Scheduler::State {
 
   bool by_work() const { return policy == Policy::shortest || policy == Policy::attained; }
   Gang* find(GangId id);
-  std::shared_ptr<queue::Shape> share_shape(std::vector<Resources> bundles, Strategy strategy);
+  std::shared_ptr<queue::Shape> share_shape(std::vector<Resources> bundles, Strategy strategy,
+                                            std::vector<NodeId> excluded = {});
   void enter(Gang& gang);  // its queue, in its present state
   void leave(Gang& gang);
 

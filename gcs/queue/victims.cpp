@@ -81,7 +81,7 @@ class Choice {
     if (option.cost) order_.erase({*option.cost, at});
     option = {};
     const Host& host = room_.hosts()[at];
-    if (on_new_nodes && used_.count(host.id) > 0) return;
+    if ((on_new_nodes && used_.count(host.id) > 0) || shape.excludes(host.id)) return;
     auto gangs = needed_on(host, shape);
     if (!gangs) return;
     option = {cost_of(*gangs, now_), std::move(*gangs)};
@@ -140,7 +140,7 @@ std::optional<Victims> choose_victims(const Room& free, const Shape& shape,
   } else {
     for (std::size_t i = 0, next = 0; enough && i < shape.bundles.size(); i = next) {
       while (next < shape.bundles.size() && shape.bundles[next] == shape.bundles[i]) ++next;
-      enough = choice.make_room({{shape.bundles[i]}, shape.strategy}, next - i,
+      enough = choice.make_room({{shape.bundles[i]}, shape.strategy, shape.excluded}, next - i,
                                 shape.strategy == Strategy::strict_spread);
     }
   }

@@ -164,6 +164,11 @@ void AgentState::start_job(JobDescription description) {
                         : std::vector{"TROUPE_HEAD=" + head, "TROUPE_TOKEN=" + options_.token.hex()};
   };
   auto id = description.id;
+  hooks.stage = [this, id](StageRequest request) {
+    request.host_id = host_id_;
+    return stager_.stage(id, std::move(request), options_.head ? options_.head() : "");
+  };
+  hooks.scratch_directory = fmt::format("{}/work/job-{}", options_.state, id);
   jobs_[id] = std::make_unique<Job>(loop_, std::move(description),
                                     logs_ + "/job-" + std::to_string(id) + ".log", std::move(hooks));
 }
@@ -238,6 +243,8 @@ kj::Promise<void> AgentState::end_job(std::uint64_t id) {
     auto job = self->jobs_.find(id);
     if (job == self->jobs_.end()) return;
     job->second->log_file().flush();
+    ::rmdir(
+        fmt::format("{}/work/job-{}", self->options_.state, id).c_str());  // Only an empty one is removed.
     self->old_logs_.push_back(job->second->log_file().path());
     self->forget_logs_of_old_jobs();
     // It may be in the middle of telling of its end.

@@ -21,6 +21,7 @@
 #include "runtime/agent/journal_keeper.h"
 #include "runtime/agent/memory_monitor.h"
 #include "runtime/agent/node_agent.h"
+#include "runtime/agent/program_stager.h"
 #include "runtime/agent/worker_process.h"
 #include "runtime/agent/worker_watch.h"
 
@@ -126,6 +127,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   EventQueue events_;
   MemoryMonitor memory_;
   WorkerWatch watch_;
+  ProgramStager stager_;
   kj::Maybe<wire::Membership::Client> membership_;
   struct Command {
     kj::Function<kj::Promise<void>()> run;

@@ -138,9 +138,16 @@ void AgentState::expect_registration(WorkerProcess& worker) {
   // Counted from the wish on, so it covers the zygote's patience and a queue of other workers before it.
   auto patience = 2 * options_.patience;
   loop_.spawn("waiting for a worker",
-              loop_.timer().afterDelay(patience).then([weak = worker.weak_from_this(), patience] {
+              loop_.timer().afterDelay(patience).then([agent = weak_from_this(),
+                                                       weak = worker.weak_from_this(), patience] {
                 auto self = weak.lock();
-                if (!self || self->stage() == WorkerProcess::Stage::registered) return;
+                auto state = agent.lock();
+                if (!self || !state || self->over() || self->stage() == WorkerProcess::Stage::registered)
+                  return;
+                // Downloading the program has its own timeout.
+                auto job = state->jobs_.find(self->job);
+                if (job != state->jobs_.end() && job->second->time_since_staging() < patience / 2)
+                  return state->expect_registration(*self);
                 self->kill(Error(ErrorKind::unavailable, "worker process " + std::to_string(self->process) +
                                                              " did not register with its agent in " +
                                                              std::to_string(patience / kj::SECONDS) + " s"));
@@ -192,12 +199,11 @@ void AgentState::register_worker(std::uint64_t process, wire::Worker::Client wor
     auto here =
         std::filesystem::read_symlink("/proc/" + std::to_string(self->pid()) + "/exe", unknown).string();
     if (here.empty()) here = description.executable;
-    Error error(
-        ErrorKind::mismatch,
-        fmt::format("{} on node {} is a different build from the driver's {} of job {}: copy the driver's "
-                    "program to the node, and restart the driver if it was rebuilt while running; actors of "
-                    "shared classes, including durable actors, can run in any build",
-                    here, name_, description.executable, self->job));
+    Error error(ErrorKind::mismatch,
+                fmt::format("{} on node {} is a different build from the driver's {} of job {}: restart the "
+                            "driver, because its program was replaced while it was running; actors of "
+                            "shared classes, including durable actors, can run in any build",
+                            here, name_, description.executable, self->job));
     self->kill(error);
     kj::throwFatalException(kj_exception(error));
   }
@@ -267,7 +273,7 @@ void AgentState::worker_ended(WorkerProcess& worker, const Error& how) {
   Error error = how;
   error.node = {node_};
   ended_processes_[worker.process] = events_.next_report();
-  events_.process_ended(worker.process, error);
+  events_.process_ended(worker.process, error, worker.is_refused);
 }
 
 }  // namespace troupe

@@ -64,9 +64,10 @@ void EventQueue::actor_failed(std::uint64_t actor, std::uint32_t incarnation, co
   write_failure(failed.initFailure(), why);
 }
 
-void EventQueue::process_ended(std::uint64_t process, const Error& how) {
+void EventQueue::process_ended(std::uint64_t process, const Error& how, bool cannot_run) {
   auto ended = add().initProcessEnded();
   ended.setProcess(process);
+  ended.setCannotRun(cannot_run);
   write_failure(ended.initFailure(), how);
 }
 

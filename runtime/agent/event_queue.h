@@ -40,7 +40,7 @@ class EventQueue {
   void actor_alive(std::uint64_t actor, std::uint32_t incarnation, wire::Endpoint::Reader where,
                    std::uint16_t lane);
   void actor_failed(std::uint64_t actor, std::uint32_t incarnation, const Error& why);
-  void process_ended(std::uint64_t process, const Error& how);
+  void process_ended(std::uint64_t process, const Error& how, bool cannot_run = false);
   struct Source {  // of output
     std::uint64_t job, process;
     bool is_error;

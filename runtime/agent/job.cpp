@@ -8,7 +8,7 @@
 
 #include "core/base/fault_point.h"
 #include "runtime/worker/heritage.h"
-#include "runtime/worker/other_folder.h"
+#include "runtime/worker/library_path.h"
 
 namespace troupe {
 namespace {
@@ -31,7 +31,7 @@ void Job::start(std::shared_ptr<WorkerProcess> worker) {
 
 void Job::pump() {
   if (ended_ || pausing_) return;
-  if (launching_ == Launching::off && !waiting_.empty()) start_launcher();
+  if (launching_ == Launching::off && !waiting_.empty()) prepare_program();
   while (launching_ == Launching::ready && !pausing_ && !waiting_.empty() &&
          launched_.size() < (retry_.in_trouble() ? 1 : kAtOnce)) {
     auto next = std::move(waiting_.front());
@@ -43,25 +43,20 @@ void Job::pump() {
 
 void Job::start_launcher() {
   SpawnOptions options;
-  options.executable = executes_ ? hooks_.launcher : description_.executable;
+  options.executable = executes_ ? hooks_.launcher : program_.executable;
   options.arguments = {executes_ ? hooks_.launcher : description_.executable};
   if (executes_) options.arguments.push_back(description_.executable);
   for (const std::string& entry : description_.environment)
     if (entry.starts_with(kCalledAs)) options.arguments.back() = entry.substr(entry.find('=') + 1);
   for (const auto& argument : description_.arguments) options.arguments.push_back(argument);
-  options.environment = overlay_environment(
-      description_.environment,
-      {kRoleVariable, kWorkerVariable, kZygoteVariable, kLauncherVariable, "TROUPE_TOKEN", "TROUPE_HEAD"});
+  options.environment = environment();
+  prepend_library_path(options.environment, program_.library_path);
   // A program that an actor starts belongs to the same cluster.
   if (hooks_.cluster) {
     for (auto& variable : hooks_.cluster()) options.environment.push_back(std::move(variable));
   }
-  if (executes_)
-    options.environment.push_back(std::string(kLauncherVariable) + "=" + description_.executable);
-  options.directory = description_.directory;
-  for (const std::string& entry : description_.environment)
-    if (entry.starts_with(kOtherFolder) && ::access(options.directory.c_str(), X_OK) != 0)
-      options.directory = entry.substr(entry.find('=') + 1);
+  if (executes_) options.environment.push_back(std::string(kLauncherVariable) + "=" + program_.executable);
+  options.directory = working_directory();
   Starter::Callbacks callbacks;
   callbacks.ready = [this] {
     launching_ = Launching::ready;
@@ -101,6 +96,8 @@ void Job::start_launcher() {
     running_.erase(at);
     if (WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == kNoRoomStatus && worker->unborn())
       no_room(std::move(worker));
+    else if (WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == 2 && worker->unborn() && !executes_)
+      worker->could_not_start(too_old_program(*worker));
     else
       worker->exited(wait_status);
   };
@@ -116,10 +113,13 @@ void Job::start_launcher() {
   if (!started) {
     Error error = started.error();
     if (StartRetry::may_pass(error)) return try_later(error);
-    if (error.kind == ErrorKind::not_found || error.kind == ErrorKind::invalid_argument) {
-      error.message += "; the program must be installed at the same path on every node";
+    bool is_missing = error.kind == ErrorKind::not_found || error.kind == ErrorKind::invalid_argument;
+    if (is_missing && description_.manifest.files.empty()) {
+      error.message +=
+          "; the program or the head uses a release that does not ship programs, so upgrade it or install "
+          "the program at the same path on every node";
     }
-    return fail_waiting(error);
+    return refuse_waiting(error);
   }
   launcher_ = std::move(*started);
   launching_ = Launching::coming;
@@ -202,6 +202,7 @@ void Job::try_later(const Error& why) {
                   pump();
                 }));
   } else {
+    if (program_.executable.empty()) return refuse_waiting(StartRetry::given_up(why));
     fail_waiting(StartRetry::given_up(why));
   }
 }

@@ -15,6 +15,7 @@
 #include "core/control/executor.h"
 #include "runtime/agent/line_limit.h"
 #include "runtime/agent/log_file.h"
+#include "runtime/agent/stage_program.h"
 #include "runtime/agent/start_retry.h"
 #include "runtime/agent/starter.h"
 #include "runtime/agent/worker_process.h"
@@ -26,6 +27,8 @@ struct JobDescription {
   std::string name, executable, directory;
   std::uint64_t fingerprint = 0;
   std::vector<std::string> arguments, environment;
+  ProgramManifest manifest;  // It has no files if the driver or the head is of an older release.
+  bool driver_exited = false;
 };
 
 class Job {
@@ -38,6 +41,8 @@ class Job {
     kj::Duration patience = 30 * kj::SECONDS;           // until the zygote is ready
     std::string launcher;                               // program that executes workers
     std::function<std::vector<std::string>()> cluster;  // variables that name it; none: not told
+    std::function<kj::Promise<Result<StagedProgram>>(StageRequest)> stage;
+    std::string scratch_directory;  // Replaces a working directory that this node lacks.
   };
 
   Job(Executor& loop, JobDescription description, std::string log, Hooks hooks);
@@ -47,6 +52,8 @@ class Job {
   LogFile& log_file() { return log_; }
   LineLimit& limit() { return limit_; }
   bool ended() const { return ended_; }
+  // Returns how long ago the program became available on this node; zero while it is being staged.
+  kj::Duration time_since_staging() const;
 
   void start(std::shared_ptr<WorkerProcess> worker);
   // Ends every process of the job, its actors in order; resolves when all are reaped.
@@ -54,9 +61,17 @@ class Job {
 
  private:
   static constexpr std::size_t kAtOnce = 64;
-  enum class Launching { off, coming, ready };
+  enum class Launching { off, staging, coming, ready };
 
   void pump();
+  // job_program.cpp
+  void prepare_program();
+  void on_staged(Result<StagedProgram> staged);
+  void refuse_waiting(const Error& why);
+  std::string working_directory();
+  std::vector<std::string> environment() const;
+  Error too_old_program(const WorkerProcess& worker) const;
+
   void start_launcher();
   kj::Promise<void> end_launcher();
   void arm_patience();
@@ -73,6 +88,10 @@ class Job {
   LogFile log_;
   Hooks hooks_;
   LineLimit limit_{200};
+  StagedProgram program_;
+  kj::TimePoint staged_at_ = kj::origin<kj::TimePoint>();
+  std::string last_refusal_;
+  bool uses_scratch_directory_ = false;
   bool executes_ = false;  // the program cannot be forked
   Launching launching_ = Launching::off;
   std::uint64_t attempt_ = 0;

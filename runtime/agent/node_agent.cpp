@@ -9,6 +9,7 @@
 #include "core/base/log.h"
 #include "core/config/host_id.h"
 #include "core/control/kj_error.h"
+#include "core/control/release_wire.h"
 #include "core/os/memory_use.h"
 #include "core/os/process.h"
 #include "runtime/agent/agent_state.h"
@@ -31,6 +32,7 @@ void write_info(wire::NodeInfo::Builder to, const NodeAgent::Options& options, c
   to.setName(name.c_str());
   to.setHostId(options.host_id.c_str());
   to.setPid(options.pid);
+  write_current_release(to.initRelease());
   to.setAddress(options.tcp_host.c_str());
   const auto& amounts = options.resources.all();
   auto list = to.initResources(static_cast<unsigned>(amounts.size()));
@@ -148,14 +150,18 @@ kj::Promise<void> NodeAgent::enter(kj::Own<RpcConnection> connection) {
       kj::heap<AgentServant>(state_, state_->heads_lost(), [this, alive](const std::string& reason) {
         if (!alive.expired()) stop(reason);
       }));
-  joining_ = kj::mv(bootstrap);
+  joining_ = bootstrap;
   auto over = [this, alive, number] {
     if (alive.expired() || number != connection_) return false;
     joining_ = nullptr;
     watch_.left();  // what it was asked while it joined
     return true;
   };
-  return request.send().then(
+  auto checked = request.send().then([bootstrap](capnp::Response<wire::Head::JoinResults>&& result) mutable {
+    auto accepted = check_head_release(bootstrap, result.hasRelease(), "this node");
+    return accepted.then([result = kj::mv(result)]() mutable { return kj::mv(result); });
+  });
+  return checked.then(
       [this, over](capnp::Response<wire::Head::JoinResults>&& result) -> kj::Promise<void> {
         if (!over()) return kj::READY_NOW;
         return entered(result.getNode(), result.getName().cStr(), result.getMembership());
@@ -272,7 +278,9 @@ void NodeAgent::look_for_head(const Error& why, kj::TimePoint until) {
         return enter(kj::mv(head));
       });
   loop_.spawn("rejoining the cluster",
-              attempt.catch_([this, alive, why, until, search](kj::Exception&&) -> kj::Promise<void> {
+              attempt.catch_([this, alive, why, until, search](kj::Exception&& failure) -> kj::Promise<void> {
+                if (!alive.expired() && error_of(failure).kind == ErrorKind::mismatch)
+                  finish(kj::mv(failure), "the head is of an incompatible release");
                 return loop_.timer().afterDelay(kRetry).then([this, alive, why, until, search] {
                   if (!alive.expired() && search == search_) look_for_head(why, until);
                 });

@@ -1,6 +1,7 @@
 #include "runtime/agent/servants.h"
 
 #include "core/control/kj_error.h"
+#include "core/programs/manifest_wire.h"
 #include "runtime/agent/agent_state.h"
 
 namespace troupe {
@@ -27,6 +28,8 @@ kj::Promise<void> AgentServant::startJob(StartJobContext context) {
   job.executable = string_of(info.getExecutable());
   job.directory = string_of(info.getDirectory());
   job.fingerprint = info.getFingerprint();
+  job.manifest = read_manifest(info.getManifest());
+  job.driver_exited = context.getParams().getDriverExited();
   for (auto argument : info.getArguments()) job.arguments.push_back(string_of(argument));
   for (auto variable : info.getEnvironment()) job.environment.push_back(string_of(variable));
   return locked(state_)->in_order(head_, [this, job = std::move(job)]() mutable {

@@ -50,8 +50,9 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
   std::vector<unsigned> gpus;
   std::int64_t gpu_units = 0;  // its share of each
   std::int64_t cpu_units = 0;
-  std::vector<int> cpus;  // that it is pinned to; empty: it is not
-  bool shared = true;     // the classes of all its actors are: it may be of another build
+  std::vector<int> cpus;    // that it is pinned to; empty: it is not
+  bool shared = true;       // the classes of all its actors are: it may be of another build
+  bool is_refused = false;  // It was not started, because this node cannot run the job's program.
   LineLimit limit{200};
   bool wanted = false;  // its start was asked for: once, though all its actors may leave before it comes
   struct Hosted {

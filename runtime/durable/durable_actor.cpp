@@ -268,11 +268,11 @@ void DurableActor::on_stalled(Error why) {
 void DurableActor::on_snapshot(Result<void> outcome) {
   bool good = static_cast<bool>(outcome);
   if (!good) log(Level::warning, fmt::format("{}: snapshot failed: {}", name_, outcome.error().message));
-  on_lane([good, outcome](DurableActor& self) {
+  on_lane([good, why = good ? Error() : outcome.error()](DurableActor& self) {
     if (self.ended_) return;
     self.core_.snapshotted(good);
     if (self.on_persisted_ && !self.unpersisted_) {
-      if (!good) return self.on_lost(outcome.error());
+      if (!good) return self.on_lost(why);
       std::exchange(self.on_persisted_, nullptr)();
     }
     self.start_persisting();

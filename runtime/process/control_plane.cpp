@@ -9,6 +9,7 @@
 #include "core/control/kj_error.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
+#include "runtime/process/own_program.h"
 #include "runtime/process/warning.h"
 #include "runtime/process/wire_types.h"
 
@@ -51,6 +52,12 @@ class ControlPlane::Client final : public wire::JobClient::Server {
   }
   kj::Promise<void> leaveSoon(LeaveSoonContext context) override {
     return heed_warning(plane_.loop_, std::chrono::milliseconds(context.getParams().getNoticeMs()));
+  }
+  kj::Promise<void> readProgramFile(ReadProgramFileContext context) override {
+    auto piece = read_own_program_file(context.getParams().getIndex(), context.getParams().getAt());
+    if (!piece) return kj_exception(piece.error());
+    context.getResults().setBytes({reinterpret_cast<const kj::byte*>(piece->data()), piece->size()});
+    return kj::READY_NOW;
   }
 
  private:
@@ -338,8 +345,10 @@ void ControlPlane::flush_output(std::function<void()> done) {
 
 void ControlPlane::leave(std::function<void()> done) {
   KJ_IF_MAYBE (session, session_.current()) {
-    loop_.spawn("leaving", session->leaveRequest().send().ignoreResult().then(
-                               [done] { done(); }, [done](kj::Exception&&) { done(); }));
+    auto retained = session->retainProgramRequest().send().ignoreResult().catch_([](kj::Exception&&) {});
+    auto left =
+        retained.then([head = *session]() mutable { return head.leaveRequest().send().ignoreResult(); });
+    loop_.spawn("leaving", left.then([done] { done(); }, [done](kj::Exception&&) { done(); }));
     return;
   }
   done();

@@ -4,6 +4,7 @@
 
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
+#include "core/control/release_wire.h"
 
 namespace troupe {
 
@@ -45,11 +46,15 @@ kj::Promise<void> DriverSession::open(kj::Own<RpcConnection> head) {
   auto request = bootstrap.openJobRequest();
   hooks_.describe(request.initInfo());
   request.setClient(hooks_.client());
-  bootstrap_ = kj::mv(bootstrap);
+  bootstrap_ = bootstrap;
   head_ = kj::mv(head);
   std::uint64_t number = ++connection_;
   std::weak_ptr<int> alive = alive_;
-  return request.send().then([this, alive, number](capnp::Response<wire::Head::OpenJobResults> answer) {
+  auto checked = request.send().then([bootstrap](capnp::Response<wire::Head::OpenJobResults> answer) mutable {
+    auto accepted = check_head_release(bootstrap, answer.hasRelease(), "this program");
+    return accepted.then([answer = kj::mv(answer)]() mutable { return kj::mv(answer); });
+  });
+  return checked.then([this, alive, number](capnp::Response<wire::Head::OpenJobResults> answer) {
     if (alive.expired() || number != connection_) return;
     told_of_loss_ = false;
     hooks_.opened({answer.getJob()}, {answer.getProcess()});

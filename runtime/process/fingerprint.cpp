@@ -39,6 +39,17 @@ int build_id(dl_phdr_info* info, std::size_t, void* out) {
   return 1;  // the main program comes first; others do not count
 }
 
+// Troupe may be linked into a plugin, which then holds the program's actor classes.
+int plugin_build_id(dl_phdr_info* info, std::size_t size, void* out) {
+  auto own_code = reinterpret_cast<std::uintptr_t>(&plugin_build_id);
+  for (int i = 0; i < info->dlpi_phnum && *info->dlpi_name != 0; ++i) {
+    const auto& header = info->dlpi_phdr[i];
+    if (header.p_type == PT_LOAD && own_code - (info->dlpi_addr + header.p_vaddr) < header.p_memsz)
+      return build_id(info, size, out);
+  }
+  return 0;
+}
+
 std::uint64_t content_hash() {
   UniqueFd file(::open("/proc/self/exe", O_RDONLY | O_CLOEXEC));
   struct stat info {};
@@ -56,7 +67,9 @@ std::uint64_t fingerprint() {
   static const std::uint64_t value = [] {
     std::uint64_t id = 0;
     ::dl_iterate_phdr(build_id, &id);
-    return id != 0 ? id : content_hash();
+    std::uint64_t plugin = 0;
+    ::dl_iterate_phdr(plugin_build_id, &plugin);
+    return (id != 0 ? id : content_hash()) ^ plugin;
   }();
   return value;
 }

@@ -6,7 +6,10 @@
 #include <filesystem>
 #include <string_view>
 
+#include "core/control/release_wire.h"
+#include "core/programs/manifest_wire.h"
 #include "runtime/process/fingerprint.h"
+#include "runtime/process/own_program.h"
 #include "runtime/process/workers_folder.h"
 #include "runtime/worker/heritage.h"
 #include "runtime/worker/other_folder.h"
@@ -59,6 +62,8 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   to.setDirectory(workers_folder().c_str());
   to.setHostId(self.host_id.c_str());
   to.setPid(::getpid());
+  write_current_release(to.initRelease());
+  write_manifest(to.initManifest(), own_manifest());
 }
 
 }  // namespace troupe

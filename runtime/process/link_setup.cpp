@@ -2,7 +2,9 @@
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
+#include <algorithm>
 
+#include "core/cluster/release.h"
 #include "core/control/address.h"
 #include "core/control/kj_error.h"
 #include "core/control/rpc.h"
@@ -65,6 +67,16 @@ std::unique_ptr<Link> finish(SocketStream& stream, bool shared, UniqueFd memory,
   return take(RingLink::open(std::move(parts)));
 }
 
+std::string classes_for_other_build(std::uint32_t callers_protocol) {
+  Interfaces all = shared_interfaces();
+  for (ClassInterface& one : callback_interfaces()) all.push_back(std::move(one));
+  std::string classes = encode_interfaces(all);
+  // Release f7f83ad would ignore the list and call methods by its own numbers. Its hello equals that of
+  // ff7d47d, but only f7f83ad rejects a welcome of this size.
+  if (callers_protocol == 0) classes.resize(std::max<std::size_t>(classes.size(), kMaxHello));
+  return classes;
+}
+
 template <class T>
 kj::Promise<T> within(ControlLoop& loop, int ms, kj::Promise<T> promise, const char* what) {
   auto late = loop.timer().afterDelay(ms * kj::MILLISECONDS).then([what]() -> kj::Promise<T> {
@@ -103,6 +115,7 @@ kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Endpoint& pl
         hello.setCallee(place.process.value);
         hello.setShared(shared);
         hello.setLane(place.lane);
+        hello.setRelease(Release::current().protocol);
         UniqueFd memory;
         if (shared) {
           auto created = create_ring_memory();
@@ -158,7 +171,7 @@ kj::Promise<void> serve_link(ControlLoop& loop, kj::Own<SocketStream> stream, co
     else if (doorbell < 0)
       refuse(ErrorKind::not_found, "no such lane");
     std::string classes;
-    if (hello.getFingerprint() != self.fingerprint) classes = encode_interfaces(shared_interfaces());
+    if (hello.getFingerprint() != self.fingerprint) classes = classes_for_other_build(hello.getRelease());
     if (classes.size() > kMostClasses)
       refuse(ErrorKind::mismatch, "the actor's program has more shared classes than a link supports");
     capnp::MallocMessageBuilder message;

@@ -3,12 +3,15 @@
 #include <fmt/core.h>
 
 #include <future>
+#include <utility>
 
+#include "core/base/log.h"
 #include "core/base/throws_error.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/class_table.h"
 #include "runtime/call/invocation.h"
 #include "runtime/call/route.h"
+#include "runtime/process/own_program.h"
 #include "runtime/process/worker_servant.h"
 
 namespace troupe {
@@ -253,7 +256,14 @@ void Participant::leave(std::chrono::milliseconds limit) {
     flush_spawns();
     plane_->leave([shown] { shown->set_value(); });
   });
-  waiting.wait_for(limit);
+  // The wait goes on for as long as the head keeps reading this program's files.
+  bool has_told = false;
+  for (auto pieces = own_program_pieces_read(); waiting.wait_for(limit) == std::future_status::timeout;) {
+    std::uint64_t before = std::exchange(pieces, own_program_pieces_read());
+    if (pieces == before) return;
+    if (!std::exchange(has_told, true))
+      log(Level::info, "waiting for the head to store this program, which its detached actors need");
+  }
 }
 
 void Participant::on_failure(ActorId owner, FailureHandler handler) {

@@ -7,14 +7,17 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "core/cluster/release.h"
 #include "core/os/process.h"
 #include "runtime/worker/heritage.h"
+#include "runtime/worker/library_path.h"
 #include "runtime/worker/zygote.h"
 
 namespace troupe {
 namespace {
 
 constexpr std::string_view kVersion = "5";
+constexpr std::string_view kVersionOfF7f83ad = "3";
 
 void put(std::string& out, std::string_view field) {
   out += std::to_string(field.size());
@@ -74,13 +77,24 @@ std::string WorkerStart::encode() const {
   return out;
 }
 
+Result<void> WorkerStart::check_format(std::string_view text) {
+  std::string_view format = Fields{text}.next();
+  if (format == kVersion) return {};
+  if (format == kVersionOfF7f83ad)
+    return check_compatible("the node", Release::f7f83ad(), "this program", Release::current());
+  return Error(
+      ErrorKind::mismatch,
+      fmt::format("the node starts workers with parameter format '{}', but this program uses Troupe {} "
+                  "with format {}; rebuild the program with the node's release",
+                  format, Release::current().version, kVersion));
+}
+
 Result<WorkerStart> WorkerStart::decode(std::string_view text) {
   Fields fields{text};
   WorkerStart out;
   int set_devices = 0;
-  if (fields.next() != kVersion) {
-    return Error(ErrorKind::mismatch, "the worker and its agent use different versions of Troupe");
-  }
+  if (auto known = check_format(text); !known) return known.error();
+  fields.next();
   fields.get(out.process), fields.get(out.job), fields.get(out.node);
   fields.get(out.node_name), fields.get(out.host_id);
   fields.get(out.channel_fd), fields.get(out.isolation), fields.get(out.lanes);
@@ -109,12 +123,14 @@ std::optional<WorkerStart> enter_worker_role() {
     std::fflush(nullptr);  // or every child would print what is pending
     auto start = run_zygote(std::atoi(zygote.c_str()), program);
     if (start) flush_lines();
+    if (start) restore_library_path();
     return start;
   }
   if (role != "worker") give_up(fmt::format("TROUPE_ROLE must be worker or zygote, got '{}'", role));
   auto start = WorkerStart::decode(worker);
   if (!start) give_up(start.error().message);
   flush_lines();
+  restore_library_path();
   return std::move(*start);
 }
 

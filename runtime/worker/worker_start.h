@@ -35,6 +35,8 @@ struct WorkerStart {
 
   std::string encode() const;  // text without NUL
   static Result<WorkerStart> decode(std::string_view text);
+  // Fails with `mismatch` if the text comes from a release with another format.
+  static Result<void> check_format(std::string_view text);
   bool operator==(const WorkerStart&) const = default;
 };
 

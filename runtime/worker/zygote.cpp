@@ -122,6 +122,7 @@ class Zygote {
   void start(std::uint64_t token, std::string_view text, const int (&fds)[zygote::kFds]) {
     if (fds[2] < 0)
       return failed(token, Error(ErrorKind::resource_exhausted, "no file descriptors are available"), EMFILE);
+    if (auto known = WorkerStart::check_format(text); !known) return failed(token, known.error(), EINVAL);
     if (fork_fails.fires()) return failed(token, fork_error(EAGAIN, "cannot fork a worker"), EAGAIN);
     if (!program_.empty() || needs_own_thread_count(text)) return execute(token, text, fds);
     bool starves = child_starves.fires();
@@ -175,6 +176,7 @@ class Zygote {
     options.arguments = arguments_;
     if (program_.empty()) {
       options.executable = own_executable();
+      if (options.executable.ends_with(" (deleted)")) options.executable = "/proc/self/exe";
       options.arguments.insert(options.arguments.begin(), program_arg0_);
       options.directory = initial_directory;
     }

@@ -54,14 +54,14 @@ class Machines(Operating):
         self.assertIn("GPU-0-f,MIG-101-f,MIG-102-f", said)
         self.assertIn("request one GPU per actor", "".join(log.read_text() for log in self.folder.glob("home/nodes/*/logs/*")))
 
-    def test_the_node_that_lacks_the_program_is_named(self) -> None:
+    def test_a_program_that_was_deleted_still_runs(self) -> None:
         self.head()
         copy = shutil.copy(shutil.which("hello"), self.folder)
-        program = self.start("sh", "-c", f"ulimit -c 0; exec {copy}")
+        program = self.start(copy)
         self.soon(lambda: self.listed("actors"))
         os.remove(copy)
         self.node("--name", "bare")
-        self.says(program, "on node bare: .*same path on every node")
+        self.says(program, "42")
 
     def test_python_stands_in_for_a_backend_that_lacks_its_library(self) -> None:
         command = shutil.copy(shutil.which("troupe"), self.folder)

@@ -1,6 +1,7 @@
 #include "tests/sim/driver.h"
 
 #include "core/control/kj_error.h"
+#include "core/control/release_wire.h"
 #include "runtime/call/route.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/news.h"
@@ -38,6 +39,7 @@ Driver::Driver(Cluster& cluster, std::string name, std::string host, bool handle
                 info.setName(program_.options().name.c_str());
                 info.setExecutable(("/bin/" + program_.options().name).c_str());
                 info.setFingerprint(self.fingerprint);
+                write_current_release(info.initRelease());
                 info.setHostId(self.host_id.c_str());
                 info.setPid(static_cast<std::int32_t>(pid_));
                 world_.reach(self.job ? "driver comes back" : "driver enters");

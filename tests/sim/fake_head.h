@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/control/kj_error.h"
+#include "core/control/release_wire.h"
 #include "core/control/rpc.h"
 #include "core/protocol/cluster.capnp.h"
 
@@ -33,6 +34,7 @@ class FakeHead final : public wire::Head::Server {
     agent = context.getParams().getAgent();
     context.getResults().setNode(node);
     context.getResults().setName("n1");
+    write_current_release(context.getResults().initRelease());
     context.getResults().setMembership(kj::heap<Membership>(sure_, number));
     return kj::READY_NOW;
   }

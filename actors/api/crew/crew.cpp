@@ -83,8 +83,14 @@ void Crew::look_again() {
     if (!self->rules_.fixed) self->take_turns();
     self->work();
   };
+  auto on_lane_stop = [weak = weak_from_this()](const Error& why) {
+    auto self = weak.lock();
+    if (!self) return;
+    self->closed_ = true;
+    self->fail_all(why);
+  };
   set_alarm(lane_, steady_ns() + (plan_.waiting() > 0 && !rules_.fixed ? soon : kLookNs), std::move(look),
-            Runs::during_methods);
+            Runs::during_methods, std::move(on_lane_stop));
 }
 
 // A program with a million functions has all processes otherwise, for as long as they take.
@@ -217,15 +223,16 @@ bool Crew::recompute_arguments(Piece& piece, const Error& why) {
   piece.result().follow(nullptr);
   begin_call();
   ObjectOrigin::recompute_lost(origins, [self = shared_from_this(), &piece](const Result<void>& recomputed) {
-    self->lane_.post_function([self, &piece, recomputed] { self->retry_or_fail(piece, recomputed); });
+    auto failure = recomputed ? std::nullopt : std::optional(recomputed.error());
+    self->lane_.post_function([self, &piece, failure] { self->retry_or_fail(piece, failure); });
   });
   return true;
 }
 
-void Crew::retry_or_fail(Piece& piece, const Result<void>& recomputed) {
+void Crew::retry_or_fail(Piece& piece, const std::optional<Error>& failure) {
   end_call();
-  if (recomputed) return submit(&piece);
-  piece.fail(recomputed.error());
+  if (!failure) return submit(&piece);
+  piece.fail(*failure);
   delete &piece;
 }
 

@@ -77,7 +77,7 @@ class Crew final : public std::enable_shared_from_this<Crew> {
   CrewMember* local_member_for(const Piece& piece);
   void account_for_end(CrewMember& member, Piece& piece, bool is_good);
   bool recompute_arguments(Piece& piece, const Error& why);
-  void retry_or_fail(Piece& piece, const Result<void>& recomputed);
+  void retry_or_fail(Piece& piece, const std::optional<Error>& failure);
   void begin_call();
   void end_call();
   Ref<FutureState<void>> call_built_in(CrewMember& member, std::uint16_t method);

@@ -24,6 +24,7 @@ const ModelFile& program_of(const std::vector<ModelFile>& files) {
 std::string format_of(const std::vector<ModelFile>& files, Blobs& blobs) {
   // Code goes before the weights that lie beside it.
   constexpr std::string_view kElf = "\177ELF";
+  if (is_library(files.back())) return "program";
   const ModelFile& program = program_of(files);
   std::string begin(kDenseMark.size(), 0);
   std::ifstream(blobs.path(program.blob), std::ios::binary)

@@ -12,6 +12,7 @@
 #include "actors/serve/registry/format.h"
 #include "actors/support/settings/section.h"
 #include "troupe/errors.h"
+#include "troupe/program.h"
 
 namespace troupe::serve {
 namespace {
@@ -92,6 +93,10 @@ std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path) {
     if (out.empty()) refuse(path + " has no files");
   }
   std::sort(out.begin(), out.end(), [](const ModelFile& a, const ModelFile& b) { return a.path < b.path; });
+  if (format_of(out, blobs) != "program") return out;
+  fs::path program = fs::is_directory(path, none) ? path / fs::path(program_of(out).path) : fs::path(path);
+  for (const std::string& library : private_libraries_of(program))
+    add(library, std::string(kLibraryPrefix) + library);
   return out;
 }
 

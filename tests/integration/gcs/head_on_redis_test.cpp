@@ -5,6 +5,7 @@
 
 #include "core/control/kj_error.h"
 #include "core/control/loop.h"
+#include "core/control/release_wire.h"
 #include "gcs/head/head_server.h"
 #include "gcs/store/redis_process.h"
 #include "gcs/store/redis_store.h"
@@ -44,6 +45,7 @@ TEST_F(HeadOnRedis, KeepsEveryAcknowledgedActorThroughKillsAndARestart) {
   auto fill = [](wire::JobInfo::Builder info, JobId job) {
     info.setJob(job.value);
     info.setPid(7);
+    write_current_release(info.initRelease());
     info.setHostId("h");
   };
   {
@@ -107,7 +109,7 @@ TEST_F(HeadOnRedis, AReplacedHeadEnds) {
   HeadServer successor(loop.timer(), other, {});
   successor.start().wait(loop.scope());
   auto open = head.bootstrap().openJobRequest();
-  open.initInfo();
+  write_current_release(open.initInfo().initRelease());
   open.setClient(kj::heap<Silent>());
   auto refused = open.send().ignoreResult().then([] { return false; }, [](kj::Exception&&) { return true; });
   EXPECT_TRUE(refused.wait(loop.scope()));

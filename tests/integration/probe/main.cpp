@@ -346,9 +346,7 @@ void wait_then_spawn() {
   std::string line;
   std::getline(std::cin, line);
   auto w = troupe::spawn<Worker>(ActorOptions());
-  auto error = failure_of([&] { w.call<&Worker::total>().get(); });
-  check(error.describe().find("a different build") != std::string::npos,
-        "another executable: " + error.describe());
+  check(w.call<&Worker::total>().get() == 0, "the worker runs the driver's build");
 }
 
 std::string whereabouts(const troupe::Handle<Worker>& actor) {

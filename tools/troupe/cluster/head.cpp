@@ -15,6 +15,7 @@
 
 #include "core/base/log.h"
 #include "core/base/version.h"
+#include "core/blobs/hash.h"
 #include "core/config/cluster_file.h"
 #include "core/config/find_cluster.h"
 #include "core/config/home.h"
@@ -180,6 +181,8 @@ int head(const Options& options) {
   gcs::HeadServer::Options server_options;
   server_options.address = bound.text();
   server_options.version = troupe::version();
+  if (options.lifeline < 0)
+    server_options.cluster_key = hash_of(std::filesystem::absolute(state).string()).substr(0, 16);
   server_options.events = state + "/events.jsonl";
   // It outlives the listener: its thread may wait for an answer.
   auto dashboard = show_dashboard(options.dashboard_port, token, bound.text());

@@ -102,7 +102,9 @@ std::string default_state(const std::string& name) {
   for (std::filesystem::directory_iterator at(all, bad), end; !bad && at != end; at.increment(bad)) {
     std::error_code gone;
     if (!has_ended(at->path())) continue;
-    ended.emplace_back(at->last_write_time(gone), at->path());
+    // Journals of durable actors wait here until a later node adopts them (runtime/durable/stray_journal.h).
+    bool has_journals = !std::filesystem::is_empty(at->path() / "journals", gone) && !gone;
+    if (!has_journals) ended.emplace_back(at->last_write_time(gone), at->path());
     std::filesystem::remove_all(at->path() / "sockets", gone);
     std::filesystem::remove_all(at->path() / "objects", gone);  // spilled ones: many GiB
   }

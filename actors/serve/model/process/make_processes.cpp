@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 
@@ -57,6 +58,20 @@ void lay_out(const ModelVersion& version, Blobs& blobs, const std::string& folde
   }
 }
 
+// The original directories come last, for the plugins that a library loads from its own directory.
+std::string library_path_of(const ModelVersion& version, const std::string& folder) {
+  std::string copies;
+  std::string originals;
+  for (const ModelFile& file : version.files) {
+    if (!is_library(file)) continue;
+    copies += fs::path(place_in(folder, file)).parent_path().string() + ":";
+    originals += ":" + fs::path(file.path.substr(kLibraryPrefix.size())).parent_path().string();
+  }
+  const char* inherited = std::getenv("LD_LIBRARY_PATH");
+  bool inherits = inherited != nullptr && *inherited != 0;
+  return "LD_LIBRARY_PATH=" + copies + (inherits ? inherited + originals : originals.substr(1));
+}
+
 }  // namespace
 
 WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const ModelOptions& options) {
@@ -71,6 +86,8 @@ WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const
     std::string program = folder + "/.program";
     copy_blob(blobs.path(program_of(version.files).blob), program);
     how.command = {program};
+    if (is_library(version.files.back()))
+      how.command = {"/usr/bin/env", library_path_of(version, folder), program};
   } else if (options.python.empty() && fs::exists(backend, none) && has_its_libraries(backend)) {
     how.command = {backend};
   } else {

@@ -141,6 +141,7 @@ inline Event parse(const std::string& line, RequestId request) {
     return ActorFailed{{w.number(1)}, actor, incarnation, cause("threw")};
   }
   if (verb == "process_ended") return ProcessEnded{{w.number(1)}, {w.number(2)}, cause("signal 9")};
+  if (verb == "cannot_run") return ProcessEnded{{w.number(1)}, {w.number(2)}, cause("wrong machine"), true};
   if (verb == "destroyed") {
     auto [actor, incarnation] = incarnation_of(w.at(2));
     return ActorDestroyed{{w.number(1)}, actor, incarnation};

@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "core/control/kj_error.h"
+#include "core/control/release_wire.h"
 #include "core/protocol/cluster.capnp.h"
 #include "gcs/head/head_server.h"
 #include "gcs/store/memory_store.h"
@@ -187,6 +188,7 @@ class ClusterTest : public ::testing::Test {
     request.initInfo().setName("job");
     request.getInfo().setJob(job.value);
     request.getInfo().setPid(77);
+    write_current_release(request.getInfo().initRelease());
     request.setClient(kj::heap<FakeClient>(driver.log));
     return request.send().then([&driver](auto&& response) {
       driver.job = {response.getJob()};

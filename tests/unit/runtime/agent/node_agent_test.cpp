@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "core/control/kj_error.h"
+#include "core/control/release_wire.h"
 #include "core/os/process.h"
 #include "tests/unit/runtime/agent/role.h"
 
@@ -94,6 +95,7 @@ class FakeHead final : public wire::Head::Server {
     auto results = context.getResults();
     results.setNode(9);
     results.setName("n9");
+    write_current_release(results.initRelease());
     results.setMembership(kj::heap<FakeMembership>(seen_));
     if (seen_->on_join) seen_->on_join();
     return kj::READY_NOW;

@@ -1,0 +1,103 @@
+// The part of Job that makes its program and its working directory available on this node.
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+
+#include "core/cluster/release.h"
+#include "runtime/agent/job.h"
+#include "runtime/worker/other_folder.h"
+
+namespace troupe {
+namespace {
+
+constexpr auto kReportStagingAfter = 5 * kj::SECONDS;
+
+}  // namespace
+
+std::vector<std::string> Job::environment() const {
+  return overlay_environment(description_.environment, {kRoleVariable, kWorkerVariable, kZygoteVariable,
+                                                        kLauncherVariable, "TROUPE_TOKEN", "TROUPE_HEAD"});
+}
+
+std::string Job::working_directory() {
+  auto exists = [](const std::string& directory) { return ::access(directory.c_str(), X_OK) == 0; };
+  if (description_.directory.empty() || exists(description_.directory)) return description_.directory;
+  for (const std::string& entry : description_.environment) {
+    std::string later = entry.substr(entry.find('=') + 1);
+    if (entry.starts_with(kOtherFolder) && exists(later)) return later;
+  }
+  if (description_.manifest.files.empty()) return description_.directory;
+  std::error_code ignored;  // Starting the process reports the problem.
+  std::filesystem::create_directories(hooks_.scratch_directory, ignored);
+  if (!std::exchange(uses_scratch_directory_, true)) {
+    hooks_.output(*this,
+                  fmt::format("this node lacks the working directory {}, so relative paths refer to {}",
+                              description_.directory, hooks_.scratch_directory),
+                  true);
+  }
+  return hooks_.scratch_directory;
+}
+
+// This runs before each zygote starts, because the installed files may have changed since the last one.
+void Job::prepare_program() {
+  if (description_.manifest.files.empty()) {
+    program_.executable = description_.executable;
+    return start_launcher();
+  }
+  launching_ = Launching::staging;
+  StageRequest request{description_.manifest, environment(), working_directory()};
+  request.accepts_any_build =
+      std::all_of(waiting_.begin(), waiting_.end(), [](const auto& worker) { return worker->shared; });
+  request.driver_exited = description_.driver_exited;
+  std::weak_ptr<int> alive = alive_;
+  auto report_delay = loop_.timer().afterDelay(kReportStagingAfter).then([this, alive] {
+    if (!alive.expired()) hooks_.output(*this, "this node is still downloading the program", true);
+    return kj::Promise<Result<StagedProgram>>(kj::NEVER_DONE);
+  });
+  auto staging = hooks_.stage(std::move(request)).exclusiveJoin(kj::mv(report_delay));
+  loop_.spawn("staging a program", staging.then([this, alive](Result<StagedProgram> staged) {
+    if (!alive.expired()) on_staged(std::move(staged));
+  }));
+}
+
+void Job::on_staged(Result<StagedProgram> staged) {
+  launching_ = Launching::off;
+  staged_at_ = loop_.timer().now();
+  if (ended_) return;
+  if (!staged)
+    return StartRetry::may_pass(staged.error()) ? try_later(staged.error()) : refuse_waiting(staged.error());
+  program_ = std::move(*staged);
+  if (!program_.downloaded.empty())
+    log_.append("0 zygote: ", fmt::format("downloaded {}", fmt::join(program_.downloaded, ", ")));
+  start_launcher();
+}
+
+kj::Duration Job::time_since_staging() const {
+  return launching_ == Launching::staging ? 0 * kj::SECONDS : loop_.timer().now() - staged_at_;
+}
+
+// The head moves the actors of these workers to other nodes.
+void Job::refuse_waiting(const Error& why) {
+  for (auto& worker : std::exchange(waiting_, {})) {
+    Error refusal = why;
+    refusal.message = fmt::format("node {} cannot run {}: {}", hooks_.parameters(*worker).node_name,
+                                  description_.name, why.message);
+    if (std::exchange(last_refusal_, refusal.message) != refusal.message)
+      hooks_.output(*this, refusal.message, true);
+    worker->is_refused = true;
+    worker->could_not_start(std::move(refusal));
+  }
+}
+
+// Only a worker of release f7f83ad exits with status 2 right after the fork: it cannot read its parameters.
+Error Job::too_old_program(const WorkerProcess& worker) const {
+  std::string node = "node " + hooks_.parameters(worker).node_name;
+  Error error = check_compatible("the program", Release::f7f83ad(), node, Release::current()).error();
+  error.message = fmt::format("cannot run {}: {}", description_.executable, error.message);
+  return error;
+}
+
+}  // namespace troupe

@@ -1,0 +1,43 @@
+// Makes a job's program runnable on this node, and downloads only the files that the node lacks. See
+// docs/design/shipping.md. It blocks on the disk and the network, so the control thread must not call it.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "core/base/error.h"
+#include "core/blobs/blob_folder.h"
+#include "core/os/fd.h"
+#include "core/programs/manifest.h"
+
+namespace troupe {
+
+struct StageRequest {
+  ProgramManifest manifest;              // It must have an executable.
+  std::vector<std::string> environment;  // The complete environment of the workers.
+  std::string directory;                 // Their working directory.
+  std::string host_id;
+  bool accepts_any_build = false;  // The classes of all waiting actors are shared.
+  bool driver_exited = false;
+};
+
+struct StagedProgram {
+  std::string executable;
+  std::string library_path;             // Directories with colons between them, for prepend_library_path().
+  std::vector<std::string> downloaded;  // File names.
+  std::shared_ptr<UniqueFd> pin;        // ProgramCache::pin()
+};
+
+struct ProgramSource {
+  std::string blobs_path;
+  // Puts the file with this index in the manifest into the blob store, and returns its hash.
+  std::function<Result<std::string>(std::size_t index, const BlobFolder& to)> download;
+  std::function<bool()> is_canceled;
+};
+
+// The error tells why this node cannot run the program.
+Result<StagedProgram> stage_program(const StageRequest& request, const ProgramSource& source);
+
+}  // namespace troupe

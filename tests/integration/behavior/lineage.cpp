@@ -1,0 +1,52 @@
+// A graph of functions survives the loss of the node that holds its intermediate results.
+#include <signal.h>
+
+#include <algorithm>
+
+#include "cases.h"
+
+namespace behavior {
+
+using Block = troupe::ObjectRef<std::vector<int>>;
+using troupe::submit;
+
+Block make_block(int value) { return troupe::put(std::vector<int>(100'000, value)); }
+Block add_blocks(const Block& one, const Block& other) {
+  auto first = one.get();
+  auto second = other.get();
+  return make_block((&*first)->front() + second->front());
+}
+int sum_of(const std::vector<Block>& blocks) {
+  int sum = 0;
+  for (const Block& block : blocks) sum += block.get()->back();
+  return sum;
+}
+
+namespace {
+
+void lost_arguments() {
+  // The blocker makes the second node the only place for functions.
+  auto blocker = troupe::spawn<Log>(troupe::ActorOptions().node("n1").cpus(2));
+  blocker.ready().get();
+  Block one = submit<&make_block>(1).get();
+  Block sum = submit<&add_blocks>(one, submit<&make_block>(2)).get();
+  Block ten = submit<&make_block>(10).get();
+  for (const auto& node : troupe::nodes()) {
+    if (node.name == "n2") ::kill(node.pid, SIGKILL);
+  }
+  eventually(
+      [] {
+        auto nodes = troupe::nodes();
+        return std::none_of(nodes.begin(), nodes.end(),
+                            [](const auto& node) { return node.name == "n2" && node.alive; });
+      },
+      "the node is lost");
+  blocker.kill().get();
+  check(submit<&sum_of>(std::vector{sum, ten}).get() == 13, "lost arguments and their inputs are recomputed");
+}
+
+}  // namespace
+
+Cases lineage_cases() { return {{"lost_arguments", lost_arguments}}; }
+
+}  // namespace behavior

@@ -1,0 +1,140 @@
+// Functions that submit functions, spawn actors and send messages.
+#include <unistd.h>
+
+#include <future>
+#include <mutex>
+#include <set>
+
+#include "cases.h"
+
+namespace behavior {
+
+using namespace std::chrono_literals;
+using troupe::Future;
+using troupe::submit;
+
+int child(int value) { return value + 1; }
+
+// No parent goes on before the parents hold both CPUs.
+void occupy_cpus(const std::string& round, int parent) {
+  open_gate(round + std::to_string(parent));
+  await_gate(round + std::to_string(1 - parent));
+}
+Future<int> returns_future(int parent) {
+  occupy_cpus("future", parent);
+  return submit<&child>(parent);
+}
+int waits_in_thread(int parent) {
+  occupy_cpus("thread", parent);
+  return std::async(std::launch::async, [parent] { return submit<&child>(parent).get(); }).get();
+}
+int hands_future_to_thread(int parent) {
+  occupy_cpus("handed", parent);
+  Future<int> result = submit<&child>(parent);
+  return std::async(std::launch::async, [&] { return result.get(); }).get();
+}
+
+std::mutex library_lock;
+int locks_library(int value) {
+  std::lock_guard held(library_lock);
+  return value + 1;
+}
+int waits_with_lock(int parent) {
+  std::lock_guard held(library_lock);
+  occupy_cpus("lock", parent);
+  return submit<&locks_library>(parent).get();
+}
+
+std::set<int> recurse(int depth) {
+  std::set<int> processes = depth == 0 ? std::set<int>() : submit<&recurse>(depth - 1).get();
+  processes.insert(::getpid());
+  return processes;
+}
+
+void add_later(const troupe::Handle<Log>& log, int value) {
+  await_gate("parent_is_gone");
+  log.call<&Log::add>(value).get();
+}
+troupe::Handle<Log> leave_work_behind(const troupe::Handle<Log>& log) {
+  for (int value = 0; value < 3; ++value) (void)submit<&add_later>(log, value);
+  return troupe::spawn<Log>();
+}
+void tell_many(const troupe::Handle<Log>& log) {
+  for (int value = 0; value < 1000; ++value) log.tell<&Log::add>(value);
+}
+
+void run_until_canceled(int number) {
+  open_gate("started" + std::to_string(number));
+  eventually([] { return troupe::context().cancelled(); }, "the child is canceled");
+  open_gate("canceled" + std::to_string(number));
+}
+void wait_for_two_children() {
+  auto half = troupe::FunctionOptions().cpus(0.5);
+  troupe::when_all(submit<&run_until_canceled>(half, 0), submit<&run_until_canceled>(half, 1)).get();
+}
+
+namespace {
+
+template <auto Parent>
+void check_lending(const std::string& way) {
+  auto both = troupe::when_all(submit<Parent>(0), submit<Parent>(1));
+  check(both.get(60s) == std::tuple(1, 2), way);
+}
+
+void lending() {
+  check_lending<&returns_future>("a function that returns a future");
+  check_lending<&waits_in_thread>("a function whose thread submits and waits");
+  check_lending<&hands_future_to_thread>("a function whose thread waits for the function's future");
+  check_lending<&waits_with_lock>("a function that holds a lock that its child needs");
+}
+
+void recursion() {
+  std::size_t processes = submit<&recurse>(300).get().size();
+  check(processes <= 12,
+        "the depth does not determine the number of processes: " + std::to_string(processes));
+}
+
+// An idle worker is released after 1 s, so this outlasts it.
+void outlast_idle_workers() { std::this_thread::sleep_for(2500ms); }
+
+void effects_outlive() {
+  auto log = troupe::spawn<Log>();
+  troupe::Handle<Log> spawned = submit<&leave_work_behind>(log).get();
+  outlast_idle_workers();
+  open_gate("parent_is_gone");
+  eventually([&] { return log.call<&Log::values>().get().size() == 3; }, "the children finish");
+  outlast_idle_workers();
+  spawned.call<&Log::add>(7).get();
+  check(spawned.call<&Log::values>().get() == std::vector{7}, "the function's actor is alive");
+}
+
+void messages_outlive() {
+  auto blocker = troupe::spawn<Log>(troupe::ActorOptions().gpus(1));
+  blocker.ready().get();
+  auto pending = troupe::spawn<Log>(troupe::ActorOptions().gpus(1));
+  submit<&tell_many>(pending).get();
+  outlast_idle_workers();
+  blocker.kill().get();
+  eventually([&] { return pending.call<&Log::values>().get().size() == 1000; }, "the messages arrive");
+}
+
+void cancellation() {
+  auto parent = submit<&wait_for_two_children>();
+  await_gate("started0");
+  await_gate("started1");
+  parent.cancel();
+  await_gate("canceled0");
+  await_gate("canceled1");
+}
+
+}  // namespace
+
+Cases nesting_cases() {
+  return {{"lending", lending},
+          {"recursion", recursion},
+          {"effects_outlive", effects_outlive},
+          {"messages_outlive", messages_outlive},
+          {"cancellation", cancellation}};
+}
+
+}  // namespace behavior

@@ -1,0 +1,11 @@
+# The test copies the program and one build of its library into a directory that only one host has.
+foreach(answer 41 42)
+  add_library(answer_${answer} SHARED answer.cpp)
+  target_compile_definitions(answer_${answer} PRIVATE ANSWER=${answer})
+  set_target_properties(answer_${answer} PROPERTIES OUTPUT_NAME answer
+                        LIBRARY_OUTPUT_DIRECTORY ${troupe_BINARY_DIR}/bin/answer_${answer})
+endforeach()
+add_executable(shipped shipped.cpp)
+target_link_libraries(shipped PRIVATE answer_42 troupe_serve troupe_sweep troupe_train resolv)
+set_target_properties(shipped PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/lib")
+add_dependencies(shipped answer_41)

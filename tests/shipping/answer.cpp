@@ -1,0 +1,2 @@
+// The shipped program's own shared library.
+int answer() { return ANSWER; }

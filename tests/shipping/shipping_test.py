@@ -1,0 +1,143 @@
+"""A program that exists on one host runs on all hosts. Each host has its own network and mount namespaces."""
+
+import json
+import os
+import platform
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+TESTS = Path(__file__).resolve().parents[1]
+sys.path += [str(TESTS / "operations"), str(TESTS.parent / "tools" / "lib")]
+
+from chaos.network import Namespaces  # noqa: E402
+from operating import Operating  # noqa: E402
+
+BIN = Path(shutil.which("troupe")).parent
+NAMES = ("a", "b", "c")
+LIBRARIES = Path("/lib") / f"{platform.machine()}-linux-gnu"
+# The stand-in lacks the symbol versions that the program needs, as an older C library would.
+OLD_LIBC = f"mount --bind {LIBRARIES}/libutil.so.1 {LIBRARIES}/libresolv.so.2"
+POST = "import sys, urllib.request as r; print(r.build_opener(r.ProxyHandler({})).open(sys.argv[1], sys.argv[2].encode()).read().decode())"
+
+
+class Shipping(Operating):
+    """Every host sees its own files at `disk`. The head runs on host c, and the program is on host a."""
+
+    def setUp(self):
+        super().setUp()
+        self.network = Namespaces(len(NAMES), f"troupe-ship-{os.getpid()}")
+        self.addCleanup(self.network.remove)
+        self.disk = self.folder / "disk"
+        self.disk.mkdir()
+        self.env.pop("LD_LIBRARY_PATH", None)
+        self.env |= {"TROUPE_HOME": str(self.disk / "home"), "TROUPE_TOKEN": "5a" * 32, "TROUPE_HEAD": f"{self.network.address(2)}:7000"}
+        self.install("a", 42)
+        self.running_head = self.start_head()
+
+    def on(self, host, *words, setup="true"):
+        (self.folder / host).mkdir(exist_ok=True)
+        script = f'mount --bind {shlex.quote(str(self.folder / host))} {shlex.quote(str(self.disk))} && {setup} && exec "$@"'
+        return self.network.command(NAMES.index(host), ["unshare", "--mount", "sh", "-c", script, "sh", *words])
+
+    def install(self, host, answer):
+        project = self.folder / host / "project"
+        shutil.rmtree(project, ignore_errors=True)
+        (project / "lib").mkdir(parents=True)
+        shutil.copy(BIN / "shipped", project)
+        shutil.copy(BIN / f"answer_{answer}" / "libanswer.so", project / "lib")
+
+    def start_head(self):
+        head = self.start(*self.on("c", "troupe", "head", "--host", self.network.address(2), "--port", "7000", "--heartbeat-timeout", "30s"))
+        self.says(head, "listening on")
+        return head
+
+    def add_node(self, host, cpus=2, setup="true"):
+        words = ["--name", host, "--host", self.network.address(NAMES.index(host)), "--cpus", str(cpus), "--object-memory", "32MiB"]
+        node = self.start(*self.on(host, "troupe", "node", *words, setup=setup))
+        self.says(node, "node: joined")
+        return node
+
+    def on_driver_host(self, *words, status=0):
+        return self.done(*self.on("a", *words, setup=f"cd {self.disk}/project"), status=status)
+
+    def reports(self, command):
+        self.output = self.on_driver_host("./shipped", command)
+        return re.findall(r"^report (.*)$", self.output, re.MULTILINE)
+
+    def downloads(self, host):
+        logs = "".join(log.read_text() for log in (self.folder / host).glob("home/nodes/*/logs/job-*.log"))
+        return re.findall(r"downloaded (.*)", logs)
+
+    def test_each_node_downloads_what_it_lacks_once(self):
+        for host in NAMES:
+            self.add_node(host)
+        for _ in range(2):
+            self.assertEqual(self.reports("every_node"), ["a:42", "b:42", "c:42"])
+        self.assertIn("lacks the working directory", self.output)
+        self.install("a", 41)
+        self.assertEqual(self.reports("every_node"), ["a:41", "b:41", "c:41"])
+        self.assertEqual(self.downloads("a"), [])
+        self.assertCountEqual(self.downloads("b"), ["shipped, libanswer.so", "libanswer.so"])
+
+    def test_an_outdated_library_on_a_node_is_not_used(self):
+        self.install("b", 41)
+        self.add_node("b")
+        self.assertEqual(self.reports("every_node"), ["b:42"])
+        self.assertEqual(self.downloads("b"), ["libanswer.so"])
+
+    def test_a_missing_system_library_is_shipped(self):
+        library = Path(re.search(r"=> (\S*/libdw\S*)", self.done("ldd", BIN / "shipped"))[1])
+        node = self.add_node("b")
+        upper, work = self.folder / "layers" / "upper", self.folder / "layers" / "work"
+        upper.parent.mkdir()
+        hide = (f"mount -t tmpfs tmpfs {upper.parent} && mkdir {upper} {work} && mknod {upper / library.name} c 0 0 && "
+                f"mount -t overlay overlay -o lowerdir={library.parent},upperdir={upper},workdir={work} {library.parent}")
+        if subprocess.run(["nsenter", "--mount", "--target", str(node.pid), "sh", "-c", hide], check=False).returncode != 0:
+            self.skipTest("overlay mounts are not available")
+        self.assertEqual(self.reports("every_node"), ["b:42"])
+        self.assertEqual(self.downloads("b"), [f"shipped, libanswer.so, {library.name}"])
+
+    @unittest.skipUnless(platform.machine() == "x86_64", "the symbol versions differ on other architectures")
+    def test_actors_avoid_a_node_with_an_older_c_library(self):
+        reason = "node b cannot run shipped: its libresolv.so.2 is too old: it lacks version GLIBC_2.9"
+        self.add_node("b", cpus=8, setup=OLD_LIBC)
+        self.assertRegex(self.on_driver_host("./shipped", "anywhere", status=1), f"(?s)failed: .*{reason}")
+        self.add_node("a", cpus=9)
+        self.add_node("c", cpus=9)
+        self.assertEqual(set(self.reports("anywhere")), {"a:42", "c:42"})
+        self.assertIn(reason, self.output)
+        self.assertCountEqual(self.reports("gang"), ["a:42", "c:42"])
+
+    def test_a_service_moves_after_its_driver_and_its_head_are_gone(self):
+        first = self.add_node("a")
+        self.assertEqual(self.reports("service"), ["a:42"])
+        self.on_driver_host("troupe", "down", "--head-only")
+        self.running_head.wait(60)
+        self.start_head()
+        self.add_node("b")
+        first.terminate()
+        self.soon(lambda: self.downloads("b"))
+        self.assertEqual(self.reports("service"), ["b:42"])
+
+    def test_sweeps_trainers_and_models_run_on_other_hosts(self):
+        self.add_node("a", cpus=0)
+        self.add_node("b", cpus=4)
+        self.assertIn("complete 4 loss 42\n", self.on_driver_host("./shipped", "sweep"))
+        self.assertIn("trained 42\n", self.on_driver_host("./shipped", "train"))
+        self.on_driver_host("troupe", "model", "push", "oracle", "shipped")
+        self.on_driver_host("troupe", "serve", "deploy", "oracle", "--port", "8000", "--node", "b")
+        request = json.dumps({"inputs": [{"name": "x", "shape": [1, 1], "datatype": "FP32", "data": [1]}]})
+        reply = self.done(*self.on("b", sys.executable, "-c", POST, "http://127.0.0.1:8000/v2/models/oracle/infer", request))
+        self.assertEqual(json.loads(reply)["outputs"][0]["data"], [43])
+
+
+if __name__ == "__main__":
+    if os.getuid() != 0 or subprocess.run(["unshare", "--mount", "--net", "true"], check=False).returncode != 0:
+        print("skipped: network and mount namespaces require root")
+        sys.exit(77)
+    unittest.main()

@@ -1,0 +1,97 @@
+// Nodes that cannot run a job's program.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "script.h"
+
+namespace troupe::gcs {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+class Refusals : public testing::Test {
+ protected:
+  void SetUp() override { apply("join bad cpu=4\n> open_job program"); }
+
+  std::string apply(const std::string& events) {
+    std::string transcript = script::run(core_, "> " + events);
+    EXPECT_THAT(transcript, Not(HasSubstr("BROKEN")));
+    return transcript;
+  }
+  const ActorRecord& actor(const char* id) const { return *core_.actor(parse_actor_id(id)); }
+  std::string node_of(const char* id) const {
+    return actor(id).node ? core_.node(actor(id).node)->info.name : "";
+  }
+  void refuse(const char* id) {
+    ASSERT_EQ(node_of(id), "bad");
+    apply("cannot_run 1 " + std::to_string(actor(id).process.value));
+  }
+
+  ControlStore core_;
+};
+
+TEST_F(Refusals, AnActorMovesWithoutUsingARestart) {
+  apply("spawn 1: 1.1 cpu=1\n> join good cpu=1");
+  refuse("1.1");
+  EXPECT_EQ(node_of("1.1"), "good");
+  EXPECT_EQ(actor("1.1").restarts, 0U);
+}
+
+TEST_F(Refusals, ActorsWaitForABusyNodeThatCanRunThem) {
+  apply("spawn 1: 1.1 cpu=4; 1.2 cpu=4; 1.3 cpu=4\n> join good cpu=4");
+  refuse("1.1");
+  EXPECT_EQ(node_of("1.1"), "");
+  EXPECT_EQ(node_of("1.3"), "");
+  apply("process_ended 2 " + std::to_string(actor("1.2").process.value));
+  EXPECT_EQ(node_of("1.1"), "good");
+}
+
+TEST_F(Refusals, AnActorFailsWithTheReasonIfNoOtherNodeCouldHoldIt) {
+  apply("join small cpu=1\n> spawn 1: 1.1 cpu=2; 1.2 on=bad");
+  for (const char* id : {"1.1", "1.2"}) {
+    refuse(id);
+    EXPECT_EQ(actor(id).phase, ActorPhase::dead);
+    EXPECT_EQ(actor(id).failure->message, "wrong machine");
+  }
+}
+
+TEST_F(Refusals, WaitingActorsFailWhenTheLastCapableNodeIsLost) {
+  apply("spawn 1: 1.1 cpu=4\n> join good cpu=4\n> spawn 1: 1.2 cpu=4");
+  refuse("1.1");
+  apply("lost 2");
+  refuse("1.1");
+  EXPECT_EQ(actor("1.1").phase, ActorPhase::dead);
+}
+
+TEST_F(Refusals, ANewDurableActorIsNotBoundToTheNode) {
+  apply("spawn 1: 1.1 durable restarts=-1\n> join good cpu=1");
+  refuse("1.1");
+  EXPECT_EQ(actor("1.1").home, "good");
+}
+
+TEST_F(Refusals, OtherJobsStillUseTheNode) {
+  apply("spawn 1: 1.1 cpu=1\n> join good cpu=1");
+  refuse("1.1");
+  apply("open_job other\n> spawn 4: 4.1 cpu=1");
+  EXPECT_EQ(node_of("4.1"), "bad");
+}
+
+TEST_F(Refusals, AGangMovesAsAWhole) {
+  apply(
+      "gang 1 1.1 bundles=2 cpu=1\n> spawn 1: 1.2 gang=1.1 bundle=0; 1.3 gang=1.1 bundle=1\n> join good "
+      "cpu=2");
+  refuse("1.2");
+  apply("destroyed 1 1.3#1");
+  EXPECT_EQ(node_of("1.2"), "good");
+  EXPECT_EQ(node_of("1.3"), "good");
+}
+
+TEST_F(Refusals, AnActorLeavesTheReservationOfItsSubmittedJob) {
+  apply("gang 1 1.1 cpu=2\n> spawn 1: 1.2 gang=1.1 cpu=1 elsewhere\n> join good cpu=8");
+  refuse("1.2");
+  EXPECT_EQ(node_of("1.2"), "good");
+}
+
+}  // namespace
+}  // namespace troupe::gcs
