@@ -5,10 +5,12 @@
 #include "actors/api/answered.h"
 #include "actors/api/built_in.h"
 #include "actors/api/call_order.h"
+#include "actors/api/lost_arguments.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
 #include "runtime/lane/outside.h"
+#include "runtime/objects/losses.h"
 #include "runtime/process/process.h"
 #include "troupe/runtime.h"
 
@@ -74,6 +76,15 @@ std::unique_ptr<QueuedCall> encoded_call(CallSource& source, const CallRequest& 
   return call;
 }
 
+// Returns false if no argument is a lost object that can be recomputed.
+[[gnu::noinline]] bool recompute_first(Lane& lane, const std::shared_ptr<ActorRef>& actor, CallSource& source,
+                                       const CallRequest& request, CallState* state) {
+  ObjectOrigin::Sources origins = origins_in(source);
+  if (!any_is_lost(origins)) return false;
+  send_after_recomputing(lane, actor, origins, [&] { return encoded_call(source, request, state); });
+  return true;
+}
+
 // Returns false if the call may be sent now. Waiting for an actor's exit is not ordered with calls.
 [[gnu::noinline]] bool hold(Lane& lane, Route& route, bool was_on_lane, CallSource& source,
                             const CallRequest& request, CallState* state) {
@@ -90,6 +101,9 @@ std::unique_ptr<QueuedCall> encoded_call(CallSource& source, const CallRequest& 
 void submit(Lane& lane, const std::shared_ptr<ActorRef>& actor, CallSource& source,
             const CallRequest& request, CallState* state) {
   if (!actor) throw_failure(Error(ErrorKind::invalid_argument, "cannot call a method on an empty handle"));
+  if (has_lost_objects.load(std::memory_order_relaxed) &&
+      recompute_first(lane, actor, source, request, state)) [[unlikely]]
+    return;
   Inside inside;
   if (Lane::current() == &lane) {
     Route& route = actor->route(lane);

@@ -78,7 +78,7 @@ int main(int argc, char** argv) {
   double area = shapes[0].call<&Shape::area>().get() + shapes[1].call<&Shape::area>().get();
   std::printf("area %.0f\n", area);
 
-  auto shop = troupe::spawn<Shop>(troupe::ActorOptions());
+  auto shop = troupe::spawn<Shop>();
   int sum = shop.call<&Shop::sum>({3, 4, 5}).get();
   int paid = shop.call<&Shop::sell>(troupe::submit<&price_of>(7)).get();  // sent when the price is ready
   std::printf("%d, %d\n", sum, paid);

@@ -13,7 +13,7 @@ inline constexpr auto troupe::actor<Counter> = troupe::describe<Counter>("Counte
 
 int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv, troupe::classes<Counter>);
-  auto counter = troupe::spawn<Counter>(troupe::ActorOptions());
+  auto counter = troupe::spawn<Counter>();
   counter.call<&Counter::add>(40).get();
   std::printf("%d\n", counter.call<&Counter::add>(2).get());
 }

@@ -146,7 +146,7 @@ void coroutines() {
 void first_of_several() {
   std::vector<troupe::Future<int>> asked;
   for (int i = 0; i < 3; ++i) {
-    auto probe = troupe::spawn<Probe>(troupe::ActorOptions());
+    auto probe = troupe::spawn<Probe>();
     asked.push_back(probe.call<&Probe::work>(1000 * i));
   }
   troupe::First<int> first = troupe::when_any(std::move(asked)).get();
@@ -154,11 +154,11 @@ void first_of_several() {
 }
 
 void streams() {
-  auto numbers = troupe::spawn<Numbers>(troupe::ActorOptions());
+  auto numbers = troupe::spawn<Numbers>();
   int sum = 0;
   for (int number : numbers.call<&Numbers::up_to>(1000)) sum += number;
 
-  auto adder = troupe::spawn<Adder>(troupe::ActorOptions());
+  auto adder = troupe::spawn<Adder>();
   int same = adder.call<&Adder::sum>(numbers, 1000).get();
   std::printf("streams: %d, %d\n", sum, same);
 }
@@ -229,7 +229,7 @@ void restarts() {
 }
 
 void deadlines() {
-  auto probe = troupe::spawn<Probe>(troupe::ActorOptions());
+  auto probe = troupe::spawn<Probe>();
   probe.ready().get();
   auto slow = probe.with(troupe::CallOptions().timeout(50ms)).call<&Probe::work>(60'000);
   try {
@@ -249,8 +249,8 @@ void deadlines() {
 }
 
 void concurrency() {
-  auto relay = troupe::spawn<Relay>(troupe::ActorOptions());
-  auto probe = troupe::spawn<Probe>(troupe::ActorOptions());
+  auto relay = troupe::spawn<Relay>();
+  auto probe = troupe::spawn<Probe>();
   auto one = relay.call<&Relay::forward>(probe), two = relay.call<&Relay::forward>(probe);
   std::printf("concurrency: %s\n", one.get() == two.get() ? "same" : "different");
 }
@@ -264,7 +264,7 @@ void owners() {
   watched.ready().get();
 
   troupe::on_failure([](const troupe::ActorFailure&) { std::printf("owners: another actor died\n"); });
-  auto other = troupe::spawn<Probe>(troupe::ActorOptions());
+  auto other = troupe::spawn<Probe>();
   other.ready().get();
 }
 
@@ -301,7 +301,7 @@ void objects_made_again() {
 
 void groups() {
   std::vector<troupe::Handle<Trainer>> trainers;
-  for (int i = 0; i < 3; ++i) trainers.push_back(troupe::spawn<Trainer>(troupe::ActorOptions()));
+  for (int i = 0; i < 3; ++i) trainers.push_back(troupe::spawn<Trainer>());
   auto group = troupe::make_group(trainers);
   std::vector<troupe::Future<void>> entered;
   for (auto& trainer : trainers) entered.push_back(trainer.call<&Trainer::enter>(group));

@@ -103,8 +103,8 @@ void pool() {
 }
 
 void news() {
-  auto publisher = troupe::spawn<Publisher>(troupe::ActorOptions());
-  auto reader = troupe::spawn<::Reader>(troupe::ActorOptions());
+  auto publisher = troupe::spawn<Publisher>();
+  auto reader = troupe::spawn<::Reader>();
   publisher.call<&Publisher::subscribe>(reader.bind<&::Reader::read>()).get();
   publisher.call<&Publisher::publish>("extra").get();
   while (reader.call<&::Reader::seen>().get().empty()) troupe::sleep_for(1ms).get();
@@ -116,7 +116,7 @@ void news() {
 }
 
 void time() {
-  auto cache = troupe::spawn<Cache>(troupe::ActorOptions());
+  auto cache = troupe::spawn<Cache>();
   while (cache.call<&Cache::age>().get() < 3) troupe::sleep_for(5ms).get();
   std::printf("time: the timer fired\n");
 }

@@ -50,7 +50,7 @@ int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv, troupe::classes<Strip>);
   int rows = argc > 1 ? std::atoi(argv[1]) : 1000, steps = argc > 2 ? std::atoi(argv[2]) : 1000;
   std::vector<troupe::Handle<Strip>> strips(4);
-  for (auto& strip : strips) strip = troupe::spawn<Strip>(troupe::ActorOptions());
+  for (auto& strip : strips) strip = troupe::spawn<Strip>();
   auto group = troupe::make_group(strips);
   std::vector<troupe::Future<double>> heat(strips.size());
   for (std::size_t i = 0; i < strips.size(); ++i) heat[i] = strips[i].call<&Strip::heat>(group, rows, steps);

@@ -41,9 +41,8 @@ inline constexpr auto troupe::actor<Lowest> =
 
 int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv, troupe::classes<Market, Lowest>);
-  auto market = troupe::spawn<Market>(troupe::ActorOptions());
-  auto first = troupe::spawn<Lowest>(troupe::ActorOptions()),
-       second = troupe::spawn<Lowest>(troupe::ActorOptions());
+  auto market = troupe::spawn<Market>();
+  auto first = troupe::spawn<Lowest>(), second = troupe::spawn<Lowest>();
   for (auto& listener : {first, second})
     market.call<&Market::subscribe>(listener.bind<&Lowest::on_price>()).get();
 

@@ -70,8 +70,10 @@ void Job::on_staged(Result<StagedProgram> staged) {
   if (!staged)
     return StartRetry::may_pass(staged.error()) ? try_later(staged.error()) : refuse_waiting(staged.error());
   program_ = std::move(*staged);
-  if (!program_.downloaded.empty())
+  if (!program_.downloaded.empty()) {
     log_.append("0 zygote: ", fmt::format("downloaded {}", fmt::join(program_.downloaded, ", ")));
+    log_.flush();
+  }
   start_launcher();
 }
 

@@ -124,7 +124,14 @@ void ActorCell::accept_timer(Invocation* call) {
 void ActorCell::run() {
   scheduled_ = false;
   for (int runs = 0; head_ != nullptr && active_ < table_.concurrency && !ended_; ++runs) {
-    if (runs == kRunsInARow || (runs > 0 && lane_.take_expired_timer())) {
+    if (runs > 0) lane_.poll_timers();
+    if (lane_.expired_timers() != seen_timers_) [[unlikely]] {
+      // A cell that is already scheduled may be ahead of the timer's work, so it yields once more.
+      if (!scheduled_) seen_timers_ = lane_.expired_timers();
+      wake();
+      break;
+    }
+    if (runs == kRunsInARow) {
       // Beyond that a caller is to fill its link, which holds more than the mailbox.
       if (waiting_ < kMailboxLimit / 4) lane_.read_on();
       wake();

@@ -159,6 +159,7 @@ class ActorCell final : public Runnable {
   std::vector<CallState*> beside_;  // what continuations wait for
   std::uint32_t turns_ = 0;         // calls started
   std::uint32_t probes_ = 0;
+  std::uint32_t seen_timers_ = 0;     // Lane::expired_timers() when this cell last yielded.
   std::shared_ptr<ActorCell*> life_;  // once asked for
   bool last_was_timer_ = false;
   bool scheduled_ = false;

@@ -103,6 +103,7 @@ void Lane::start() {
 void Lane::stop(const std::string& why) {
   if (stopping_) return;
   post_function([this, why] {
+    is_disconnected_ = true;
     routes_->shutdown(why);
     while (CallState* left = deadlines_.pop_expired(std::numeric_limits<std::int64_t>::max())) {
       auto kept = Ref<CallState>::share(left);

@@ -24,7 +24,6 @@
 #include <string>
 #include <thread>
 #include <unordered_map>
-#include <utility>
 #include <vector>
 
 #include "core/base/ids.h"
@@ -163,12 +162,15 @@ class Lane {
   // posted.
   bool behind() const { return !stepped_ && cpu_ticks() - turned_ > kLongTurn; }
   bool catch_up();
-  // Between two calls of an actor: returns true if a timer has expired, so that the actor should yield.
-  bool take_expired_timer() {
+  // Counts the timers that have expired. An actor yields when it changes, so that their work runs first.
+  std::uint32_t expired_timers() const { return expired_timers_; }
+  void note_expired_timer() { expired_timers_ += stepped_ ? 0 : 1; }
+  // Fires the deadlines that have passed during a long turn.
+  void poll_timers() {
     if (!deadlines_.empty() && cpu_ticks() - timers_checked_ > kLongTurn) check_timers();
-    return has_expired_timer_ && std::exchange(has_expired_timer_, false);
   }
-  void note_expired_timer() { has_expired_timer_ = !stepped_; }
+  // Returns true once stop() has failed all calls. Continuations may still run.
+  bool is_disconnected() const { return is_disconnected_; }
   // Tells those who have called an actor that this incarnation has ended.
   void tell_callers(const Callers& callers, ActorId actor, std::uint32_t incarnation);
   std::uint64_t next_call_number() {
@@ -247,7 +249,8 @@ class Lane {
   std::vector<Peer*> busy_, dirty_;
   std::uint64_t looked_ = 0, turned_ = 0, watched_ = 0;  // time stamp counter
   std::uint64_t timers_checked_ = 0;
-  bool has_expired_timer_ = false;
+  std::uint32_t expired_timers_ = 0;
+  bool is_disconnected_ = false;
   bool reads_on_ = false;
   std::size_t read_ahead_ = 0;  // bytes of calls since the last turn
   bool closing_ = false;        // some peer is closed: reap

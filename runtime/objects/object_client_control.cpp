@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "core/control/kj_error.h"
+#include "runtime/objects/losses.h"
 #include "runtime/objects/object_client.h"
 #include "runtime/objects/object_session.h"
 #include "runtime/objects/wire_objects.h"
@@ -294,6 +295,7 @@ void ObjectClient::lost(ObjectSession& session, const ObjectId& id, const Error&
   }
   std::lock_guard lock(object->mutex_);
   object->lost_ = std::make_shared<const Error>(why);
+  has_lost_objects = true;
 }
 
 void ObjectClient::gone(ObjectSession& session, const std::vector<ObjectId>& ids) {

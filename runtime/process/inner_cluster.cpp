@@ -274,6 +274,7 @@ Result<void> InnerCluster::start() {
 }
 
 kj::Promise<void> InnerCluster::end() {
+  has_ended_ = true;
   KJ_IF_MAYBE (worker, worker_) {
     return worker->endRequest().send().ignoreResult();
   }
@@ -310,7 +311,7 @@ Result<std::uint64_t> InnerCluster::spawn(wire::ActorSpec::Reader spec) {
 
 // The first in line is never overtaken.
 void InnerCluster::place_waiting() {
-  while (!waiting_.empty()) {
+  while (!waiting_.empty() && !has_ended_) {
     auto at = actors_.find(waiting_.front());
     if (at != actors_.end() && waits(*at->second)) {
       if (!free_.covers(at->second->resources)) return;

@@ -81,6 +81,7 @@ class InnerCluster {
   std::map<std::uint64_t, std::size_t> gangs_;  // and how many bundles each has
   std::unordered_map<std::string, std::uint64_t> names_;
   std::deque<std::uint64_t> waiting_;  // for resources, in order
+  bool has_ended_ = false;             // No actor starts after end().
   std::deque<std::uint64_t> dead_;     // the last of them are remembered
 };
 

@@ -5,16 +5,17 @@
 #include <algorithm>
 
 #include "actors/api/alarm.h"
+#include "actors/api/lost_arguments.h"
 #include "core/base/clock.h"
 #include "core/base/throws_error.h"
 #include "runtime/call/route.h"
 #include "runtime/process/process.h"
-#include "troupe/detail/object_origin.h"
 
 namespace troupe::detail {
 namespace {
 
 constexpr std::int64_t kLookNs = 250'000'000;
+constexpr std::int64_t kLossNewsNs = 500'000'000;
 
 // The member has died, or nobody can tell.
 bool is_lost(const Error& error, ActorId member) {
@@ -25,6 +26,8 @@ bool is_lost(const Error& error, ActorId member) {
 bool is_given_up(const Error& error) {
   return error.kind == ErrorKind::cancelled || error.kind == ErrorKind::deadline_exceeded;
 }
+
+Error disconnected() { return {ErrorKind::cancelled, "the process is disconnecting from the cluster"}; }
 
 }  // namespace
 
@@ -50,6 +53,10 @@ void Crew::submit(Piece* piece) {
 
 void Crew::work() {
   if (closed_) return;
+  if (lane_.is_disconnected()) {
+    closed_ = true;
+    return fail_all(disconnected());
+  }
   std::int64_t now = steady_ns();
   while (PlanMember* idle = plan_.to_let_go(now)) retire(static_cast<CrewMember&>(*idle));
   while (WorkItem* item = plan_.local_candidate()) {
@@ -83,11 +90,8 @@ void Crew::look_again() {
     if (!self->rules_.fixed) self->take_turns();
     self->work();
   };
-  auto on_lane_stop = [weak = weak_from_this()](const Error& why) {
-    auto self = weak.lock();
-    if (!self) return;
-    self->closed_ = true;
-    self->fail_all(why);
+  auto on_lane_stop = [weak = weak_from_this()](const Error&) {
+    if (auto self = weak.lock()) self->work();
   };
   set_alarm(lane_, steady_ns() + (plan_.waiting() > 0 && !rules_.fixed ? soon : kLookNs), std::move(look),
             Runs::during_methods, std::move(on_lane_stop));
@@ -185,7 +189,7 @@ void Crew::ended(Piece& piece) {
     retire(member);
   }
   bool again = lost || (piece.after_exceptions && why != nullptr && why->kind == ErrorKind::actor_error);
-  bool may_retry = piece.retries > 0 && !piece.result().done() && !closed_ && !lane_.stopping();
+  bool may_retry = piece.retries > 0 && !piece.result().done() && !closed_ && !lane_.is_disconnected();
   if (may_retry && why != nullptr && recompute_arguments(piece, *why)) {
     // retry_or_fail() continues with the piece.
   } else if (may_retry && again) {
@@ -211,10 +215,7 @@ bool Crew::recompute_arguments(Piece& piece, const Error& why) {
   if (piece.last_try || !tells_of_loss(why)) return false;
   ObjectOrigin::Sources origins;
   try {
-    OriginCollector collector;
-    Writer survey = Writer::survey();
-    piece.encode(survey);
-    origins = std::move(collector.origins);
+    origins = origins_in(piece);
   } catch (...) {
     return false;  // The original error is reported.
   }
@@ -222,10 +223,17 @@ bool Crew::recompute_arguments(Piece& piece, const Error& why) {
   --piece.retries;
   piece.result().follow(nullptr);
   begin_call();
-  ObjectOrigin::recompute_lost(origins, [self = shared_from_this(), &piece](const Result<void>& recomputed) {
-    auto failure = recomputed ? std::nullopt : std::optional(recomputed.error());
-    self->lane_.post_function([self, &piece, failure] { self->retry_or_fail(piece, failure); });
-  });
+  auto recompute = [self = shared_from_this(), &piece, origins] {
+    ObjectOrigin::recompute_lost(origins, [self, &piece](const Result<void>& recomputed) {
+      auto failure = recomputed ? std::nullopt : std::optional(recomputed.error());
+      self->lane_.post_function([self, &piece, failure] { self->retry_or_fail(piece, failure); });
+    });
+  };
+  // The worker may have learned of the loss before this process does.
+  set_alarm(lane_, steady_ns() + (any_is_lost(origins) ? 0 : kLossNewsNs), std::move(recompute),
+            Runs::between_methods, [self = shared_from_this(), &piece](const Error& stopped) {
+              self->retry_or_fail(piece, stopped);
+            });
   return true;
 }
 
@@ -239,6 +247,7 @@ void Crew::retry_or_fail(Piece& piece, const std::optional<Error>& failure) {
 void Crew::dropped(Piece& piece) {
   auto keep = held_;
   end_call();
+  piece.fail(disconnected());
   delete &piece;
 }
 

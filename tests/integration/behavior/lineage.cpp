@@ -22,7 +22,26 @@ int sum_of(const std::vector<Block>& blocks) {
   return sum;
 }
 
+class Summer {
+ public:
+  void add(const Block& block) { sum_ += sum_of({block}); }
+  int sum() const { return sum_; }
+
+ private:
+  int sum_ = 0;
+};
+
+}  // namespace behavior
+
+template <>
+inline constexpr auto troupe::actor<behavior::Summer> =
+    troupe::describe<behavior::Summer>("behavior.Summer")
+        .methods<&behavior::Summer::add, &behavior::Summer::sum>();
+
+namespace behavior {
 namespace {
+
+const troupe::LibraryClasses<Summer> kClasses;
 
 void lost_arguments() {
   // The blocker makes the second node the only place for functions.
@@ -31,6 +50,8 @@ void lost_arguments() {
   Block one = submit<&make_block>(1).get();
   Block sum = submit<&add_blocks>(one, submit<&make_block>(2)).get();
   Block ten = submit<&make_block>(10).get();
+  Block hundred = submit<&make_block>(100).get();
+  Block final_result = submit<&make_block>(troupe::FunctionOptions().retries(0), 0).get();
   for (const auto& node : troupe::nodes()) {
     if (node.name == "n2") ::kill(node.pid, SIGKILL);
   }
@@ -43,6 +64,11 @@ void lost_arguments() {
       "the node is lost");
   blocker.kill().get();
   check(submit<&sum_of>(std::vector{sum, ten}).get() == 13, "lost arguments and their inputs are recomputed");
+  check(failure_of([&] { (void)final_result.get(); }).kind == troupe::ErrorKind::object_lost,
+        "the objects were lost");
+  auto summer = troupe::spawn<Summer>();
+  summer.tell<&Summer::add>(hundred);
+  check(summer.call<&Summer::sum>().get() == 100, "an actor gets a recomputed argument, in order");
 }
 
 }  // namespace
