@@ -1,15 +1,21 @@
 #!/usr/bin/env python3
-"""Compiles the unchanged examples and snippets of each release against an installation of this build, and runs them.
+"""Tests this build against the releases in the git history. `tools/test --compatibility` runs this.
 
-Usage: releases.py BUILD_DIR [RELEASE...]. The sources come from the git history. `tools/test --compatibility` runs this."""
+examples  compiles the unchanged examples and snippets of each release against this build, and runs them
+state     builds each release, lets it write state, and opens that state with this build (stored_test.py)
+mixed     builds each release, and combines its heads, nodes and programs with this build's (mixed_test.py)"""
 
+import argparse
 import os
 import pathlib
 import subprocess
 import sys
 import tempfile
 
-TOP = pathlib.Path(__file__).resolve().parents[2]
+import old_builds
+from old_builds import HERE, TOP, run
+
+PARTS = ("examples", "state", "mixed")
 LOCAL = "troupe run --local --cpus 4"
 TWO_NODES = "troupe run --local --nodes 2 --cpus 4"
 # Each command runs in a shell in the release's directory, with its programs in PATH, and must exit with status 0.
@@ -63,10 +69,6 @@ add_subdirectory(docs)
 """
 
 
-def run(*command, **options):
-    return subprocess.run([str(word) for word in command], check=True, **options)
-
-
 def build(release, directory, prefix):
     """Returns the directory of the release's programs. A second run only rebuilds what has changed."""
     directory.mkdir(parents=True, exist_ok=True)
@@ -92,20 +94,61 @@ def passes(command, directory, path):
     return done.returncode == 0
 
 
-def main():
-    current = pathlib.Path(sys.argv[1]).resolve()
+def test_examples(current, releases):
     prefix = current / "compatibility" / "prefix"
     run("cmake", "--install", current, "--prefix", prefix, stdout=subprocess.DEVNULL)
     results = []
-    for release in sys.argv[2:] or RELEASES:
-        if subprocess.run(["git", "-C", TOP, "cat-file", "-e", release], capture_output=True, check=False).returncode != 0:
-            sys.exit(f"this clone lacks commit {release}; run `git fetch --unshallow`")
+    for release in releases:
         directory = current / "compatibility" / release
         path = f"{build(release, directory, prefix)}:{prefix}/bin:/usr/bin:{os.environ['PATH']}"
         results += [passes(command, directory, path) for command in RELEASES[release]]
     print(f"{sum(results)} passed, {len(results) - sum(results)} failed")
-    return 0 if all(results) else 1
+    return all(results)
+
+
+def script_passes(current, script, *arguments, **variables):
+    environment = {**os.environ, "PATH": f"{current}/bin:{os.environ['PATH']}", **variables}
+    return subprocess.run([sys.executable, HERE / script, *arguments], env=environment, check=False).returncode == 0
+
+
+def parse_arguments():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("build", type=pathlib.Path, help="directory of the current build")
+    parser.add_argument("releases", nargs="*", default=list(RELEASES), help="releases to test (default: all)")
+    parser.add_argument("--only", choices=PARTS, action="append", help="part to run; may be repeated (default: all)")
+    parser.add_argument("--write-samples", action="store_true", help="replace the releases' files in samples/ instead of testing")
+    arguments = parser.parse_intermixed_args()
+    for release in arguments.releases:
+        if release not in RELEASES:
+            parser.error(f"release must be one of {', '.join(RELEASES)}, got {release}")
+        if subprocess.run(["git", "-C", TOP, "cat-file", "-e", release], capture_output=True, check=False).returncode != 0:
+            sys.exit(f"this clone lacks commit {release}; run `git fetch --unshallow`")
+    return arguments
+
+
+def main():
+    arguments = parse_arguments()
+    current = arguments.build.resolve()
+    releases = arguments.releases
+    parts = arguments.only or PARTS
+    if arguments.write_samples or set(parts) != {"examples"}:
+        for release in RELEASES:  # Some tests of one release also need the other.
+            old_builds.build(release, current)
+    if arguments.write_samples:
+        return script_passes(current, "write_state.py", "--anonymous", HERE / "samples", *releases)
+    selection = ["-v", *(f"-k{release.capitalize()}" for release in releases)]
+    results = {}
+    if "state" in parts:
+        with tempfile.TemporaryDirectory() as fresh:
+            written = script_passes(current, "write_state.py", fresh, *releases)
+            results["state"] = written and script_passes(current, "stored_test.py", *selection, TROUPE_SAMPLES=fresh)
+    if "mixed" in parts:
+        results["mixed"] = script_passes(current, "mixed_test.py", *selection)
+    if "examples" in parts:
+        results["examples"] = test_examples(current, releases)
+    print("; ".join(f"{part}: {'ok' if passed else 'FAILED'}" for part, passed in results.items()))
+    return all(results.values())
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(0 if main() else 1)

@@ -1,0 +1,120 @@
+#!/usr/bin/env python3
+"""Combines the heads, nodes and programs of the releases with those of the current build. releases.py runs this."""
+
+import itertools
+import re
+import unittest
+from pathlib import Path
+
+from upgrading import CURRENT, ROOT, Upgrading, programs_of
+
+OLD_VERSION = r"Troupe 0\.1\.0 at commit f7f83ad \(protocol 1\)"
+CURRENT_VERSION = r"Troupe \d+\.\d+\.\d+ \(protocol \d+\)"
+NODE_OPTIONS = ("node", "--name", "n1", "--cpus", "2", "--object-memory", "16MiB", "--state", ROOT / "n1")
+
+
+def accounts(release: str) -> Path:
+    return programs_of(release) / "compatibility_accounts"
+
+
+class Mixed(Upgrading):
+    def head_of(self, release: str) -> object:
+        head = self.start(programs_of(release) / "troupe", "head", "--heartbeat-timeout", "30000", "--grace", "1")
+        self.says(head, "head: listening on")
+        return head
+
+    def node_of(self, release: str) -> object:
+        node = self.start(programs_of(release) / "troupe", *NODE_OPTIONS)
+        self.says(node, "node: joined")
+        return node
+
+
+class F7f83ad(Mixed):
+    def check_refusal(self, said: str, old_role: str, remedy: str) -> None:
+        self.assertRegex(said, f"{old_role} uses {OLD_VERSION}")
+        self.assertRegex(said, CURRENT_VERSION)
+        self.assertIn(f"{remedy} {old_role} with a release that has protocol 2 or later", said)
+        self.assertNotIn("exited with status 2", said)
+
+    def test_current_head_refuses_old_program(self) -> None:
+        self.head_of(CURRENT)
+        self.node_of(CURRENT)
+        self.assertEqual(self.result(accounts(CURRENT), "open", "account", "n1"), "1050")
+        for command in (["deposit", "account"], ["use"]):
+            self.check_refusal(self.done(accounts("f7f83ad"), *command, status=1), "this program", "rebuild")
+        self.assertEqual(self.result(accounts(CURRENT), "balance", "account"), "1050")
+
+    def test_current_program_on_old_node(self) -> None:
+        self.head_of(CURRENT)
+        self.node_of("f7f83ad")
+        self.check_refusal(self.done(accounts(CURRENT), "use", status=1), "the node", "restart")
+
+    def test_current_program_with_old_head(self) -> None:
+        self.head_of("f7f83ad")
+        self.node_of("f7f83ad")
+        self.check_refusal(self.done(accounts(CURRENT), "use", status=1), "the head", "restart")
+
+    def test_current_node_with_old_head(self) -> None:
+        self.head_of("f7f83ad")
+        self.check_refusal(self.done(programs_of(CURRENT) / "troupe", *NODE_OPTIONS, status=1), "the head", "restart")
+
+    def test_current_node_restarts_old_executable(self) -> None:
+        self.install("f7f83ad")
+        cluster = [self.head_of("f7f83ad"), self.node_of("f7f83ad")]
+        self.assertEqual(self.result("accounts", "write", "notes", "n1"), "abcde..")
+        self.soon(lambda: any(ROOT.rglob("snapshot")))
+        self.crash(*cluster)
+        self.env["PATH"] = f"{programs_of(CURRENT)}:{self.env['PATH']}"
+        self.head_of(CURRENT)
+        self.node_of(CURRENT)
+        self.soon(lambda: re.search(OLD_VERSION, self.actor("notes")["waiting"]), lambda: str(self.actor("notes")))
+        self.check_refusal(self.actor("notes")["waiting"], "the program", "rebuild")
+
+        caller = self.start(accounts(CURRENT), "read", "notes")
+        self.says(caller, "protocol 2 or later")
+        self.check_refusal(caller.said(), "the program", "rebuild")
+        # The remedy works, and the actor has lost nothing.
+        self.install(CURRENT)
+        self.says(caller, r"result: \[abcd\]e\.\.\n")
+
+
+class F7f83adWithFf7d47dHead(Mixed):
+    """This head admits every program, so only the actor can prevent the call of a wrong method."""
+
+    def check_call_fails(self, command: str) -> None:
+        self.head_of("ff7d47d")
+        self.node_of("ff7d47d")
+        self.assertEqual(self.result(accounts(CURRENT), "open", "account", "n1"), "1050")
+        self.assertRegex(self.done(accounts("f7f83ad"), command, "account", status=1), "(?m)^failed: ")
+        self.assertEqual(self.result(accounts(CURRENT), "balance", "account"), "1050")
+
+    def test_old_call_with_a_deadline_has_no_effect(self) -> None:
+        self.check_call_fails("deposit-with-deadline")
+
+    def test_old_call_without_a_deadline_fails(self) -> None:
+        self.check_call_fails("deposit")
+
+
+class Ff7d47d(Mixed):
+    def test_every_combination_works(self) -> None:
+        both = ("ff7d47d", CURRENT)
+        for head, node in itertools.product(both, both):
+            with self.subTest(head=head, node=node):
+                self.doCleanups()
+                self.setUp()
+                self.head_of(head)
+                self.node_of(node)
+                for program, other in itertools.permutations(both):
+                    self.check_program(program, other)
+
+    def check_program(self, release: str, other: str) -> None:
+        self.assertEqual(self.result(accounts(release), "use"), "1050")
+        self.assertEqual(self.result(accounts(release), "open", release, "n1"), "1050")
+        self.assertEqual(self.result(accounts(other), "deposit", release), "1060")
+        command = programs_of(release) / "troupe"
+        self.assertIn(release, self.done(command, "list", "actors"))
+        self.assertIn("result: 1050", self.done(command, "job", "submit", "--wait", "--", accounts(other), "use"))
+
+
+if __name__ == "__main__":
+    unittest.main()

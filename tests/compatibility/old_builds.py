@@ -1,0 +1,57 @@
+"""Builds the `troupe` command of a release, and this directory's programs against its library, from the git history."""
+
+import os
+import re
+import subprocess
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+TOP = HERE.parents[1]
+OPTIONS = {
+    # Without optimization, this release compiles in less than half the time.
+    "f7f83ad": ["-DCMAKE_BUILD_TYPE=None", "-DTROUPE_TESTS=OFF", "-DTROUPE_CUDA=OFF", "-DTROUPE_TORCH=OFF"],
+    # The options of the release preset, so that ccache reuses what any checkout of this release has compiled.
+    "ff7d47d": ["-DCMAKE_BUILD_TYPE=RelWithDebInfo"],
+}
+# f7f83ad compiles each file separately. It borrows the unity build of ff7d47d for these targets.
+BATCHED = {"core": "troupe_core", "gcs": "troupe_gcs", "runtime": "troupe_runtime", "actors": "troupe_actors", "tools": "troupe"}
+
+
+def run(*command, **options):
+    return subprocess.run([str(word) for word in command], check=True, **options)
+
+
+def git(*words):
+    return run("git", "-C", TOP, *words, stdout=subprocess.PIPE).stdout
+
+
+def append(path, text):
+    with path.open("a") as file:
+        file.write(text + "\n")
+
+
+def extract(release, directory):
+    """Only the build files are changed; the C++ sources stay as they were released."""
+    partial = directory.with_suffix(".partial")
+    partial.mkdir(parents=True, exist_ok=True)
+    run("tar", "-x", "-C", partial, input=git("archive", release))
+    if release == "f7f83ad":
+        (partial / "tools/cmake/troupe_batches.cmake").write_bytes(git("show", "ff7d47d:tools/cmake/troupe_batches.cmake"))
+        append(partial / "tools/cmake/troupe_targets.cmake", "include(troupe_batches)")
+        for layer, target in BATCHED.items():
+            append(partial / layer / "CMakeLists.txt", f"troupe_batches({target})")
+    append(partial / "CMakeLists.txt", 'include("${COMPATIBILITY_PROGRAMS}")')
+    partial.rename(directory)
+
+
+def build(release, current, targets=("troupe", "compatibility_programs")):
+    """Returns the directory of the release's programs, below the build directory `current`. A second run is incremental."""
+    source = current / "compatibility" / f"{release}-source"
+    if not source.exists():
+        extract(release, source)
+    binaries = source / "build" / "release"
+    boost = re.search(r"^PFR_INCLUDE:\w+=(.*)$", (current / "CMakeCache.txt").read_text(), re.MULTILINE)[1]
+    options = [*OPTIONS[release], f"-DPFR_INCLUDE={boost}", f"-DCOMPATIBILITY_PROGRAMS={HERE}/programs.cmake"]
+    run("cmake", "-GNinja", "-S", source, "-B", binaries, *options, stdout=subprocess.DEVNULL)
+    run("ninja", "-C", binaries, "-j", os.environ.get("TROUPE_JOBS", os.cpu_count()), *targets)
+    return binaries / "bin"
