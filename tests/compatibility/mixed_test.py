@@ -2,7 +2,6 @@
 """Combines the heads, nodes and programs of the releases with those of the current build. releases.py runs this."""
 
 import itertools
-import re
 import unittest
 from pathlib import Path
 
@@ -67,8 +66,7 @@ class F7f83ad(Mixed):
         self.env["PATH"] = f"{programs_of(CURRENT)}:{self.env['PATH']}"
         self.head_of(CURRENT)
         self.node_of(CURRENT)
-        self.soon(lambda: re.search(OLD_VERSION, self.actor("notes")["waiting"]), lambda: str(self.actor("notes")))
-        self.check_refusal(self.actor("notes")["waiting"], "the program", "rebuild")
+        self.check_refusal(self.reason_for_waiting("notes", OLD_VERSION), "the program", "rebuild")
 
         caller = self.start(accounts(CURRENT), "read", "notes")
         self.says(caller, "protocol 2 or later")

@@ -63,8 +63,8 @@ class F7f83ad(Stored):
         journal = self.account_journal()
         written = journal.read_bytes()
         cluster = self.start_cluster()
-        self.soon(lambda: "TROUPE_JOURNAL_METHODS" in self.actor("account")["waiting"], lambda: str(self.actor("account")))
-        self.assertRegex(self.actor("account")["waiting"], "written by release f7f83ad.* fit withdraw and deposit")
+        reason = self.reason_for_waiting("account", "TROUPE_JOURNAL_METHODS")
+        self.assertRegex(reason, "written by release f7f83ad.* fit withdraw and deposit")
         self.assertEqual(journal.read_bytes(), written)
 
         self.done("accounts", "take-over", "account", TROUPE_JOURNAL_METHODS=OLD_ORDER)

@@ -60,6 +60,10 @@ class Upgrading(Operating):
     def actor(self, name: str) -> dict:
         return next(actor for actor in self.listed("actors") if actor["name"] == name)
 
+    def reason_for_waiting(self, name: str, pattern: str) -> str:
+        """Waits for a reason that matches. An actor that cannot start has no reason during each new attempt."""
+        return self.soon(lambda: re.search(pattern, self.actor(name)["waiting"]), lambda: str(self.actor(name))).string
+
     def crash(self, *processes: object) -> None:
         """Stops processes without a shutdown, in which f7f83ad would delete its durable actors. Waits for their children."""
         family = [process.pid for process in processes]
