@@ -18,6 +18,8 @@ namespace {
 
 constexpr std::int64_t kWarnAfterSeconds = 30;
 
+constinit thread_local const CallTurn* turn_in_use = nullptr;
+
 // A held call would wait forever if the earlier call's argument depended on it, so the reason is logged.
 void warn_if_still_held(Lane& lane, Route& route, CallState& state) {
   if (std::exchange(route.has_held_warning, true)) return;
@@ -32,7 +34,7 @@ void warn_if_still_held(Lane& lane, Route& route, CallState& state) {
                     "is not ready; calls from one thread to one actor run in order",
                     to_string(actor), kWarnAfterSeconds));
   };
-  set_alarm(lane, steady_ns() + kWarnAfterSeconds * 1'000'000'000, std::move(warn));
+  set_alarm(lane, steady_ns() + kWarnAfterSeconds * 1'000'000'000, std::move(warn), Runs::during_methods);
 }
 
 }  // namespace
@@ -61,6 +63,11 @@ void send_in_order(Lane& lane, Route& route, const CallerId& caller, std::unique
 }
 
 struct CallTurn::State {
+  State(Lane& on, std::shared_ptr<ActorRef> callee, CallerId by, std::shared_ptr<CallSlot> reserved)
+      : lane(on), actor(std::move(callee)), caller(by), slot(std::move(reserved)) {}
+  ~State();
+  State(const State&) = delete;
+
   Lane& lane;
   std::shared_ptr<ActorRef> actor;
   CallerId caller;
@@ -74,8 +81,7 @@ CallTurn::CallTurn(const std::shared_ptr<ActorRef>& actor) {
   turn->value.emplace();
   auto slot = std::make_shared<CallSlot>(
       CallSlot{Ref<CallState>::share(turn.get()), Ref<CallState>::share(current().result)});
-  state_ = std::make_shared<State>(
-      State{lane, actor, current_caller(Lane::current() != nullptr), std::move(slot)});
+  state_ = std::make_shared<State>(lane, actor, current_caller(Lane::current() != nullptr), std::move(slot));
   run_on(lane, [state = state_] {
     Route& route = state->actor->route(state->lane);
     if (!route.held) route.held = std::make_unique<HeldCalls>();
@@ -83,14 +89,16 @@ CallTurn::CallTurn(const std::shared_ptr<ActorRef>& actor) {
   });
 }
 
-CallTurn::~CallTurn() {
-  if (!state_ || !Process::running()) return;
-  Lane& lane = state_->lane;
-  run_on(lane, [&lane, state = std::move(state_)] {
-    state->slot->is_released = true;
-    Route& route = state->actor->route(lane);
+CallTurn::CallTurn(const CallTurn& other) = default;
+CallTurn::~CallTurn() = default;
+
+CallTurn::State::~State() {
+  if (!Process::running()) return;
+  run_on(lane, [&lane = lane, actor = actor, caller = caller, slot = slot] {
+    slot->is_released = true;
+    Route& route = actor->route(lane);
     while (route.held) {
-      std::unique_ptr<QueuedCall> call = route.held->take_next(state->caller);
+      std::unique_ptr<QueuedCall> call = route.held->take_next(caller);
       if (route.held->empty()) route.held = nullptr;
       if (!call) break;
       if (call->state) lane.forget_deadline(*call->state);
@@ -98,6 +106,13 @@ CallTurn::~CallTurn() {
     }
     if (!route.waiting.empty()) lane.hurry();
   });
+}
+
+CallTurn::Use::Use(const CallTurn& turn) : before_(std::exchange(turn_in_use, &turn)) {}
+CallTurn::Use::~Use() { turn_in_use = before_; }
+
+const CallTurn* CallTurn::in_use(const std::shared_ptr<ActorRef>& actor) {
+  return turn_in_use != nullptr && turn_in_use->state_->actor->id() == actor->id() ? turn_in_use : nullptr;
 }
 
 Future<void> CallTurn::future() const {

@@ -52,15 +52,23 @@ void send_after_recomputing(Lane& lane, const std::shared_ptr<ActorRef>& actor,
   delayed->actor = actor;
   for (const auto& origin : origins) delayed->encoded_objects.emplace_back(origin->current(), origin);
   delayed->call = encode();
-  Ref<FutureState<void>> turn = delayed->turn.emplace(actor).future().release();
+  Ref<FutureState<void>> turn;  // It is null if the turn has already begun.
+  if (const CallTurn* current_turn = CallTurn::in_use(actor))
+    delayed->turn.emplace(*current_turn);
+  else
+    turn = delayed->turn.emplace(actor).future().release();
   if (const QueuedCall& call = *delayed->call; call.state && call.request.deadline != 0) {
     run_on(lane, [&lane, state = call.state, deadline = call.request.deadline] {
       if (!state->done()) lane.set_deadline(*state, deadline);
     });
   }
-  ObjectOrigin::recompute_lost(origins, [&lane, delayed, turn](const Result<void>&) {
+  auto send = [&lane, delayed, turn](const Result<void>&) {
+    if (!turn) return lane.post_function([&lane, delayed] { delayed->send(lane); });
     when_done(turn, Runs::during_methods, [&lane, delayed](const CallState&) { delayed->send(lane); });
-  });
+  };
+  // As a task, the recomputation is no call of this caller, so it may go to the same actor without being
+  // held.
+  lane.post_function([origins, send] { ObjectOrigin::recompute_lost(origins, send); });
 }
 
 }  // namespace troupe::detail

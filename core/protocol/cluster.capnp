@@ -74,6 +74,7 @@ struct ActorOptions {
   gang @11 :UInt64;         # in which it has a seat, 0: none
   bundle @12 :UInt32;       # of it, from 1; 0: any
   elsewhere @13 :Bool;      # on any node, when the gang has no room for it
+  threads @14 :UInt16;      # OMP_NUM_THREADS of a worker that reserves no CPUs; 0: none
 }
 
 enum Strategy { pack @0; spread @1; strictPack @2; strictSpread @3; }
@@ -168,7 +169,7 @@ interface Membership {
 }
 
 interface Agent {
-  startJob @0 (info :JobInfo, driverExited :Bool) -> ();
+  startJob @0 (info :JobInfo, startedUnixMs :Int64, driverExited :Bool) -> ();
   place @1 (placements :List(Placement)) -> ();   # outcomes come as events
   destroy @2 (actors :List(Incarnation)) -> ();   # idempotent; own processes are killed with their group
   endJob @3 (job :UInt64) -> ();                  # kills every process of the job

@@ -71,6 +71,7 @@ struct ActorSpec {
   bool pinned = false;  // to CPUs that the agent picks
   Seat seat;            // in a gang
   std::optional<Durability> durability;
+  std::uint16_t threads = 0;  // As in wire::ActorOptions.
   bool operator==(const ActorSpec&) const = default;
 };
 using SpecPtr = std::shared_ptr<const ActorSpec>;

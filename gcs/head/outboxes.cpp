@@ -35,6 +35,7 @@ void NodeOutbox::start_job(const JobInfo& info) {
   auto request = agent_.startJobRequest();
   write(request.initInfo(), info);
   const JobRecord* job = head_.core().job(info.job);
+  request.setStartedUnixMs(job != nullptr ? job->started_at : 0);
   request.setDriverExited(job == nullptr || job->ended);
   tasks_.add(request.send().ignoreResult());
 }

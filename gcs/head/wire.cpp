@@ -70,6 +70,7 @@ SpecPtr read(wire::ActorSpec::Reader from) {
   spec->restart_window = options.getRestartWindow();
   spec->shared = options.getShared();
   spec->pinned = options.getPinned();
+  spec->threads = options.getThreads();
   // 0 is any: one below it in unsigned numbers.
   spec->seat = {{options.getGang()}, options.getBundle() - 1, options.getElsewhere()};
   return spec;
@@ -117,6 +118,7 @@ void write(wire::ActorSpec::Builder to, const ActorSpec& from) {
   options.setRestartWindow(from.restart_window);
   options.setShared(from.shared);
   options.setPinned(from.pinned);
+  options.setThreads(from.threads);
   options.setGang(from.seat.gang.value);
   options.setBundle(from.seat.bundle + 1);
   options.setElsewhere(from.seat.elsewhere);

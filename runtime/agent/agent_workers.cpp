@@ -21,6 +21,11 @@ constexpr auto kAskAgain = 1 * kj::SECONDS;
 
 std::string text(capnp::Text::Reader from) { return std::string(from.cStr(), from.size()); }
 
+// These actors outlive an upgrade of the troupe command, and their stored arguments fit every release.
+bool is_service_of_troupe(capnp::Text::Reader class_name) {
+  return class_name.startsWith("troupe::serve::") || class_name.startsWith("troupe::jobs::");
+}
+
 std::string short_name(std::string class_name) {
   auto colon = class_name.rfind(':');
   return colon == class_name.npos ? class_name : class_name.substr(colon + 1);
@@ -105,7 +110,8 @@ void AgentState::ask_again(const char* what, kj::Function<void()> ask) {
 WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& job) {
   auto& worker = workers_[placement.getProcess()];
   auto spec = placement.getSpec();
-  bool shared = spec.getOptions().getShared() || spec.getOptions().hasDurability();
+  bool shared = spec.getOptions().getShared() || spec.getOptions().hasDurability() ||
+                is_service_of_troupe(spec.getClassName());
   if (worker) {
     worker->shared &= shared;
     return *worker;
@@ -121,6 +127,7 @@ WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& jo
       [this](WorkerProcess& gone, const Error& how) { worker_ended(gone, how); });
   worker->limit = LineLimit(options_.lines_per_second);
   worker->shared = shared;
+  worker->threads = spec.getOptions().getThreads();
   if (!light) {
     for (auto slot : placement.getGpus()) worker->gpus.push_back(slot);
     for (auto amount : spec.getOptions().getResources()) {
@@ -172,6 +179,7 @@ WorkerStart AgentState::parameters_of(const WorkerProcess& worker) const {
   start.tcp_host = options_.tcp_host;
   start.token_hex = options_.token.hex();
   // Libraries that compute with threads take as many as were asked for.
+  start.threads = worker.threads;
   if (worker.cpu_units > 0)
     start.threads = static_cast<int>(std::max<std::int64_t>(1, worker.cpu_units / Resources::kOne));
   start.cpus = cpu_list(worker.cpus);

@@ -65,8 +65,10 @@ void Job::start_launcher() {
   };
   callbacks.cannot_fork = [this](int threads) {
     executes_ = switch_ = true;
-    std::string reason = threads > 1 ? fmt::format("starts {} threads before main", threads)
-                                     : "obtains a random seed before it creates the Runtime";
+    std::string reason =
+        threads > 1
+            ? fmt::format("starts {} threads before main", threads)
+            : "obtains a random seed before it creates the Runtime, or has Troupe in a shared library";
     log_.append("0 zygote: ", fmt::format("this program {}, so its workers are executed separately instead "
                                           "of forked, which is slower",
                                           reason));

@@ -28,6 +28,7 @@ struct JobDescription {
   std::uint64_t fingerprint = 0;
   std::vector<std::string> arguments, environment;
   ProgramManifest manifest;  // It has no files if the driver or the head is of an older release.
+  std::int64_t started_unix_ms = 0;
   bool driver_exited = false;
 };
 

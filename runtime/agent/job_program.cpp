@@ -51,6 +51,7 @@ void Job::prepare_program() {
   StageRequest request{description_.manifest, environment(), working_directory()};
   request.accepts_any_build =
       std::all_of(waiting_.begin(), waiting_.end(), [](const auto& worker) { return worker->shared; });
+  request.job_started_unix_ms = description_.started_unix_ms;
   request.driver_exited = description_.driver_exited;
   std::weak_ptr<int> alive = alive_;
   auto report_delay = loop_.timer().afterDelay(kReportStagingAfter).then([this, alive] {
@@ -70,6 +71,7 @@ void Job::on_staged(Result<StagedProgram> staged) {
   if (!staged)
     return StartRetry::may_pass(staged.error()) ? try_later(staged.error()) : refuse_waiting(staged.error());
   program_ = std::move(*staged);
+  if (!program_.warning.empty()) hooks_.output(*this, program_.warning, true);
   if (!program_.downloaded.empty()) {
     log_.append("0 zygote: ", fmt::format("downloaded {}", fmt::join(program_.downloaded, ", ")));
     log_.flush();

@@ -29,6 +29,7 @@ kj::Promise<void> AgentServant::startJob(StartJobContext context) {
   job.directory = string_of(info.getDirectory());
   job.fingerprint = info.getFingerprint();
   job.manifest = read_manifest(info.getManifest());
+  job.started_unix_ms = context.getParams().getStartedUnixMs();
   job.driver_exited = context.getParams().getDriverExited();
   for (auto argument : info.getArguments()) job.arguments.push_back(string_of(argument));
   for (auto variable : info.getEnvironment()) job.environment.push_back(string_of(variable));

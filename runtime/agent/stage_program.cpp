@@ -1,6 +1,7 @@
 #include "runtime/agent/stage_program.h"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -20,6 +21,12 @@ namespace troupe {
 namespace {
 
 bool is_executable(const std::string& path) { return ::access(path.c_str(), X_OK) == 0; }
+
+// Package managers preserve the modification time, so this is the time of the last change to the inode.
+std::int64_t installed_unix_ms(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0 ? info.st_ctim.tv_sec * 1000 + info.st_ctim.tv_nsec / 1'000'000 : 0;
+}
 
 // The node's own build of a system library is accepted, because its packages may have other patches.
 bool is_installed(const ProgramFile& library) {
@@ -181,13 +188,23 @@ class Staging {
 
 Result<StagedProgram> stage_program(const StageRequest& request, const ProgramSource& source) {
   const std::string& path = request.manifest.files.front().path;
-  bool may_use_installed = request.accepts_any_build && is_executable(path);
+  bool has_other_build = request.accepts_any_build && is_executable(path) &&
+                         !has_build(path, request.manifest.files.front().build);
+  auto installed = [&](const std::string& reason) {
+    return StagedProgram{
+        .executable = path,
+        .warning = fmt::format("running the installed {}, which is another build than the job's, because {}",
+                               path, reason)};
+  };
   // Installing a new build and restarting the node upgrades a service.
-  if (may_use_installed && request.driver_exited && !has_build(path, request.manifest.files.front().build))
-    return StagedProgram{.executable = path};
+  if (has_other_build && request.driver_exited && installed_unix_ms(path) > request.job_started_unix_ms)
+    return installed("it was installed after the job had started");
   auto staged = Staging(request, source).run();
-  if (!staged && may_use_installed) return StagedProgram{.executable = path};
-  return staged;
+  if (staged || !has_other_build) return staged;
+  bool is_permanent =
+      staged.error().kind == ErrorKind::mismatch || staged.error().kind == ErrorKind::not_found;
+  if (!is_permanent) return staged;
+  return installed(staged.error().message);
 }
 
 }  // namespace troupe

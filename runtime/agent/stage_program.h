@@ -20,6 +20,7 @@ struct StageRequest {
   std::string directory;                 // Their working directory.
   std::string host_id;
   bool accepts_any_build = false;  // The classes of all waiting actors are shared.
+  std::int64_t job_started_unix_ms = 0;
   bool driver_exited = false;
 };
 
@@ -27,6 +28,7 @@ struct StagedProgram {
   std::string executable;
   std::string library_path;             // Directories with colons between them, for prepend_library_path().
   std::vector<std::string> downloaded;  // File names.
+  std::string warning;                  // Tells why the executable is not the build in the manifest.
   std::shared_ptr<UniqueFd> pin;        // ProgramCache::pin()
 };
 

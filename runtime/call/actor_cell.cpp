@@ -92,6 +92,9 @@ void ActorCell::accept(Invocation* call) {
     call->refused = true;
     return refuse(call, overloaded());
   }
+  if (gate_ != nullptr) {
+    if (auto refusal = gate_->refusal_of(*call)) return refuse(call, std::move(*refusal));
+  }
   call->next = nullptr;
   if (tail_ != nullptr)
     tail_->next = call;
@@ -160,6 +163,10 @@ void ActorCell::start(Invocation* call) {
     call->failed(Error(ErrorKind::deadline_exceeded, "the deadline expired before the call started running"));
     return;
   }
+  if (gate_ != nullptr) {
+    if (auto refusal = gate_->refusal_of(*call)) return call->failed(std::move(*refusal));
+    gate_->on_start(*call);
+  }
   if (durable_ != nullptr && !durable_->begin(call)) return;
   if (CallMeter* meter = CallMeter::of(lane_.index())) meter->begin(table_, *call);
   Current before = std::exchange(current(), Current{this, call});
@@ -199,6 +206,7 @@ void ActorCell::done(Invocation* call) {
     durable_->finished(call);
   else
     call->reply();
+  if (gate_ != nullptr) gate_->on_finish(call);
   if (head_ != nullptr && active_ < table_.concurrency) wake();
 }
 

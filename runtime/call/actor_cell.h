@@ -12,6 +12,7 @@
 
 #include "core/base/error.h"
 #include "core/base/ids.h"
+#include "runtime/call/call_gate.h"
 #include "runtime/call/callers.h"
 #include "runtime/call/class_table.h"
 #include "runtime/call/current.h"
@@ -123,6 +124,7 @@ class ActorCell final : public Runnable {
   void* object() const { return object_; }
   bool ended() const { return ended_; }
   const std::vector<Invocation*>& started() const { return started_; }
+  void set_gate(CallGate* gate) { gate_ = gate; }  // It is not owned, and may be null.
   void set_cpus(double cpus) { identity_->cpus = cpus; }
   bool busy() const { return active_ > 0; }
   std::uint32_t turns() const { return turns_; }  // calls started so far
@@ -161,6 +163,7 @@ class ActorCell final : public Runnable {
   std::uint32_t probes_ = 0;
   std::uint32_t seen_timers_ = 0;     // Lane::expired_timers() when this cell last yielded.
   std::shared_ptr<ActorCell*> life_;  // once asked for
+  CallGate* gate_ = nullptr;
   bool last_was_timer_ = false;
   bool scheduled_ = false;
   bool ended_ = false;

@@ -46,6 +46,7 @@ CallState::~CallState() {
 
 void CallState::set_continuation(Runnable* next) {
   heeded_.store(true, std::memory_order_relaxed);
+  if (DuringMethods::is_on()) next->runs_during_methods = true;
   Runnable* none = nullptr;
   if (continuation_.compare_exchange_strong(none, next, std::memory_order_acq_rel)) return;
   lane_->schedule_from_anywhere(next);

@@ -24,6 +24,8 @@ constinit thread_local bool attending = false;  // this thread looks after a lan
 
 }  // namespace
 
+bool is_attendant() { return attending; }
+
 Lane* Lane::own() { return current_lane != nullptr ? current_lane : outside_of; }
 
 // Inline, since each call passes here several times.

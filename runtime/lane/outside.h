@@ -11,6 +11,9 @@ namespace troupe {
 
 class Lane;
 
+// Returns whether this thread is the attendant, and has borrowed a lane from a running method.
+bool is_attendant();
+
 // Around a method's code.
 class Outside {
  public:

@@ -4,6 +4,19 @@
 
 namespace troupe {
 
+// While it exists and is on, the continuations that this thread sets get Runnable::runs_during_methods.
+class DuringMethods {
+ public:
+  explicit DuringMethods(bool is_on) : before_(is_on_) { is_on_ = is_on; }
+  ~DuringMethods() { is_on_ = before_; }
+  DuringMethods(const DuringMethods&) = delete;
+  static bool is_on() { return is_on_; }
+
+ private:
+  static inline constinit thread_local bool is_on_ = false;
+  bool before_;
+};
+
 class Runnable {
  public:
   virtual void run() = 0;

@@ -151,7 +151,10 @@ class InnerCluster::Session final : public wire::Session::Server {
   kj::Promise<void> leave(LeaveContext) override { return kj::READY_NOW; }
   kj::Promise<void> lend(LendContext context) override {
     auto at = of_.actors_.find(context.getParams().getActor());
-    if (at != of_.actors_.end() && at->second->holds) of_.lend(*at->second, context.getParams().getOn());
+    bool lends = context.getParams().getOn();
+    if (at != of_.actors_.end() && at->second->holds) of_.lend(*at->second, lends);
+    if (context.getParams().getActor() == 0)  // A thread that belongs to no actor is waiting.
+      of_.free_.set_units("cpu", of_.free_.units("cpu") + (lends ? Resources::kOne : -Resources::kOne));
     of_.place_waiting();
     return kj::READY_NOW;
   }

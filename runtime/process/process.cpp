@@ -313,7 +313,9 @@ Result<std::unique_ptr<Process>> Process::start_in_process(const ProcessOptions&
   auto impl = std::make_unique<Impl>();
   impl->token = *token;
   auto& lanes = impl->participant.lanes();
-  int others = std::clamp<int>(static_cast<int>(std::thread::hardware_concurrency()), 2, kMostLanes - 1);
+  // There are more lanes than CPUs, because a function that joins a thread blocks its lane.
+  int others =
+      std::clamp<int>(2 * static_cast<int>(std::thread::hardware_concurrency()) + 2, 4, kMostLanes - 1);
   for (int n = 0; n <= others; ++n) {
     LaneOptions lane;
     lane.index = n;

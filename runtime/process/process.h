@@ -35,6 +35,7 @@ struct SpawnRequest {
   bool detached = false, get_or_create = false, light = false;
   bool shared = false;  // another build of the program may host it
   bool pinned = false;  // to CPUs of its own choice
+  int threads = 0;      // OMP_NUM_THREADS, if the actor runs on the CPUs of another actor.
   Resources resources;
   std::string node;
   int max_restarts = 0;

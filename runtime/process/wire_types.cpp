@@ -39,6 +39,7 @@ void write_spec(wire::ActorSpec::Builder to, const SpawnRequest& request) {
   options.setRestartWindow(request.restart_window);
   options.setShared(request.shared);
   options.setPinned(request.pinned);
+  options.setThreads(static_cast<std::uint16_t>(request.threads));
   options.setGang(request.seat.gang.value);
   options.setBundle(request.seat.bundle);
   options.setElsewhere(request.seat.elsewhere);

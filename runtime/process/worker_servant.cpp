@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <iostream>
 
@@ -169,6 +170,7 @@ void WorkerServant::place(wire::Placement::Reader placement) {
   if (hosted_.count(identity.id)) return;                               // a repeated request
   while (lanes_[next_lane_ % lanes_.size()]->drivable()) ++next_lane_;  // that is for threads on no lane
   std::uint16_t lane = static_cast<std::uint16_t>(next_lane_++ % lanes_.size());
+  if (lanes_.front()->drivable() && hosted_.size() < lanes_.size() - 1) lane = unused_lane();
   auto dropped = std::make_shared<std::atomic<bool>>(false);
   hosted_[identity.id] = {lane, identity.incarnation, dropped};
   auto making = std::make_shared<Making>(Making{lane, *table, std::move(identity), {}, {}, {}, dropped});
@@ -273,6 +275,13 @@ kj::Promise<void> WorkerServant::end_all() {
     if (last_words) return last_words();
     return kj::READY_NOW;
   });
+}
+
+// With in_process(), actors that would have their own processes get their own lanes while there are enough.
+std::uint16_t WorkerServant::unused_lane() const {
+  std::vector<bool> is_used(lanes_.size());
+  for (const auto& [id, hosted] : hosted_) is_used[hosted.lane] = true;
+  return static_cast<std::uint16_t>(std::find(is_used.begin() + 1, is_used.end(), false) - is_used.begin());
 }
 
 Lane* WorkerServant::lane_of(ActorId actor) const {

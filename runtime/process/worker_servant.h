@@ -41,6 +41,7 @@ class WorkerServant {
   class Server;
   struct Making;
   void place(wire::Placement::Reader placement);
+  std::uint16_t unused_lane() const;
   void make(std::shared_ptr<Making> making);
   void lose(ActorId actor, std::uint32_t incarnation, const Error& why);
   void destroy(ActorId actor, std::uint32_t incarnation);

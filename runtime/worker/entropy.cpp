@@ -1,6 +1,7 @@
 #include "runtime/worker/entropy.h"
 
 #include <dlfcn.h>
+#include <link.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
@@ -44,6 +45,14 @@ Function* hidden_definition(const char* name) {
   return reinterpret_cast<Function*>(found);
 }
 
+// The hooks of a plugin come too late in the search order to see any draw.
+bool is_in_shared_library() {
+  Dl_info info{};
+  link_map* object = nullptr;
+  bool is_found = ::dladdr1(&drawn, &info, reinterpret_cast<void**>(&object), RTLD_DL_LINKMAP) != 0;
+  return is_found && *object->l_name != 0;
+}
+
 // An open stream may hold buffered random bytes, which every forked worker would read.
 bool has_random_device_open() {
   std::error_code failed;
@@ -63,7 +72,8 @@ std::uint64_t c_seeds() { return own_seeds; }
 void set_driver_seeds(std::uint64_t seeds) { driver_seeds = seeds; }
 
 bool was_drawn() {
-  return drawn || (own_seeds != 0 && own_seeds != driver_seeds) || has_random_device_open();
+  return drawn || (own_seeds != 0 && own_seeds != driver_seeds) || has_random_device_open() ||
+         is_in_shared_library();
 }
 
 // ---- hooks ----

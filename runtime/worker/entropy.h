@@ -14,7 +14,8 @@ std::uint64_t c_seeds();
 // Tells a zygote the driver's c_seeds(). Seeds that are the same in both processes are constants.
 void set_driver_seeds(std::uint64_t seeds);
 
-// Whether this process has drawn entropy, or has used a seed that is not a constant.
+// Whether this process has drawn entropy, or has used a seed that is not a constant. It is always true if
+// Troupe is linked into a shared library.
 bool was_drawn();
 
 }  // namespace troupe::entropy

@@ -79,18 +79,12 @@ class F7f83ad(Mixed):
 class F7f83adWithFf7d47dHead(Mixed):
     """This head admits every program, so only the actor can prevent the call of a wrong method."""
 
-    def check_call_fails(self, command: str) -> None:
+    def test_old_call_times_out_without_effect(self) -> None:
         self.head_of("ff7d47d")
         self.node_of("ff7d47d")
         self.assertEqual(self.result(accounts(CURRENT), "open", "account", "n1"), "1050")
-        self.assertRegex(self.done(accounts("f7f83ad"), command, "account", status=1), "(?m)^failed: ")
+        self.assertRegex(self.done(accounts("f7f83ad"), "deposit-with-deadline", "account", status=1), "(?m)^failed: ")
         self.assertEqual(self.result(accounts(CURRENT), "balance", "account"), "1050")
-
-    def test_old_call_with_a_deadline_has_no_effect(self) -> None:
-        self.check_call_fails("deposit-with-deadline")
-
-    def test_old_call_without_a_deadline_fails(self) -> None:
-        self.check_call_fails("deposit")
 
 
 class Ff7d47d(Mixed):

@@ -23,6 +23,7 @@ class FakeHead final : public wire::Head::Server {
   kj::Promise<void> openJob(OpenJobContext context) override {
     ++asked;
     if (hangs_) return kj::NEVER_DONE;
+    write_current_release(context.getResults().initRelease());
     context.getResults().setJob(1);
     context.getResults().setProcess(7);
     context.getResults().setSession(kj::heap<Session>());

@@ -15,6 +15,7 @@ namespace troupe::detail {
 namespace {
 
 constexpr std::int64_t kLookNs = 250'000'000;
+constexpr const char* kRefusalType = "troupe::detail::Crew";
 constexpr std::int64_t kLossNewsNs = 500'000'000;
 
 // The member has died, or nobody can tell.
@@ -30,6 +31,12 @@ bool is_given_up(const Error& error) {
 Error disconnected() { return {ErrorKind::cancelled, "the process is disconnecting from the cluster"}; }
 
 }  // namespace
+
+Error Crew::refusal() {
+  Error error(ErrorKind::overloaded, "the worker is occupied");
+  error.type = kRefusalType;
+  return error;
+}
 
 void Piece::run() { crew->ended(*this); }
 void Piece::discard() { crew->dropped(*this); }
@@ -59,13 +66,7 @@ void Crew::work() {
   }
   std::int64_t now = steady_ns();
   while (PlanMember* idle = plan_.to_let_go(now)) retire(static_cast<CrewMember&>(*idle));
-  while (WorkItem* item = plan_.local_candidate()) {
-    CrewMember* member = local_member_for(static_cast<Piece&>(*item));
-    if (member == nullptr) break;
-    send(static_cast<Piece&>(*plan_.next_local(now).item), *member);
-  }
-  while (auto turn = plan_.next(now))
-    send(static_cast<Piece&>(*turn->item), static_cast<CrewMember&>(*turn->member));
+  send_pieces(now);
   if (trade_.others_wait && trade_.others_wait()) {
     while (PlanMember* idle = plan_.to_let_go(now, true)) retire(static_cast<CrewMember&>(*idle));
   }
@@ -77,6 +78,32 @@ void Crew::work() {
   if (!plan_.asks_in_vain()) needed_ = now;
   bool has_members_to_check = rules_.fixed ? plan_.asks() : !members_.empty();
   if (!looks_ && (plan_.waiting() > 0 || now < ask_at_ || has_members_to_check)) look_again();
+}
+
+void Crew::send_pieces(std::int64_t now) {
+  while (WorkItem* item = plan_.local_candidate()) {
+    CrewMember* member = local_member_for(static_cast<Piece&>(*item));
+    if (member == nullptr || !may_send(*item)) break;
+    send(static_cast<Piece&>(*plan_.next_local(now).item), *member);
+  }
+  while (plan_.first() != nullptr && may_send(*plan_.first())) {
+    auto turn = plan_.next(now);
+    if (!turn) break;
+    send(static_cast<Piece&>(*turn->item), static_cast<CrewMember&>(*turn->member));
+  }
+}
+
+// The attendant must not encode arguments that the running method may still be changing.
+bool Crew::may_send(const WorkItem& item) {
+  if (static_cast<const Piece&>(item).runs_during_methods || !is_attendant()) return true;
+  if (std::exchange(awaits_own_thread_, true)) return false;
+  set_alarm(lane_, steady_ns(), [weak = weak_from_this()] {
+    auto self = weak.lock();
+    if (!self) return;
+    self->awaits_own_thread_ = false;
+    self->work();
+  });
+  return false;
 }
 
 void Crew::look_again() {
@@ -177,20 +204,27 @@ void Crew::ended(Piece& piece) {
   ++member.ended;
   end_call();
   bool lost = !here && why != nullptr && is_lost(*why, member.id);
+  bool was_refused = why != nullptr && why->kind == ErrorKind::overloaded && why->type == kRefusalType;
+  member.leaving |= was_refused && member.pieces == 0;  // None of this pool's pieces occupies it.
   if (here || member.gone) {
     // There is no member to update.
   } else if (lost) {
     let_go(member);
   } else if (why != nullptr && is_given_up(*why)) {
     // The method may still be running. A pool's actors have state, so only a timeout replaces them.
-    member.is_replaceable |= !rules_.fixed || why->kind == ErrorKind::deadline_exceeded;
+    bool is_overdue = !rules_.fixed || why->kind == ErrorKind::deadline_exceeded;
+    // An unanswered greeting of a pool's member may be waiting behind a long call_all().
+    member.is_replaceable |= is_overdue && (!rules_.fixed || member.asked == 0);
     suspend_until_responsive(member);
   } else if (member.leaving && member.pieces == 0) {
     retire(member);
   }
   bool again = lost || (piece.after_exceptions && why != nullptr && why->kind == ErrorKind::actor_error);
   bool may_retry = piece.retries > 0 && !piece.result().done() && !closed_ && !lane_.is_disconnected();
-  if (may_retry && why != nullptr && recompute_arguments(piece, *why)) {
+  if (was_refused && !closed_) {
+    piece.result().follow(nullptr);
+    plan_.bounce(piece, steady_ns());
+  } else if (may_retry && why != nullptr && recompute_arguments(piece, *why)) {
     // retry_or_fail() continues with the piece.
   } else if (may_retry && again) {
     // Whether it was this one that ended the member is not known: alone it takes no other along.

@@ -28,6 +28,7 @@ struct CrewMember : PlanMember {
   bool is_stand_in = false;
   bool is_replaceable = false;  // It is killed if it does not answer the greeting in time.
   std::int64_t asked = 0;       // when it was greeted and has not answered; else 0
+  int greetings = 0;            // The unanswered ones.
   std::uint64_t ended = 0;      // pieces
 };
 
@@ -64,16 +65,23 @@ class Crew final : public std::enable_shared_from_this<Crew> {
   void close(const Error& why);  // all members end, and all pieces
   bool lacks_members() const { return plan_.waiting() > 0 && plan_.asks(); }
   bool has_busy_stand_in() const { return stand_in_ && stand_in_->pieces > 0; }
-  bool is_busy() const { return plan_.waiting() > 0 || under_way_ > 0 || retiring_ > 0 || !members_.empty(); }
+  // A member fails a call with this error to return the piece unstarted. The piece does not lose a retry.
+  static Error refusal();
+  bool has_pieces() const { return plan_.waiting() > 0 || under_way_ > 0; }
+  bool is_busy() const { return has_pieces() || retiring_ > 0 || !members_.empty(); }
   void lend(int change);  // Changes the number of local slots.
 
   // For crews of a fixed size.
   void resize(std::size_t size);
   // Fails with unavailable while the crew has fewer members than its size.
   Result<std::vector<ActorId>> member_ids();
+  // Gives the members no pieces until they have finished the calls that were sent to them directly.
+  void suspend_all();
 
  private:
   void send(Piece& piece, CrewMember& member);
+  void send_pieces(std::int64_t now);
+  bool may_send(const WorkItem& item);
   CrewMember* local_member_for(const Piece& piece);
   void account_for_end(CrewMember& member, Piece& piece, bool is_good);
   bool recompute_arguments(Piece& piece, const Error& why);
@@ -107,7 +115,8 @@ class Crew final : public std::enable_shared_from_this<Crew> {
   std::int64_t stand_in_retry_at_ = 0;
   std::size_t under_way_ = 0;
   std::size_t retiring_ = 0;
-  std::shared_ptr<Crew> held_;  // itself, while calls are under way
+  bool awaits_own_thread_ = false;  // may_send() has scheduled work().
+  std::shared_ptr<Crew> held_;      // itself, while calls are under way
   int strikes_ = 0;
   std::int64_t ask_at_ = 0;  // not before
   std::int64_t needed_ = 0;  // when it last needed all that it had asked for

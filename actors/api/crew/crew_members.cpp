@@ -64,7 +64,7 @@ Ref<FutureState<void>> Crew::call_built_in(CrewMember& member, std::uint16_t met
 }
 
 void Crew::greet(const std::shared_ptr<CrewMember>& member) {
-  member->asked = steady_ns();
+  if (member->greetings++ == 0) member->asked = steady_ns();
   when_done(call_built_in(*member, kPing), Runs::during_methods,
             [self = shared_from_this(), member](const CallState& reply) { self->greeted(*member, reply); });
 }
@@ -77,6 +77,8 @@ void Crew::greeted(CrewMember& member, const CallState& greeting) {
       stand_in_retry_at_ = steady_ns() + kStrikeNs;
     else
       strike(greeting.error());
+  } else if (--member.greetings > 0) {
+    member.is_replaceable = false;
   } else {
     member.asked = 0;
     member.is_replaceable = false;
@@ -200,6 +202,15 @@ void Crew::update_pool_size() {
   if (!rules_.fixed) return;
   auto is_leaving = [](const auto& entry) { return entry.second->leaving && !entry.second->gone; };
   plan_.resize(size_ + static_cast<std::size_t>(std::count_if(members_.begin(), members_.end(), is_leaving)));
+}
+
+void Crew::suspend_all() {
+  for (const auto& member : staying_members()) {
+    if (member->asked != 0)
+      greet(member);
+    else
+      suspend_until_responsive(*member);
+  }
 }
 
 Result<std::vector<ActorId>> Crew::member_ids() {

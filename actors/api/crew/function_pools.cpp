@@ -60,7 +60,7 @@ Crew& FunctionPools::pool_for(const FunctionOptions& options) {
   }
   auto pool = std::make_shared<Crew>(lane_, rules, std::move(trade));
   entries_.push_back({resources, options.node(), pool, fits_locally});
-  if (fits_locally) pool->lend(waiting_);
+  if (fits_locally) pool->lend(local_slots_);
   return *pool;
 }
 
@@ -73,11 +73,16 @@ void FunctionPools::release_idle_workers(std::int64_t nanoseconds) {
   });
 }
 
-void FunctionPools::set_waiting(int functions) {
-  int change = functions - std::exchange(waiting_, functions);
+void FunctionPools::set_local_slots(int slots) {
+  int change = slots - std::exchange(local_slots_, slots);
   for (Entry& entry : entries_) {
     if (entry.fits_locally) entry.pool->lend(change);
   }
+}
+
+bool FunctionPools::has_functions() const {
+  return std::any_of(entries_.begin(), entries_.end(),
+                     [](const Entry& entry) { return entry.pool->has_pieces(); });
 }
 
 bool FunctionPools::has_busy_stand_in() const {

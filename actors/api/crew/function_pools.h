@@ -26,8 +26,9 @@ class FunctionPools final : public std::enable_shared_from_this<FunctionPools> {
   Crew& pool_for(const FunctionOptions& options);
   // Releases idle workers now, and those that become idle within `nanoseconds`.
   void release_idle_workers(std::int64_t nanoseconds);
-  // Sets the number of the owning worker's functions that are waiting.
-  void set_waiting(int functions);
+  // Sets how many nested functions may run on the owning worker's resources.
+  void set_local_slots(int slots);
+  bool has_functions() const;
   bool has_busy_stand_in() const;
   // Returns true while a function is unfinished or a worker has not exited.
   bool is_busy() const;
@@ -46,7 +47,7 @@ class FunctionPools final : public std::enable_shared_from_this<FunctionPools> {
   Lane& lane_;
   FunctionWorker* worker_;
   std::deque<Entry> entries_;
-  int waiting_ = 0;
+  int local_slots_ = 0;
   std::int64_t release_until_ = 0;
 };
 

@@ -1,5 +1,7 @@
 #include "actors/api/crew/function_worker.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 
 #include "actors/api/alarm.h"
@@ -29,6 +31,7 @@ using Amounts = std::vector<std::pair<std::string, std::int64_t>>;
 // The worker of this process and its parent, for the threads that functions start.
 std::atomic<ActorId> process_worker;
 std::atomic<ActorId> process_parent;
+std::atomic<int> in_process_workers;
 
 ActorId spawn_worker(const Resources& resources, const std::string& node, ActorId owner, int depth) {
   SpawnRequest request;
@@ -39,6 +42,8 @@ ActorId spawn_worker(const Resources& resources, const std::string& node, ActorI
   encode(args, depth);
   request.args.assign(args.bytes().begin(), args.bytes().end());
   if (depth == 0) request.resources = resources;
+  if (depth > 0 && resources.units("cpu") > 0)
+    request.threads = std::max(1, static_cast<int>(resources.amount("cpu")));
   request.node = node;
   request.on_failure = [](const ActorFailure&) {};  // The pool retries its functions.
   request.owner = owner;
@@ -55,6 +60,18 @@ void lend_cpus(ActorId worker, ActorId parent, bool lends) {
   CallRequest request;
   request.method = FunctionWorker::retire_method() + 1;
   submit_encoded(std::make_shared<ActorRef>(parent), request, args.bytes(), nullptr, nullptr);
+}
+
+// With in_process(), nothing tells which function has started this thread. The cluster gets an extra CPU
+// instead.
+bool wait_with_extra_cpu(CallState& state, std::int64_t limit) {
+  std::int64_t soon = steady_ns() + kLendAfter;
+  if (::gettid() == ::getpid() || (limit != 0 && limit <= soon)) return state.lane().wait(state, limit);
+  if (state.lane().wait(state, soon)) return true;
+  if (Process::running()) Process::get().lend_cpus(ActorId(), true);
+  bool is_done = state.lane().wait(state, limit);
+  if (Process::running()) Process::get().lend_cpus(ActorId(), false);
+  return is_done;
 }
 
 bool is_idle(Lane& lane) {
@@ -129,16 +146,64 @@ FunctionWorker::FunctionWorker(Resources resources, ActorId parent, int depth)
       pools_(std::make_shared<FunctionPools>(cell_.lane(), this)) {
   cell_.lane().lend_when_blocked();
   cell_.set_cpus(resources_.amount("cpu"));
-  if (!is_in_process_) {
+  if (is_in_process_) {
+    ++in_process_workers;
+  } else {
     process_parent = parent_;
     process_worker = id();
   }
-  check_orphaned(~std::uint32_t{0});
+  cell_.set_gate(this);
+  if (!parent_) check_orphaned(~std::uint32_t{0});  // A stand-in exits with its parent.
 }
 
 FunctionWorker::~FunctionWorker() {
-  if (holds(cell_.lane())) orphan_alarm_->fail(Error(ErrorKind::cancelled, "the worker has exited"));
+  cell_.set_gate(nullptr);
+  if (orphan_alarm_ && holds(cell_.lane()))
+    orphan_alarm_->fail(Error(ErrorKind::cancelled, "the worker has exited"));
+  if (is_in_process_) --in_process_workers;
   pools_->close();
+}
+
+// ---- admitting functions ----
+
+bool FunctionWorker::is_submitted_function(const Invocation& call) const {
+  return call.method < function_count() && call.from != &cell_.lane();
+}
+
+bool FunctionWorker::runs_function() const {
+  return std::any_of(cell_.started().begin(), cell_.started().end(),
+                     [](const Invocation* call) { return call->method < function_count(); });
+}
+
+bool FunctionWorker::holds_only_cpus() const {
+  return parent_ || resources_.all().size() == (resources_.units("cpu") > 0 ? 1U : 0U);
+}
+
+// A waiting function may hold a lock. And killing a stuck function must not kill what earlier ones left
+// behind.
+std::optional<Error> FunctionWorker::refusal_of(const Invocation& call) {
+  if (parent_ || !is_submitted_function(call)) return std::nullopt;
+  bool has_leftovers =
+      submitted_.empty() && (pools_->has_functions() || (live_actors_ > 0 && holds_only_cpus()));
+  bool is_about_to_start = call.running;
+  if (!has_leftovers && (submitted_.empty() || !is_about_to_start)) return std::nullopt;
+  return Crew::refusal();
+}
+
+void FunctionWorker::on_start(const Invocation& call) {
+  if (retire_call_ != nullptr && call.method < function_count()) set_lending(false);
+  if (!is_submitted_function(call)) return;
+  submitted_.push_back(&call);
+  update_local_slots();
+}
+
+void FunctionWorker::on_finish(const Invocation* call) {
+  if (std::erase(submitted_, call) > 0) update_local_slots();
+}
+
+// Children that their parent has left behind inherit its resources.
+void FunctionWorker::update_local_slots() {
+  pools_->set_local_slots(waiting_ + (submitted_.empty() && !cell_.ended() ? 1 : 0));
 }
 
 // ---- nested functions ----
@@ -167,7 +232,7 @@ void FunctionWorker::on_wait(bool begins, bool has_timeout) {
   waiting_ += change;
   if (has_timeout) timed_waits_ += change;
   has_new_waits_ = true;
-  pools_->set_waiting(waiting_);
+  update_local_slots();
   if (!begins) set_lending(false);
   if (waiting_ > 0) check_wait_later(kLendAfter);
 }
@@ -193,7 +258,8 @@ void FunctionWorker::on_stand_in_report(bool is_idle) {
 }
 
 void FunctionWorker::set_lending(bool lends) {
-  if (retire_call_ != nullptr) lends = !parent_;  // A retired stand-in no longer uses its parent's CPUs.
+  if (retire_call_ != nullptr && !runs_function())
+    lends = !parent_;  // A retired stand-in no longer uses its parent's CPUs.
   bool has_changed = std::exchange(is_lending_, lends) != lends;
   if (!has_changed && (!lends || steady_ns() - lent_at_ < kLoanRepeatInterval)) return;
   lent_at_ = steady_ns();
@@ -226,10 +292,9 @@ bool FunctionWorker::has_obligations() {
 void FunctionWorker::check_retirement(std::int64_t waited) {
   if (retire_call_ == nullptr || !Process::running()) return;
   if (!has_obligations()) return std::exchange(retire_call_, nullptr)->finished();
-  set_lending(true);
+  if (!runs_function()) set_lending(true);
   std::int64_t delay = std::clamp(waited, kMillisecond, kSlowPollInterval);
-  bool holds_other_resources = !parent_ && resources_.all().size() > (resources_.units("cpu") > 0 ? 1U : 0U);
-  if (holds_other_resources && waited < kWarnRetainedAfter && waited + delay >= kWarnRetainedAfter) {
+  if (!holds_only_cpus() && waited < kWarnRetainedAfter && waited + delay >= kWarnRetainedAfter) {
     log(Level::warning,
         "this function worker keeps its GPUs, memory and custom resources, because actors, functions "
         "or calls that its functions started have not finished");
@@ -252,7 +317,8 @@ void function_waits(const ActorCell& cell, bool begins, bool has_timeout) {
 
 bool wait_outside_actors(CallState& state, std::int64_t limit) {
   ActorId worker = process_worker.load(std::memory_order_relaxed);
-  if (!worker) return state.lane().wait(state, limit);
+  if (!worker)
+    return in_process_workers > 0 ? wait_with_extra_cpu(state, limit) : state.lane().wait(state, limit);
   bool has_lent = false;
   bool is_done = false;
   for (std::int64_t until = steady_ns() + kLendAfter;; until += kLoanRepeatInterval) {

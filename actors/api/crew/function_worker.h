@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,7 +22,7 @@ class FunctionPools;
 std::string name_of_function(std::uint16_t method);
 std::uint16_t function_count();
 
-class FunctionWorker {
+class FunctionWorker final : private CallGate {
  public:
   // The entries of the class table. The two methods follow the program's functions.
   static void* construct(Reader& args);
@@ -56,6 +57,14 @@ class FunctionWorker {
   class Retire;
   class StandInReport;
 
+  std::optional<Error> refusal_of(const Invocation& call) override;
+  void on_start(const Invocation& call) override;
+  void on_finish(const Invocation* call) override;
+  bool is_submitted_function(const Invocation& call) const;
+  bool runs_function() const;
+  bool holds_only_cpus() const;
+  void update_local_slots();
+
   template <class F>
   Ref<FutureState<void>> after(std::int64_t nanoseconds, F f);
   void check_wait_later(std::int64_t nanoseconds);
@@ -73,6 +82,8 @@ class FunctionWorker {
   const bool is_in_process_;
   std::shared_ptr<FunctionPools> pools_;
 
+  std::vector<const Invocation*>
+      submitted_;  // The running functions that are not this worker's own children.
   int waiting_ = 0;
   int timed_waits_ = 0;
   bool has_new_waits_ = false;  // A wait has begun or finished since the last check was scheduled.

@@ -22,6 +22,13 @@ void CrewPlan::put_back(WorkItem& item, std::int64_t now) {
   ++waiting_;
 }
 
+void CrewPlan::bounce(WorkItem& item, std::int64_t now) {
+  item.alone = true;
+  item.kind->ns.store(std::max(item.kind->ns.load(std::memory_order_relaxed), 2 * kAhead),
+                      std::memory_order_relaxed);
+  put_back(item, now);
+}
+
 void CrewPlan::take_out(WorkItem& item) {
   (item.before != nullptr ? item.before->after : first_) = item.after;
   (item.after != nullptr ? item.after->before : last_) = item.before;

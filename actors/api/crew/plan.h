@@ -77,6 +77,9 @@ class CrewPlan {
   bool asks() const { return asked_ > 0; }
   bool asks_in_vain() const { return asked_ > 0 && first_ == nullptr && !rules_.fixed; }
 
+  // The piece has come back unstarted from a busy member. Pieces of its kind go to idle members for a while.
+  void bounce(WorkItem& item, std::int64_t now);
+  const WorkItem* first() const { return first_; }
   WorkItem* take_first();  // out of the line, whoever is free
   PlanMember& self() { return self_; }
   std::size_t members() const { return members_; }

@@ -13,6 +13,7 @@
 #include "troupe/detail/call_turn.h"
 #include "troupe/detail/method.h"
 #include "troupe/detail/object_origin.h"
+#include "troupe/detail/own.h"
 #include "troupe/future.h"
 #include "troupe/when.h"
 
@@ -113,6 +114,9 @@ auto when_there(Turn turn, Options options, F f, A&&... arguments) {
     else
       return std::decay_t<P>(std::forward<V>(value));
   };
+  // Later calls wait for this one, so it is sent even while the caller's method is still running.
+  DuringMethods during_methods(!std::is_same_v<Turn, NoTurn> &&
+                               ((is_waited<A> || shares_nothing<std::decay_t<A>>)&&...));
   auto futures = std::tuple_cat(future_of_turn(turn), taken(std::forward<A>(arguments))...);
   auto plain = [&]<std::size_t... I>(std::index_sequence<I...>) {
     return std::make_tuple(keep(std::integral_constant<std::size_t, I>{}, std::forward<A>(arguments))...);
@@ -123,6 +127,7 @@ auto when_there(Turn turn, Options options, F f, A&&... arguments) {
   fail_at(*all.state(), limit);
   auto result = std::move(all).then([options = std::move(options), limit, f = std::move(f),
                                      turn = std::move(turn), plain = std::move(plain)](auto there) mutable {
+    typename Turn::Use use(turn);
     // Who makes a lost result again has all of the time again.
     if (limit != 0 && !Recomputable<Result>::possible) options.deadline(time_until(limit));
     auto value = [&]<std::size_t I, class V>(std::integral_constant<std::size_t, I>, std::type_identity<V>) {

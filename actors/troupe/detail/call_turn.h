@@ -1,5 +1,5 @@
 // Reserves the position of a call whose arguments are futures. Later calls of the same thread to the same
-// actor wait until this object is destroyed. It is move-only, and any thread may use it.
+// actor wait until this object and its copies are destroyed. Any thread may use it.
 #pragma once
 
 #include <memory>
@@ -15,8 +15,21 @@ class CallTurn {
  public:
   // Throws InvalidArgument for an empty handle.
   explicit CallTurn(const std::shared_ptr<ActorRef>& actor);
-  CallTurn(CallTurn&&) noexcept = default;
+  CallTurn(const CallTurn& other);
   ~CallTurn();
+
+  // While it exists, the calls that this thread makes to the actor belong to the turn.
+  class Use {
+   public:
+    explicit Use(const CallTurn& turn);
+    ~Use();
+    Use(const Use&) = delete;
+
+   private:
+    const CallTurn* before_;
+  };
+  // Returns the turn that this thread is using for the actor, or null.
+  static const CallTurn* in_use(const std::shared_ptr<ActorRef>& actor);
 
   // Completes when all earlier calls have been sent. Call it at most once.
   Future<void> future() const;
@@ -27,7 +40,11 @@ class CallTurn {
 };
 
 // Functions and pools have no call order.
-struct NoTurn {};
+struct NoTurn {
+  struct Use {
+    explicit Use(const NoTurn&) {}
+  };
+};
 
 inline std::tuple<> future_of_turn(const NoTurn&) { return {}; }
 template <class Turn>

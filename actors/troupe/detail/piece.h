@@ -33,7 +33,6 @@ struct WorkItem {
 
 class Piece : public CallSource, public Runnable, public Pooled, public WorkItem {
  public:
-  Piece() { runs_during_methods = true; }
   virtual ~Piece() = default;
   virtual Ref<CallState> begin(Lane& lane) = 0;  // the state of one try
   virtual void settle(CallState& tried) = 0;     // its outcome is the result
@@ -67,6 +66,7 @@ class PieceOf final : public Piece {
       : arguments_(std::move(arguments)),
         result_(Ref<LaterState<R>>::adopt(new LaterState<R>(lane, nullptr))) {
     kind = &kind_of_work<Owner, M>;
+    runs_during_methods = shares_nothing<Arguments>;
   }
 
   Future<R> future() const { return Future<R>(Ref<FutureState<R>>::share(result_.get())); }

@@ -34,19 +34,22 @@ void seed(const std::string& source) {
 
 }  // namespace
 
+int thread_count() {
+#ifdef _OPENMP
+  return omp_get_max_threads();
+#else
+  return 0;
+#endif
+}
+int nested_thread_count() { return troupe::submit<&thread_count>(troupe::FunctionOptions().cpus(3)).get(); }
+
 struct Worker {
   std::uint64_t draw() {
     std::uint64_t value = 0;
     device.read(reinterpret_cast<char*>(&value), sizeof value);
     return value ^ generator() ^ static_cast<std::uint64_t>(std::rand());
   }
-  int threads() const {
-#ifdef _OPENMP
-    return omp_get_max_threads();
-#else
-    return 0;
-#endif
-  }
+  int threads() const { return thread_count(); }
 };
 template <>
 inline constexpr auto troupe::actor<Worker> =
@@ -57,6 +60,8 @@ int main(int argc, char** argv) {
   seed(source);
   troupe::Runtime runtime(argc, argv, troupe::classes<Worker>);
   if (source == "openmp") {
+    std::printf("nested: %d\n",
+                troupe::submit<&nested_thread_count>(troupe::FunctionOptions().cpus(4)).get());
     for (int cpus : {1, 3})
       std::printf("threads: %d\n",
                   troupe::spawn<Worker>(troupe::ActorOptions().cpus(cpus)).call<&Worker::threads>().get());

@@ -7,6 +7,7 @@
 
 namespace behavior {
 
+using namespace std::chrono_literals;
 using Block = troupe::ObjectRef<std::vector<int>>;
 using troupe::submit;
 
@@ -25,6 +26,7 @@ int sum_of(const std::vector<Block>& blocks) {
 class Summer {
  public:
   void add(const Block& block) { sum_ += sum_of({block}); }
+  Block make(int value) const { return make_block(value); }
   int sum() const { return sum_; }
 
  private:
@@ -36,7 +38,7 @@ class Summer {
 template <>
 inline constexpr auto troupe::actor<behavior::Summer> =
     troupe::describe<behavior::Summer>("behavior.Summer")
-        .methods<&behavior::Summer::add, &behavior::Summer::sum>();
+        .methods<&behavior::Summer::add, &behavior::Summer::sum, &behavior::Summer::make>();
 
 namespace behavior {
 namespace {
@@ -51,6 +53,9 @@ void lost_arguments() {
   Block sum = submit<&add_blocks>(one, submit<&make_block>(2)).get();
   Block ten = submit<&make_block>(10).get();
   Block hundred = submit<&make_block>(100).get();
+  Block thousand = submit<&make_block>(1000).get();
+  auto summer = troupe::spawn<Summer>(troupe::ActorOptions().cpus(0.5).max_restarts(1));
+  Block own = summer.with(troupe::CallOptions().recompute(1)).call<&Summer::make>(5).get();
   Block final_result = submit<&make_block>(troupe::FunctionOptions().retries(0), 0).get();
   for (const auto& node : troupe::nodes()) {
     if (node.name == "n2") ::kill(node.pid, SIGKILL);
@@ -66,9 +71,14 @@ void lost_arguments() {
   check(submit<&sum_of>(std::vector{sum, ten}).get() == 13, "lost arguments and their inputs are recomputed");
   check(failure_of([&] { (void)final_result.get(); }).kind == troupe::ErrorKind::object_lost,
         "the objects were lost");
-  auto summer = troupe::spawn<Summer>();
+  summer.with(troupe::CallOptions().retries(3)).call<&Summer::sum>().get();
   summer.tell<&Summer::add>(hundred);
-  check(summer.call<&Summer::sum>().get() == 100, "an actor gets a recomputed argument, in order");
+  summer.tell<&Summer::add>(own);
+  troupe::Promise<Block> later;
+  auto added = summer.call<&Summer::add>(later.future());
+  auto total = summer.call<&Summer::sum>();
+  later.set_value(thousand);
+  check(total.get(30s) == 1105, "an actor gets recomputed arguments, in order");
 }
 
 }  // namespace

@@ -45,6 +45,24 @@ int waits_with_lock(int parent) {
   return submit<&locks_library>(parent).get();
 }
 
+int locks_and_waits(int value) {
+  static std::mutex lock;
+  std::lock_guard held(lock);
+  return value < 0 ? 0 : submit<&child>(value).get();
+}
+
+void count_down(const troupe::Handle<Log>& log, int steps, bool needs_gpu) {
+  log.call<&Log::add>(::getpid()).get();
+  if (steps > 0)
+    (void)submit<&count_down>(troupe::FunctionOptions().gpus(needs_gpu ? 1 : 0), log, steps - 1, needs_gpu);
+}
+
+void ignore_cancellation() {
+  open_gate("stuck");
+  await_gate("never");
+}
+troupe::Handle<Log> spawn_log() { return troupe::spawn<Log>(); }
+
 std::set<int> recurse(int depth) {
   std::set<int> processes = depth == 0 ? std::set<int>() : submit<&recurse>(depth - 1).get();
   processes.insert(::getpid());
@@ -81,11 +99,49 @@ void check_lending(const std::string& way) {
   check(both.get(60s) == std::tuple(1, 2), way);
 }
 
-void lending() {
+void lending_without_locks() {
   check_lending<&returns_future>("a function that returns a future");
   check_lending<&waits_in_thread>("a function whose thread submits and waits");
   check_lending<&hands_future_to_thread>("a function whose thread waits for the function's future");
+}
+
+void lending() {
+  lending_without_locks();
   check_lending<&waits_with_lock>("a function that holds a lock that its child needs");
+}
+
+// The quick calls make the pool send the later ones ahead.
+void siblings() {
+  std::vector<Future<int>> results;
+  results.reserve(2000);
+  for (int i = 0; i < 2000; ++i)
+    results.push_back(submit<&locks_and_waits>(troupe::FunctionOptions(), i < 1500 ? -1 : 0));
+  int sum = 0;
+  for (int result : troupe::when_all(std::move(results)).get(60s)) sum += result;
+  check(sum == 500, "no function runs beside a waiting one that holds its lock");
+}
+
+void resubmission() {
+  for (bool needs_gpu : {false, true}) {
+    auto log = troupe::spawn<Log>();
+    submit<&count_down>(troupe::FunctionOptions().gpus(needs_gpu ? 1 : 0), log, 199, needs_gpu).get();
+    std::vector<int> processes;
+    eventually([&] { return (processes = log.call<&Log::values>().get()).size() == 200; },
+               "the chain finishes");
+    check(std::set(processes.begin(), processes.end()).size() <= 12,
+          "a chain of dropped functions needs few processes");
+  }
+  check(submit<&child>(troupe::FunctionOptions().gpus(1), 1).get() == 2, "the GPU is released");
+}
+
+void killed_neighbor() {
+  auto options = troupe::FunctionOptions().cpus(2);
+  troupe::Handle<Log> log = submit<&spawn_log>(options).get();
+  auto stuck = submit<&ignore_cancellation>(options);
+  await_gate("stuck");
+  stuck.cancel();
+  submit<&child>(options, 1).get();  // It gets the CPUs when the stuck worker has been killed.
+  check(log.call<&Log::values>().get().empty(), "an earlier function's actor survives");
 }
 
 void recursion() {
@@ -131,6 +187,10 @@ void cancellation() {
 
 Cases nesting_cases() {
   return {{"lending", lending},
+          {"lending_without_locks", lending_without_locks},
+          {"siblings", siblings},
+          {"resubmission", resubmission},
+          {"killed_neighbor", killed_neighbor},
           {"recursion", recursion},
           {"effects_outlive", effects_outlive},
           {"messages_outlive", messages_outlive},

@@ -36,6 +36,12 @@ bool keeps_order(const troupe::Handle<Log>& log) {
 class Planner {
  public:
   bool check_order(const troupe::Handle<Log>& log) { return keeps_order(log); }
+  // The gate opens when the messages have arrived, and this never waits for a future meanwhile.
+  void report_while_busy(const troupe::Handle<Log>& log) {
+    (void)log.call<&Log::add>(submit<&identity>(1));
+    log.tell<&Log::add>(2);
+    await_gate("reported");
+  }
   int chain(int steps) {
     auto last = submit<&zero_after>("chain");
     for (int i = 0; i < steps; ++i) last = submit<&successor>(std::move(last));
@@ -50,7 +56,8 @@ class Planner {
 template <>
 inline constexpr auto troupe::actor<behavior::Planner> =
     troupe::describe<behavior::Planner>("behavior.Planner")
-        .methods<&behavior::Planner::check_order, &behavior::Planner::chain>();
+        .methods<&behavior::Planner::check_order, &behavior::Planner::chain,
+                 &behavior::Planner::report_while_busy>();
 
 namespace behavior {
 namespace {
@@ -97,6 +104,18 @@ void held_calls() {
         "a canceled call releases the later calls");
 }
 
+void busy_caller() {
+  auto log = troupe::spawn<Log>();
+  auto busy = troupe::spawn<Planner>().call<&Planner::report_while_busy>(log);
+  eventually(
+      [&] {
+        return log.call<&Log::values>().get() == std::vector{1, 2};
+      },
+      "the calls of a busy method arrive");
+  open_gate("reported");
+  busy.get();
+}
+
 void long_chain() {
   check(troupe::spawn<Planner>().call<&Planner::chain>(150'000).get() == 150'000, "a long chain in an actor");
 }
@@ -104,7 +123,10 @@ void long_chain() {
 }  // namespace
 
 Cases order_cases() {
-  return {{"order", order_of_every_caller}, {"held_calls", held_calls}, {"long_chain", long_chain}};
+  return {{"order", order_of_every_caller},
+          {"held_calls", held_calls},
+          {"busy_caller", busy_caller},
+          {"long_chain", long_chain}};
 }
 
 }  // namespace behavior

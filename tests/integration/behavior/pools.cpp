@@ -103,6 +103,19 @@ void resizing() {
       "the removed members exit");
 }
 
+// A member is killed 5 s after a timeout, so this outlasts that period.
+void slow_broadcast() {
+  troupe::ActorPool<Member> pool(troupe::ActorOptions(), 1);
+  auto loading = pool.call_all<&Member::hold>("loaded");
+  await_gate("loaded.started");
+  auto impatient = pool.with(troupe::CallOptions().deadline(50ms)).call<&Member::apply>(1, 1);
+  check(failure_of([&] { impatient.get(); }).kind == troupe::ErrorKind::deadline_exceeded,
+        "the call times out");
+  std::this_thread::sleep_for(6s);
+  open_gate("loaded");
+  check(loading.get() == std::vector{1}, "a member that is busy with call_all() is not replaced");
+}
+
 void stuck_member() {
   troupe::ActorPool<Member> pool(troupe::ActorOptions(), 1);
   int first = pool.call<&Member::set_weight>(1).get();
@@ -114,6 +127,11 @@ void stuck_member() {
 
 }  // namespace
 
-Cases pool_cases() { return {{"windows", windows}, {"resizing", resizing}, {"stuck_member", stuck_member}}; }
+Cases pool_cases() {
+  return {{"windows", windows},
+          {"resizing", resizing},
+          {"slow_broadcast", slow_broadcast},
+          {"stuck_member", stuck_member}};
+}
 
 }  // namespace behavior

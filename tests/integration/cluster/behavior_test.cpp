@@ -28,8 +28,9 @@ TEST_P(BehaviorOnCluster, Holds) {
   output_on_cluster({"--cpus", "2", "--gpus", "1", bin("behavior"), GetParam()});
 }
 INSTANTIATE_TEST_SUITE_P(Cases, BehaviorOnCluster,
-                         testing::Values("order", "held_calls", "long_chain", "lending", "recursion",
-                                         "effects_outlive", "messages_outlive", "cancellation",
+                         testing::Values("order", "held_calls", "long_chain", "busy_caller", "siblings",
+                                         "resubmission", "killed_neighbor", "slow_broadcast", "lending",
+                                         "recursion", "effects_outlive", "messages_outlive", "cancellation",
                                          "timer_between_methods", "timer_not_starved", "timer_durable",
                                          "windows", "resizing", "stuck_member"),
                          case_name);
@@ -46,7 +47,7 @@ TEST_P(BehaviorInProcess, Holds) {
 INSTANTIATE_TEST_SUITE_P(Cases, BehaviorInProcess,
                          testing::Values("order", "held_calls", "recursion", "effects_outlive",
                                          "timer_between_methods", "timer_not_starved", "windows",
-                                         "unfinished_at_exit"),
+                                         "busy_caller", "lending_without_locks", "unfinished_at_exit"),
                          case_name);
 
 TEST(Lineage, AGraphOfFunctionsSurvivesANode) {
@@ -78,7 +79,7 @@ TEST(ForkedWorkers, AConstantSeedStaysConstant) {
 
 TEST(ForkedWorkers, OpenMpUsesTheReservedCpus) {
   EXPECT_THAT(output_on_cluster({"--cpus", "4", bin("forked_openmp"), "openmp"}),
-              HasSubstr("threads: 1\nthreads: 3\n"));
+              HasSubstr("nested: 3\nthreads: 1\nthreads: 3\n"));
 }
 
 TEST(SharedTypes, MovedMembersAreRejectedAndCallbacksArrive) {

@@ -56,6 +56,9 @@ TEST_F(StageProgram, AnotherBuildAtTheSamePathServesOnlySharedClasses) {
   EXPECT_TRUE(has_build(stage()->executable, request_.manifest.files[0].build));
   request_.driver_exited = true;
   EXPECT_EQ(stage()->executable, "/bin/false");
+  EXPECT_THAT(stage()->warning, testing::HasSubstr("installed after the job had started"));
+  request_.job_started_unix_ms = std::time(nullptr) * 1000;
+  EXPECT_TRUE(has_build(stage()->executable, request_.manifest.files[0].build));
 }
 
 TEST_F(StageProgram, OldProgramsAreEvictedUnlessTheyAreInUse) {
