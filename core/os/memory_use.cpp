@@ -31,14 +31,18 @@ void add_children(const std::string& folder, std::vector<pid_t>& to) {
   }
 }
 
-// The number after `key` in a file of such lines; 0 where there is none.
-std::uint64_t number_after(const char* path, const std::string& key) {
-  std::ifstream in(path);
+// The kernel formats the whole file for each reader, so both numbers are taken in one pass.
+MachineMemory read_meminfo() {
+  MachineMemory out;
+  std::ifstream in("/proc/meminfo");
   for (std::string word; in >> word;) {
-    std::uint64_t number = 0;
-    if (word == key && in >> number) return number;
+    std::uint64_t kibibytes = 0;
+    if (word == "MemTotal:" && in >> kibibytes) out.total = kibibytes << 10;
+    if (word != "MemAvailable:" || !(in >> kibibytes)) continue;
+    out.available = kibibytes << 10;
+    break;
   }
-  return 0;
+  return out;
 }
 
 }  // namespace
@@ -57,9 +61,7 @@ std::uint64_t private_memory(pid_t process) {
 }
 
 MachineMemory machine_memory() {
-  MachineMemory out;
-  out.total = number_after("/proc/meminfo", "MemTotal:") << 10;
-  out.available = number_after("/proc/meminfo", "MemAvailable:") << 10;
+  MachineMemory out = read_meminfo();
   static const ControlGroups groups;
   for (const ControlGroups::Memory& group : groups.memory()) {
     if (group.limit < out.total) out.total = group.limit;

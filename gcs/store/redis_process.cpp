@@ -144,11 +144,11 @@ Result<void> RedisProcess::launch() {
   std::string config = directory + "/redis.conf";
   std::string log = directory + "/redis.log";
   ::unlink(log.c_str());
-  auto ok =
-      write_private(config, "port 0\nunixsocket " + quoted(socket) + "\nunixsocketperm 700\ndir " +
-                                quoted(directory) + "\nrequirepass " + address_.password +
-                                "\nappendonly yes\nappendfsync always\nsave \"\"\ndaemonize no\nlogfile " +
-                                quoted(log) + "\nstop-writes-on-bgsave-error no\n");
+  auto ok = write_private(
+      config, "port 0\nunixsocket " + quoted(socket) + "\nunixsocketperm 700\ndir " + quoted(directory) +
+                  "\nrequirepass " + address_.password +
+                  "\nappendonly yes\nappendfsync always\nhz 2\nsave \"\"\ndaemonize no\nlogfile " +
+                  quoted(log) + "\nstop-writes-on-bgsave-error no\n");
   if (!ok) return ok;
   // Newer servers end when the locale of the head's user is not installed.
   std::vector<std::string> variables = overlay_environment({"LC_ALL=C"}, {});
@@ -277,7 +277,19 @@ void RedisProcess::end(int signal, std::chrono::milliseconds patience) {
   lock_.reset();
 }
 
-void RedisProcess::stop() { end(SIGTERM, std::chrono::seconds(10)); }
+// The server handles a signal only in its periodic task, which runs rarely to save CPU time while it is idle.
+void RedisProcess::stop() {
+  if (!running()) return;
+  timeval limit{1, 0};
+  redisContext* context = redisConnectUnixWithTimeout(address_.unix_path.c_str(), limit);
+  if (context != nullptr && context->err == 0) {
+    redisSetTimeout(context, limit);
+    freeReplyObject(redisCommand(context, "AUTH %s", address_.password.c_str()));
+    freeReplyObject(redisCommand(context, "SHUTDOWN"));
+  }
+  redisFree(context);
+  end(SIGTERM, std::chrono::seconds(10));
+}
 
 void RedisProcess::kill() { end(SIGKILL, std::chrono::seconds(10)); }
 

@@ -63,6 +63,11 @@ bool Lane::drive(CallState& state, std::int64_t limit) {
     disarm();
   }
   if (stopping_) fail_at_the_end(state);
+  // Leaving this bookkeeping to the background thread would make it contend with this thread for the baton.
+  if (!ready_.empty()) {
+    for (ReadyQueue items = ready_.take_those_for_attendant(); Runnable* item = items.pop();) item->run();
+    flush();
+  }
   leave_driving();
   return state.done();
 }

@@ -49,8 +49,12 @@ class FolderExchange final : public Exchange {
   const int rank_, size_;
 };
 
-// Of the ranks, which are forked from this process.
-const Token kToken = *Token::random();
+// Of the ranks, which are forked from this process. Drawing it at startup would keep workers from being
+// forked.
+const Token& ranks_token() {
+  static const Token token = *Token::random();
+  return token;
+}
 
 // Operations a second, of rank 0, after some that do not count.
 double rate(int rounds, const std::function<void()>& round) {
@@ -62,7 +66,7 @@ double rate(int rounds, const std::function<void()>& round) {
 
 double with_troupe(const std::filesystem::path& folder, int rank, int size, std::int64_t count, int rounds) {
   CommunicatorOptions options;
-  options.token = kToken;
+  options.token = ranks_token();
   options.rank = rank;
   options.size = size;
   Communicator group(options, std::make_shared<FolderExchange>(folder, rank, size));
@@ -112,6 +116,7 @@ double measure(Program program, int size, std::int64_t count, int rounds) {
     std::perror("bench: ranks");
     std::exit(1);
   }
+  (void)ranks_token();
   std::vector<pid_t> ranks;
   for (int rank = 0; rank < size; ++rank) {
     pid_t pid = ::fork();
