@@ -257,7 +257,8 @@ set_tests_properties(Compatibility.samples PROPERTIES TIMEOUT ${long_limit} LABE
 
 add_subdirectory(shipping)
 add_test(NAME Shipping COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/shipping/shipping_test.py)
-set_tests_properties(Shipping PROPERTIES TIMEOUT ${long_limit} LABELS shipping SKIP_RETURN_CODE 77)
+set_tests_properties(Shipping PROPERTIES TIMEOUT ${long_limit} LABELS shipping SKIP_RETURN_CODE 77
+                     ENVIRONMENT TROUPE_SANITIZE=${TROUPE_SANITIZE})
 
 foreach(test help aliases)
   add_test(NAME Cli.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/cli/${test}_test.py)

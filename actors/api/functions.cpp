@@ -112,7 +112,7 @@ void submit_function(Lane& lane, const FunctionOptions& options, Piece* piece) {
   if (options.deadline().count() > 0) piece->deadline = limit_after(options.deadline());
   Inside inside;
   if (FunctionWorker* worker = FunctionWorker::of(current().cell); worker != nullptr && holds(lane))
-    return worker->pools().pool_for(options).submit(piece);
+    return worker->submit(options, piece);
   if (OnLane here(lane); here) return FunctionPools::of(lane).pool_for(options).submit(piece);
   lane.post_function([&lane, options, piece] { FunctionPools::of(lane).pool_for(options).submit(piece); });
 }

@@ -65,7 +65,9 @@ bool look(CallState& state) {
   if (here == nullptr) return state.done();
   if (!here->hands_off()) return wait(state, steady_ns());
   here->look();
-  if (state.done() || !here->has_more_to_run() || steady_ns() - lent < kBetween) return state.done();
+  // A function that polls is waiting too, and its nested functions may need its CPUs.
+  bool should_lend = here->has_more_to_run() || is_in_function();
+  if (state.done() || !should_lend || steady_ns() - lent < kBetween) return state.done();
   bool done = wait(state, steady_ns() + kTurn);
   lent = steady_ns();
   return done;

@@ -67,10 +67,7 @@ void PoolDoor::resize(std::size_t size) const {
 }
 
 void PoolDoor::with_members(std::function<void(const Result<std::vector<ActorId>>&)> use) const {
-  run_in_order(lane, [crew = crew, use = std::move(use)] {
-    use(crew->member_ids());
-    crew->suspend_all();
-  });
+  run_in_order(lane, [crew = crew, use = std::move(use)] { crew->with_members(use); });
 }
 
 }  // namespace troupe::detail

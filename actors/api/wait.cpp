@@ -1,10 +1,12 @@
 #include "troupe/wait.h"
 
 #include <algorithm>
+#include <chrono>
 #include <deque>
 #include <mutex>
 #include <unordered_map>
 
+#include "actors/api/crew/lending.h"
 #include "runtime/call/watch.h"
 
 namespace troupe::detail {
@@ -91,7 +93,10 @@ std::optional<std::size_t> Endings::Watch::next(std::int64_t limit) {
         waiter_ = Ref<FutureState<void>>::adopt(new Wait(default_lane(), *this));
       waiter = waiter_;
     }
-    if (!wait(*waiter, limit)) {
+    // A function's wait with a timeout keeps its children out of its process, so the fastest one can end the
+    // wait.
+    bool needs_timeout = limit == 0 && is_in_function();
+    if (!wait(*waiter, needs_timeout ? limit_after(std::chrono::years(100)) : limit)) {
       if (limit == 0) throw_unanswered();
       std::lock_guard lock(mutex_);
       if (done_.empty()) return std::nullopt;

@@ -70,7 +70,7 @@ class ActorPool {
   }
 
   // Calls every actor, for example to load new weights, and returns all results (Future<void> for a void
-  // method). Calls that this thread makes later run after it, and calls that are still queued may too. An
+  // method). On each actor, it runs after the calls that this thread made earlier, and before later ones. An
   // actor that is added or replaced later does not get the call. Fails with Unavailable if actors have failed
   // to start.
   template <auto M, class... A>

@@ -40,7 +40,8 @@ std::string build_id_in(std::string_view notes, std::size_t alignment) {
   for (std::size_t at = 0; read_struct(notes, at, note);) {
     std::size_t data = aligned(at + sizeof note + note.n_namesz);
     if (data + note.n_descsz > notes.size()) break;
-    bool is_gnu = notes.substr(at + sizeof note, note.n_namesz) == std::string_view("GNU", 4);
+    bool is_gnu =
+        note.n_namesz == sizeof ELF_NOTE_GNU && notes.substr(at + sizeof note).starts_with(ELF_NOTE_GNU);
     if (is_gnu && note.n_type == NT_GNU_BUILD_ID) {
       std::span id(reinterpret_cast<const unsigned char*>(notes.data()) + data, note.n_descsz);
       return fmt::format("{:02x}", fmt::join(id, ""));

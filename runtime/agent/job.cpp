@@ -50,6 +50,8 @@ void Job::start_launcher() {
     if (entry.starts_with(kCalledAs)) options.arguments.back() = entry.substr(entry.find('=') + 1);
   for (const auto& argument : description_.arguments) options.arguments.push_back(argument);
   options.environment = environment();
+  for (std::string& entry : options.environment)
+    if (!program_.preload.empty() && entry.starts_with("LD_PRELOAD=")) entry = program_.preload;
   prepend_library_path(options.environment, program_.library_path);
   // A program that an actor starts belongs to the same cluster.
   if (hooks_.cluster) {

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <optional>
 #include <set>
+#include <sstream>
 
 #include "core/blobs/hash.h"
 #include "core/os/process.h"
@@ -83,7 +84,23 @@ class Staging {
     if (!path) return path.error();
     if (shipped_libraries_.empty()) directories_.insert(directories_.begin(), cache_->directory() + "/lib");
     shipped_libraries_.insert(index);
+    redirect_preload(files_[index].name(), *path);
     return {};
+  }
+
+  // The loader only warns about a missing LD_PRELOAD library, and the program would run without its code.
+  void redirect_preload(const std::string& name, const std::string& path) {
+    constexpr std::string_view kVariable = "LD_PRELOAD=";
+    for (std::string& variable : environment_) {
+      if (!variable.starts_with(kVariable)) continue;
+      std::replace(variable.begin(), variable.end(), ' ', ':');
+      std::istringstream entries(variable.substr(kVariable.size()));
+      std::vector<std::string> libraries;
+      for (std::string entry; std::getline(entries, entry, ':');)
+        libraries.push_back(std::filesystem::path(entry).filename() == name ? path : entry);
+      variable = fmt::format("{}{}", kVariable, fmt::join(libraries, ":"));
+      staged_.preload = variable;
+    }
   }
 
   void add_directory(const std::string& directory) {
@@ -130,7 +147,7 @@ class Staging {
   Result<void> satisfy_loader() {
     for (;;) {
       staged_.library_path = fmt::format("{}", fmt::join(directories_, ":"));
-      std::vector<std::string> environment = request_.environment;
+      std::vector<std::string> environment = environment_;
       prepend_library_path(environment, staged_.library_path);
       auto report = ask_loader(staged_.executable, std::move(environment), request_.directory);
       if (!report) return report.error();
@@ -178,6 +195,7 @@ class Staging {
   const StageRequest& request_;
   const ProgramSource& source_;
   const std::vector<ProgramFile>& files_;
+  std::vector<std::string> environment_ = request_.environment;
   StagedProgram staged_;
   std::optional<ProgramCache> cache_;
   std::vector<std::string> directories_;

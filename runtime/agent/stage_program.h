@@ -28,6 +28,7 @@ struct StagedProgram {
   std::string executable;
   std::string library_path;             // Directories with colons between them, for prepend_library_path().
   std::vector<std::string> downloaded;  // File names.
+  std::string preload;                  // An entry that replaces LD_PRELOAD, or empty.
   std::string warning;                  // Tells why the executable is not the build in the manifest.
   std::shared_ptr<UniqueFd> pin;        // ProgramCache::pin()
 };

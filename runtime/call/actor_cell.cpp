@@ -202,11 +202,11 @@ void ActorCell::done(Invocation* call) {
   std::erase(started_, call);
   if (!call->pausable() || call->running) --active_;
   call->running = false;
+  if (gate_ != nullptr) gate_->on_finish(call);
   if (durable_ != nullptr)
     durable_->finished(call);
   else
     call->reply();
-  if (gate_ != nullptr) gate_->on_finish(call);
   if (head_ != nullptr && active_ < table_.concurrency) wake();
 }
 

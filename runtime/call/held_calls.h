@@ -5,11 +5,11 @@
 // The route owns the queues. They are used only under the baton of the route's lane.
 #pragma once
 
-#include <compare>
 #include <cstdint>
 #include <deque>
 #include <map>
 #include <memory>
+#include <tuple>
 
 #include "core/base/ref.h"
 #include "runtime/call/call_state.h"
@@ -24,7 +24,9 @@ struct CallerId {
   std::uint64_t serial = 0;
 
   explicit operator bool() const { return owner != 0 || serial != 0; }
-  auto operator<=>(const CallerId&) const = default;
+  bool operator<(const CallerId& other) const {
+    return std::tie(owner, serial) < std::tie(other.owner, other.serial);
+  }
 };
 
 struct CallSlot {

@@ -90,6 +90,13 @@ class Shipping(Operating):
         self.assertEqual(self.reports("every_node"), ["b:42"])
         self.assertEqual(self.downloads("b"), ["libanswer.so"])
 
+    @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "a sanitizer's library must be loaded first")
+    def test_a_preloaded_library_is_shipped(self):
+        self.add_node("b")
+        shutil.copy(BIN / "answer_41" / "libanswer.so", self.folder / "a" / "project" / "libother.so")
+        output = self.on_driver_host("env", f"LD_PRELOAD={self.disk}/project/libother.so", "./shipped", "every_node")
+        self.assertIn("report b:41\n", output)
+
     def test_a_missing_system_library_is_shipped(self):
         library = Path(re.search(r"=> (\S*/libdw\S*)", self.done("ldd", BIN / "shipped"))[1])
         node = self.add_node("b")

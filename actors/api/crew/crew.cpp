@@ -43,6 +43,9 @@ void Piece::discard() { crew->dropped(*this); }
 
 Crew::~Crew() {
   while (WorkItem* item = plan_.take_first()) delete static_cast<Piece*>(item);
+  for (Broadcast& broadcast : broadcasts_) {
+    for (Piece* piece : broadcast.later) delete piece;
+  }
 }
 
 void Crew::submit(Piece* piece) {
@@ -54,7 +57,10 @@ void Crew::submit(Piece* piece) {
   }
   if (piece->deadline != 0 && piece->member == nullptr) lane_.set_deadline(piece->result(), piece->deadline);
   piece->alone |= piece->retries == 0;
-  plan_.add(*piece, steady_ns());
+  if (broadcasts_.empty())
+    plan_.add(*piece, steady_ns());
+  else
+    broadcasts_.back().later.push_back(piece);
   work();
 }
 
@@ -62,7 +68,8 @@ void Crew::work() {
   if (closed_) return;
   if (lane_.is_disconnected()) {
     closed_ = true;
-    return fail_all(disconnected());
+    fail_all(disconnected());
+    return start_broadcasts();
   }
   std::int64_t now = steady_ns();
   while (PlanMember* idle = plan_.to_let_go(now)) retire(static_cast<CrewMember&>(*idle));
@@ -75,6 +82,7 @@ void Crew::work() {
     for (std::size_t n = more; n > 0; --n) ask();
     if (more > 0 && trade_.waits) trade_.waits();
   }
+  start_broadcasts();
   if (!plan_.asks_in_vain()) needed_ = now;
   bool has_members_to_check = rules_.fixed ? plan_.asks() : !members_.empty();
   if (!looks_ && (plan_.waiting() > 0 || now < ask_at_ || has_members_to_check)) look_again();
@@ -216,7 +224,7 @@ void Crew::ended(Piece& piece) {
     // An unanswered greeting of a pool's member may be waiting behind a long call_all().
     member.is_replaceable |= is_overdue && (!rules_.fixed || member.asked == 0);
     suspend_until_responsive(member);
-  } else if (member.leaving && member.pieces == 0) {
+  } else if (member.leaving && member.pieces == 0 && !member.has_broadcast) {
     retire(member);
   }
   bool again = lost || (piece.after_exceptions && why != nullptr && why->kind == ErrorKind::actor_error);

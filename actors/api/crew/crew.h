@@ -5,6 +5,7 @@
 // its lane.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -28,6 +29,7 @@ struct CrewMember : PlanMember {
   bool is_stand_in = false;
   bool is_replaceable = false;  // It is killed if it does not answer the greeting in time.
   std::int64_t asked = 0;       // when it was greeted and has not answered; else 0
+  bool has_broadcast = false;   // It has not finished a call of with_members().
   int greetings = 0;            // The unanswered ones.
   std::uint64_t ended = 0;      // pieces
 };
@@ -49,7 +51,7 @@ class Crew final : public std::enable_shared_from_this<Crew> {
     std::optional<std::uint16_t> retire_method;
     // For the local slots of CrewPlan. A piece runs either in the actor `self` or in a stand-in.
     ActorId self;
-    std::function<bool(std::uint16_t method)> runs_inline;
+    std::function<bool(const Piece&)> runs_inline;
     std::function<ActorId()> spawn_stand_in;
   };
   Crew(Lane& lane, CrewRules rules, Trade trade)
@@ -73,13 +75,20 @@ class Crew final : public std::enable_shared_from_this<Crew> {
 
   // For crews of a fixed size.
   void resize(std::size_t size);
-  // Fails with unavailable while the crew has fewer members than its size.
-  Result<std::vector<ActorId>> member_ids();
-  // Gives the members no pieces until they have finished the calls that were sent to them directly.
-  void suspend_all();
+  // Calls `use` when all earlier pieces have been sent. Later pieces wait until the members have finished the
+  // calls that it makes. It gets `unavailable` while the crew has fewer members than its size.
+  using MemberUser = std::function<void(const Result<std::vector<ActorId>>&)>;
+  void with_members(MemberUser use);
 
  private:
   void send(Piece& piece, CrewMember& member);
+  struct Broadcast {
+    MemberUser use;
+    std::vector<Piece*> later;  // The pieces that were submitted after it.
+  };
+
+  void start_broadcasts();
+  Result<std::vector<ActorId>> member_ids();
   void send_pieces(std::int64_t now);
   bool may_send(const WorkItem& item);
   CrewMember* local_member_for(const Piece& piece);
@@ -110,6 +119,7 @@ class Crew final : public std::enable_shared_from_this<Crew> {
   const CrewRules rules_;
   std::size_t size_ = rules_.most;                                    // The size of a pool.
   std::unordered_map<ActorId, std::shared_ptr<CrewMember>> members_;  // also those that were asked for
+  std::deque<Broadcast> broadcasts_;
   std::unique_ptr<CrewMember> self_;
   std::shared_ptr<CrewMember> stand_in_;
   std::int64_t stand_in_retry_at_ = 0;

@@ -18,6 +18,10 @@ constexpr std::int64_t kUnneededNs =
     1'000'000'000;                                // A pending member is dropped after this long without work.
 constexpr std::int64_t kStuckNs = 5'000'000'000;  // A canceled or timed-out call may run this much longer.
 
+const Error& cause_if_infeasible(const Error& error) {
+  return error.cause && error.cause->kind == ErrorKind::infeasible ? *error.cause : error;
+}
+
 }  // namespace
 
 void Crew::ask() {
@@ -34,7 +38,7 @@ void Crew::ask() {
 
 // Returns null while the stand-in is starting. Other members may take the piece meanwhile.
 CrewMember* Crew::local_member_for(const Piece& piece) {
-  if (trade_.runs_inline(piece.method)) {
+  if (trade_.runs_inline(piece)) {
     if (!self_) self_ = std::make_unique<CrewMember>(trade_.self);
     return self_.get();
   }
@@ -76,11 +80,12 @@ void Crew::greeted(CrewMember& member, const CallState& greeting) {
     if (member.is_stand_in)
       stand_in_retry_at_ = steady_ns() + kStrikeNs;
     else
-      strike(greeting.error());
+      strike(cause_if_infeasible(greeting.error()));
   } else if (--member.greetings > 0) {
     member.is_replaceable = false;
   } else {
     member.asked = 0;
+    member.has_broadcast = false;
     member.is_replaceable = false;
     member.last = steady_ns();
     if (!member.is_stand_in) {
@@ -176,6 +181,7 @@ void Crew::retire(CrewMember& member) {
 void Crew::close(const Error& why) {
   if (std::exchange(closed_, true)) return;
   fail_all(why);
+  start_broadcasts();
   for (const auto& member : staying_members()) let_go(*member);
 }
 
@@ -190,7 +196,7 @@ void Crew::resize(std::size_t size) {
   });
   for (std::size_t i = size; i < members.size(); ++i) {
     members[i]->leaving = true;
-    if (members[i]->pieces == 0) retire(*members[i]);
+    if (members[i]->pieces == 0 && !members[i]->has_broadcast) retire(*members[i]);
   }
   size_ = size;
   update_pool_size();
@@ -204,12 +210,29 @@ void Crew::update_pool_size() {
   plan_.resize(size_ + static_cast<std::size_t>(std::count_if(members_.begin(), members_.end(), is_leaving)));
 }
 
-void Crew::suspend_all() {
-  for (const auto& member : staying_members()) {
-    if (member->asked != 0)
-      greet(member);
-    else
-      suspend_until_responsive(*member);
+void Crew::with_members(MemberUser use) {
+  broadcasts_.push_back({std::move(use), {}});
+  start_broadcasts();
+}
+
+void Crew::start_broadcasts() {
+  while (!broadcasts_.empty() && plan_.waiting() == 0) {
+    Broadcast broadcast = std::move(broadcasts_.front());
+    broadcasts_.pop_front();
+    broadcast.use(member_ids());
+    for (Piece* piece : broadcast.later) plan_.add(*piece, steady_ns());
+    if (closed_) {
+      fail_all(Error(ErrorKind::cancelled, fmt::format("{} has shut down", trade_.what)));
+      continue;
+    }
+    for (const auto& member : staying_members()) {
+      if (member->leaving) continue;
+      member->has_broadcast = true;
+      if (member->asked != 0)
+        greet(member);
+      else
+        suspend_until_responsive(*member);
+    }
   }
 }
 

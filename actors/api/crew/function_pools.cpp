@@ -13,6 +13,9 @@ namespace {
 // delay.
 constexpr std::int64_t kNestedRequestDelayNs = 10'000'000;
 
+// Every worker has its own pools, so their idle workers would keep one another waiting.
+constexpr std::int64_t kNestedIdleTimeoutNs = 50'000'000;
+
 struct LanePools final : LaneGuest {
   std::shared_ptr<FunctionPools> pools;
 };
@@ -50,11 +53,12 @@ Crew& FunctionPools::pool_for(const FunctionOptions& options) {
   trade.retire_method = FunctionWorker::retire_method();
   CrewRules rules;
   bool fits_locally = worker_ != nullptr && worker_->can_host(resources, options.node());
+  if (worker_ != nullptr && !fits_locally) rules.rest = kNestedIdleTimeoutNs;
   if (fits_locally) {
     rules.patience = kNestedRequestDelayNs;
     trade.self = worker_->id();
-    trade.runs_inline = [this, resources](std::uint16_t method) {
-      return worker_->runs_inline(method, resources);
+    trade.runs_inline = [this, resources](const Piece& piece) {
+      return worker_->runs_inline(piece, resources);
     };
     trade.spawn_stand_in = [this, resources] { return worker_->spawn_stand_in(resources); };
   }

@@ -198,6 +198,10 @@ void FunctionWorker::on_start(const Invocation& call) {
 }
 
 void FunctionWorker::on_finish(const Invocation* call) {
+  if (auto children = children_.extract(call); children && call->cancelled) {
+    for (const auto& child : children.mapped())
+      child->cancel(Error(ErrorKind::cancelled, "the function that submitted it was canceled"));
+  }
   if (std::erase(submitted_, call) > 0) update_local_slots();
 }
 
@@ -212,11 +216,25 @@ bool FunctionWorker::can_host(const Resources& resources, const std::string& nod
   return resources_.covers(resources) && (node.empty() || node == cell_.identity().node_name);
 }
 
-bool FunctionWorker::runs_inline(std::uint16_t method, const Resources& resources) const {
+void FunctionWorker::submit(const FunctionOptions& options, Piece* piece) {
+  if (const Invocation* parent = current().call) {
+    std::vector<Ref<CallState>>& children = children_[parent];
+    if (children.size() == children.capacity()) {
+      std::erase_if(children, [](const auto& child) { return child->done(); });
+      children.reserve(2 * children.size());
+    }
+    children.push_back(Ref<CallState>::share(&piece->result()));
+  }
+  pools_->pool_for(options).submit(piece);
+}
+
+bool FunctionWorker::runs_inline(const Piece& piece, const Resources& resources) const {
   if (depth_ >= kMaxStandInDepth || resources.units("gpu") > 0) return true;
+  // Its parent must be able to see it time out, or crash on its only try.
+  if (!submitted_.empty() && (piece.deadline != 0 || piece.retries == 0)) return false;
   // A function that submits itself already has to be reentrant. It cannot time out while the lane is busy.
   auto is_same = [&](const Invocation* call) {
-    return call->method == method || call->method >= function_count();
+    return call->method == piece.method || call->method >= function_count();
   };
   return timed_waits_ == 0 && std::all_of(cell_.started().begin(), cell_.started().end(), is_same);
 }
@@ -314,6 +332,8 @@ void FunctionWorker::check_orphaned(std::uint32_t turns) {
 void function_waits(const ActorCell& cell, bool begins, bool has_timeout) {
   if (FunctionWorker* worker = FunctionWorker::of(&cell)) worker->on_wait(begins, has_timeout);
 }
+
+bool is_in_function() { return FunctionWorker::of(current().cell) != nullptr; }
 
 bool wait_outside_actors(CallState& state, std::int64_t limit) {
   ActorId worker = process_worker.load(std::memory_order_relaxed);

@@ -8,11 +8,12 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "core/base/resources.h"
 #include "runtime/call/actor_cell.h"
-#include "troupe/future.h"
+#include "troupe/function.h"
 
 namespace troupe::detail {
 
@@ -43,10 +44,12 @@ class FunctionWorker final : private CallGate {
   ActorId id() const { return cell_.identity().id; }
   FunctionPools& pools() { return *pools_; }
 
+  // Takes the piece of a nested function, which is canceled if the running function is.
+  void submit(const FunctionOptions& options, Piece* piece);
   // Returns whether a nested function can use this worker's resources while its parent waits.
   bool can_host(const Resources& resources, const std::string& node) const;
   // Returns whether such a function runs in this process, rather than in a stand-in.
-  bool runs_inline(std::uint16_t method, const Resources& resources) const;
+  bool runs_inline(const Piece& piece, const Resources& resources) const;
   // Spawns a worker on this node that reserves nothing, because it runs on this worker's resources.
   ActorId spawn_stand_in(const Resources& resources) const;
 
@@ -84,6 +87,7 @@ class FunctionWorker final : private CallGate {
 
   std::vector<const Invocation*>
       submitted_;  // The running functions that are not this worker's own children.
+  std::unordered_map<const Invocation*, std::vector<Ref<CallState>>> children_;  // By running function.
   int waiting_ = 0;
   int timed_waits_ = 0;
   bool has_new_waits_ = false;  // A wait has begun or finished since the last check was scheduled.

@@ -29,6 +29,8 @@ class FunctionWait {
   bool has_timeout_;
 };
 
+bool is_in_function();
+
 // Waits as Lane::wait does. A thread that a function has started lends the function's CPUs meanwhile.
 bool wait_outside_actors(CallState& state, std::int64_t limit);
 

@@ -34,6 +34,27 @@ int hands_future_to_thread(int parent) {
   return std::async(std::launch::async, [&] { return result.get(); }).get();
 }
 
+int polls(int parent) {
+  occupy_cpus("poll", parent);
+  Future<int> result = submit<&child>(parent);
+  eventually([&] { return result.ready(); }, "the polled child finishes");
+  return result.get();
+}
+
+// A child that ran in its parent's process would keep the parent from opening the gate.
+bool outruns_slow_twin(int role) {
+  if (role == 1) await_gate("outrun");
+  if (role != 0) return true;
+  auto late = submit<&outruns_slow_twin>(troupe::FunctionOptions().timeout(50ms), 1);
+  bool has_timed_out = failure_of([&] { late.get(); }).kind == troupe::ErrorKind::deadline_exceeded;
+  std::vector<Future<bool>> twins;
+  twins.push_back(submit<&outruns_slow_twin>(2));
+  twins.push_back(submit<&outruns_slow_twin>(1));
+  std::size_t first = troupe::wait_any(twins);
+  open_gate("outrun");
+  return has_timed_out && first == 0;
+}
+
 std::mutex library_lock;
 int locks_library(int value) {
   std::lock_guard held(library_lock);
@@ -88,7 +109,10 @@ void run_until_canceled(int number) {
 }
 void wait_for_two_children() {
   auto half = troupe::FunctionOptions().cpus(0.5);
-  troupe::when_all(submit<&run_until_canceled>(half, 0), submit<&run_until_canceled>(half, 1)).get();
+  auto first = submit<&run_until_canceled>(half, 0);
+  auto second = submit<&run_until_canceled>(half, 1);
+  first.get();
+  second.get();
 }
 
 namespace {
@@ -101,6 +125,7 @@ void check_lending(const std::string& way) {
 
 void lending_without_locks() {
   check_lending<&returns_future>("a function that returns a future");
+  check_lending<&polls>("a function that polls");
   check_lending<&waits_in_thread>("a function whose thread submits and waits");
   check_lending<&hands_future_to_thread>("a function whose thread waits for the function's future");
 }
@@ -142,6 +167,10 @@ void killed_neighbor() {
   stuck.cancel();
   submit<&child>(options, 1).get();  // It gets the CPUs when the stuck worker has been killed.
   check(log.call<&Log::values>().get().empty(), "an earlier function's actor survives");
+}
+
+void racing_twins() {
+  check(submit<&outruns_slow_twin>(0).get(), "a recursive function can time out and race");
 }
 
 void recursion() {
@@ -189,6 +218,7 @@ Cases nesting_cases() {
   return {{"lending", lending},
           {"lending_without_locks", lending_without_locks},
           {"siblings", siblings},
+          {"racing_twins", racing_twins},
           {"resubmission", resubmission},
           {"killed_neighbor", killed_neighbor},
           {"recursion", recursion},

@@ -103,6 +103,19 @@ void resizing() {
       "the removed members exit");
 }
 
+void broadcast_order() {
+  troupe::ActorPool<Log> pool(troupe::ActorOptions(), 1);
+  for (int value : {1, 2, 3}) (void)pool.call<&Log::add>(value);
+  (void)pool.call_all<&Log::add>(4);
+  (void)pool.call<&Log::add>(5);
+  (void)pool.call_all<&Log::add>(6);
+  check(pool.call<&Log::values>().get() == std::vector{1, 2, 3, 4, 5, 6}, "call_all() keeps its position");
+  pool.resize(3);
+  auto everywhere = pool.call_all<&Log::values>();
+  pool.resize(1);
+  check(everywhere.get().size() == 3, "a removed member finishes call_all()");
+}
+
 // A member is killed 5 s after a timeout, so this outlasts that period.
 void slow_broadcast() {
   troupe::ActorPool<Member> pool(troupe::ActorOptions(), 1);
@@ -130,6 +143,7 @@ void stuck_member() {
 Cases pool_cases() {
   return {{"windows", windows},
           {"resizing", resizing},
+          {"broadcast_order", broadcast_order},
           {"slow_broadcast", slow_broadcast},
           {"stuck_member", stuck_member}};
 }

@@ -29,10 +29,11 @@ TEST_P(BehaviorOnCluster, Holds) {
 }
 INSTANTIATE_TEST_SUITE_P(Cases, BehaviorOnCluster,
                          testing::Values("order", "held_calls", "long_chain", "busy_caller", "siblings",
-                                         "resubmission", "killed_neighbor", "slow_broadcast", "lending",
-                                         "recursion", "effects_outlive", "messages_outlive", "cancellation",
-                                         "timer_between_methods", "timer_not_starved", "timer_durable",
-                                         "windows", "resizing", "stuck_member"),
+                                         "racing_twins", "broadcast_order", "resubmission", "killed_neighbor",
+                                         "slow_broadcast", "lending", "recursion", "effects_outlive",
+                                         "messages_outlive", "cancellation", "timer_between_methods",
+                                         "timer_not_starved", "timer_durable", "windows", "resizing",
+                                         "stuck_member"),
                          case_name);
 
 class BehaviorInProcess : public testing::TestWithParam<const char*> {};
