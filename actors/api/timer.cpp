@@ -23,21 +23,23 @@ namespace troupe {
 namespace detail {
 namespace {
 
-// A lane fails what has reached its deadline; here that is the success.
-void take_the_end(LaterState<void>& slept, const FutureState<void>& alarm) {
-  slept.follow(nullptr);
-  if (slept.done()) return;
-  if (alarm.error().kind != ErrorKind::deadline_exceeded) return slept.fail(alarm.error());
-  slept.value.emplace();
-  slept.finish_value();
-}
-
-Ref<FutureState<void>> sleep_on(Lane& lane, std::int64_t at) {
-  auto alarm = Ref<FutureState<void>>::adopt(new FutureState<void>(lane));
-  auto slept = Ref<LaterState<void>>::adopt(new LaterState<void>(lane, alarm.get()));
-  when_done(alarm, [slept](FutureState<void>& rang) { take_the_end(*slept, rang); });
-  lane.set_deadline(*alarm, at);
-  return Ref<FutureState<void>>::adopt(slept.leave());
+// Requires the lane's baton.
+void finish_at(Lane& lane, std::int64_t at, const Ref<LaterState<void>>& slept) {
+  if (slept->done()) return;
+  auto wake = [slept] {
+    slept->follow(nullptr);
+    if (slept->done()) return;
+    slept->value.emplace();
+    slept->finish_value();
+  };
+  auto fail = [slept](const Error& why) {
+    slept->follow(nullptr);
+    slept->fail(why);
+  };
+  if (lane.stopping())
+    fail(Error(ErrorKind::cancelled, "the process is exiting"));
+  else
+    slept->follow(set_alarm(lane, at, wake, Runs::between_methods, fail).get());
 }
 
 }  // namespace
@@ -46,18 +48,8 @@ Ref<FutureState<void>> sleep_on(Lane& lane, std::int64_t at) {
 Future<void> sleep_for(std::chrono::nanoseconds time) {
   Lane& lane = detail::default_lane();
   std::int64_t at = deadline_after(time);
-  Inside inside;
-  if (detail::holds(lane)) return Future<void>(detail::sleep_on(lane, at));
   auto slept = Ref<detail::LaterState<void>>::adopt(new detail::LaterState<void>(lane, nullptr));
-  detail::run_on(lane, [&lane, at, slept] {
-    if (slept->done()) return;
-    auto inner = detail::sleep_on(lane, at);
-    slept->follow(inner.get());
-    detail::when_done(inner, [slept](detail::FutureState<void>& done) {
-      slept->follow(nullptr);
-      detail::settle(*slept, done);
-    });
-  });
+  detail::run_on(lane, [&lane, at, slept] { detail::finish_at(lane, at, slept); });
   return Future<void>(Ref<detail::FutureState<void>>::adopt(slept.leave()));
 }
 

@@ -11,7 +11,7 @@ namespace {
 
 std::string gate_path(const std::string& name) {
   const char* directory = std::getenv("TEST_DIRECTORY");
-  check(directory != nullptr, "TEST_DIRECTORY is set");
+  if (directory == nullptr) throw probe::Wrong("TEST_DIRECTORY is not set");
   return std::string(directory) + "/" + name;
 }
 
