@@ -1,6 +1,7 @@
 // Functions that submit functions, spawn actors and send messages.
 #include <unistd.h>
 
+#include <atomic>
 #include <future>
 #include <mutex>
 #include <set>
@@ -55,7 +56,17 @@ bool outruns_slow_twin(int role) {
   return has_timed_out && first == 0;
 }
 
-std::mutex library_lock;
+// It throws where a mutex would deadlock.
+class LibraryLock {
+ public:
+  void lock() { check(!is_locked_.exchange(true), "no other function of this process holds the lock"); }
+  void unlock() { is_locked_ = false; }
+
+ private:
+  std::atomic<bool> is_locked_ = false;
+};
+
+LibraryLock library_lock;
 int locks_library(int value) {
   std::lock_guard held(library_lock);
   return value + 1;
@@ -67,7 +78,7 @@ int waits_with_lock(int parent) {
 }
 
 int locks_and_waits(int value) {
-  static std::mutex lock;
+  static LibraryLock lock;
   std::lock_guard held(lock);
   return value < 0 ? 0 : submit<&child>(value).get();
 }
