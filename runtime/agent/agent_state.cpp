@@ -25,6 +25,10 @@ constexpr std::uintmax_t kLeastFree = std::uintmax_t{1} << 30;
 // A Unix socket's path has 107 bytes; workers add a file name.
 constexpr std::size_t kLongestFolder = 80;
 
+std::string scratch_directory(const std::string& state, std::uint64_t job) {
+  return fmt::format("{}/scratch/job-{}", state, job);
+}
+
 }  // namespace
 
 AgentState::AgentState(Executor& loop, NodeAgent::Options options)
@@ -168,7 +172,7 @@ void AgentState::start_job(JobDescription description) {
     request.host_id = host_id_;
     return stager_.stage(id, std::move(request), options_.head ? options_.head() : "");
   };
-  hooks.scratch_directory = fmt::format("{}/work/job-{}", options_.state, id);
+  hooks.scratch_directory = scratch_directory(options_.state, id);
   jobs_[id] = std::make_unique<Job>(loop_, std::move(description),
                                     logs_ + "/job-" + std::to_string(id) + ".log", std::move(hooks));
 }
@@ -243,8 +247,7 @@ kj::Promise<void> AgentState::end_job(std::uint64_t id) {
     auto job = self->jobs_.find(id);
     if (job == self->jobs_.end()) return;
     job->second->log_file().flush();
-    ::rmdir(
-        fmt::format("{}/work/job-{}", self->options_.state, id).c_str());  // Only an empty one is removed.
+    ::rmdir(scratch_directory(self->options_.state, id).c_str());  // Only an empty one is removed.
     self->old_logs_.push_back(job->second->log_file().path());
     self->forget_logs_of_old_jobs();
     // It may be in the middle of telling of its end.

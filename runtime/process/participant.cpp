@@ -256,7 +256,7 @@ void Participant::leave(std::chrono::milliseconds limit) {
     flush_spawns();
     plane_->leave([shown] { shown->set_value(); });
   });
-  // The wait goes on for as long as the head keeps reading this program's files.
+  // The wait continues while the head keeps reading this program's files.
   bool has_told = false;
   for (auto pieces = own_program_pieces_read(); waiting.wait_for(limit) == std::future_status::timeout;) {
     std::uint64_t before = std::exchange(pieces, own_program_pieces_read());

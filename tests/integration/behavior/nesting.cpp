@@ -16,7 +16,7 @@ using troupe::submit;
 
 int child(int value) { return value + 1; }
 
-// No parent goes on before the parents hold both CPUs.
+// Each parent waits until the parents hold both CPUs.
 void occupy_cpus(const std::string& round, int parent) {
   open_gate(round + std::to_string(parent));
   await_gate(round + std::to_string(1 - parent));
