@@ -1,6 +1,7 @@
 // Futures of what the control plane answers.
 #pragma once
 
+#include <type_traits>
 #include <utility>
 
 #include "core/base/ref.h"
@@ -11,18 +12,23 @@
 
 namespace troupe::detail {
 
-// `ask` is given what to call with the answer.
+// `ask` is given what to call with the answer. A Future<void> discards the answer's value. Prefer that to a
+// continuation, which would keep the future alive forever if the lane stopped before the answer arrived.
 template <class T, class Ask>
 Future<T> answered(Ask&& ask) {
   auto state = Ref<FutureState<T>>::adopt(new FutureState<T>(default_lane()));
-  ask([state](Result<T> answer) {
+  ask([state](auto answer) {
     run_on(state->lane(), [state, answer = std::move(answer)]() mutable {
       if (!answer) {
         state->fail(answer.error());
+        return;
+      }
+      if constexpr (std::is_void_v<T>) {
+        state->value.emplace();
       } else {
         state->value.emplace(std::move(*answer));
-        state->finish_value();
       }
+      state->finish_value();
     });
   });
   return Future<T>(std::move(state));

@@ -194,23 +194,14 @@ void submit_encoded(const std::shared_ptr<ActorRef>& actor, const CallRequest& r
   });
 }
 
-namespace {
-
-// Done when the control plane has answered.
-Future<void> when_answered(const std::function<void(Answer<bool>)>& ask) {
-  return answered<bool>(ask).then([](bool) {});
-}
-
-}  // namespace
-
 Future<void> kill(ActorId actor, bool no_restart) {
-  return when_answered(
+  return answered<void>(
       [&](Answer<bool> answer) { Process::get().kill(actor, no_restart, std::move(answer)); });
 }
 
 Future<void> take_over(const ClassTable& table, ActorId actor) {
   expect_registered(table);
-  return when_answered([&](Answer<bool> answer) { Process::get().take_over(actor, std::move(answer)); });
+  return answered<void>([&](Answer<bool> answer) { Process::get().take_over(actor, std::move(answer)); });
 }
 
 }  // namespace troupe::detail

@@ -18,11 +18,6 @@ constexpr std::int64_t kUnneededNs =
     1'000'000'000;                                // A pending member is dropped after this long without work.
 constexpr std::int64_t kStuckNs = 5'000'000'000;  // A canceled or timed-out call may run this much longer.
 
-// A future for the reply would never complete if the lane stopped first.
-void kill_without_waiting(ActorId actor) {
-  if (Process::running()) Process::get().kill(actor, true, [](const Result<bool>&) {});
-}
-
 const Error& cause_if_infeasible(const Error& error) {
   return error.cause && error.cause->kind == ErrorKind::infeasible ? *error.cause : error;
 }
@@ -168,7 +163,7 @@ void Crew::remove(CrewMember& member) {
 }
 
 void Crew::let_go(CrewMember& member) {
-  kill_without_waiting(member.id);
+  if (Process::running()) (void)kill(member.id, true);
   remove(member);
 }
 
@@ -178,7 +173,7 @@ void Crew::retire(CrewMember& member) {
   when_done(call_built_in(member, *trade_.retire_method), Runs::during_methods,
             [self = shared_from_this(), kept = members_.at(member.id)](const CallState&) {
               --self->retiring_;
-              kill_without_waiting(kept->id);
+              if (Process::running()) (void)kill(kept->id, true);
             });
   remove(member);
 }
