@@ -1,0 +1,114 @@
+"""Turns W&B's calls into reports. The real package and the stand-in share this code."""
+
+from __future__ import annotations
+
+import math
+import os
+import sys
+from collections.abc import Callable, Mapping
+from types import FrameType
+from typing import Any
+
+from . import results, trial
+
+_RESERVED_NAMES = ("_logger", "_notice", "_rank", "_source", "_step", "_tensorboard")
+
+# A copy of one of these values in the summary is not a new report.
+_last_values: dict[str, float | str] = {}
+_metric_values: set[float | str] = set()
+
+
+def _number(value: Any) -> float | str | None:
+    """Returns the value as it is written to the results file, or None if it is not a scalar number."""
+    if isinstance(value, (str, bytes)):
+        return None
+    try:
+        number = float(value.item() if hasattr(value, "item") else value)
+    except Exception:  # Images, tables and larger tensors each raise an error of their own.
+        return None
+    return number if math.isfinite(number) else str(number)
+
+
+def _numbers(data: Mapping[Any, Any], prefix: str = "") -> dict[str, float | str]:
+    found: dict[str, float | str] = {}
+    for key, value in data.items():
+        name = f"{prefix}{key}"
+        if isinstance(value, Mapping):
+            found.update(_numbers(value, name + "."))
+        elif name not in _RESERVED_NAMES and (number := _number(value)) is not None:
+            found[name] = number
+    return found
+
+
+def _caller() -> str:
+    """Returns the file and line of the innermost call from outside W&B and this package."""
+    frame: FrameType | None = sys._getframe()
+    while frame is not None and frame.f_globals.get("__name__", "").partition(".")[0] in ("wandb", __package__):
+        frame = frame.f_back
+    if frame is None:
+        return "an unknown line"
+    _, in_library, rest = frame.f_code.co_filename.rpartition("-packages" + os.sep)
+    return f"{rest if in_library else os.path.basename(rest)}:{frame.f_lineno}"
+
+
+def _report(values: dict[str, float | str], call: str, step: Any) -> None:
+    if not values:
+        return
+    _last_values.update(values)
+    if trial.METRIC in values:
+        _metric_values.add(values[trial.METRIC])
+    line: dict[str, object] = {**values, "_source": f"{call} at {_caller()}"}
+    if isinstance(number := _number(step), float):
+        line["_step"] = int(number)
+    if rank := trial.rank():
+        line["_rank"] = rank
+    results.append(line)
+
+
+def _check_config() -> None:
+    """Assigning to `wandb.config` itself discards the sweep's parameters, in W&B too."""
+    config = getattr(sys.modules.get("wandb"), "config", None)
+    if type(config) is not dict:
+        return
+    replaced = [name for name, value in trial.wandb_config().items() if config.get(name, value) != value]
+    if replaced:
+        results.notice(
+            f"the script assigns a dictionary to wandb.config, which replaces the sweep's values of {', '.join(replaced)}; "
+            "pass the defaults as wandb.init(config=...) instead"
+        )
+
+
+def started() -> None:
+    _last_values.clear()
+    _metric_values.clear()
+    results.append({"_logger": "wandb"})
+
+
+def logged(data: Mapping[Any, Any], step: Any = None) -> None:
+    with results.notice_on_error("cannot report the values of wandb.log()"):
+        _report(_numbers(data), "wandb.log()", step)
+        _check_config()
+
+
+def summarized(data: Mapping[Any, Any]) -> None:
+    with results.notice_on_error("cannot report the values of wandb.summary"):
+        new = {
+            name: value
+            for name, value in _numbers(data).items()
+            if value != _last_values.get(name) and not (name == trial.METRIC and value in _metric_values)
+        }
+        _report(new, "wandb.summary", None)
+
+
+def sweep(*_args: Any, **_kwargs: Any) -> str:
+    """Replaces `wandb.sweep()`: the sweep already exists."""
+    return trial.SWEEP_ID
+
+
+def agent(sweep_id: Any = None, function: Callable[[], Any] | None = None, *_args: Any, **_kwargs: Any) -> None:
+    """Replaces `wandb.agent()`: a trial is one call of the function."""
+    if function is None:
+        results.notice("wandb.agent() without a function has no effect in a trial; sweep the training program itself")
+        return
+    function()
+    sys.modules["wandb"].finish()
