@@ -12,6 +12,18 @@ PICTURES = os.environ.get("TROUPE_PICTURES", "") and Path(os.environ["TROUPE_PIC
 # For each chart, whether the line of the best trial is there: the only green.
 HAVE_THE_BEST = """return [...document.querySelectorAll("canvas")].map((one) => one.getContext("2d").getImageData(0, 0, one.width, one.height)
   .data.some((green, i, all) => i % 4 == 1 && green > all[i - 1] + 40 && green > all[i + 1] + 40 && all[i + 2] == 255))"""
+# For each chart, the upper end of its vertical axis and the number of points that it draws.
+CHARTS = """return [...document.querySelectorAll("canvas")].map((canvas) => Chart.getChart(canvas))
+  .map((chart) => ({max: chart.scales.y.max, points: chart.data.datasets.flatMap(({data}) => data).filter(({y}) => y !== null).length}))"""
+# Trial 1 diverges after the lowest loss, trial 2 exceeds its time limit, and trial 3 explodes.
+UNEVEN_TRIAL = """
+case $TROUPE_TRIAL in
+  1) echo loss=0.1; echo loss=nan ;;
+  2) echo loss=0.9; exec sleep 1000 ;;
+  3) echo loss=0.9; echo loss=1000000 ;;
+  *) echo loss=0.9; echo loss=0.$TROUPE_TRIAL ;;
+esac
+"""
 os.environ["TROUPE_USER"] = "user@login"
 
 
@@ -87,6 +99,23 @@ class Browser(InBrowser):
             self.assertEqual(support.ask(address, PICTURE)[0], 200)
             time.sleep(0.01 * (1 - done / requests))
         self.view("deployments", f"\t{requests}\t0\thttp")
+        self.soon(lambda: [chart["points"] > 0 for chart in self.browser.execute_script(CHARTS)] == [True, True])
+
+    def trials_show_how_they_ended(self) -> None:
+        Path("uneven.sh").write_text(UNEVEN_TRIAL)
+        Path("uneven.yaml").write_text(
+            "{command: [sh, uneven.sh], method: grid, metric: {name: loss}, parameters: {x: {min: 1, max: 8}}, troupe: {time: 5s, wandb: false}}"
+        )
+        support.run("sweep", "run", "uneven.yaml", "--out", "uneven", check=False)
+        self.go("sweeps?q=uneven")
+        self.shows("Trials\tComplete\tStopped early\tTimed out\tFailed\tDiverged")
+        self.shows("\t8\t6\t0\t1\t0\t1\tloss 0.4")
+        self.click("td a")
+        self.shows("Details\t\n4\tcomplete\t0.4")
+        self.shows("2\ttimed out")
+        self.shows("1\tdiverged")
+        self.shows("1 outside the axis range")
+        self.assertLess(self.browser.execute_script(CHARTS)[0]["max"], 2)
 
     def test_a_cluster_at_work(self) -> None:
         self.shows("1 node,")
@@ -95,6 +124,7 @@ class Browser(InBrowser):
         self.sweeps_have_their_curves()
         self.deployments_have_their_requests()
         self.failures_are_explained()
+        self.trials_show_how_they_ended()
         self.assertEqual([entry for entry in self.browser.get_log("browser") if entry["level"] == "SEVERE"], [])
 
 

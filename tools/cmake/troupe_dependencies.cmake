@@ -35,6 +35,13 @@ find_path(PCRE2_INCLUDE pcre2.h REQUIRED)
 find_library(PCRE2_LIBRARY pcre2-8 REQUIRED)
 find_path(UTF8PROC_INCLUDE utf8proc.h REQUIRED)
 find_library(UTF8PROC_LIBRARY utf8proc REQUIRED)
+# Chart.js, for the dashboard and the sweep report. The browser build is chart.min.js in version 3 and chart.umd.* in 4.
+find_file(CHART_JS NAMES chart.umd.min.js chart.umd.js chart.min.js PATHS /usr/share/javascript/chart.js NO_DEFAULT_PATH)
+if(NOT EXISTS "${CHART_JS}")
+  message(FATAL_ERROR "Chart.js was not found (${CHART_JS}): install libjs-chart.js, or set CHART_JS to the UMD build of "
+          "Chart.js 3.9 or 4")
+endif()
+include(${CMAKE_CURRENT_LIST_DIR}/troupe_chart_library.cmake)
 
 # CUDA and NCCL, for groups on GPUs: AUTO takes them where they are.
 set(TROUPE_CUDA AUTO CACHE STRING "AUTO, ON or OFF")
