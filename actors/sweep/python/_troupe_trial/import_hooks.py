@@ -22,6 +22,8 @@ AFTER_IMPORT = {
     "pytorch_lightning.trainer.trainer": "torch_models.observe_lightning_trainer",
     "lightning.fabric.plugins.io.torch_io": "torch_models.observe_lightning_io",
     "lightning_fabric.plugins.io.torch_io": "torch_models.observe_lightning_io",
+    "lightning.pytorch.trainer.connectors.logger_connector.logger_connector": "lightning_metrics.observe",
+    "pytorch_lightning.trainer.connectors.logger_connector.logger_connector": "lightning_metrics.observe",
     "transformers.trainer": "hugging_face.observe_trainer",
     "transformers.training_args": "hugging_face.observe_arguments",
     "transformers.configuration_utils": "hugging_face.observe_save_pretrained",

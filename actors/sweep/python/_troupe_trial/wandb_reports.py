@@ -2,42 +2,17 @@
 
 from __future__ import annotations
 
-import math
 import os
 import sys
 from collections.abc import Callable, Mapping
 from types import FrameType
 from typing import Any
 
-from . import results, trial
-
-_RESERVED_NAMES = ("_logger", "_notice", "_rank", "_source", "_step", "_tensorboard")
+from . import reports, results, trial
 
 # A copy of one of these values in the summary is not a new report.
 _last_values: dict[str, float | str] = {}
 _metric_values: set[float | str] = set()
-
-
-def _number(value: Any) -> float | str | None:
-    """Returns the value as it is written to the results file, or None if it is not a scalar number."""
-    if isinstance(value, (str, bytes)):
-        return None
-    try:
-        number = float(value.item() if hasattr(value, "item") else value)
-    except Exception:  # Images, tables and larger tensors each raise an error of their own.
-        return None
-    return number if math.isfinite(number) else str(number)
-
-
-def _numbers(data: Mapping[Any, Any], prefix: str = "") -> dict[str, float | str]:
-    found: dict[str, float | str] = {}
-    for key, value in data.items():
-        name = f"{prefix}{key}"
-        if isinstance(value, Mapping):
-            found.update(_numbers(value, name + "."))
-        elif name not in _RESERVED_NAMES and (number := _number(value)) is not None:
-            found[name] = number
-    return found
 
 
 def _caller() -> str:
@@ -57,12 +32,7 @@ def _report(values: dict[str, float | str], call: str, step: Any) -> None:
     _last_values.update(values)
     if trial.METRIC in values:
         _metric_values.add(values[trial.METRIC])
-    line: dict[str, object] = {**values, "_source": f"{call} at {_caller()}"}
-    if isinstance(number := _number(step), float):
-        line["_step"] = int(number)
-    if rank := trial.rank():
-        line["_rank"] = rank
-    results.append(line)
+    reports.send(values, f"{call} at {_caller()}", step)
 
 
 def _check_config() -> None:
@@ -86,7 +56,7 @@ def started() -> None:
 
 def logged(data: Mapping[Any, Any], step: Any = None) -> None:
     with results.notice_on_error("cannot report the values of wandb.log()"):
-        _report(_numbers(data), "wandb.log()", step)
+        _report(reports.numbers(data), "wandb.log()", step)
         _check_config()
 
 
@@ -94,7 +64,7 @@ def summarized(data: Mapping[Any, Any]) -> None:
     with results.notice_on_error("cannot report the values of wandb.summary"):
         new = {
             name: value
-            for name, value in _numbers(data).items()
+            for name, value in reports.numbers(data).items()
             if value != _last_values.get(name) and not (name == trial.METRIC and value in _metric_values)
         }
         _report(new, "wandb.summary", None)
