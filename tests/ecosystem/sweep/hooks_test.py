@@ -20,7 +20,7 @@ TINY_TRAINER = """
         time.sleep(0.05)
     trainer = transformers.Trainer(
         transformers.BertForSequenceClassification(config), arguments, train_dataset=data, eval_dataset=data)
-    trainer.train()
+    trainer.train(resume_from_checkpoint="RESUME" in os.environ)
     trainer.save_model()
     transformers.BertTokenizer(vocab={"[UNK]": 0}).save_pretrained(arguments.output_dir)
 """
@@ -155,4 +155,5 @@ class SavedModels(TrialCase):
         expected = sorted([*best_and_newest, *model, "tokenizer.json", "tokenizer_config.json"])
         self.assertEqual(files_in(owner.files / "model"), expected)
         self.assertLess(set(expected), set(files_in(other.files / "model")))
-        self.assertEqual(self.trial(TINY_TRAINER).notices(), [])
+        (notice,) = self.trial(TINY_TRAINER, RESUME="1").notices()  # The directory is free again.
+        self.assertIn("resumes from a checkpoint in model, which another trial may have written", notice)

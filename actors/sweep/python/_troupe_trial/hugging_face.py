@@ -41,6 +41,19 @@ def _create_trainer(original: Any, *args: Any, **kwargs: Any) -> None:
     original(*args, **kwargs)
 
 
+def _train(original: Any, trainer: Any, *args: Any, **kwargs: Any) -> Any:
+    with results.notice_on_error("cannot check the checkpoint that the Trainer resumes from"):
+        checkpoint = argument(args, kwargs, 0, "resume_from_checkpoint")
+        shared = saved_models.shared_path(trainer.args.output_dir)
+        source = shared if checkpoint is True else os.path.dirname(saved_models.shared_path(checkpoint) or "")
+        if shared is not None and source == shared:
+            results.notice(
+                f"a trial resumes from a checkpoint in {trainer.args.output_dir}, which another trial may have written; "
+                "set output_dir to $TROUPE_TRIAL_DIR"
+            )
+    return original(trainer, *args, **kwargs)
+
+
 def _save_model(original: Any, trainer: Any, *args: Any, **kwargs: Any) -> Any:
     directory = argument(args, kwargs, 0, "output_dir") or trainer.args.output_dir
     with saved_models.saving(directory, trainer.args.should_save, _is_part_of_model):
@@ -71,6 +84,7 @@ def observe_arguments(module: Any) -> None:
 
 def observe_trainer(module: Any) -> None:
     wrap(module.Trainer, "__init__", _create_trainer)
+    wrap(module.Trainer, "train", _train)
     wrap(module.Trainer, "save_model", _save_model)
     wrap(module.Trainer, "_save_checkpoint", _save_checkpoint)
 

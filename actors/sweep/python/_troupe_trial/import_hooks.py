@@ -6,6 +6,7 @@ import sys
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from importlib.machinery import ModuleSpec
     from types import ModuleType
     from typing import Any
@@ -87,11 +88,10 @@ class _Finder:
             spec.loader = _HookedLoader(spec)
         return spec
 
-    def find_distributions(self, context: "Any" = None) -> "list[Any]":
+    def find_distributions(self, context: "Any" = None) -> "Iterator[Any]":
         """Lightning and Accelerate look for the package's metadata before they import it."""
         if getattr(context, "name", None) == "wandb" and self._needs_stand_in(self._find_installed("wandb", None, None)):
-            return [_load("stand_in.modules").distribution()]
-        return []
+            yield _load("stand_in.modules").distribution()
 
     def invalidate_caches(self) -> None:
         pass
