@@ -48,13 +48,17 @@ void Board::take(const Record& record) {
   }
 }
 
+void Board::refresh(std::uint32_t trial) {
+  if (trial >= first_) changed_.insert(trial);
+}
+
 std::string Board::json_of(const TrialState& trial) {
   std::string curve;
   for (const auto& [step, value] : curves_[trial.number].points)
     curve += (curve.empty() ? "[" : ",[") + few_digits(step) + "," + few_digits(value) + "]";
-  return "{\"state\":" + quote_json(to_string(trial.standing)) + ",\"best\":" + few_digits(trial.best) +
+  return "{\"state\":" + quote_json(to_string(trial.standing)) + ",\"best\":" + few_digits(trial.value) +
          ",\"step\":" + std::to_string(trial.step) +
-         ",\"parameters\":" + to_json(plan_.space.values(trial.at)) +
+         ",\"parameters\":" + to_json(plan_.parameters(trial.number, trial.at)) +
          ",\"note\":" + telemetry::quote(trial.note, 300) + ",\"curve\":[" + curve + "]}";
 }
 
@@ -66,15 +70,14 @@ void Board::show(const View& view) {
   if (view.over && !std::exchange(has_ended_, true))
     telemetry::tell_end("the sweep in " + folder_,
                         fmt::format("{}; {} of {} trials failed", view.closed, view.failed, view.begun),
-                        view.failed > 0 && view.complete + view.stopped == 0);
+                        view.has_no_result());
   double best = view.best.trial != 0 ? view.best.best : NAN;
   gauge("troupe_sweep_best", "The best value of a sweep's metric.", {{"sweep", folder_}}).set(best);
   std::string json = "{\"metric\":" + quote_json(plan_.metric.name) +
                      ",\"sign\":" + few_digits(plan_.metric.loss(1)) + ",\"best\":" + few_digits(best) +
                      ",\"parameters\":" + telemetry::quote(view.best.parameters) +
                      ",\"closed\":" + quote_json(view.closed) + ",\"trials\":" + std::to_string(view.begun);
-  for (Standing standing : {Standing::running, Standing::waiting, Standing::paused, Standing::complete,
-                            Standing::stopped, Standing::failed}) {
+  for (Standing standing : kStandings) {
     json += "," + quote_json(to_string(standing)) + ":" + std::to_string(state_.count(standing));
     gauge("troupe_sweep_trials", "Trials by state.", {{"sweep", folder_}, {"state", to_string(standing)}})
         .set(state_.count(standing));

@@ -18,7 +18,8 @@ class Board {
 
   Board(const std::string& folder, const Plan& plan, const SweepState& state);
   void take(const Record& record);
-  void show(const View& view);  // what has changed
+  void refresh(std::uint32_t trial);  // The trial changed without a record of its own.
+  void show(const View& view);        // what has changed
 
  private:
   struct Curve {

@@ -47,14 +47,28 @@ Conductor::Conductor(const std::string& folder, bool goes_on) : folder_(folder) 
     throw_failure(Error(ErrorKind::invalid_argument,
                         fmt::format("{} contains no sweep configuration; the sweep never started", folder)));
   results_ = std::make_unique<Results>(folder, *plan_);
+  files_ = std::make_unique<TrialFiles>(folder, *plan_, *state_);
   // What ran when the last one ended runs again.
-  for (std::size_t i = 0; i < state_->trials().size(); ++i) {
-    const TrialState& trial = state_->trials()[i];
-    keep_files(trial);
+  for (const TrialState& trial : state_->trials()) {
+    files_->review(trial);
     if (trial.standing == Standing::running && !goes_on)
-      end(trial.number, trial.attempt, Ending::interrupted, "the sweep was interrupted");
+      end(trial.number, trial.attempt, Ending::interrupted, "");
   }
+  commit();
+}
+
+// Nothing takes effect before the journal has it.
+void Conductor::commit() {
   journal_->write();
+  for (std::uint32_t number : std::exchange(unreviewed_, {})) {
+    bool is_active = std::any_of(active_.begin(), active_.end(),
+                                 [&](const auto& one) { return one.second.trial == number; });
+    if (!is_active) files_->review(state_->trials()[number - 1]);
+  }
+}
+
+void Conductor::announce(const std::string& notice) {
+  if (announced_.size() < kMostNews && announced_.insert(notice).second) news_.push_back(notice);
 }
 
 void Conductor::write(const Record& record) {
@@ -70,74 +84,139 @@ void Conductor::end(std::uint32_t trial, std::uint32_t attempt, Ending ending, c
   record.ending = ending;
   record.note = note;
   record.time = now();
+  const TrialState& state = state_->trials().at(trial - 1);
+  bool was_running = state.standing == Standing::running && state.attempt == attempt;
+  std::uint32_t paused = state_->count(Standing::paused);
   write(record);
   state_->apply(record);
-  const TrialState& after = state_->trials().at(trial - 1);
-  keep_files(after);
-  if (after.standing != Standing::complete && !after.note.empty() && news_.size() < kMostNews)
-    news_.push_back("trial " + std::to_string(trial) + ": " + after.note +
-                    (after.standing == Standing::waiting ? "\nthe trial will be retried" : ""));
+  curves_.end(trial);
+  unreviewed_.push_back(trial);
+  // The end of a generation stops other trials too.
+  for (std::size_t i = 0;
+       plan_->pbt && paused >= state_->count(Standing::paused) && i < state_->trials().size(); ++i) {
+    const TrialState& other = state_->trials()[i];
+    if (other.standing != Standing::stopped || other.step + plan_->pbt->perturbation_interval < state.until)
+      continue;
+    unreviewed_.push_back(other.number);
+    board_->refresh(other.number);
+  }
+  bool is_routine =
+      state.standing == Standing::complete || (state.standing == Standing::stopped && note.empty());
+  if (was_running && !is_routine && !is_interrupted_ && !state.note.empty() && news_.size() < kMostNews)
+    news_.push_back(fmt::format("trial {}: {}{}", trial, state.note,
+                                state.standing == Standing::waiting ? "\nthe trial will be retried" : ""));
 }
 
-// Those of the best stay, and those that are needed again.
-void Conductor::keep_files(const TrialState& trial) {
-  bool has_ended = trial.standing == Standing::complete || trial.standing == Standing::stopped ||
-                   trial.standing == Standing::failed;
-  if (!has_ended || plan_->metric.name.empty()) return;
-  kept_.emplace(std::isnan(trial.best) ? HUGE_VAL : plan_->metric.loss(trial.best), trial.number);
-  if (kept_.size() <= plan_->keep) return;
-  auto worst = std::prev(kept_.end());
-  std::error_code none;  // there may be nothing
-  std::filesystem::remove_all(folder_of(folder_, worst->second) + "/files", none);
-  kept_.erase(worst);
+void Conductor::take_reports(const Message& message) {
+  for (const std::string& notice : message.notices) announce(notice);
+  for (const Report& report : message.reports) {
+    std::optional<Record> record = state_->judge(message.trial, message.attempt, report, now());
+    if (!record) continue;
+    write(*record);
+    curves_.add(*plan_, *record);
+    if (!record->note.empty()) announce(fmt::format("reading {} from {}", plan_->metric.name, record->note));
+  }
+  if (state_->names().size() >= SweepState::kMaxMetrics)
+    announce(fmt::format("only the first {} metrics and the sweep's objectives are recorded",
+                         SweepState::kMaxMetrics));
+}
+
+Assignment Conductor::assign(std::uint32_t worker) {
+  // It asked before, and its answer was lost.
+  if (auto lost = active_.extract(worker))
+    end(lost.mapped().trial, lost.mapped().attempt, Ending::interrupted,
+        "its worker never received the assignment");
+  std::optional<Record> record = is_interrupted_ ? std::nullopt : state_->next();
+  if (!record) return {};
+  if (plan_->pbt) {
+    commit();
+    if (!files_->prepare_generation(*record))
+      announce(
+          "population-based training has no effect, because trials save no checkpoint in $TROUPE_TRIAL_DIR");
+  }
+  record->time = now();
+  write(*record);
+  state_->apply(*record);
+  if (state_->repeats_combinations())
+    announce(
+        "every combination of the parameters was tried, so further trials repeat them; set run_cap, or use "
+        "method: grid");
+  active_.insert_or_assign(worker, Active{record->trial, record->attempt});
+  return {record->trial,
+          record->attempt,
+          record->until,
+          std::move(record->at),
+          state_->progress(record->trial),
+          state_->usual_source()};
+}
+
+std::string Conductor::timeout_note() const {
+  return fmt::format("the trial exceeded trial_time ({}s)", plan_->trial_time.count());
 }
 
 Answer Conductor::hear(const Message& message) {
   Answer answer;
-  for (const Told& told : message.told) {
-    auto judged = state_->judge(message.trial, message.attempt, told.step, told.metrics, now());
-    if (judged.record) {
-      write(*judged.record);
-      curves_.add(*plan_, *judged.record);
-    }
-    answer.goes_on = judged.verdict == Verdict::go_on && state_->closed().empty();
-  }
+  take_reports(message);
+  auto active = active_.find(message.worker);
+  bool has_timed_out = active != active_.end() && active->second.has_timed_out;
   if (message.ended) {
+    bool was_cut = has_timed_out && active->second.was_told_to_end && message.ending == Ending::complete;
     active_.erase(message.worker);
-    curves_.end(message.trial);
-    end(message.trial, message.attempt, message.ending, message.note);
-  }
-  // It asked before, and its answer was lost.
-  if (auto lost = active_.find(message.worker); message.wants_next && lost != active_.end()) {
-    end(lost->second.trial, lost->second.attempt, Ending::interrupted,
-        "its worker never received the assignment");
-    active_.erase(lost);
-  }
-  if (message.wants_next) {
-    if (auto record = state_->next()) {
-      record->time = now();
-      write(*record);
-      state_->apply(*record);
-      active_[message.worker] = {record->trial, record->attempt};
-      answer.next = {record->trial, record->attempt, record->until, record->at};
+    end(message.trial, message.attempt, was_cut ? Ending::timed_out : message.ending,
+        was_cut ? timeout_note() : message.note);
+  } else if (message.trial != 0) {
+    answer.directive = state_->directive(message.trial, message.attempt);
+    if (answer.directive.kind == Directive::Kind::proceed) {
+      if (has_timed_out) answer.directive = {Directive::Kind::stop};
+      if (is_interrupted_) answer.directive = {Directive::Kind::interrupt};
+    } else if (active != active_.end()) {
+      active->second.has_timed_out = false;
     }
+    if (active != active_.end() && answer.directive.kind != Directive::Kind::proceed)
+      active->second.was_told_to_end = true;
   }
-  journal_->write();  // before anything of it takes effect
+  if (message.wants_next) answer.next = assign(message.worker);
+  commit();
   return answer;
+}
+
+// A function that was told to end gets time to save its files. One that does not report cannot be told.
+std::vector<std::uint32_t> Conductor::end_overdue_functions() {
+  std::vector<std::uint32_t> overdue;
+  for (auto& [worker, active] : active_) {
+    TrialClock::Duration elapsed = active.clock.tick();
+    Directive directive = state_->directive(active.trial, active.attempt);
+    bool proceeds = directive.kind == Directive::Kind::proceed;
+    if (proceeds && plan_->trial_time.count() > 0 && elapsed > plan_->trial_time) active.has_timed_out = true;
+    if (proceeds && !active.has_timed_out) continue;
+    auto allowed = active.was_told_to_end
+                       ? plan_->finish_timeout
+                       : std::chrono::seconds(directive.timeout_seconds) + plan_->grace_period;
+    active.must_end_since = active.must_end_since.value_or(elapsed);
+    if (elapsed - *active.must_end_since > allowed) overdue.push_back(worker);
+  }
+  for (std::uint32_t worker : overdue) {
+    Active active = active_.extract(worker).mapped();
+    end(active.trial, active.attempt, active.has_timed_out ? Ending::timed_out : Ending::stopped,
+        active.has_timed_out ? timeout_note()
+                             : "the trial was terminated because its function did not return");
+  }
+  if (!overdue.empty()) commit();
+  return overdue;
 }
 
 void Conductor::lost(std::uint32_t worker, const std::string& why, bool at_fault) {
   auto active = active_.find(worker);
   if (active == active_.end()) return;
-  auto [trial, attempt, is_lent] = active->second;
-  if (is_lent && news_.size() < kMostNews)
+  std::uint32_t trial = active->second.trial;
+  std::uint32_t attempt = active->second.attempt;
+  if (active->second.is_lent && news_.size() < kMostNews)
     news_.push_back(fmt::format(
         "trial {}: files saved since its last start may not have been copied back to the sweep directory",
         trial));
   active_.erase(active);
-  curves_.end(trial);
   end(trial, attempt, at_fault ? Ending::failed : Ending::lost, why);
-  journal_->write();
+  commit();
 }
 
 void Conductor::close(const std::string& why) {
@@ -175,10 +254,14 @@ void Conductor::take_back(std::uint32_t trial, std::uint32_t attempt, const std:
 }
 
 View Conductor::view() {
-  if (state_->over() && state_->closed().empty()) close(kDone);
+  std::vector<std::uint32_t> overdue;
+  if (plan_->command.empty()) overdue = end_overdue_functions();
+  if (state_->over() && state_->closed().empty()) close(state_->end_reason());
   View out = view_of(*plan_, *state_, curves_);
+  out.overdue_workers = std::move(overdue);
+  out.busy_workers = static_cast<std::uint32_t>(active_.size());
   for (const auto& [worker, active] : active_) out.has_lent = out.has_lent || active.is_lent;
-  out.over = out.over && !out.has_lent;
+  out.over = out.over && active_.empty();  // Stopped and paused trials may still be saving.
   if (out.over && !std::exchange(program_, {}).empty()) Parcels(folder_).drop_all();
   out.news = std::exchange(news_, {});
   if (auto time = std::chrono::steady_clock::now(); time - synced_ > std::chrono::seconds(1) || out.over) {

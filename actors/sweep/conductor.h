@@ -15,6 +15,8 @@
 #include "actors/sweep/results.h"
 #include "actors/sweep/state/sweep_state.h"
 #include "actors/sweep/trial/messages.h"
+#include "actors/sweep/trial/trial_clock.h"
+#include "actors/sweep/trial_files.h"
 #include "actors/sweep/view.h"
 #include "troupe/actor.h"
 #include "troupe/record_file.h"
@@ -35,6 +37,8 @@ class Conductor {
   // For whoever shows it, a few times a second. Writes the results that are due.
   View view();
   void close(const std::string& why);
+  // Assigns no more trials and interrupts the running ones, except those that are saving their files.
+  void interrupt() { is_interrupted_ = true; }
 
   // A trial that was paused may be promoted while its last worker still saves.
   bool is_still_run(std::uint32_t trial, std::uint32_t attempt) const;  // in an earlier attempt
@@ -48,13 +52,23 @@ class Conductor {
 
  private:
   void write(const Record& record);
-  void keep_files(const TrialState& trial);
   void end(std::uint32_t trial, std::uint32_t attempt, Ending ending, const std::string& note);
 
   struct Active {
     std::uint32_t trial, attempt;
     bool is_lent = false;
+    // A function has no process that its worker could terminate, so the conductor enforces its limits.
+    TrialClock clock = {};
+    std::optional<TrialClock::Duration> must_end_since = {};
+    bool has_timed_out = false, was_told_to_end = false;
   };
+  void commit();
+  void announce(const std::string& notice);
+  void take_reports(const Message& message);
+  Assignment assign(std::uint32_t worker);
+  std::vector<std::uint32_t> end_overdue_functions();
+  std::string timeout_note() const;
+
   std::string folder_;
   std::string program_;  // its parcel, once somebody has needed it
   std::unique_ptr<Plan> plan_;
@@ -64,8 +78,11 @@ class Conductor {
   std::map<std::uint32_t, Active> active_;  // by worker
   Curves curves_;
   std::unique_ptr<Board> board_;
-  std::set<std::pair<double, std::uint32_t>> kept_;  // trials whose files stay, by their loss
+  std::unique_ptr<TrialFiles> files_;
+  std::vector<std::uint32_t> unreviewed_;  // Trials that ended since the journal was last written.
   std::vector<std::string> news_;
+  std::set<std::string> announced_;
+  bool is_interrupted_ = false;
   std::chrono::steady_clock::time_point synced_{};
 };
 
@@ -78,4 +95,5 @@ inline constexpr auto troupe::actor<troupe::sweep::Conductor> =
         .methods<&troupe::sweep::Conductor::hear, &troupe::sweep::Conductor::lost,
                  &troupe::sweep::Conductor::view, &troupe::sweep::Conductor::close,
                  &troupe::sweep::Conductor::is_still_run, &troupe::sweep::Conductor::lend_program,
-                 &troupe::sweep::Conductor::lend_trial, &troupe::sweep::Conductor::take_back>();
+                 &troupe::sweep::Conductor::lend_trial, &troupe::sweep::Conductor::take_back,
+                 &troupe::sweep::Conductor::interrupt>();

@@ -7,6 +7,8 @@
 #include <thread>
 
 #include "actors/sweep/folder.h"
+#include "actors/sweep/trial/multi_node.h"
+#include "actors/sweep/trial/program_copy.h"
 #include "actors/sweep/trial/worker.h"
 #include "troupe/errors.h"
 #include "troupe/function.h"
@@ -35,8 +37,9 @@ bool is_at_fault(const Plan& plan, const Error& death) {
   return plan.command.empty() && has_ended && !was_killed;
 }
 
-// One that sees the sweep's folder. Where all do it is bound to none, and outlives each.
-std::string conductors_node(const std::string& folder, const Plan& plan) {
+}  // namespace
+
+std::string node_with_access(const std::string& folder, const std::string& preferred) {
   std::vector<NodeDescription> all = nodes();
   std::erase_if(all, [](const NodeDescription& node) { return !node.alive; });
   std::vector<Future<bool>> answers;
@@ -48,7 +51,7 @@ std::string conductors_node(const std::string& folder, const Plan& plan) {
   for (std::size_t i = 0; i < all.size(); ++i) {
     try {
       (answers[i].get() ? seeing : blind) = all[i].name;
-      if (!seeing.empty() && seeing == plan.needs.node) return seeing;
+      if (!seeing.empty() && seeing == preferred) return seeing;
     } catch (const Failure&) {
       continue;  // it is drained, or has gone since
     }
@@ -58,10 +61,8 @@ std::string conductors_node(const std::string& folder, const Plan& plan) {
                         fmt::format("neither {} nor any other node can access {}; start a node on this "
                                     "machine (`troupe node --cpus 0`), then run `troupe sweep resume`",
                                     blind, folder)));
-  return blind.empty() ? plan.needs.node : seeing;
+  return blind.empty() ? preferred : seeing;
 }
-
-}  // namespace
 
 detail::Launch launch_programs() {
   return [](const FunctionOptions& options, const Handle<Conductor>& conductor, std::uint32_t worker,
@@ -78,11 +79,24 @@ Driver::Driver(std::string folder, detail::Launch launch)
       plan_(read_plan(decode_record(source_).source)),
       began_(Clock::now()) {
   ActorOptions options;
-  options.max_restarts(10).within(10min).node(conductors_node(folder_, plan_));
+  options.max_restarts(10).within(10min).node(node_with_access(folder_, plan_.needs.node));
   conductor_ = spawn<Conductor>(options, folder_);
 }
 
 Driver::~Driver() = default;
+
+std::string Driver::gpu_warning() const {
+  if (plan_.needs.states_gpus) return {};
+  for (const NodeDescription& node : nodes()) {
+    if (node.alive && node.total.amount("gpu") > 0 &&
+        (plan_.needs.node.empty() || plan_.needs.node == node.name))
+      return fmt::format(
+          "trials cannot see the GPUs of node {}; set troupe.gpus=1 to give each trial a GPU, or 0 to "
+          "hide this warning",
+          node.name);
+  }
+  return {};
+}
 
 void Driver::tell_lost(const Worker& worker, const Error& why, bool at_fault) {
   conductor_.with(CallOptions().retries(5))
@@ -92,6 +106,14 @@ void Driver::tell_lost(const Worker& worker, const Error& why, bool at_fault) {
 
 void Driver::collect() {
   std::vector<Worker> ended;
+  for (Worker& worker : workers_)
+    if (worker.placed.valid() && worker.placed.ready()) {
+      try {
+        (void)std::exchange(worker.placed, {}).get();
+      } catch (const Infeasible&) {
+        if (!has_run_) throw;  // Otherwise, the group waits for its nodes to come back.
+      }
+    }
   for (Worker& worker : workers_)
     if (worker.end.ready()) ended.push_back(std::move(worker));
   std::erase_if(workers_, [](const Worker& worker) { return !worker.end.valid(); });
@@ -128,7 +150,7 @@ void Driver::look_for_room() {
       room += std::isinf(fit) ? std::max(1.0, node.total.amount("cpu")) : fit;
     }
   // One that no node could ever hold is submitted, and the error says why.
-  room_ = static_cast<std::uint32_t>(std::clamp(room, 1.0, 10'000.0));
+  room_ = static_cast<std::uint32_t>(std::clamp(room / plan_.needs.nodes, 1.0, 10'000.0));
   // Nodes may come for those that find no room.
   if (plan_.concurrency > 0) room_ = static_cast<std::uint32_t>(std::min(plan_.concurrency, 10'000));
 }
@@ -139,7 +161,12 @@ void Driver::hire(std::uint32_t wanted) {
   if (plan_.needs.memory > 0) options.memory(plan_.needs.memory);
   while (workers_.size() < std::min(wanted, room_)) {
     std::uint32_t number = ++last_worker_;
-    workers_.push_back({number, launch_(options, conductor_, number, source_, folder_)});
+    if (plan_.needs.nodes == 1) {
+      workers_.push_back({number, launch_(options, conductor_, number, source_, folder_)});
+      continue;
+    }
+    NodeGroup group = start_node_group(plan_, conductor_, number, source_, folder_);
+    workers_.push_back({number, std::move(group.end), std::move(group.placed), std::move(group.resources)});
   }
 }
 
@@ -147,6 +174,14 @@ View Driver::turn() {
   collect();
   look_for_room();
   View view = conductor_.with(CallOptions().retries(5)).call<&Conductor::view>().get();
+  // The runtime kills the process of a canceled function that does not return.
+  for (std::uint32_t number : view.overdue_workers) {
+    auto worker = std::find_if(workers_.begin(), workers_.end(),
+                               [&](const Worker& one) { return one.number == number; });
+    if (worker == workers_.end()) continue;
+    worker->end.cancel();
+    workers_.erase(worker);
+  }
   has_run_ = has_run_ || !view.running.empty();
   if (plan_.time.count() > 0 && view.closed.empty() && Clock::now() - began_ > plan_.time) {
     conductor_.call<&Conductor::close>("the time limit was reached").get();
@@ -156,12 +191,20 @@ View Driver::turn() {
   return view;
 }
 
+// A command's worker terminates it and copies its files back. A function can only be canceled.
 void Driver::interrupt() {
-  for (Worker& worker : workers_) worker.end.cancel();
+  bool runs_functions = plan_.command.empty();
+  if (runs_functions) {
+    for (Worker& worker : workers_) worker.end.cancel();
+  } else {
+    conductor_.call<&Conductor::interrupt>().get();
+  }
+  auto limit = plan_.grace_period + (runs_functions ? 3s : 20s);
   for (auto began = Clock::now();; std::this_thread::sleep_for(50ms)) {
     View view = conductor_.call<&Conductor::view>().get();
-    if (Clock::now() - began >= (view.has_lent ? 120s : view.running.empty() ? 0s : 8s)) return;
+    if (view.busy_workers == 0 || Clock::now() - began >= limit + (view.has_lent ? 120s : 0s)) break;
   }
+  for (Worker& worker : workers_) worker.end.cancel();
 }
 
 }  // namespace troupe::sweep

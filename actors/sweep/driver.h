@@ -25,6 +25,8 @@ class Driver {
   Driver& operator=(const Driver&) = delete;
 
   const Plan& plan() const { return plan_; }
+  // Returns a warning if trials get none of the cluster's GPUs although the sweep file does not say so.
+  std::string gpu_warning() const;
   // Looks after everything, and tells how it stands. To be called several times a second.
   View turn();
   // Asks the running trials to end, and waits for that as long as they may take. The sweep can be resumed.
@@ -34,6 +36,8 @@ class Driver {
   struct Worker {
     std::uint32_t number;
     Future<void> end;
+    Future<std::vector<std::string>> placed = {};  // These two are set only for trials on several nodes.
+    std::shared_ptr<void> resources = {};
   };
   void tell_lost(const Worker& worker, const Error& why, bool at_fault);
   void collect();
@@ -52,6 +56,10 @@ class Driver {
   bool has_run_ = false;  // a trial, so the cluster can hold one
   std::chrono::steady_clock::time_point look_at_{}, began_;
 };
+
+// Returns a node that can access the sweep's directory, preferably the given one, or `preferred` itself if
+// all nodes can. Throws InvalidArgument if none can.
+std::string node_with_access(const std::string& folder, const std::string& preferred);
 
 // For trials that are commands.
 detail::Launch launch_programs();

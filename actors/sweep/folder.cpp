@@ -1,6 +1,7 @@
 #include "actors/sweep/folder.h"
 
 #include <fmt/core.h>
+#include <sys/stat.h>
 
 #include <cstdio>
 #include <filesystem>
@@ -17,7 +18,29 @@ std::string folder_of(const std::string& folder, std::uint32_t trial) {
   return folder + "/trials/" + number;
 }
 
-void begin_sweep(const std::string& folder, const PlanSource& source) {
+std::string create_trial_directory(const std::string& folder, std::uint32_t trial) {
+  std::string own = folder_of(folder, trial);
+  std::string files = own + "/files";
+  if (::mkdir(own.c_str(), 0777) != 0 || ::mkdir(files.c_str(), 0777) != 0)
+    std::filesystem::create_directories(files);
+  return own;
+}
+
+void write_file(const std::string& path, std::string_view text) {
+  std::ofstream out(path, std::ios::binary);
+  out << text;
+  out.close();
+  if (!out) throw_failure(system_error(errno, "cannot write " + path));
+}
+
+void amend_sweep(const std::string& folder, const Record& record) {
+  RecordFile lock = lock_sweep(folder);
+  RecordFile journal(journal_of(folder), kJournalKind, [](std::string_view) {});
+  journal.add(encode_record(record));
+  journal.sync();
+}
+
+void begin_sweep(const std::string& folder, const PlanSource& source, const std::vector<Record>& priors) {
   std::error_code error;
   std::filesystem::create_directories(folder, error);
   if (error)
@@ -30,6 +53,7 @@ void begin_sweep(const std::string& folder, const PlanSource& source) {
   record.kind = Record::Kind::plan;
   record.source = source;
   journal.add(encode_record(record));
+  for (const Record& prior : priors) journal.add(encode_record(prior));
   journal.sync();
 }
 

@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdio>
-#include <fstream>
+#include <set>
 
+#include "actors/sweep/folder.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {
@@ -14,17 +15,24 @@ constexpr std::chrono::seconds kSoonest{1};
 
 void replace(const std::string& path, const std::string& text) {
   std::string aside = path + ".new";
-  std::ofstream out(aside, std::ios::binary);
-  out << text;
-  out.close();
-  if (!out || std::rename(aside.c_str(), path.c_str()) != 0)
+  write_file(aside, text);
+  if (std::rename(aside.c_str(), path.c_str()) != 0)
     throw_failure(system_error(errno, "cannot write " + path));
 }
 
 std::string number_or_none(double number) { return std::isnan(number) ? "" : show_number(number); }
 
-// NaN has no word in JSON.
-std::string json_number(double number) { return std::isfinite(number) ? show_number(number) : "null"; }
+// A spreadsheet would run text that starts like a formula. The apostrophe marks it as text.
+std::string csv_text(const std::string& text) {
+  std::size_t first = text.find_first_not_of(' ');
+  bool is_formula = first != text.npos && std::string_view("=+-@\t\r").find(text[first]) != text.npos;
+  return csv_field(is_formula ? "'" + text : text);
+}
+
+std::set<std::uint32_t> front_of(const SweepState& state) {
+  std::vector<std::uint32_t> front = state.pareto_front();
+  return {front.begin(), front.end()};
+}
 
 double value_of(const TrialState& trial, std::size_t name) {
   for (const auto& [id, value] : trial.metrics)
@@ -46,34 +54,54 @@ std::string Results::column(const std::string& parameter, const SweepState& stat
   bool is_taken = std::find(state.names().begin(), state.names().end(), parameter) != state.names().end();
   for (const char* own : {"trial", "state", "step", "seconds", "note"})
     is_taken = is_taken || parameter == own;
+  is_taken = is_taken || (parameter == "parent" && plan_.pbt) ||
+             (parameter == "pareto" && !plan_.other_metrics.empty());
   return is_taken || parameter == "best_" + plan_.metric.name ? "parameter." + parameter : parameter;
 }
 
 std::string Results::csv(const SweepState& state) const {
   std::string out = "trial,state";
   for (std::size_t i = 0; i < plan_.space.size(); ++i)
-    out += "," + csv_field(column(plan_.space.name(i), state));
-  if (!plan_.metric.name.empty()) out += ",best_" + csv_field(plan_.metric.name);
+    out += "," + csv_text(column(plan_.space.name(i), state));
+  if (!plan_.metric.name.empty()) out += "," + csv_field("best_" + plan_.metric.name);
   out += ",step";
-  for (const std::string& name : state.names()) out += "," + csv_field(name);
+  for (const std::string& name : state.names()) out += "," + csv_text(name);
+  if (plan_.pbt) out += ",parent";
+  if (!plan_.other_metrics.empty()) out += ",pareto";
   out += ",seconds,note\n";
+  std::set<std::uint32_t> front = front_of(state);
   for (const TrialState& trial : state.trials()) {
     out += std::to_string(trial.number) + "," + to_string(trial.standing);
-    for (const auto& [name, value] : plan_.space.values(trial.at)) out += "," + csv_field(show(value));
+    Parameters parameters = plan_.parameters(trial.number, trial.at);
+    auto parameter = parameters.begin();
+    for (std::size_t i = 0; i < plan_.space.size(); ++i) {
+      out += ",";
+      if (parameter == parameters.end() || parameter->first != plan_.space.name(i))
+        continue;  // It is inactive.
+      const Value& value = (parameter++)->second;
+      out += as_number(value) ? format_value(value) : csv_text(format_value(value));
+    }
     if (!plan_.metric.name.empty()) out += "," + number_or_none(trial.best);
     out += "," + std::to_string(trial.step);
     for (std::size_t i = 0; i < state.names().size(); ++i) out += "," + number_or_none(value_of(trial, i));
-    out += "," + show_number(std::round(trial.took * 1000) / 1000) + "," + csv_field(trial.note) + "\n";
+    if (plan_.pbt) out += trial.parent == 0 ? "," : "," + std::to_string(trial.parent);
+    if (!plan_.other_metrics.empty()) out += front.contains(trial.number) ? ",True" : ",False";
+    out += "," + show_number(std::round(trial.took * 1000) / 1000) + "," + csv_text(trial.note) + "\n";
   }
   return out;
 }
 
 std::string Results::json_lines(const SweepState& state) const {
   std::string out;
+  std::set<std::uint32_t> front = front_of(state);
   for (const TrialState& trial : state.trials()) {
     out += "{\"trial\":" + std::to_string(trial.number) + ",\"state\":\"" + to_string(trial.standing) +
-           "\",\"parameters\":" + to_json(plan_.space.values(trial.at));
-    if (!plan_.metric.name.empty()) out += ",\"best\":" + json_number(trial.best);
+           "\",\"parameters\":" + to_json(plan_.parameters(trial.number, trial.at));
+    if (!plan_.metric.name.empty())
+      out += ",\"best\":" + json_number(trial.best) + ",\"value\":" + json_number(trial.value);
+    if (trial.parent != 0) out += ",\"parent\":" + std::to_string(trial.parent);
+    if (!plan_.other_metrics.empty())
+      out += front.contains(trial.number) ? ",\"pareto\":true" : ",\"pareto\":false";
     out += ",\"step\":" + std::to_string(trial.step) + ",\"metrics\":{";
     bool first = true;
     for (const auto& [id, value] : trial.metrics) {

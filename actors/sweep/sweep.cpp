@@ -3,7 +3,9 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cmath>
+#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <thread>
@@ -21,10 +23,14 @@ namespace {
 namespace fs = std::filesystem;
 constexpr const char* kAsked = "TROUPE_SWEEP";  // the folder, set by `troupe sweep run`
 
-Value value_of(const Plan& plan, const Point& at, const std::string& name) {
-  for (auto& [known, value] : plan.space.values(at))
+Value value_of(const Plan& plan, const Assignment& trial, const std::string& name) {
+  for (auto& [known, value] : plan.parameters(trial.trial, trial.at))
     if (known == name) return value;
-  throw_failure(Error(ErrorKind::not_found, "the sweep has no parameter " + name));
+  throw_failure(Error(
+      ErrorKind::not_found,
+      plan.space.has(name)
+          ? fmt::format("the condition of the parameter {} does not hold in trial {}", name, trial.trial)
+          : "the sweep has no parameter " + name));
 }
 
 [[noreturn]] void wrong_type(const std::string& name, const Value& value, const char* wanted) {
@@ -40,6 +46,10 @@ std::string usual_folder() {
 // `is_watched`: by `troupe sweep run`, which ends this program when it is to stop.
 Outcome drive(const std::string& folder, const detail::Launch& launch, bool is_watched) {
   Driver driver(folder, launch);
+  std::vector<std::string> warnings = driver.plan().warnings;
+  warnings.push_back(driver.gpu_warning());
+  for (const std::string& warning : warnings)
+    if (!warning.empty()) std::fprintf(stderr, "warning: %s\n", warning.c_str());
   auto pause = std::chrono::milliseconds(2);
   while (!driver.turn().over) {
     if (!is_watched && is_asked_to_stop(folder)) {
@@ -54,9 +64,16 @@ Outcome drive(const std::string& folder, const detail::Launch& launch, bool is_w
   Onlooker all(folder);
   View view = all.view();
   Outcome out{{}, view.begun, view.complete, view.stopped, view.failed, 0, folder};
-  for (const TrialState& trial : all.state().trials()) out.steps += trial.step;
-  if (const TrialState* best = all.state().best())
-    out.best = {best->number, best->best, to_json(all.plan().space.values(best->at))};
+  for (const TrialState& trial : all.state().trials()) out.steps += trial.step - trial.inherited_steps;
+  out.timed_out = view.timed_out;
+  out.diverged = view.diverged;
+  auto summarize = [&](const TrialState& trial) {
+    return Best{trial.number, trial.value, to_json(all.plan().parameters(trial.number, trial.at)),
+                all.state().objectives(trial)};
+  };
+  if (const TrialState* best = all.state().best()) out.best = summarize(*best);
+  for (std::uint32_t number : all.state().pareto_front())
+    out.pareto_front.push_back(summarize(all.state().trials()[number - 1]));
   return out;
 }
 
@@ -66,14 +83,14 @@ std::uint32_t Trial::number() const { return assignment_.trial; }
 std::int64_t Trial::until() const { return assignment_.until; }
 
 double Trial::real(const std::string& name) const {
-  Value value = value_of(plan_, assignment_.at, name);
+  Value value = value_of(plan_, assignment_, name);
   if (const auto* whole = std::get_if<std::int64_t>(&value)) return static_cast<double>(*whole);
   if (const auto* number = std::get_if<double>(&value)) return *number;
   wrong_type(name, value, "a number");
 }
 
 std::int64_t Trial::whole(const std::string& name) const {
-  Value value = value_of(plan_, assignment_.at, name);
+  Value value = value_of(plan_, assignment_, name);
   if (const auto* whole = std::get_if<std::int64_t>(&value)) return *whole;
   if (const auto* number = std::get_if<double>(&value); number != nullptr && *number == std::floor(*number))
     return static_cast<std::int64_t>(*number);
@@ -81,15 +98,27 @@ std::int64_t Trial::whole(const std::string& name) const {
 }
 
 bool Trial::truth(const std::string& name) const {
-  Value value = value_of(plan_, assignment_.at, name);
+  Value value = value_of(plan_, assignment_, name);
   if (const auto* truth = std::get_if<bool>(&value)) return *truth;
   wrong_type(name, value, "a boolean");
 }
 
-std::string Trial::text(const std::string& name) const { return show(value_of(plan_, assignment_.at, name)); }
+std::string Trial::text(const std::string& name) const { return show(value_of(plan_, assignment_, name)); }
 
 bool Trial::report(std::int64_t step, const Numbers& values) {
-  return link_.report(step, values) && !node_is_drained();
+  if (step < 0)
+    throw_failure(
+        Error(ErrorKind::invalid_argument, fmt::format("the step of a report must be >= 0, got {}", step)));
+  link_.report({step, values});
+  return link_.directive().kind == Directive::Kind::proceed && !must_end();
+}
+
+std::int64_t Trial::resumed_step() const { return assignment_.progress.checkpoint.step; }
+
+bool Trial::has(const std::string& name) const {
+  Parameters parameters = plan_.parameters(assignment_.trial, assignment_.at);
+  return std::any_of(parameters.begin(), parameters.end(),
+                     [&](const auto& one) { return one.first == name; });
 }
 
 std::string Trial::folder() const {

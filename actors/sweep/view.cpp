@@ -18,9 +18,9 @@ View::Row row_of(const Plan& plan, const TrialState& trial, const Curves& curves
           trial.step,
           trial.until,
           trial.last,
-          trial.best,
+          trial.value,
           curves.last(trial.number),
-          brief(plan.space.values(trial.at))};
+          brief(plan.parameters(trial.number, trial.at))};
 }
 
 }  // namespace
@@ -43,7 +43,8 @@ std::vector<double> Curves::last(std::uint32_t trial) const {
 
 std::string show(const Parameters& parameters) {
   std::string out;
-  for (const auto& [name, value] : parameters) out += (out.empty() ? "" : " ") + name + "=" + show(value);
+  for (const auto& [name, value] : parameters)
+    out += (out.empty() ? "" : " ") + name + "=" + format_value(value);
   return out;
 }
 
@@ -67,13 +68,16 @@ View view_of(const Plan& plan, const SweepState& state, const Curves& curves) {
   }
   if (const TrialState* best = state.best()) {
     out.best = row_of(plan, *best, curves);
-    out.best.parameters = show(plan.space.values(best->at));
+    out.best.parameters = show(plan.parameters(best->number, best->at));
   }
   out.begun = static_cast<std::uint32_t>(state.trials().size());
   out.complete = state.count(Standing::complete);
   out.stopped = state.count(Standing::stopped);
   out.paused = state.count(Standing::paused);
-  out.failed = state.count(Standing::failed);
+  out.timed_out = state.count(Standing::timed_out);
+  out.diverged = state.count(Standing::diverged);
+  out.failed = state.count(Standing::failed) + out.timed_out + out.diverged;
+  out.max_trials = state.max_trials();
   out.waiting = state.count(Standing::waiting);
   out.wanted = state.wanted();
   out.closed = state.closed();

@@ -17,18 +17,24 @@ struct View {
   struct Row {
     std::uint32_t trial = 0;
     std::int64_t step = 0, until = 0;
-    double last = 0, best = 0;  // NaN: none
+    double last = 0, best = 0;  // NaN: none. `best` is the value that ranks the trial.
     std::vector<double> curve;  // the last values of the metric
     std::string parameters;
   };
   std::vector<Row> running;
   Row best;  // trial 0: none
   std::uint32_t begun = 0, complete = 0, stopped = 0, paused = 0, failed = 0, waiting = 0;
-  std::uint32_t wanted = 0;  // trials that could run now
+  std::uint32_t timed_out = 0, diverged = 0;  // `failed` includes them.
+  std::uint64_t max_trials = 0;               // It is 0 if the number is unlimited or unknown.
+  std::uint32_t busy_workers = 0;
+  std::vector<std::uint32_t> overdue_workers;  // The driver must cancel them.
+  std::uint32_t wanted = 0;                    // trials that could run now
   std::string closed;
   bool has_lent = false;  // files of trials are on other nodes
   bool over = false;
-  std::vector<std::string> news;  // what went wrong since the last view
+  std::vector<std::string> news;  // Failures and notices since the last view.
+
+  bool has_no_result() const { return failed > 0 && complete + stopped == 0 && best.trial == 0; }
 };
 
 // The last values of the metric of running trials.

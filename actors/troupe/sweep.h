@@ -42,11 +42,14 @@ class Trial {
   // unknown name and InvalidArgument for another type.
   template <class T>
   T get(const std::string& name) const;
-  // Reports the metrics of a step (starting at 1), including the sweep's metric. If it returns false, the
-  // trial was stopped early or paused and must return.
+  bool has(const std::string& name) const;  // Returns false for a conditional parameter that is inactive.
+  // Reports the metrics of a step, including the sweep's metric. Steps normally start at 1; a negative step
+  // throws InvalidArgument. If it returns false, the trial must save its files and return.
   bool report(std::int64_t step, const Metrics& values);
   // Returns the step after which report() will return false, or 0 if that is not known.
   std::int64_t until() const;
+  // Returns the step at which the trial, or the trial whose checkpoint it got, was last paused, or 0.
+  std::int64_t resumed_step() const;
   // Returns the directory for the trial's checkpoints, and creates it on first use. A retried or resumed
   // trial gets the same directory. The directories of the best trials are kept.
   std::string directory() const { return folder(); }
@@ -71,13 +74,17 @@ class Trial {
 struct Best {
   std::uint32_t trial = 0;  // It is 0 if no trial has reported the metric.
   double value = 0;
-  std::string parameters;  // The hyperparameters as JSON.
+  std::string parameters;        // The hyperparameters as JSON.
+  std::vector<double> values{};  // The value of each metric.
 };
 struct Outcome {
   Best best;
   std::uint32_t trials = 0, complete = 0, stopped = 0, failed = 0;
-  std::int64_t steps = 0;  // The total over all trials.
-  std::string folder;      // See directory().
+  std::int64_t steps = 0;                     // The total over all trials.
+  std::string folder;                         // See directory().
+  std::uint32_t timed_out = 0, diverged = 0;  // `failed` includes them.
+  std::vector<Best>
+      pareto_front{};  // In a sweep with several metrics, the trials that no other trial dominates.
 
   // Returns the sweep's directory, which contains trials.csv.
   const std::string& directory() const { return folder; }

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <string>
 
-#include "core/text/utf8.h"
+#include "core/text/width.h"
 
 namespace troupe::text {
 namespace {
@@ -14,13 +14,6 @@ namespace {
 std::size_t terminal_width(std::FILE* stream) {
   winsize size{};
   return ::ioctl(::fileno(stream), TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : 80;
-}
-
-std::string_view first_characters(std::string_view line, std::size_t count) {
-  std::size_t end = 0;
-  for (; count > 0 && end < line.size(); --count)
-    end += std::max<std::size_t>(first_character_size(line.substr(end)), 1);
-  return line.substr(0, end);
 }
 
 void write_text(std::FILE* stream, std::string_view bytes) {
@@ -39,7 +32,7 @@ void StatusLine::update(std::string_view status) {
   while (!status.empty()) {
     std::size_t end = std::min(status.find('\n'), status.size());
     if (lines_++ > 0) write_text(stream_, "\n");
-    write_text(stream_, first_characters(status.substr(0, end), width - 1));  // A full line would wrap.
+    write_text(stream_, first_columns(status.substr(0, end), width - 1));  // A full line would wrap.
     status.remove_prefix(std::min(end + 1, status.size()));
   }
   std::fflush(stream_);

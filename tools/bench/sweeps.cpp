@@ -122,7 +122,7 @@ double bytes_per_trial() {
   for (std::uint32_t i = 1; i <= kTrials; ++i) {
     state.apply(*state.next());
     for (int step = 1; step <= 3; ++step)
-      state.judge(i, 1, step, {{"loss", 1.0 / step}, {"accuracy", 0.5}}, 0);
+      state.judge(i, 1, {step, {{"loss", 1.0 / step}, {"accuracy", 0.5}}}, 0);
     sweep::Record end;
     end.kind = sweep::Record::Kind::end;
     end.trial = i;

@@ -39,6 +39,13 @@ std::optional<T> whole(const std::string& text) {
   return out;
 }
 
+// YAML 1.1 allows underscores between the digits of a number, as in 1_000_000.
+std::string without_digit_separators(std::string text) {
+  std::size_t first = text.find_first_not_of("+-");
+  if (first != text.npos && std::isdigit(static_cast<unsigned char>(text[first])) != 0) std::erase(text, '_');
+  return text;
+}
+
 std::string joined(std::initializer_list<const char*> names) {
   std::string all;
   for (const char* name : names) all += (all.empty() ? "" : ", ") + std::string(name);
@@ -75,11 +82,12 @@ Value to_value(const YamlNode& node) {
     if (text == yes) return true;
   for (const char* no : {"false", "False", "FALSE", "no", "No", "NO", "off", "Off", "OFF"})
     if (text == no) return false;
-  if (auto number = whole<std::int64_t>(text)) return *number;
+  std::string digits = without_digit_separators(text);
+  if (auto number = whole<std::int64_t>(digits)) return *number;
   if (text == ".inf" || text == "+.inf") return HUGE_VAL;
   if (text == "-.inf") return -HUGE_VAL;
   bool is_word = text.empty() || std::isalpha(static_cast<unsigned char>(text[text[0] == '-' ? 1 : 0])) != 0;
-  if (auto number = is_word ? std::optional<double>() : whole<double>(text)) return *number;
+  if (auto number = is_word ? std::optional<double>() : whole<double>(digits)) return *number;
   return text;
 }
 

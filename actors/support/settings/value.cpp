@@ -1,5 +1,6 @@
 #include "actors/support/settings/value.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cmath>
 #include <nlohmann/json.hpp>
@@ -53,8 +54,12 @@ std::string to_json(const Parameters& parameters) {
     Json* at = &all;
     std::size_t from = 0;
     for (std::size_t dot; (dot = name.find('.', from)) != name.npos; from = dot + 1) {
+      // A parameter named like the prefix keeps its key, so this name cannot be nested.
+      std::string_view prefix(name.data(), dot);
+      if (std::any_of(parameters.begin(), parameters.end(),
+                      [&](const auto& one) { return one.first == prefix; }))
+        break;
       at = &(*at)[name.substr(from, dot - from)];
-      if (!at->is_object()) *at = Json::object();
     }
     (*at)[name.substr(from)] = json_of(value);
   }

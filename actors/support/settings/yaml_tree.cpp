@@ -5,6 +5,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 
 #include "troupe/errors.h"
 
@@ -75,6 +76,25 @@ class Parser {
     if (!anchor.empty()) anchors_[anchor] = node;
   }
 
+  // Collects the pairs of a merge key, whose value is a mapping or a list of mappings.
+  void inherit(YamlNode value, std::vector<YamlPair>& inherited, std::size_t line) const {
+    for (YamlNode& item : value.items) inherit(std::move(item), inherited, line);
+    if (value.kind != Kind::map && value.kind != Kind::list)
+      fail("the value of the merge key << must be a mapping or a list of mappings", line);
+    for (YamlPair& pair : value.pairs) inherited.push_back(std::move(pair));
+  }
+  // A mapping's own keys override inherited keys, and earlier mappings override later ones.
+  static void merge(std::vector<YamlPair> inherited, YamlNode& map) {
+    if (inherited.empty()) return;
+    std::set<std::string> keys;
+    for (const YamlPair& pair : map.pairs) keys.insert(pair.first.text);
+    std::vector<YamlPair> merged;
+    for (YamlPair& pair : inherited)
+      if (keys.insert(pair.first.text).second) merged.push_back(std::move(pair));
+    for (YamlPair& pair : map.pairs) merged.push_back(std::move(pair));
+    map.pairs = std::move(merged);
+  }
+
   YamlNode node(const yaml_event_t& event, int depth) {
     auto line = event.start_mark.line;
     if (depth > kDeepest) fail(fmt::format("the file is nested more than {} levels deep", kDeepest), line);
@@ -102,17 +122,18 @@ class Parser {
       keep(anchor(event.data.sequence_start.anchor), out);
     } else if (event.type == YAML_MAPPING_START_EVENT) {
       out.kind = Kind::map;
+      std::vector<YamlPair> inherited;
       for (auto one = next(); one->type != YAML_MAPPING_END_EVENT; one = next()) {
         YamlNode key = node(*one, depth + 1);
         YamlNode value = node(*next(), depth + 1);
         if (key.kind != Kind::scalar) fail("a key must be a string", one->start_mark.line);
-        if (key.text == "<<" && value.kind == Kind::map) {  // what stands here goes before what is merged in
-          for (auto& pair : value.pairs)
-            if (out.find(pair.first.text) == nullptr) out.pairs.push_back(std::move(pair));
-          continue;
+        if (key.text == "<<" && !key.quoted) {
+          inherit(std::move(value), inherited, one->start_mark.line);
+        } else {
+          out.pairs.push_back({std::move(key), std::move(value)});
         }
-        out.pairs.push_back({std::move(key), std::move(value)});
       }
+      merge(std::move(inherited), out);
       keep(anchor(event.data.mapping_start.anchor), out);
     } else {
       fail("a value is missing", line);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <chrono>
+#include <cmath>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -15,45 +16,83 @@
 namespace troupe::sweep {
 
 struct Metric {
+  // The value that a failed trial has for the searcher.
+  enum class Impute : std::uint8_t { worst, best, latest };
+
   std::string name;  // empty: none, all trials are as good
   bool maximize = false;
   std::optional<double> target;  // the sweep ends when a trial reaches it
+  Impute impute = Impute::worst;
   double loss(double value) const { return maximize ? -value : value; }
+  bool reaches_target(double value) const {
+    return target && std::isfinite(value) && loss(value) <= loss(*target);
+  }
 };
 
-// What each trial reserves on its node.
+// What each trial reserves on each of its nodes.
 struct Needs {
   double cpus = 1, gpus = 0, memory = 0;
+  bool states_gpus = false;  // The sweep file sets `gpus`, possibly to 0.
+  int nodes = 1;
   std::string node;  // empty: any
 };
 
 struct Stopping {
   enum class Kind : std::uint8_t { none, bands, asha, hyperband, median } kind = Kind::none;
   std::int64_t min = 0, max = 0;  // steps; 0: not given
-  int eta = 3, brackets = 0;
+  double eta = 3;                 // It is an integer except for bands.
+  int brackets = 0;
   bool strict = false;   // bands: judged by the present value, not the best so far
   bool promote = false;  // trials end at a rung, and the best go on later
 };
 
+// The settings of population-based training.
+struct PbtOptions {
+  std::uint32_t population_size = 0;
+  std::int64_t perturbation_interval = 1, max_steps = 0;
+  double quantile_fraction = 0.25, resample_probability = 0.25;
+  std::vector<bool> mutates;  // It has an element for each coordinate of the space.
+};
+
 struct Plan {
+  int version = 0;  // See PlanSource.
   std::string name, description;
   std::string program;               // as the file names it; empty: a function of the program that sweeps
   std::vector<std::string> command;  // with its ${…}; empty: trials are functions of the program
   std::string folder;                // that commands run in
   Space space;
-  Metric metric;
+  std::vector<Parameters> initial_trials;  // Values for the first trials. The searcher chooses the others.
+  Metric metric;                           // A report of this metric is a step.
+  std::vector<Metric> other_metrics;       // The other objectives of a multi-objective sweep.
+  bool ranks_by_last = false;              // Otherwise, a trial's best value ranks it.
+  std::string metric_pattern;              // A regular expression that finds the metric in the output.
+  std::string step_key;  // The logged or printed value that is the step, if the user names one.
   std::string searcher;  // grid, random, sobol, tpe, bayes, cma-es
   Stopping stopping;
+  std::optional<PbtOptions> pbt;
   std::uint64_t seed = 0;
+  bool states_seed = false;
   std::uint32_t trials = 0;                     // 0: no end
   int concurrency = 0;                          // 0: as many as the cluster has room for
   int retries = 0;                              // of a trial that fails
   std::chrono::seconds trial_time{0}, time{0};  // 0: no limit
+  std::chrono::seconds finish_timeout{600};     // How long a trial may run after its last step.
+  std::chrono::seconds grace_period{5};         // The time between SIGTERM and SIGKILL.
   Needs needs;
-  std::uint32_t keep = 5;           // folders of so many of the best trials stay
-  bool answers_wandb = true;        // `import wandb` works in trials, without that service
-  std::vector<std::string> unused;  // keys that mean something elsewhere
+  std::uint32_t keep = 5;             // folders of so many of the best trials stay
+  bool answers_wandb = true;          // `import wandb` works in trials, without that service
+  std::vector<std::string> warnings;  // Ignored keys and suspicious values.
+
+  // Returns the parameters of a trial. Initial trials get their values exactly as the file gives them.
+  Parameters parameters(std::uint32_t trial, const Point& at) const;
+  // Returns the step at which every trial is complete, or 0 if trials decide that themselves.
+  std::int64_t max_steps() const;
+  bool is_objective(std::string_view metric_name) const;
+  // Converts one value for each objective into losses, which are lower for better trials.
+  std::vector<double> losses(std::vector<double> values) const;
 };
+
+inline constexpr int kSweepVersion = 2;
 
 // What a plan is read from; it is stored with the sweep.
 struct PlanSource {
@@ -62,6 +101,9 @@ struct PlanSource {
   std::string folder;
   // "run_cap=20", "troupe.seed=1": what the command line says beside it.
   std::vector<std::string> changes;
+  // A stored sweep is read by the rules of its version, so that its trials keep their parameters. Version 2
+  // reads 1_000 and 1e5 as integers, keeps rounded values within their bounds, and defaults to strict bands.
+  int version = kSweepVersion;
 };
 
 // InvalidArgument, with file and line: "sweep.yaml:7: unknown key methd; did you mean method?"

@@ -6,6 +6,8 @@
 #include <cmath>
 #include <map>
 
+#include "actors/sweep/space/value.h"
+
 namespace troupe::sweep {
 
 using settings::suggestion;
@@ -45,7 +47,16 @@ const std::map<std::string, Named>& distributions() {
   return all;
 }
 
-std::vector<Value> values_of(const Section& from, const char* key) {
+// Weights & Biases passes a whole number such as 1e5 as an integer.
+Value listed_value(const YamlNode& node, int version) {
+  Value value = to_value(node);
+  const auto* number = std::get_if<double>(&value);
+  bool is_integer = number != nullptr && node.text.find('.') == node.text.npos &&
+                    *number == std::floor(*number) && std::abs(*number) < 9e15;
+  return is_integer && version >= 2 ? Value(static_cast<std::int64_t>(*number)) : value;
+}
+
+std::vector<Value> values_of(const Section& from, const char* key, int version) {
   const YamlNode& list = from.node(key);
   if (list.kind != YamlNode::Kind::list)
     from.fail(fmt::format("{} must be a list, such as [1, 2, 3]", key), list);
@@ -53,7 +64,7 @@ std::vector<Value> values_of(const Section& from, const char* key) {
     from.fail(fmt::format("{} must have at most {} items, got {}", key, kMostValues, list.items.size()),
               list);
   std::vector<Value> out;
-  for (const YamlNode& one : list.items) out.push_back(to_value(one));
+  for (const YamlNode& one : list.items) out.push_back(listed_value(one, version));
   return out;
 }
 
@@ -76,9 +87,41 @@ double needed(const Section& from, const char* key, const std::string& distribut
   from.fail(fmt::format("the {} distribution requires {}", distribution, key));
 }
 
-Distribution read_one(const Section& from) {
-  from.expect(
-      {"value", "values", "probabilities", "distribution", "min", "max", "mu", "sigma", "q", "a", "b"});
+// Refuses ranges without usable values, and warns about ranges that are probably mistakes.
+void check_range(const Section& from, const std::string& parameter, const std::string& name,
+                 const Distribution& distribution, Plan& plan) {
+  if (!distribution.has_bounds()) return;
+  auto warn = [&](const std::string& text) {
+    plan.warnings.push_back(fmt::format("parameter {}: {}", parameter, text));
+  };
+  auto [min, max] = distribution.bounds();
+  if (distribution.is_logarithmic() && !name.ends_with("_values")) {
+    std::string text = fmt::format(
+        "min and max of {0} are exponents of e, so its values range from {1:.4g} to {2:.4g}; use {3}_values "
+        "to give "
+        "the values themselves",
+        name, min, max, name);
+    if (!std::isfinite(max) || min == 0) from.fail(fmt::format("parameter {}: {}", parameter, text));
+    if (distribution.low > 0) warn(text);
+  }
+  if (distribution.q > 0 && plan.searcher != "grid" && !distribution.locate(distribution.value(0.5))) {
+    from.fail(fmt::format(
+        "parameter {}: no multiple of q ({}) is between min ({:.6g}) and max ({:.6g}); set a smaller q",
+        parameter, distribution.q, min, max));
+  }
+  if (distribution.kind == Kind::int_uniform && !from.has("distribution") && min == 0 && max == 1)
+    warn(
+        "min and max are integers, so the only values are 0 and 1; write 0.0 and 1.0 for a continuous range");
+  if (distribution.kind == Kind::uniform && min > 0 && max / min >= 1000 && distribution.q == 0)
+    warn(fmt::format(
+        "90% of the values from {} to {} are above {:.3g}; use distribution: log_uniform_values to cover "
+        "every order of magnitude",
+        min, max, min + (max - min) / 10));
+}
+
+Distribution read_one(const Section& from, const std::string& parameter, Plan& plan) {
+  from.expect({"value", "values", "probabilities", "distribution", "min", "max", "mu", "sigma", "q", "a", "b",
+               "when"});
   std::string name = from.text("distribution");
   if (name.empty()) name = guess(from);
   auto known = distributions().find(name);
@@ -90,13 +133,14 @@ Distribution read_one(const Section& from) {
   auto [kind, rounded, by_values] = known->second;
   Distribution out;
   out.kind = kind;
+  out.rounds_within_bounds = plan.version >= 2;
   if (kind == Kind::constant) {
-    out.values = {to_value(from.node("value"))};
+    out.values = {listed_value(from.node("value"), plan.version)};
   } else if (kind == Kind::categorical) {
     if (!from.has("values")) from.fail(fmt::format("the {} distribution requires values", name));
-    out.values = values_of(from, "values");
+    out.values = values_of(from, "values", plan.version);
     if (from.has("probabilities")) {
-      for (const Value& one : values_of(from, "probabilities")) {
+      for (const Value& one : values_of(from, "probabilities", plan.version)) {
         const auto* number = std::get_if<double>(&one);
         const auto* whole = std::get_if<std::int64_t>(&one);
         if (number == nullptr && whole == nullptr)
@@ -121,6 +165,7 @@ Distribution read_one(const Section& from) {
   if (by_values) {
     if (out.low <= 0)
       from.fail(fmt::format("min of {} must be > 0, got {}", name, out.low), from.node("min"));
+    if (out.high < out.low) from.fail(fmt::format("min must be <= max ({}), got {}", out.high, out.low));
     out.low = std::log(out.low);
     out.high = std::log(out.high);
     if (kind == Kind::inv_log_uniform) std::tie(out.low, out.high) = std::pair(-out.high, -out.low);
@@ -128,36 +173,120 @@ Distribution read_one(const Section& from) {
   if (rounded || from.has("q")) out.q = from.number("q", 1);
   if (from.has("q") && out.q <= 0) from.fail(fmt::format("q must be > 0, got {}", out.q), from.node("q"));
   if (std::string fault = out.fault(); !fault.empty()) from.fail(fault);
+  if (plan.version >= 2) check_range(from, parameter, name, out, plan);
   return out;
+}
+
+// A `when` mapping, and the range of parameters to which it applies.
+struct PendingCondition {
+  Section when;
+  std::size_t first, end;
+};
+
+// "lr: 0.1" or "lr: [0.1, 0.2]".
+Distribution read_shorthand(const YamlNode& given, int version) {
+  Distribution out;
+  bool is_list = given.kind == YamlNode::Kind::list;
+  out.kind = is_list ? Kind::categorical : Kind::constant;
+  for (const YamlNode& value : given.items) out.values.push_back(listed_value(value, version));
+  if (!is_list) out.values = {listed_value(given, version)};
+  return out;
+}
+
+void read_group(const Section& all, const std::vector<std::string>& outer, Plan& to,
+                std::vector<PendingCondition>& conditions) {
+  if (outer.size() > kDeepest)
+    all.fail(fmt::format("parameters are nested more than {} levels deep", kDeepest));
+  std::string prefix;
+  for (const std::string& key : outer) prefix += key + ".";
+  for (const auto& [at, given] : all.all().pairs) {
+    std::string name = prefix + at.text;
+    std::vector<std::string> path = outer;
+    path.push_back(at.text);
+    if (at.text.empty()) all.fail("a parameter name must not be empty", at);
+    if (to.space.has(name)) all.fail(fmt::format("the parameter {} is defined twice", name), at);
+    if (given.kind != YamlNode::Kind::map) {
+      Distribution plain = read_shorthand(given, to.version);
+      if (std::string fault = plain.fault(); !fault.empty()) all.fail(fmt::format("{}: {}", name, fault), at);
+      to.space.add(std::move(path), std::move(plain));
+      continue;
+    }
+    Section section = all.section(at.text, "the parameter " + name);
+    std::size_t first = to.space.size();
+    if (section.has("parameters")) {
+      section.expect({"parameters", "when"});
+      read_group(section.section("parameters", "the parameters of " + name), path, to, conditions);
+    } else {
+      to.space.add(std::move(path), read_one(section, name, to));
+    }
+    if (section.has("when"))
+      conditions.push_back({section.section("when", "when of " + name), first, to.space.size()});
+  }
+}
+
+void add_conditions(const PendingCondition& pending, Space& space) {
+  for (const auto& [key, given] : pending.when.all().pairs) {
+    Space::Condition condition{find_parameter(pending.when, key, space),
+                               read_shorthand(given, kSweepVersion).values};
+    const Distribution& parent = space.distribution(condition.parent);
+    if (!parent.is_discrete() || given.kind == YamlNode::Kind::map || condition.values.empty())
+      pending.when.fail(
+          fmt::format("when requires a value or a list of values of a discrete parameter, got {}: {}",
+                      key.text, to_json(to_value(given))),
+          key);
+    for (const Value& value : condition.values)
+      if (!parent.locate(value))
+        pending.when.fail(fmt::format("{} never has the value {}", key.text, to_json(value)), key);
+    for (std::size_t index = pending.first; index < pending.end; ++index) {
+      if (!space.add_condition(index, condition))
+        pending.when.fail(
+            fmt::format("the conditions of {} and {} form a cycle", space.name(index), key.text), key);
+    }
+  }
+}
+
+void read_initial_values(const Section& from, const std::string& prefix, const Space& space, Parameters& to) {
+  for (const auto& [key, given] : from.all().pairs) {
+    YamlNode full_key = key;
+    full_key.text = prefix + key.text;
+    if (given.kind == YamlNode::Kind::map && !space.has(full_key.text)) {
+      read_initial_values(from.section(key.text, full_key.text), full_key.text + ".", space, to);
+      continue;
+    }
+    Value value = to_value(given);
+    Point at(space.dimensions().size());
+    if (!space.move_to(at, find_parameter(from, full_key, space), value))
+      from.fail(
+          fmt::format(
+              "initial trial: {} = {} is outside the search space; add it to the values or widen the range",
+              full_key.text, to_json(value)),
+          key);
+    to.emplace_back(full_key.text, std::move(value));
+  }
 }
 
 }  // namespace
 
-void read_parameters(const Section& all, const std::string& before, Space& to, int depth) {
-  if (depth > kDeepest) all.fail(fmt::format("parameters are nested more than {} levels deep", kDeepest));
-  for (const auto& [at, given] : all.all().pairs) {
-    const std::string& key = at.text;
-    std::string name = before + key;
-    if (key.empty()) all.fail("a parameter name must not be empty", at);
-    if (to.has(name)) all.fail(fmt::format("the parameter {} is defined twice", name), at);
-    Distribution plain;
-    if (given.kind != YamlNode::Kind::map) {  // "lr: 0.1", "lr: [0.1, 0.2]"
-      bool is_list = given.kind == YamlNode::Kind::list;
-      plain.kind = is_list ? Kind::categorical : Kind::constant;
-      for (const YamlNode& value : given.items) plain.values.push_back(to_value(value));
-      if (!is_list) plain.values = {to_value(given)};
-      if (std::string fault = plain.fault(); !fault.empty()) all.fail(name.append(": ").append(fault), at);
-      to.add(name, std::move(plain));
-      continue;
-    }
-    Section section = all.section(key, "the parameter " + name);
-    if (!section.has("parameters")) {
-      to.add(name, read_one(section));
-      continue;
-    }
-    section.expect({"parameters"});
-    read_parameters(section.section("parameters", "the parameters of " + name), name + ".", to, depth + 1);
-  }
+std::size_t find_parameter(const Section& from, const YamlNode& name, const Space& space) {
+  if (auto index = space.find(name.text)) return *index;
+  std::vector<std::string> names;
+  for (std::size_t i = 0; i < space.size(); ++i) names.push_back(space.name(i));
+  from.fail("unknown parameter " + name.text + suggestion(name.text, names), name);
+}
+
+void read_parameters(const Section& all, Plan& to) {
+  std::vector<PendingCondition> conditions;
+  read_group(all, {}, to, conditions);
+  for (const PendingCondition& pending : conditions) add_conditions(pending, to.space);
+}
+
+void read_initial_trials(const Section& troupe, Plan& to) {
+  const YamlNode& list = troupe.node("initial_trials");
+  if (list.kind != YamlNode::Kind::list)
+    troupe.fail("initial_trials must be a list of mappings, such as [{lr: 0.001, layers: 2}]", list);
+  for (const YamlNode& item : list.items)
+    read_initial_values({item, troupe.file(), "an initial trial"}, "", to.space,
+                        to.initial_trials.emplace_back());
 }
 
 }  // namespace troupe::sweep

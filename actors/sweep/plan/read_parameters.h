@@ -2,7 +2,7 @@
 #pragma once
 
 #include "actors/support/settings/section.h"
-#include "actors/sweep/space/space.h"
+#include "actors/sweep/plan/plan.h"
 
 namespace troupe::sweep {
 
@@ -10,6 +10,12 @@ using settings::Section;
 using settings::to_value;
 using settings::YamlNode;
 
-void read_parameters(const Section& all, const std::string& before, Space& to, int depth = 0);
+// Returns the index of the parameter that a key or value of `from` names.
+std::size_t find_parameter(const Section& from, const YamlNode& name, const Space& space);
+// Fills the plan's space, and adds warnings for suspicious ranges. The plan's version and searcher must be
+// set.
+void read_parameters(const Section& all, Plan& to);
+// Reads `troupe.initial_trials`. The plan's space must be complete.
+void read_initial_trials(const Section& troupe, Plan& to);
 
 }  // namespace troupe::sweep

@@ -45,6 +45,12 @@ Value value(const std::string& text, const std::string& parameter) {
   return to_value(parse_yaml(text, parameter));
 }
 
+// Returns a listed value as YAML. A number keeps its spelling, which decides between integer and float.
+std::string listed(const std::string& text, const std::string& parameter) {
+  Value read = value(text, parameter);
+  return std::holds_alternative<double>(read) ? parse_yaml(text, parameter).text : to_json(read);
+}
+
 double number(const std::string& text, const std::string& parameter) {
   Value read = value(text, parameter);
   if (const auto* whole = std::get_if<std::int64_t>(&read)) return static_cast<double>(*whole);
@@ -56,7 +62,7 @@ std::string list(const std::vector<std::string>& parts, const std::string& param
   std::string out;
   for (const std::string& part : parts)
     if (part.empty()) fail(parameter, "the list has an empty value");
-  for (const std::string& part : parts) out += (out.empty() ? "" : ", ") + to_json(value(part, parameter));
+  for (const std::string& part : parts) out += (out.empty() ? "" : ", ") + listed(part, parameter);
   return "{\"values\": [" + out + "]}";
 }
 
@@ -74,9 +80,9 @@ std::string range(const std::vector<std::string>& parts, const std::string& para
   std::string out;
   bool is_whole = from == std::floor(from) && step == std::floor(step);
   for (int i = 0; i < count; ++i) {
-    double one = from + i * step;
-    out +=
-        (i == 0 ? "" : ", ") + (is_whole ? std::to_string(static_cast<std::int64_t>(one)) : show_number(one));
+    double one = std::stod(fmt::format("{:.15g}", from + i * step));  // 0.3 rather than 0.30000000000000004
+    out += (i == 0 ? "" : ", ") +
+           (is_whole ? std::to_string(static_cast<std::int64_t>(one)) : to_json(Value(one)));
   }
   return "{\"values\": [" + out + "]}";
 }
@@ -87,7 +93,7 @@ std::string distribution(const std::string& text, const std::string& parameter) 
     bool is_list = text.size() > 1 && text.front() == '[' && text.back() == ']';
     auto parts = split(is_list ? text.substr(1, text.size() - 2) : text);
     if (parts.size() > 1 || is_list) return list(parts, parameter);
-    return "{\"value\": " + to_json(value(text, parameter)) + "}";
+    return "{\"value\": " + listed(text, parameter) + "}";
   }
   std::string name = text.substr(0, open);
   auto parts = split(text.substr(open + 1, text.size() - open - 2));
@@ -107,6 +113,24 @@ std::string distribution(const std::string& text, const std::string& parameter) 
 }
 
 }  // namespace
+
+std::string initial_trials_of(const std::vector<std::string>& items) {
+  std::string trials;
+  for (const std::string& item : items) {
+    std::string pairs;
+    for (const std::string& pair : split(item)) {
+      std::size_t equals = pair.find('=');
+      if (equals == pair.npos || equals == 0)
+        fail("--initial-trial",
+             fmt::format("expected NAME=VALUE pairs separated by commas, got \"{}\"", item));
+      std::string name = pair.substr(pair.find_first_not_of(' '), equals - pair.find_first_not_of(' '));
+      pairs += fmt::format("{}{}: {}", pairs.empty() ? "" : ", ", quote_json(name),
+                           listed(pair.substr(equals + 1), name));
+    }
+    trials += fmt::format("{}{{{}}}", trials.empty() ? "" : ", ", pairs);
+  }
+  return "[" + trials + "]";
+}
 
 std::string sweep_file_of(const TypedSweep& typed) {
   std::string parameters;

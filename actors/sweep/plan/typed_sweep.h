@@ -17,5 +17,7 @@ struct TypedSweep {
 // The text of a sweep file that says the same. Values are: one; several, `0.1,0.01` or `[0.1,0.01]`;
 // range(0,10,2), the end not among them; uniform(a,b), loguniform(a,b), int(a,b); choice(a,b).
 std::string sweep_file_of(const TypedSweep& typed);
+// Converts items such as "lr=0.001,layers=2" into the value of `troupe.initial_trials`.
+std::string initial_trials_of(const std::vector<std::string>& items);
 
 }  // namespace troupe::sweep

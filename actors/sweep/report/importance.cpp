@@ -9,10 +9,10 @@ std::vector<double> importance(const Plan& plan, const SweepState& state) {
   constexpr std::size_t kFewest = 10, kMostParts = 8;
   std::vector<const TrialState*> trials;
   for (const TrialState& trial : state.trials())
-    if (!std::isnan(trial.best)) trials.push_back(&trial);
+    if (!std::isnan(trial.value)) trials.push_back(&trial);
   if (trials.size() < kFewest) return {};
   std::sort(trials.begin(), trials.end(), [&](const TrialState* a, const TrialState* b) {
-    return plan.metric.loss(a->best) < plan.metric.loss(b->best);
+    return plan.metric.loss(a->value) < plan.metric.loss(b->value);
   });
   auto n = static_cast<double>(trials.size());
   double middle = (n - 1) / 2, all = (n * n - 1) / 12;  // of the ranks 0 … n-1: mean and variance

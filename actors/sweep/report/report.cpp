@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <cmath>
-#include <cstdio>
 #include <map>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "actors/sweep/folder.h"
 #include "actors/sweep/view.h"
@@ -13,86 +13,212 @@ namespace troupe::sweep {
 namespace {
 
 using Json = nlohmann::json;
+using Trials = std::vector<const TrialState*>;
 
-constexpr std::size_t kMostCurves = 300, kMostPoints = 120, kMostTrials = 5000;
+constexpr std::size_t kMaxCurves = 300, kMaxPoints = 240, kMaxTrials = 5000, kMinBest = 1000,
+                      kMaxCategories = 1000;
+constexpr std::size_t kMaxNote = 500;
 
-using Curve = std::vector<std::pair<std::int64_t, double>>;
+// A learning curve of bounded size, with evenly spaced points, the best point and the last one.
+class Curve {
+ public:
+  void add(const Record& report, double value, double loss) {
+    // A later attempt or a more trusted source replaces the points from this step on.
+    if (count_ > 0 && report.step <= last_.first) {
+      std::erase_if(points_, [&](const auto& point) { return point.first >= report.step; });
+      if (best_.first >= report.step) best_loss_ = HUGE_VAL;
+    }
+    last_ = {report.step, value};
+    if (loss < best_loss_) {
+      best_ = last_;
+      best_loss_ = loss;
+    }
+    if (count_++ % stride_ == 0) points_.push_back(last_);
+    if (points_.size() < kMaxPoints) return;
+    for (std::size_t i = 0; i < kMaxPoints / 2; ++i) points_[i] = points_[2 * i];
+    points_.resize(kMaxPoints / 2);
+    stride_ *= 2;
+  }
 
-// Every other point of a curve that has become long.
-void thin(Curve& curve) {
-  if (curve.size() < 2 * kMostPoints) return;
-  std::size_t to = 0;
-  for (std::size_t from = 1; from < curve.size(); from += 2) curve[to++] = curve[from];
-  curve.resize(to);
-}
+  Json json() const {
+    std::map<std::int64_t, double> points(points_.begin(), points_.end());
+    if (count_ > 0) points.insert(last_);
+    if (std::isfinite(best_loss_)) points.insert(best_);
+    Json out = Json::array();
+    for (const auto& [step, value] : points) out.push_back({step, value});
+    return out;
+  }
 
-std::map<std::uint32_t, Curve> curves_of(const std::string& folder, const Plan& plan) {
+ private:
+  std::vector<std::pair<std::int64_t, double>> points_;
+  std::pair<std::int64_t, double> best_, last_;
+  double best_loss_ = HUGE_VAL;
+  std::size_t count_ = 0, stride_ = 1;
+};
+
+std::map<std::uint32_t, Curve> curves_of(const std::string& folder, const Plan& plan, const Trials& ranked) {
   std::map<std::uint32_t, Curve> out;
+  for (std::size_t i = 0; i < ranked.size() && i < kMaxCurves; ++i) out[ranked[i]->number];
   RecordFollower(journal_of(folder), kJournalKind).poll([&](std::string_view text) {
     if (text.find("\"report\"") == text.npos) return;
     Record record = decode_record(text);
-    if (out.size() == kMostCurves && out.find(record.trial) == out.end()) return;
-    for (const auto& [name, value] : record.metrics) {
-      if (name != plan.metric.name || !std::isfinite(value)) continue;
-      out[record.trial].emplace_back(record.step, value);
-      thin(out[record.trial]);
-    }
+    auto curve = out.find(record.trial);
+    for (const auto& [name, value] : record.metrics)
+      if (curve != out.end() && name == plan.metric.name && std::isfinite(value))
+        curve->second.add(record, value, plan.metric.loss(value));
   });
   return out;
 }
 
-std::string short_text(const Value& value) {
-  const auto* number = std::get_if<double>(&value);
-  if (number == nullptr) return show(value);
-  char text[32];
-  std::snprintf(text, sizeof text, "%.4g", *number);
-  return text;
+template <class Key>
+Trials sorted_by(const SweepState& state, Key key) {
+  Trials trials;
+  for (const TrialState& trial : state.trials()) trials.push_back(&trial);
+  std::stable_sort(trials.begin(), trials.end(),
+                   [&](const TrialState* a, const TrialState* b) { return key(*a) < key(*b); });
+  return trials;
 }
 
-Json number(double value) { return std::isfinite(value) ? Json(value) : Json(); }
+// Adds the best trials and an even sample of the others to those that must be shown.
+void fill_selection(const Trials& ranked, std::set<std::uint32_t>& shown) {
+  for (std::size_t i = 0; i < ranked.size() && (i < kMinBest || ranked.size() <= kMaxTrials); ++i)
+    shown.insert(ranked[i]->number);
+  std::size_t samples = kMaxTrials - std::min(shown.size(), kMaxTrials);
+  for (std::size_t i = 0; i < samples && shown.size() < ranked.size(); ++i)
+    shown.insert(static_cast<std::uint32_t>(1 + i * ranked.size() / samples));
+}
+
+// A list of positive numbers that spans several orders of magnitude is drawn on a logarithmic axis.
+const char* scale_of(const Distribution& distribution) {
+  if (distribution.kind != Distribution::Kind::categorical)
+    return distribution.is_logarithmic() ? "log" : "linear";
+  double min = HUGE_VAL;
+  double max = -HUGE_VAL;
+  for (const Value& value : distribution.values) {
+    std::optional<double> number = as_number(value);
+    if (!number || !std::isfinite(*number)) return "category";
+    min = std::min(min, *number);
+    max = std::max(max, *number);
+  }
+  if (min > 0 && max / min >= 100) return "log";
+  return distribution.values.size() <= 12 ? "category" : "linear";
+}
+
+Json parameters_of(const Plan& plan, const SweepState& state) {
+  Json out = Json::array();
+  std::vector<double> shares = importance(plan, state);
+  for (std::size_t i = 0; i < plan.space.size(); ++i) {
+    if (!plan.space.varies(i)) continue;
+    const Distribution& distribution = plan.space.distribution(i);
+    Json axis = {{"name", plan.space.name(i)}, {"scale", scale_of(distribution)}};
+    std::set<std::string> labels;
+    for (const Value& value : distribution.values) {
+      if (axis["scale"] == "category" && labels.size() < kMaxCategories &&
+          labels.insert(format_value(value)).second)
+        axis["categories"].push_back(format_value(value));
+    }
+    if (out.size() < shares.size()) axis["importance"] = shares[out.size()];
+    out.push_back(std::move(axis));
+  }
+  return out;
+}
+
+Json finite_or_null(double value) { return std::isfinite(value) ? Json(value) : Json(); }
+
+Json trial_of(const Plan& plan, const SweepState& state, const TrialState& trial, const Json& axes) {
+  Parameters parameters = plan.parameters(trial.number, trial.at);
+  Json out = {{"number", trial.number},
+              {"state", to_string(trial.standing)},
+              {"eligible", !std::isnan(trial.value)},
+              {"step", trial.step},
+              {"seconds", trial.took},
+              {"text", brief(parameters)},
+              {"note", trial.note.substr(0, kMaxNote)},
+              {"values", Json::array()},
+              {"parameters", Json::array()},
+              {"curve", Json::array()}};
+  if (trial.parent != 0) out["parent"] = trial.parent;
+  for (double value : state.objectives(trial))
+    if (!plan.metric.name.empty()) out["values"].push_back(finite_or_null(value));
+  for (const Json& axis : axes) {
+    auto given = std::find_if(parameters.begin(), parameters.end(),
+                              [&](const auto& one) { return axis["name"] == one.first; });
+    if (given == parameters.end()) {
+      out["parameters"].push_back(nullptr);
+    } else if (axis["scale"] == "category") {
+      out["parameters"].push_back(format_value(given->second));
+    } else {
+      out["parameters"].push_back(finite_or_null(as_number(given->second).value_or(NAN)));
+    }
+  }
+  return out;
+}
+
+Json trials_of(const std::string& folder, const Plan& plan, const SweepState& state, const Json& axes) {
+  auto loss = [&](const TrialState& trial) {
+    return std::isnan(trial.value) ? HUGE_VAL : plan.metric.loss(trial.value);
+  };
+  auto end_time = [](const TrialState& trial) {
+    return trial.standing == Standing::running ? HUGE_VAL : trial.began + trial.took;
+  };
+  std::vector<std::uint32_t> order(state.trials().size() + 1);
+  std::set<std::uint32_t> improved;
+  std::uint32_t position = 0;
+  double best_loss = HUGE_VAL;
+  for (const TrialState* trial : sorted_by(state, end_time)) {
+    order[trial->number] = ++position;
+    if (loss(*trial) < best_loss) improved.insert(trial->number);
+    best_loss = std::min(best_loss, loss(*trial));
+  }
+  Trials ranked = sorted_by(state, loss);
+  std::vector<std::uint32_t> front = state.pareto_front();
+  std::set<std::uint32_t> shown(front.begin(), front.end());
+  shown.insert(improved.begin(), improved.end());
+  fill_selection(ranked, shown);
+  std::map<std::uint32_t, Curve> curves = curves_of(folder, plan, ranked);
+  Json out = Json::array();
+  for (std::uint32_t number : shown) {
+    Json trial = trial_of(plan, state, state.trials()[number - 1], axes);
+    trial["order"] = order[number];
+    trial["improved"] = improved.contains(number);
+    if (!plan.other_metrics.empty())
+      trial["pareto"] = std::find(front.begin(), front.end(), number) != front.end();
+    if (auto curve = curves.find(number); curve != curves.end()) trial["curve"] = curve->second.json();
+    out.push_back(std::move(trial));
+  }
+  return out;
+}
 
 }  // namespace
 
 std::string report_page(const std::string& folder) {
   Onlooker all(folder);
   const Plan& plan = all.plan();
-  Json data;
-  data["title"] = plan.name.empty() ? folder : plan.name;
-  data["metric"] = plan.metric.name;
-  data["maximize"] = plan.metric.maximize;
-  std::size_t varying = plan.space.dimensions().size();
-  Parameters least = plan.space.values(Point(varying, 0.0)),
-             most = plan.space.values(Point(varying, 1 - 0x1p-30));
-  Json axes = Json::array();
-  for (std::size_t i = 0; i < least.size(); ++i) {
-    if (plan.space.varies(i))
-      axes.push_back({{"name", least[i].first},
-                      {"low", short_text(least[i].second)},
-                      {"high", short_text(most[i].second)}});
-  }
-  auto matters = importance(plan, all.state());
-  for (std::size_t i = 0; i < matters.size(); ++i) axes[i]["importance"] = matters[i];
-  data["axes"] = std::move(axes);
-  auto curves = curves_of(folder, plan);
-  Json trials = Json::array();
-  for (const TrialState& trial : all.state().trials()) {
-    if (trials.size() == kMostTrials) break;
-    Json curve = Json::array();
-    if (auto found = curves.find(trial.number); found != curves.end())
-      for (const auto& [step, value] : found->second) curve.push_back({step, value});
-    trials.push_back({{"number", trial.number},
-                      {"state", to_string(trial.standing)},
-                      {"best", number(trial.best)},
-                      {"end", trial.began + trial.took},
-                      {"at", trial.at},
-                      {"text", brief(plan.space.values(trial.at))},
-                      {"curve", std::move(curve)}});
-  }
-  data["trials"] = std::move(trials);
-  data["all"] = all.state().trials().size();
-  std::string text = data.dump(-1, ' ', true, Json::error_handler_t::replace), page = kReportPage;
+  const SweepState& state = all.state();
+  Json data = {{"title", plan.name.empty() ? folder : plan.name},
+               {"total", state.trials().size()},
+               {"rank_by", plan.ranks_by_last ? "last" : "best"},
+               {"counts", Json::object()},
+               {"metrics", Json::array()}};
+  for (Standing standing : kStandings)
+    if (state.count(standing) > 0) data["counts"][to_string(standing)] = state.count(standing);
+  std::vector<Metric> metrics = plan.other_metrics;
+  if (!plan.metric.name.empty()) metrics.insert(metrics.begin(), plan.metric);
+  for (const Metric& metric : metrics)
+    data["metrics"].push_back({{"name", metric.name}, {"maximize", metric.maximize}});
+  data["best"] = state.best() != nullptr ? Json(state.best()->number) : Json();
+  data["parameters"] = parameters_of(plan, state);
+  data["trials"] = trials_of(folder, plan, state, data["parameters"]);
   // Users' text stays text: no tag can end the element that holds it.
-  for (std::size_t at = 0; (at = text.find('<', at)) != text.npos;) text.replace(at, 1, "\\u003c");
+  std::string text;
+  for (char letter : data.dump(-1, ' ', true, Json::error_handler_t::replace)) {
+    if (letter == '<') {
+      text += "\\u003c";
+    } else {
+      text += letter;
+    }
+  }
+  std::string page = kReportPage;
   std::string mark = "%DATA%";
   return page.replace(page.find(mark), mark.size(), text);
 }

@@ -79,17 +79,62 @@ Value rounded(double value, double q) {
   return cleaned(value, q);
 }
 
+// Returns the smallest and the largest multiple of q within the bounds.
+std::pair<double, double> outer_multiples(const Distribution& of) {
+  constexpr double kRoundingError = 1e-9;
+  auto [min, max] = of.bounds();
+  double first = std::ceil(min / of.q * (1 - std::copysign(kRoundingError, min)));
+  double last = std::floor(max / of.q * (1 + std::copysign(kRoundingError, max)));
+  return {first * of.q, last * of.q};
+}
+
 }  // namespace
 
+std::pair<double, double> Distribution::bounds() const {
+  double first = kind == Kind::int_uniform ? low : raw(*this, 0);
+  double last = kind == Kind::int_uniform ? high : raw(*this, 1);
+  return {std::min(first, last), std::max(first, last)};
+}
+
+bool Distribution::is_logarithmic() const {
+  return kind == Kind::log_uniform || kind == Kind::inv_log_uniform || kind == Kind::log_normal;
+}
+
+std::optional<double> Distribution::locate(const Value& wanted) const {
+  if (kind == Kind::constant || kind == Kind::categorical) {
+    for (std::size_t i = 0; i < values.size(); ++i)
+      if (same_value(values[i], wanted))
+        return (static_cast<double>(i) + 0.5) / static_cast<double>(values.size());
+    return {};
+  }
+  auto number = as_number(wanted);
+  if (!number || !std::isfinite(*number)) return {};
+  if (kind == Kind::int_uniform) {
+    if (*number < low || *number > high || *number != std::floor(*number)) return {};
+    return (*number - low + 0.5) / count(*this);
+  }
+  // The value is monotonic in the coordinate.
+  bool falls = kind == Kind::inv_log_uniform;
+  double left = 0;
+  double right = std::nextafter(1.0, 0.0);
+  for (int i = 0; i < 60; ++i) {
+    double middle = (left + right) / 2;
+    ((raw(*this, middle) < *number) != falls ? left : right) = middle;
+  }
+  double error = std::abs(raw(*this, left) - *number);
+  double scale = kind == Kind::uniform ? high - low : is_logarithmic() ? *number : 1;
+  if (error > 1e-9 * std::max(scale, std::abs(*number))) return {};
+  return left;
+}
+
 std::string Distribution::fault() const {
-  bool has_bounds = kind >= Kind::int_uniform && kind <= Kind::inv_log_uniform;
   if (!std::isfinite(low) || !std::isfinite(high) || !std::isfinite(q))
     return fmt::format("the distribution's arguments must be finite, got {}", !std::isfinite(low)    ? low
                                                                               : !std::isfinite(high) ? high
                                                                                                      : q);
   if (q < 0) return fmt::format("q must be > 0, got {}", q);
   if (kind == Kind::categorical && values.empty()) return "values must not be empty";
-  if (has_bounds && low > high)
+  if (has_bounds() && low > high)
     return fmt::format("min must be <= max ({}), got {}", show_number(high), show_number(low));
   if ((kind == Kind::normal || kind == Kind::log_normal) && high <= 0)
     return fmt::format("sigma must be > 0, got {}", high);
@@ -134,20 +179,31 @@ Value Distribution::value(double at) const {
   if (kind == Kind::int_uniform)
     return static_cast<std::int64_t>(low) + static_cast<std::int64_t>(part(at, count(*this)));
   double value = raw(*this, at);
-  return q > 0 ? rounded(value, q) : Value(value);
+  if (q <= 0) return value;
+  if (rounds_within_bounds && has_bounds()) {
+    auto [first, last] = outer_multiples(*this);
+    if (first <= last) value = std::clamp(value, first, last);
+  }
+  return rounded(value, q);
 }
 
 std::optional<std::uint32_t> Distribution::grid_size() const {
   double n = 0;
   if (kind == Kind::constant) return 1;
   if (kind == Kind::categorical || kind == Kind::int_uniform) n = count(*this);
-  if (kind == Kind::uniform && q > 0) n = (multiple(high, q) - multiple(low, q)) / q + 1.5;
+  if (kind == Kind::uniform && q > 0)
+    n = rounds_within_bounds ? (high - low) / q + 1 + 1e-9 : (multiple(high, q) - multiple(low, q)) / q + 1.5;
   if (n < 1 || n > 0xffffffff) return {};
   return static_cast<std::uint32_t>(n);
 }
 
 Value Distribution::grid_value(std::uint32_t index) const {
-  if (kind == Kind::uniform) return rounded(multiple(low, q) + index * q, q);
+  if (kind == Kind::uniform && !rounds_within_bounds) return rounded(multiple(low, q) + index * q, q);
+  if (kind == Kind::uniform) {
+    double value = low + index * q;
+    bool is_integer = q == std::floor(q) && low == std::floor(low) && std::abs(value) < 9e15;
+    return is_integer ? Value(static_cast<std::int64_t>(value)) : Value(cleaned(value, q));
+  }
   return value(kind == Kind::constant ? 0 : (index + 0.5) / count(*this));
 }
 

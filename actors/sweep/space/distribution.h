@@ -30,6 +30,8 @@ struct Distribution {
   double q = 0;                       // rounded to its multiples; 0: not at all
   std::vector<Value> values;          // constant: one
   std::vector<double> probabilities;  // empty: all alike
+  // Rounding never leaves the bounds, and a grid starts at the minimum. It is false in sweeps of version 1.
+  bool rounds_within_bounds = true;
 
   // What is wrong with it, for messages; empty: nothing.
   std::string fault() const;
@@ -38,6 +40,13 @@ struct Distribution {
   // the value has a part; `weighted`: by the probabilities.
   double settle(double at, bool weighted) const;
   Value value(double at) const;  // of a settled one
+  // Returns the settled coordinate of a value, or nothing if the distribution does not contain the value.
+  std::optional<double> locate(const Value& wanted) const;
+  bool has_bounds() const { return kind >= Kind::int_uniform && kind <= Kind::inv_log_uniform; }
+  // Returns the smallest and the largest value before rounding. It requires has_bounds().
+  std::pair<double, double> bounds() const;
+  bool is_discrete() const { return kind <= Kind::int_uniform || q > 0; }
+  bool is_logarithmic() const;
   // How many values a grid has of it; none: too many.
   std::optional<std::uint32_t> grid_size() const;
   Value grid_value(std::uint32_t index) const;

@@ -1,9 +1,10 @@
-// The parameters of a sweep and what values they may have: a cube for searchers, with a coordinate for each
-// parameter that varies.
+// The search space of a sweep. Searchers see it as a unit cube with one coordinate for each parameter that
+// varies.
 //
-// Owner: the plan. Const once it is read; any thread.
+// The plan owns it. Once it is read, it is constant and any thread may use it.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,34 +14,65 @@ namespace troupe::sweep {
 
 class Space {
  public:
-  void add(std::string name, Distribution distribution);
+  // A parameter with conditions is passed to a trial only if each parent has one of the listed values.
+  struct Condition {
+    std::size_t parent = 0;
+    std::vector<Value> values;
+  };
+
+  // `path` has the keys under which the sweep file nests the parameter. Its name joins them with dots.
+  void add(std::vector<std::string> path, Distribution distribution);
+  // Returns false, and adds nothing, if the parent depends on this parameter.
+  bool add_condition(std::size_t index, Condition condition);
   // Every value of every parameter has a place, in order: the last parameter changes first. Returns the name
   // of one that has no end of values; empty: done.
   std::string become_grid();
 
   std::size_t size() const { return parameters_.size(); }
   const std::string& name(std::size_t index) const { return parameters_[index].name; }
-  bool has(const std::string& name) const;
+  const Distribution& distribution(std::size_t index) const { return parameters_[index].distribution; }
+  std::optional<std::size_t> find(std::string_view name) const;
+  bool has(std::string_view name) const { return find(name).has_value(); }
   bool varies(std::size_t index) const { return varies(parameters_[index]); }  // else it has one value
+  // Returns whether two sampled points are likely to have the same values.
+  bool can_repeat() const;
 
   std::vector<Dimension> dimensions() const;
   // What a searcher has suggested becomes the place of a trial.
   Point settle(Point at, bool weighted) const;
+  // Returns the parameters whose conditions hold.
   Parameters values(const Point& at) const;
+  // Returns the same number for all points that give a trial the same parameters.
+  std::uint64_t key(const Point& at) const;
+  // Moves `at` to the given value of a parameter. Returns false if the parameter cannot have that value.
+  bool move_to(Point& at, std::size_t index, const Value& value) const;
+  // Returns the JSON that Weights & Biases would pass: only nested `parameters` are nested, not dotted names.
+  std::string wandb_json(const Parameters& parameters) const;
+
   // Of a grid: its places, at most 2^63, and one of them.
   std::uint64_t places() const { return places_; }
   Point place(std::uint64_t index) const;
+  // Returns the number of different trials in a grid, which conditions make smaller than places().
+  std::uint64_t combinations() const { return combinations_; }
 
  private:
   struct Parameter {
     std::string name;
+    std::vector<std::string> path;
     Distribution distribution;
-    std::uint32_t grid = 0;  // values on it; 0: no grid
+    std::size_t coordinate = 0;  // It is meaningful only if the parameter varies.
+    std::uint32_t grid = 0;      // values on it; 0: no grid
+    std::vector<Condition> conditions = {};
   };
   static bool varies(const Parameter& one) { return one.distribution.kind != Distribution::Kind::constant; }
+  static Value value(const Parameter& one, const Point& at);
+  bool is_active(const Parameter& one, const Point& at) const;
+  bool depends_on(std::size_t index, std::size_t ancestor) const;
+  std::uint64_t count_combinations() const;
 
   std::vector<Parameter> parameters_;
-  std::uint64_t places_ = 0;
+  std::size_t coordinates_ = 0;
+  std::uint64_t places_ = 0, combinations_ = 0;
 };
 
 }  // namespace troupe::sweep

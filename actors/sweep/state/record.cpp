@@ -15,7 +15,7 @@ namespace {
 using Json = nlohmann::json;
 using Kind = Record::Kind;
 
-constexpr const char* kKinds[] = {"plan", "start", "report", "end", "close"};
+constexpr const char* kKinds[] = {"plan", "start", "report", "end", "close", "prior", "reopen"};
 
 // Written by hand: thousands a second.
 class Object {
@@ -96,16 +96,28 @@ std::string encode_record(const Record& record) {
   out.add("kind", std::string(kKinds[static_cast<int>(record.kind)])).add("time", record.time);
   if (record.kind == Kind::plan) {
     out.add("file", record.source.file).add("folder", record.source.folder);
+    out.add("version", std::int64_t{record.source.version});
     return out.add("changes", record.source.changes).add("text", record.source.text).done();
   }
   if (record.kind == Kind::close) return out.add("note", record.note).done();
+  if (record.kind == Kind::prior) return out.add("at", record.at).add("metrics", record.metrics).done();
+  if (record.kind == Kind::reopen) {
+    out.add("max_trials", std::int64_t{record.max_trials});
+    return out.add("retries_failed", std::int64_t{record.retries_failed ? 1 : 0}).done();
+  }
   out.add("trial", std::int64_t{record.trial}).add("attempt", std::int64_t{record.attempt});
-  if (record.kind == Kind::start) return out.add("until", record.until).add("at", record.at).done();
-  if (record.kind == Kind::report)
-    return out.add("step", record.step)
-        .add("verdict", static_cast<std::int64_t>(record.verdict))
-        .add("metrics", record.metrics)
-        .done();
+  if (record.kind == Kind::start) {
+    if (record.parent != 0) out.add("parent", std::int64_t{record.parent});
+    return out.add("until", record.until).add("at", record.at).done();
+  }
+  if (record.kind == Kind::report) {
+    if (record.label) out.add("label", *record.label);
+    if (record.metric_source != Source::logged)
+      out.add("source", static_cast<std::int64_t>(record.metric_source));
+    if (!record.note.empty()) out.add("note", record.note);
+    out.add("step", record.step).add("verdict", static_cast<std::int64_t>(record.verdict));
+    return out.add("metrics", record.metrics).done();
+  }
   return out.add("ending", static_cast<std::int64_t>(record.ending)).add("note", record.note).done();
 }
 
@@ -115,12 +127,17 @@ Record decode_record(std::string_view text) {
     Record out;
     std::string kind = json.at("kind");
     while (kind != kKinds[static_cast<int>(out.kind)]) {
-      if (out.kind == Kind::close) throw std::runtime_error("unknown kind " + kind);
+      if (out.kind == Kind::reopen) throw std::runtime_error("unknown kind " + kind);
       out.kind = static_cast<Kind>(static_cast<int>(out.kind) + 1);
     }
     out.time = json.value("time", 0.0);
     out.trial = json.value("trial", 0U);
     out.attempt = json.value("attempt", 0U);
+    out.parent = json.value("parent", 0U);
+    out.max_trials = json.value("max_trials", 0U);
+    out.retries_failed = json.value("retries_failed", 0) != 0;
+    out.metric_source = static_cast<Source>(json.value("source", static_cast<int>(Source::logged)));
+    if (auto label = json.find("label"); label != json.end()) out.label = number_of(*label);
     out.step = json.value("step", std::int64_t{0});
     out.until = json.value("until", std::int64_t{0});
     out.verdict = static_cast<Verdict>(json.value("verdict", 0));
@@ -131,7 +148,12 @@ Record decode_record(std::string_view text) {
     if (auto metrics = json.find("metrics"); metrics != json.end())
       for (const auto& [name, value] : metrics->items()) out.metrics.emplace_back(name, number_of(value));
     if (out.kind == Kind::plan) {
-      out.source = {json.at("file"), json.at("text"), json.at("folder"), changes_of(json)};
+      out.source = {json.at("file"), json.at("text"), json.at("folder"), changes_of(json),
+                    json.value("version", 1)};
+      if (out.source.version > kSweepVersion)
+        throw std::runtime_error(
+            fmt::format("a later release wrote it in version {}, and this release reads up to {}",
+                        out.source.version, kSweepVersion));
     }
     return out;
   } catch (const std::exception& error) {

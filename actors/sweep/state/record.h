@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "actors/sweep/plan/plan.h"
+#include "actors/sweep/state/report.h"
 #include "actors/sweep/stopping/rule.h"
 
 namespace troupe::sweep {
@@ -19,26 +20,33 @@ inline constexpr const char* kJournalKind = "troupe sweep 1";
 
 inline constexpr const char* kDone = "done";  // the note of a sweep whose trials have all ended
 
-using Metrics = std::vector<std::pair<std::string, double>>;
-
 enum class Ending : std::uint8_t {
   complete,  // by itself, and well
   failed,
   lost,         // its process or node died; after some of these it is at fault itself
   interrupted,  // with the whole sweep
+  stopped,      // The sweep or the caller of `tell` ended it.
+  timed_out,    // It exceeded trial_time.
 };
 
 struct Record {
   enum class Kind : std::uint8_t {
     plan,    // the first: source
-    start,   // a trial begins, or goes on: trial, attempt, until, at
-    report,  // trial, attempt, step, metrics, and the verdict on it
+    start,   // a trial begins, or goes on: trial, attempt, until, at, parent
+    report,  // trial, attempt, step, metrics, label, metric_source, note (its origin), and the verdict on it
     end,     // trial, attempt, ending, note
     close,   // nothing more begins: note says why
+    prior,   // A result of an earlier sweep, which only the searcher uses: at, metrics.
+    reopen,  // The sweep continues although it was closed: max_trials (0 keeps the limit), retries_failed.
   };
   Kind kind = Kind::plan;
   std::uint32_t trial = 0, attempt = 0;
+  std::uint32_t parent = 0;  // The trial whose checkpoint a new trial starts from.
+  std::uint32_t max_trials = 0;
+  bool retries_failed = false;
   std::int64_t step = 0, until = 0;
+  std::optional<double> label;
+  Source metric_source = Source::logged;
   Verdict verdict = Verdict::go_on;
   Ending ending = Ending::complete;
   double time = 0;  // since 1970, in seconds

@@ -1,93 +1,118 @@
-// A sweep as it stands: what its trials have reported, and what follows from that. The searcher and the
-// stopping rule are behind it.
+// The state of a sweep: the reports of its trials, and the decisions that follow from them.
 //
-// Pure: no I/O, no clock. A decision takes effect when its record is applied, so a journal that is read back
-// brings the same state. Owner: the conductor, or whoever reads a journal. Thread: one at a time.
+// It is pure: it has no I/O and no clock. A decision takes effect when its record is applied, so replaying a
+// journal restores the same state. The conductor or a reader of the journal owns it, and one thread at a time
+// may use it.
 #pragma once
 
 #include <deque>
+#include <iterator>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
+#include "actors/sweep/state/directive.h"
+#include "actors/sweep/state/pareto.h"
+#include "actors/sweep/state/population.h"
+#include "actors/sweep/state/proposer.h"
 #include "actors/sweep/state/record.h"
+#include "actors/sweep/state/trial_state.h"
 
 namespace troupe::sweep {
 
-enum class Standing : std::uint8_t {
-  running,
-  waiting,  // it runs again, since it was lost or may be retried
-  paused,   // by the rule, which may let it go on
-  complete,
-  stopped,  // early, by the rule
-  failed,
-};
-const char* to_string(Standing standing);
-
-struct TrialState {
-  std::uint32_t number = 0;  // from 1
-  std::uint32_t attempt = 0, failures = 0, losses = 0;
-  Standing standing = Standing::running;
-  Point at;
-  std::int64_t step = 0, until = 0;
-  double best = 0, last = 0;  // of the metric; NaN: none
-  double began = 0, took = 0;
-  std::vector<std::pair<std::uint16_t, double>> metrics;  // the last of each; numbers of names()
-  std::string note;                                       // what went wrong
-};
-
 class SweepState {
  public:
-  // `plan` outlives it.
-  explicit SweepState(const Plan& plan);
-  ~SweepState();
+  static constexpr std::size_t kMaxMetrics = 1024;  // Further names are not recorded, except for objectives.
 
-  // What begins now, if anything does: a record that is to be written and then applied, before this is asked
+  explicit SweepState(const Plan& plan);  // `plan` must outlive it.
+
+  // Returns the record that starts a trial, if one can start. The caller writes and applies it before asking
   // again.
   std::optional<Record> next();
-  // The record of a report; it has been applied, and is to be written before its verdict is told. There is
-  // none for an attempt that is no longer the present one, which is to stop, nor for what a trial that runs
-  // again has told before.
-  struct Judged {
-    std::optional<Record> record;
-    Verdict verdict;
-  };
-  Judged judge(std::uint32_t trial, std::uint32_t attempt, std::int64_t step, Metrics metrics, double time);
+  // Applies a report and returns its record, which the caller writes before it tells the trial anything.
+  // There is no record for an outdated attempt, or for steps after the last one.
+  std::optional<Record> judge(std::uint32_t trial, std::uint32_t attempt, Report report, double time);
   void apply(const Record& record);
+  Directive directive(std::uint32_t trial, std::uint32_t attempt) const;
 
-  // Why nothing more begins; empty: more may. A target was reached, all trials fail, or there are none left.
+  // Returns the reason why no more trials start, or an empty string.
   const std::string& closed() const { return closed_; }
-  // Nothing runs, and nothing more begins.
-  bool over() const { return running_ == 0 && (idle_ || wanted() == 0); }
-  // How many trials could run now, as far as is known without deciding on them.
+  // Returns whether no trial is running and none will start.
+  bool over() const { return running() == 0 && (idle_ || wanted() == 0); }
+  // Returns the note for the close record of a sweep that is over.
+  std::string end_reason() const;
+  // Returns an upper bound on the number of trials that could run now.
   std::uint32_t wanted() const;
+  std::uint64_t max_trials() const;  // Returns 0 if the number is unlimited or unknown.
+  bool repeats_combinations() const { return proposer_.is_exhausted(); }
 
   const std::vector<TrialState>& trials() const { return trials_; }
-  const std::vector<std::string>& names() const { return names_; }  // of metrics
-  const TrialState* best() const { return best_ == 0 ? nullptr : &trials_[best_ - 1]; }
-  std::uint32_t running() const { return running_; }
+  Progress progress(std::uint32_t trial) const;
+  // Returns the source of the metric that trials are known to use.
+  Source usual_source() const { return usual_source_; }
+  const std::vector<std::string>& names() const { return names_; }  // Returns the names of the metrics.
+  // Returns the trial's ranking value of each objective, or NaN.
+  std::vector<double> objectives(const TrialState& trial) const;
+  const TrialState* best() const;
+  std::vector<std::uint32_t> pareto_front() const { return pareto_.front(); }
+  std::uint32_t running() const { return count(Standing::running); }
   std::uint32_t count(Standing standing) const { return counts_[static_cast<int>(standing)]; }
 
  private:
+  using Ranked = std::pair<double, std::uint32_t>;  // A loss and a trial. Ties go to the earlier trial.
+
+  // sweep_state.cpp starts trials.
+  Record restart(std::uint32_t trial, std::int64_t until) const;
+  std::optional<Record> next_in_population(const Population& population);
+  bool has_proof_of_health() const;
   void start(const Record& record);
-  Verdict report(const Record& record, std::optional<Verdict> written);
-  void end(const Record& record);
-  void find_best();  // among those that have not failed
+  void add_trial(const Record& record);
+  void add_prior(const Record& record);
+  void reopen(const Record& record);
   void stand(TrialState& trial, Standing standing);
 
+  // trial_reports.cpp judges their reports.
+  Verdict report(const Record& record, std::optional<Verdict> written);
+  void store_metrics(TrialState& trial, const Metrics& metrics);
+  Verdict decide(const TrialState& trial, TrialHistory& history);
+  double ranking_value(const TrialState& trial) const;
+  void rank(TrialState& trial, double value);
+
+  // trial_endings.cpp ends them.
+  void end(const Record& record);
+  std::string missing_objective(const TrialState& trial) const;
+  void retry_or_fail(TrialState& trial, Ending ending);
+  void conclude(TrialState& trial, Standing standing);
+  void tell_searcher(const TrialState& trial);
+  void tell_population(TrialState& trial);
+
   const Plan& plan_;
-  std::unique_ptr<Searcher> searcher_;
+  Proposer proposer_;
   std::unique_ptr<Rule> rule_;
+  std::optional<Population> population_;
+  ParetoRanks pareto_;
   std::vector<TrialState> trials_;
-  std::deque<std::uint32_t> again_;  // trials that wait, in order
+  std::unordered_map<std::uint32_t, TrialHistory> histories_;  // Of the trials that may run again.
+  std::set<Ranked> open_ranking_;                              // Of the same trials.
+  std::optional<Ranked> final_best_;                           // Of all other trials.
+  std::deque<std::uint32_t> again_;                            // The waiting trials, in order.
   std::vector<std::string> names_;
+  std::unordered_map<std::string, std::uint16_t> name_indexes_;
   std::string closed_;
-  std::uint32_t running_ = 0, best_ = 0;
-  bool decided_ = false;    // the rule knows of what begins next
-  bool idle_ = false;       // next() has found nothing, and nothing has come since
-  std::uint64_t most_ = 0;  // trials; 0: no end
-  std::uint32_t counts_[6] = {};
+  std::uint32_t run_cap_;
+  std::uint32_t target_trial_ = 0;  // The trial that reached the target.
+  std::int64_t full_length_ = 0;    // The steps of the latest trial that completed by itself.
+  Source usual_source_ = Source::none;
+  // Until a trial has a result, failures are counted. After too many, only the trials up to `first_wave_` can
+  // prove that the program works.
+  bool has_result_ = false;
+  std::uint32_t early_failures_ = 0, first_wave_ = 0;
+  bool decided_ = false;  // The rule already knows about the next start.
+  bool idle_ = false;     // next() found nothing, and nothing has happened since.
+  std::uint32_t counts_[std::size(kStandings)] = {};
 };
 
 }  // namespace troupe::sweep

@@ -27,28 +27,29 @@ namespace {
 
 class HyperbandRule final : public Rule {
  public:
-  explicit HyperbandRule(const HyperbandOptions& options) : brackets_(hyperband_brackets(options)) {
-    for (const Bracket& bracket : brackets_) runs_.push_back({.missing = bracket.front().trials});
-  }
+  explicit HyperbandRule(const HyperbandOptions& options) : brackets_(hyperband_brackets(options)) {}
 
-  bool wants_more() const override { return open_ < brackets_.size(); }
+  void set_trial_limit(std::uint64_t trials) override { limit_ = trials; }
+
+  bool wants_more() const override {
+    return vacancies_ > 0 || limit_ != 0 || runs_.size() < brackets_.size();
+  }
 
   // One too many runs to its end, and counts nowhere.
   std::int64_t begins(std::uint32_t number) override {
     if (!wants_more()) return 0;
+    if (vacancies_ == 0) open_bracket(number);
+    --vacancies_;
     if (number >= trials_.size()) trials_.resize(number + 1);
-    trials_[number] = {static_cast<std::uint32_t>(open_), true};
-    std::int64_t steps = brackets_[open_].front().steps;
-    if (++begun_ == brackets_[open_].front().trials) ++open_, begun_ = 0;
-    return steps;
+    trials_[number] = {static_cast<std::uint32_t>(runs_.size() - 1), true};
+    return runs_.back().bracket.front().steps;
   }
 
   Verdict reported(std::uint32_t number, std::int64_t step, double loss) override {
     if (number >= trials_.size() || !trials_[number].runs) return Verdict::go_on;
-    std::uint32_t of = trials_[number].bracket;
-    Run& run = runs_[of];
-    if (step < brackets_[of][run.rung].steps) return Verdict::go_on;
-    bool last = run.rung + 1 == brackets_[of].size();
+    Run& run = runs_[trials_[number].bracket];
+    if (step < run.bracket[run.rung].steps) return Verdict::go_on;
+    bool last = run.rung + 1 == run.bracket.size();
     if (!last) run.paused.emplace_back(loss_or_worst(loss), number);
     leave(number);
     return last ? Verdict::stop : Verdict::pause;
@@ -71,16 +72,28 @@ class HyperbandRule final : public Rule {
     bool runs = false;
   };
   struct Run {
+    Bracket bracket;
     std::size_t missing;  // trials that have not come to the end of the rung
     std::size_t rung = 0;
     std::vector<Placed> paused = {};
   };
 
+  // The last bracket shrinks to the trials that are left, or its first rung would wait forever.
+  void open_bracket(std::uint64_t first_trial) {
+    Bracket bracket = brackets_[runs_.size() % brackets_.size()];
+    std::uint64_t planned = bracket.front().trials;
+    std::uint64_t actual = limit_ >= first_trial ? std::min(planned, limit_ - first_trial + 1) : planned;
+    for (Rung& rung : bracket)
+      rung.trials = static_cast<std::uint32_t>(std::max<std::uint64_t>(rung.trials * actual / planned, 1));
+    vacancies_ = bracket.front().trials;
+    runs_.push_back({std::move(bracket), vacancies_});
+  }
+
   // When a rung's last one is through, its best go on. Fewer where trials failed.
   void leave(std::uint32_t number) {
     trials_[number].runs = false;
-    const Bracket& bracket = brackets_[trials_[number].bracket];
     Run& run = runs_[trials_[number].bracket];
+    const Bracket& bracket = run.bracket;
     if (--run.missing > 0 || run.rung + 1 == bracket.size()) return;
     const Rung& rung = bracket[++run.rung];
     std::sort(run.paused.begin(), run.paused.end());
@@ -94,8 +107,8 @@ class HyperbandRule final : public Rule {
 
   std::vector<Bracket> brackets_;
   std::vector<Run> runs_;
-  std::size_t open_ = 0;     // the bracket that new trials join
-  std::uint32_t begun_ = 0;  // there
+  std::uint32_t vacancies_ = 0;  // New trials that the last bracket still takes.
+  std::uint64_t limit_ = 0;
   std::vector<Trial> trials_;
   std::deque<Again> again_;
 };

@@ -13,8 +13,10 @@ namespace troupe::sweep {
 
 enum class Verdict : std::uint8_t {
   go_on,
-  pause,  // it ends for now; next() may let it go on
-  stop,   // it ends for good
+  pause,   // it ends for now; next() may let it go on
+  stop,    // it ends for good
+  finish,  // It has run its last step, and keeps running until it has saved its files. Rules never return
+           // this.
 };
 
 class Rule {
@@ -29,6 +31,10 @@ class Rule {
   virtual void ended(std::uint32_t trial) { (void)trial; }
   // What it reported counts for nothing where trials are compared with those that ended well.
   virtual void failed(std::uint32_t trial) { ended(trial); }
+
+  // The sweep runs this many trials in total. It is called before the first trial and whenever the number
+  // changes.
+  virtual void set_trial_limit(std::uint64_t trials) { (void)trials; }
 
   // ---- decisions ----
   struct Again {

@@ -38,7 +38,8 @@ std::unique_ptr<Rule> halving_rule(const HalvingOptions& options);
 
 // ---- Hyperband ----
 // Brackets of successive halving that begin with many short trials or few long ones (Li et al.: Hyperband,
-// 2018). Each rung waits for all its trials; the next bracket begins meanwhile.
+// 2018). Each rung waits for all its trials; the next bracket begins meanwhile. The brackets are repeated
+// until the trial limit is reached, or run once if there is no limit.
 struct HyperbandOptions {
   std::int64_t min = 1, max = 81;
   std::int64_t eta = 3;

@@ -5,8 +5,10 @@
 
 #include <cstdlib>
 #include <filesystem>
+#include <map>
 #include <sstream>
 
+#include "actors/support/settings/section.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {
@@ -20,68 +22,78 @@ bool is_in_path(const std::string& program) {
   return false;
 }
 
-// Those that stand for several arguments, or for none; false: it is another.
-bool add_arguments(const std::string& name, const Parameters& parameters, std::vector<std::string>& to) {
-  if (name == "args") {
-    for (const auto& [key, value] : parameters) to.push_back("--" + key + "=" + show(value));
-  } else if (name == "args_no_hyphens") {
-    for (const auto& [key, value] : parameters) to.push_back(key + "=" + show(value));
-  } else if (name == "args_no_equals") {
-    for (const auto& [key, value] : parameters) {
-      to.push_back("--" + key);
-      to.push_back(show(value));
+const std::map<std::string, std::string> kArgumentPrefixes = {
+    {"args", "--"},          {"args_no_equals", "--"},   {"args_no_boolean_flags", "--"},
+    {"args_no_hyphens", ""}, {"args_append_hydra", "+"}, {"args_override_hydra", "++"}};
+
+void add_arguments(const std::string& macro, const Parameters& parameters, std::vector<std::string>& to) {
+  for (const auto& [key, value] : parameters) {
+    std::string flag = kArgumentPrefixes.at(macro) + key;
+    const bool* truth = std::get_if<bool>(&value);
+    if (macro == "args_no_equals") {
+      to.push_back(std::move(flag));
+      to.push_back(format_value(value));
+    } else if (macro != "args_no_boolean_flags" || truth == nullptr) {
+      to.push_back(flag + "=" + format_value(value));
+    } else if (*truth) {
+      to.push_back(std::move(flag));
     }
-  } else if (name == "args_no_boolean_flags") {
-    for (const auto& [key, value] : parameters) {
-      const bool* truth = std::get_if<bool>(&value);
-      if (truth == nullptr)
-        to.push_back("--" + key + "=" + show(value));
-      else if (*truth)
-        to.push_back("--" + key);
-    }
-  } else {
-    return false;
   }
-  return true;
 }
 
-std::string text_of(const std::string& name, const Plan& plan, const Parameters& parameters,
-                    const std::string& json_file) {
+[[noreturn]] void refuse_macro(const std::string& message) {
+  throw_failure(Error(ErrorKind::invalid_argument, message));
+}
+
+std::string text_of(const std::string& name, bool is_whole_item, const Plan& plan,
+                    const MacroValues& values) {
   if (name == "env") return "/usr/bin/env";
   if (name == "interpreter") return is_in_path("python") ? "python" : "python3";
   if (name == "program") return plan.program;
-  if (name == "args_json") return to_json(parameters);
-  if (name == "args_json_file") return json_file;
-  if (name.rfind("envvar:", 0) == 0) {
-    const char* value = std::getenv(name.c_str() + 7);
-    if (value != nullptr) return value;
-    throw_failure(Error(
-        ErrorKind::invalid_argument,
-        fmt::format("command uses ${{{}}}, but that environment variable is not set on this node", name)));
+  if (name == "args_json") return plan.space.wandb_json(values.parameters);
+  if (name == "args_json_file") return values.json_file;
+  if (name == "trial") return values.trial;
+  if (name == "trial_dir") return values.trial_directory;
+  if (name == "port") return values.port;
+  if (name.starts_with("envvar:") && values.expands_variables) {
+    if (const char* value = std::getenv(name.c_str() + 7)) return value;
+    refuse_macro(
+        fmt::format("command uses ${{{}}}, but that environment variable is not set on this node", name));
   }
-  throw_failure(Error(
-      ErrorKind::invalid_argument,
-      fmt::format(
-          "unknown macro ${{{}}} in command; the valid macros are env, interpreter, program, args, "
-          "args_no_equals, args_no_hyphens, args_no_boolean_flags, args_json, args_json_file and envvar:NAME",
-          name)));
+  if (kArgumentPrefixes.contains(name))
+    refuse_macro(fmt::format(
+        "${{{}}} expands to several arguments, so it must be an item of command by itself", name));
+  std::vector<std::string> macros = {"env",       "interpreter",    "program",
+                                     "args_json", "args_json_file", "trial_dir"};
+  for (const auto& one : kArgumentPrefixes) macros.push_back(one.first);
+  std::string hint = settings::suggestion(name, macros);
+  bool is_plain_name = name.find_first_of(":.") == name.npos;
+  if (!is_plain_name || (!is_whole_item && !name.starts_with("arg"))) return "${" + name + "}";
+  if (hint.empty()) {
+    hint = "; the valid macros are";
+    for (const std::string& macro : macros) hint += " " + macro + ",";
+    hint += " trial, port and envvar:NAME";
+  }
+  refuse_macro(fmt::format("unknown macro ${{{}}} in command{}", name, hint));
 }
 
 }  // namespace
 
-std::vector<std::string> command_line(const Plan& plan, const Parameters& parameters,
-                                      const std::string& json_file) {
+std::vector<std::string> command_line(const Plan& plan, const MacroValues& values) {
   std::vector<std::string> out;
   for (const std::string& part : plan.command) {
     bool is_one_name = part.size() > 3 && part.rfind("${", 0) == 0 && part.find('}') == part.size() - 1;
-    if (is_one_name && add_arguments(part.substr(2, part.size() - 3), parameters, out)) continue;
+    if (is_one_name && kArgumentPrefixes.contains(part.substr(2, part.size() - 3))) {
+      add_arguments(part.substr(2, part.size() - 3), values.parameters, out);
+      continue;
+    }
     std::string text;
     std::size_t from = 0;
     for (std::size_t at; (at = part.find("${", from)) != part.npos;) {
       std::size_t end = part.find('}', at);
       if (end == part.npos) break;
       text += part.substr(from, at - from) +
-              text_of(part.substr(at + 2, end - at - 2), plan, parameters, json_file);
+              text_of(part.substr(at + 2, end - at - 2), is_one_name, plan, values);
       from = end + 1;
     }
     out.push_back(text + part.substr(from));

@@ -1,6 +1,6 @@
-// The command of one trial: a plan's, with the trial's parameters for its ${…}.
+// Builds the command of a trial by expanding the macros in the plan's command.
 //
-// Pure but for ${envvar:…} and looking for an interpreter; any thread.
+// The functions read the environment for ${envvar:NAME} and ${interpreter}. Any thread may call them.
 #pragma once
 
 #include <string>
@@ -10,8 +10,14 @@
 
 namespace troupe::sweep {
 
-// `json_file` holds the parameters. InvalidArgument: an unknown ${…}.
-std::vector<std::string> command_line(const Plan& plan, const Parameters& parameters,
-                                      const std::string& json_file);
+// The values of the macros that differ between trials.
+struct MacroValues {
+  Parameters parameters;
+  std::string json_file, trial = {}, trial_directory = {}, port = {};
+  bool expands_variables = true;  // Otherwise, ${envvar:NAME} stays as it is, because only the node knows it.
+};
+
+// Throws InvalidArgument for a misspelled macro. Text such as Hydra's ${now:%H} is left to the program.
+std::vector<std::string> command_line(const Plan& plan, const MacroValues& values);
 
 }  // namespace troupe::sweep

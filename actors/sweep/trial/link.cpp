@@ -1,12 +1,14 @@
 #include "actors/sweep/trial/link.h"
 
+#include <algorithm>
+
 #include "troupe/errors.h"
 
 namespace troupe::sweep {
 namespace {
 
-constexpr std::chrono::milliseconds kOften{100};
-constexpr std::size_t kMostTold = 1000;
+constexpr std::chrono::milliseconds kOften{100}, kHeartbeat{500};
+constexpr std::size_t kMostTold = 1000, kMaxNotices = 16;
 
 }  // namespace
 
@@ -35,20 +37,30 @@ Assignment Link::next() {
   Assignment next = send().next;
   message_.trial = next.trial;
   message_.attempt = next.attempt;
-  goes_on_ = true;
+  directive_ = {};
   return next;
 }
 
-bool Link::report(std::int64_t step, Metrics metrics) {
-  message_.told.push_back({step, std::move(metrics)});
-  if (judged_ || message_.told.size() >= kMostTold) return goes_on_ = send().goes_on;
-  return flush();
+void Link::report(Report report) {
+  message_.reports.push_back(std::move(report));
+  if (judged_ || directive_.kind != Directive::Kind::proceed || message_.reports.size() >= kMostTold) {
+    directive_ = send().directive;
+  } else {
+    flush();
+  }
 }
 
-bool Link::flush() {
-  bool is_due = std::chrono::steady_clock::now() - sent_ >= kOften;
-  if (!message_.told.empty() && is_due) goes_on_ = send().goes_on;
-  return goes_on_;
+void Link::notice(std::string text) {
+  auto& notices = message_.notices;
+  if (notices.size() < kMaxNotices && std::find(notices.begin(), notices.end(), text) == notices.end())
+    notices.push_back(std::move(text));
+}
+
+// A trial that is finishing does not ask: if it was paused, its next attempt may already have been assigned.
+void Link::flush() {
+  auto silence = std::chrono::steady_clock::now() - sent_;
+  bool asks = directive_.kind == Directive::Kind::proceed && silence >= kHeartbeat;
+  if (asks || (!message_.reports.empty() && silence >= kOften)) directive_ = send().directive;
 }
 
 // It goes with the wish for the next one.

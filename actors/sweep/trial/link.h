@@ -21,10 +21,11 @@ class Link {
 
   // The next trial; its number is 0 when there is none now.
   Assignment next();
-  // False: the trial is to end now.
-  bool report(std::int64_t step, Metrics metrics);
-  // Sends what waits, if it waits for long enough.
-  bool flush();
+  void report(Report report);
+  void notice(std::string text);
+  // Sends the reports that have waited long enough. Without any, it asks for the directive now and then.
+  void flush();
+  const Directive& directive() const { return directive_; }
   void ended(Ending ending, std::string note);
   // Whether a call has failed: the conductor is gone, or this function was cancelled.
   bool is_broken() const { return is_broken_; }
@@ -35,7 +36,8 @@ class Link {
 
   Handle<Conductor> conductor_;
   Message message_;
-  bool judged_, goes_on_ = true, is_broken_ = false;
+  Directive directive_;
+  bool judged_, is_broken_ = false;
   std::chrono::steady_clock::time_point sent_{};
 };
 

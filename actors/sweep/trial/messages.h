@@ -1,10 +1,11 @@
-// What the conductor of a sweep and those who run its trials tell each other.
+// The messages between the conductor of a sweep and the workers that run its trials.
 #pragma once
 
 #include <cstdint>
 #include <string>
 #include <vector>
 
+#include "actors/sweep/state/directive.h"
 #include "actors/sweep/state/record.h"
 
 namespace troupe::sweep {
@@ -13,16 +14,15 @@ struct Assignment {
   std::uint32_t trial = 0, attempt = 0;  // trial 0: nothing to do now
   std::int64_t until = 0;                // the step at which it may end; 0: it runs to its end
   Point at;
+  Progress progress;
+  Source usual_source = Source::none;
 };
 
-struct Told {
-  std::int64_t step = 0;
-  Metrics metrics;
-};
-
+// A message without reports asks for the trial's directive.
 struct Message {
   std::uint32_t worker = 0, trial = 0, attempt = 0;
-  std::vector<Told> told;
+  std::vector<Report> reports;
+  std::vector<std::string> notices;  // The user sees each distinct notice once.
   bool ended = false;
   Ending ending = Ending::complete;
   std::string note;
@@ -30,7 +30,7 @@ struct Message {
 };
 
 struct Answer {
-  bool goes_on = true;  // the trial
+  Directive directive;
   Assignment next;
 };
 

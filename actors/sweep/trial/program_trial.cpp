@@ -3,135 +3,149 @@
 #include <fmt/core.h>
 
 #include <filesystem>
-#include <fstream>
+#include <thread>
 
 #include "actors/sweep/folder.h"
 #include "actors/sweep/trial/bounded_log.h"
-#include "actors/sweep/trial/command_line.h"
 #include "actors/sweep/trial/leaving.h"
-#include "actors/sweep/trial/report_reader.h"
-#include "actors/sweep/trial/wandb_module.h"
+#include "actors/sweep/trial/report_sources.h"
+#include "actors/sweep/trial/trial_clock.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
-#include "troupe/program.h"
 
 namespace troupe::sweep {
 namespace {
 
 using namespace std::chrono_literals;
-using Clock = std::chrono::steady_clock;
 
 constexpr std::size_t kLastLines = 8;
 
-// What has come to the results file since the last look.
-class ResultsFile {
+struct Termination {
+  Ending ending;
+  std::string note;
+};
+
+// Decides when a trial's processes are terminated.
+class Supervision {
  public:
-  explicit ResultsFile(std::string path) : path_(std::move(path)) {}
-  void read(ReportReader& to) {
-    std::ifstream in(path_, std::ios::binary);
-    if (!in) return;
-    in.seekg(static_cast<std::streamoff>(at_));
-    char bytes[1 << 16];
-    while (in.read(bytes, sizeof bytes), in.gcount() > 0) {
-      at_ += static_cast<std::uint64_t>(in.gcount());
-      to.results({bytes, static_cast<std::size_t>(in.gcount())});
+  Supervision(const Plan& plan, const Link& link) : plan_(plan), link_(link) {}
+
+  std::optional<Termination> check() {
+    TrialClock::Duration elapsed = clock_.tick();
+    const Directive& directive = link_.directive();
+    if (node_is_drained()) return Termination{Ending::interrupted, "its node is draining"};
+    if (context().cancelled() || directive.kind == Directive::Kind::interrupt)
+      return Termination{Ending::interrupted, "the trial was interrupted"};
+    if (directive.kind == Directive::Kind::stop) return Termination{Ending::stopped, ""};
+    if (directive.kind == Directive::Kind::finish) {
+      if (!finishing_since_) finishing_since_ = elapsed;
+      if (elapsed - *finishing_since_ < std::chrono::seconds(directive.timeout_seconds)) return {};
+      return Termination{Ending::stopped,
+                         fmt::format("the trial was terminated because it did not exit within {}s of "
+                                     "its last step or the end of the sweep",
+                                     directive.timeout_seconds)};
     }
+    if (plan_.trial_time.count() == 0 || elapsed <= plan_.trial_time) return {};
+    return Termination{Ending::timed_out,
+                       fmt::format("the trial exceeded trial_time ({}s)", plan_.trial_time.count())};
   }
 
  private:
-  std::string path_;
-  std::uint64_t at_ = 0;
+  const Plan& plan_;
+  const Link& link_;
+  TrialClock clock_;
+  std::optional<TrialClock::Duration> finishing_since_;
 };
 
-// Of very many reports some are enough; which ones depends on their number alone.
-bool counts(std::int64_t nth) { return nth <= 1000 || (nth <= 100'000 ? nth % 100 == 0 : nth % 10'000 == 0); }
+// The trial's commands on other nodes. Those that still run are terminated with this object.
+class FollowerRuns {
+ public:
+  FollowerRuns() = default;
+  FollowerRuns(const FollowerRuns&) = delete;
+  FollowerRuns& operator=(const FollowerRuns&) = delete;
+  ~FollowerRuns() { cancel(); }
 
-void write_file(const std::string& path, const std::string& text) {
-  std::ofstream out(path, std::ios::binary);
-  out << text;
-  out.close();
-  if (!out) throw_failure(system_error(errno, "cannot write " + path));
+  void add(Future<std::string> run) { runs_.push_back(std::move(run)); }
+  bool are_running() const { return !runs_.empty(); }
+  void cancel() {
+    for (Future<std::string>& run : std::exchange(runs_, {})) run.cancel();
+  }
+  std::optional<Termination> check() {
+    for (std::size_t i = runs_.size(); i-- > 0;) {
+      if (!runs_[i].wait_for(1ms)) continue;
+      Future<std::string> run = std::move(runs_[i]);
+      runs_.erase(runs_.begin() + static_cast<std::ptrdiff_t>(i));
+      if (std::string failure = run.get(); !failure.empty())
+        return Termination{Ending::failed, std::move(failure)};
+    }
+    return {};
+  }
+
+ private:
+  std::vector<Future<std::string>> runs_;
+};
+
+std::string copy_hint(const std::string& directory) {
+  if (std::filesystem::exists(journal_of(directory))) return {};
+  return fmt::format(
+      "\nthe trial ran on {} in a copy of the program's directory, which omits files listed in .gitignore "
+      "and files outside that directory",
+      context().node_name());
 }
 
-ProgramOptions program_of(const Plan& plan, const std::string& folder, const Assignment& trial,
-                          const std::string& own) {
-  Parameters parameters = plan.space.values(trial.at);
-  std::string json = to_json(parameters), json_file = own + "/parameters.json";
-  write_file(json_file, json + "\n");
-  ProgramOptions out;
-  out.command = command_line(plan, parameters, json_file);
-  // A program is named as seen from its folder, also where that is not in PATH.
-  std::string& first = out.command.front();
-  if (first.find('/') == first.npos && std::filesystem::is_regular_file(plan.folder + "/" + first))
-    first = "./" + first;
-  out.folder = plan.folder;
-  out.environment = {"TROUPE_TRIAL=" + std::to_string(trial.trial),
-                     "TROUPE_TRIAL_DIR=" + own + "/files",
-                     "TROUPE_RESULTS_PATH=" + own + "/results.jsonl",
-                     "TROUPE_PARAMETERS=" + json,
-                     "TROUPE_PARAMETERS_PATH=" + json_file,
-                     "TROUPE_UNTIL=" + std::to_string(trial.until),
-                     "PYTHONUNBUFFERED=1"};
-  if (plan.answers_wandb) {
-    const char* before = std::getenv("PYTHONPATH");
-    std::string path = wandb_module(folder);
-    if (before != nullptr && *before != '\0') path += std::string(":") + before;
-    out.environment.push_back("PYTHONPATH=" + path);
+// Returns how the trial ended, unless its own exit status decides that.
+std::optional<Termination> supervise(const Plan& plan, ChildProgram& program, FollowerRuns& followers,
+                                     ReportSources& sources, BoundedLog& log, Link& link) {
+  ChildProgram::OnOutput on_output = [&](std::string_view text) {
+    log.write(text);
+    sources.output(text);
+  };
+  Supervision supervision(plan, link);
+  std::optional<Termination> termination;
+  for (;;) {
+    if (!program.runs(50ms, on_output)) {
+      if (!followers.are_running() || program.status() != 0) return termination;
+      std::this_thread::sleep_for(20ms);
+    }
+    sources.poll();
+    link.flush();
+    if (termination) continue;
+    termination = supervision.check();
+    if (!termination) termination = followers.check();
+    if (!termination) continue;
+    program.terminate();
+    followers.cancel();
   }
-  return out;
 }
 
 }  // namespace
 
-void run_program(const Plan& plan, const std::string& folder, const Assignment& trial, Link& link) {
-  std::string own = folder_of(folder, trial.trial);
-  std::filesystem::create_directories(own + "/files");
-  std::filesystem::remove(own + "/results.jsonl");
+void ProgramRunner::run(const Plan& plan, const std::string& directory, const Assignment& trial, Link& link) {
+  std::string own = create_trial_directory(directory, trial.trial);
   BoundedLog log(own + "/log");
-  bool goes_on = true;
-  std::int64_t reports = 0;
-  ReportReader reader(plan, [&](std::int64_t step, Metrics metrics) {
-    if (goes_on && counts(++reports)) goes_on = link.report(step, std::move(metrics));
-  });
-  ResultsFile results(own + "/results.jsonl");
-  std::string why, silence;
-  bool cancelled = false;
+  ReportSources sources(plan, own, trial, link);
+  if (!port_ || !port_->is_free()) port_.emplace();
+  Rendezvous rendezvous{followers_.empty() ? "" : node_address(), port_->number()};
+  std::optional<ChildProgram> program;
   try {
-    ChildProgram program(program_of(plan, folder, trial, own));
-    auto limit = Clock::now() + plan.trial_time;
-    auto output = [&](std::string_view text) {
-      log.write(text);
-      reader.output(text);
-    };
-    while (program.runs(50ms, output)) {
-      results.read(reader);
-      goes_on = link.flush() && goes_on;
-      if (plan.trial_time.count() > 0 && Clock::now() > limit && why.empty())
-        why = fmt::format("the trial exceeded trial_time ({}s)", plan.trial_time.count());
-      cancelled = cancelled || must_end();
-      if (!goes_on || !why.empty() || cancelled) program.end();
-    }
-    results.read(reader);
-    reader.end();
-    std::string last = log.last_lines(kLastLines);
-    if (goes_on && why.empty() && program.status() != 0)
-      why = fmt::format("the program {}{}", program.ending(), last.empty() ? "" : ":\n" + last);
-    if (reports == 0) silence = last;  // says why, if there should have been some
+    program.emplace(setup_.prepare(plan, directory, trial, rendezvous));
   } catch (const Failure& failure) {
-    if (link.is_broken()) throw;    // the conductor is gone
-    why = failure.error().message;  // the program cannot be started
+    return link.ended(Ending::failed, failure.error().message + copy_hint(directory));
   }
+  FollowerRuns followers;
+  for (const StartFollower& start : followers_) {
+    ++rendezvous.node_rank;
+    followers.add(start(trial, rendezvous));
+  }
+  std::optional<Termination> termination = supervise(plan, *program, followers, sources, log, link);
+  sources.end(!termination && program->status() == 0);
+  std::string last = log.last_lines(kLastLines);
   log.close();
-  if (!why.empty() && !std::filesystem::exists(journal_of(folder)))
-    why += fmt::format(
-        "\nthe trial ran on {} in a copy of the program's directory, which omits files listed in .gitignore "
-        "and files outside that directory",
-        context().node_name());
-  if (cancelled)
-    link.ended(Ending::interrupted,
-               context().cancelled() ? "the trial was interrupted" : "its node is draining");
-  else
-    link.ended(why.empty() ? Ending::complete : Ending::failed, why.empty() ? silence : why);
+  if (termination) return link.ended(termination->ending, std::move(termination->note));
+  // The last lines explain a trial that turns out to have reported nothing.
+  if (program->status() == 0) return link.ended(Ending::complete, sources.has_reported() ? "" : last);
+  link.ended(Ending::failed, fmt::format("the program {}{}{}", program->ending(),
+                                         last.empty() ? "" : ":\n" + last, copy_hint(directory)));
 }
 
 }  // namespace troupe::sweep

@@ -1,17 +1,15 @@
 #include "actors/sweep/trial/worker.h"
 
 #include <fmt/core.h>
-#include <unistd.h>
 
 #include <filesystem>
 #include <optional>
 #include <thread>
 
-#include "actors/support/folders/temporary.h"
-#include "actors/support/folders/tree.h"
 #include "actors/sweep/folder.h"
 #include "actors/sweep/parcels.h"
 #include "actors/sweep/trial/leaving.h"
+#include "actors/sweep/trial/program_copy.h"
 #include "actors/sweep/trial/program_trial.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
@@ -28,28 +26,12 @@ constexpr int kTurnsForACopy = 20;  // so that copying takes a twentieth at most
 class Copies {
  public:
   Copies(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& folder, Plan& plan)
-      : conductor_(conductor), worker_(worker), parcels_(folder) {
-    if (plan.command.empty()) return;  // trials are functions of this program
-    std::string copy = place_.path() + "/program";
-    std::filesystem::create_directory(copy);
-    Blobs blobs;
-    blobs.collect();
-    try {
-      folders::unpack(blobs, conductor_.call<&Conductor::lend_program>().get(), copy);
-    } catch (const ActorError& refusal) {
-      throw_failure(
-          Error(ErrorKind::invalid_argument,
-                fmt::format("node {} cannot access the sweep's directories and cannot get a copy: {}",
-                            context().node_name(), refusal.error().message)));
-    }
-    if (plan.program.starts_with(plan.folder + "/")) plan.program.replace(0, plan.folder.size(), copy);
-    plan.folder = copy;
-  }
+      : conductor_(conductor), worker_(worker), parcels_(folder), program_(conductor, plan) {}
 
   void run(const Plan& plan, const Assignment& trial, Link& link, const RunTrial& run) {
-    std::string own = folder_of(place_.path(), trial.trial);
+    std::string own = folder_of(program_.sweep_directory(), trial.trial);
     parcels_.receive_trial(trial.trial, conductor_.call<&Conductor::lend_trial>(worker_).get(), own);
-    run(plan, place_.path(), trial, link);
+    run(plan, program_.sweep_directory(), trial, link);
     // This is the only copy: it outlasts a restart of head or conductor, and the wait that an interruption
     // cuts off.
     for (int tries = 1;; ++tries, std::this_thread::sleep_for(std::chrono::seconds(1))) {
@@ -76,7 +58,7 @@ class Copies {
   std::uint32_t worker_;
   Parcels parcels_;
   FilesAway away_;
-  folders::TemporaryFolder place_;
+  ProgramCopy program_;
 };
 
 void wait_for_earlier_attempts(const Handle<Conductor>& conductor, const Assignment& trial) {
@@ -88,8 +70,6 @@ void wait_for_earlier_attempts(const Handle<Conductor>& conductor, const Assignm
 
 }  // namespace
 
-bool sees(const std::string& path) { return ::access(path.c_str(), R_OK) == 0; }
-
 void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
                 const std::string& folder, const RunTrial& run) {
   // Functions come to a process for as long as it is there.
@@ -97,24 +77,28 @@ void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const 
   auto began = std::chrono::steady_clock::now();
   Plan plan = read_plan(decode_record(source).source);
   std::optional<Copies> copies;
-  if (!sees(journal_of(folder)) || !sees(plan.folder)) copies.emplace(conductor, worker, folder, plan);
+  if (ProgramCopy::is_needed(folder, plan)) copies.emplace(conductor, worker, folder, plan);
   auto end = began + kTurn + kTurnsForACopy * (std::chrono::steady_clock::now() - began);
-  Link link(conductor, worker, plan.stopping.kind != Stopping::Kind::none);
+  Link link(conductor, worker, plan.pbt || plan.stopping.kind != Stopping::Kind::none);
   for (Assignment trial = link.next(); trial.trial != 0; trial = link.next()) {
     wait_for_earlier_attempts(conductor, trial);
     telemetry::Span running("trial", "sweep");
-    if (running) running.describe(std::to_string(trial.trial) + ": " + brief(plan.space.values(trial.at)));
+    if (running)
+      running.describe(std::to_string(trial.trial) + ": " + brief(plan.parameters(trial.trial, trial.at)));
     if (copies)
       copies->run(plan, trial, link, run);
     else
       run(plan, folder, trial, link);
-    if (must_end() || std::chrono::steady_clock::now() > end) return link.close();
+    if (must_end() || link.directive().kind == Directive::Kind::interrupt ||
+        std::chrono::steady_clock::now() > end)
+      return link.close();
   }
 }
 
 void run_programs(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
                   const std::string& folder) {
-  run_trials(conductor, worker, source, folder, run_program);
+  ProgramRunner runner;
+  run_trials(conductor, worker, source, folder, std::bind_front(&ProgramRunner::run, &runner));
 }
 
 }  // namespace troupe::sweep

@@ -14,8 +14,6 @@
 
 namespace troupe::sweep {
 
-bool sees(const std::string& path);  // this node does
-
 // `source`: the journal's first record, which has the plan. `run` gets the sweep's folder on this node.
 using RunTrial = std::function<void(const Plan&, const std::string&, const Assignment&, Link&)>;
 void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,

@@ -20,7 +20,6 @@
 namespace troupe::tools {
 namespace {
 
-using jobs::JobKeeper;
 using jobs::JobPlan;
 
 constexpr std::int64_t kLeastMemory = 1 << 20;  // less is a missing unit
@@ -111,25 +110,13 @@ int submit(Options options) {
   JobPlan& plan = options.plan;
   JobVisit visit(options.head);
   std::uint64_t number = visit.number();
-  auto keeper = spawn<JobKeeper>(ActorOptions()
-                                     .name(jobs::kKeeperName)
-                                     .get_or_create()
-                                     .detached()
-                                     .durable(Durable().journal(JournalPlace::store())));
   if (options.ships) {
     Blobs blobs;
     folders::Tree tree = folders::pack(blobs, plan.folder);
     blobs.share("jobs/" + std::to_string(number), tree.blobs);
     plan.tree = tree.blob;
   }
-  keeper.call<&JobKeeper::submit>(number, plan, static_cast<std::int64_t>(std::time(nullptr))).get();
-  std::string waiting;
-  try {
-    (void)jobs::spawn_runner(number, plan, &waiting);
-  } catch (const InvalidArgument&) {
-    keeper.call<&JobKeeper::forget>(number).get();
-    throw;
-  }
+  std::string waiting = visit.submit(plan);
   if (options.json) {
     std::printf("%s\n", nlohmann::ordered_json({{"job", number}, {"name", plan.name}}).dump().c_str());
   } else {

@@ -47,6 +47,23 @@ std::uint64_t job_number(const std::string& word) {
   return number;
 }
 
+std::string JobVisit::submit(const jobs::JobPlan& plan) const {
+  auto keeper = spawn<jobs::JobKeeper>(ActorOptions()
+                                           .name(jobs::kKeeperName)
+                                           .get_or_create()
+                                           .detached()
+                                           .durable(Durable().journal(JournalPlace::store())));
+  keeper.call<&jobs::JobKeeper::submit>(number(), plan, static_cast<std::int64_t>(std::time(nullptr))).get();
+  std::string waiting;
+  try {
+    (void)jobs::spawn_runner(number(), plan, &waiting);
+  } catch (const InvalidArgument&) {
+    keeper.call<&jobs::JobKeeper::forget>(number()).get();
+    throw;
+  }
+  return waiting;
+}
+
 std::map<std::uint64_t, JobState> JobVisit::jobs() const {
   try {
     auto all = find<jobs::JobKeeper>(jobs::kKeeperName).call<&jobs::JobKeeper::jobs>();

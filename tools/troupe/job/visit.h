@@ -25,6 +25,8 @@ class JobVisit {
 
   const std::optional<std::string>& head() const { return head_; }  // The value of --head.
   std::uint64_t number() const { return runtime_.job().value; }     // of this command's own job
+  // Submits the job under this command's number. Returns the reason why it waits, or an empty string.
+  std::string submit(const jobs::JobPlan& plan) const;
   std::map<std::uint64_t, jobs::JobState> jobs() const;
   jobs::JobState job(std::uint64_t number) const;
   jobs::JobOutput output(std::uint64_t number) const;  // its end, as the cluster keeps it

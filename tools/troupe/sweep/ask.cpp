@@ -51,7 +51,7 @@ int ask(const Options& options) {
                      ? "the sweep has finished: no trials are left"
                      : "no trial is available yet: report the running trials with `troupe sweep tell` first");
   std::printf("{\"number\": %u, \"params\": %s}\n", next.trial,
-              to_json(conductor.plan().space.values(next.at)).c_str());
+              to_json(conductor.plan().parameters(next.trial, next.at)).c_str());
   return kOk;
 }
 
@@ -71,10 +71,19 @@ int tell(const Options& options) {
   message.trial = trial.number;
   message.attempt = trial.attempt;
   std::int64_t step = trial.step;
-  for (double value : options.values)
-    message.told.push_back({++step, {{conductor.plan().metric.name, value}}});
+  const sweep::Plan& plan = conductor.plan();
+  std::size_t objectives = 1 + plan.other_metrics.size();
+  if (options.values.size() % objectives != 0)
+    throw Failed(fmt::format("VALUE must be given once for each of the {} metrics, got {} values", objectives,
+                             options.values.size()));
+  for (std::size_t i = 0; i < options.values.size(); ++i) {
+    if (i % objectives == 0) message.reports.push_back({++step, {}});
+    const sweep::Metric& metric = i % objectives == 0 ? plan.metric : plan.other_metrics[i % objectives - 1];
+    message.reports.back().metrics.emplace_back(metric.name, options.values[i]);
+  }
   message.ended = true;
   message.ending = options.state == "fail" ? sweep::Ending::failed : sweep::Ending::complete;
+  if (options.state == "pruned") message.ending = sweep::Ending::stopped;
   if (options.state == "fail") message.note = "reported as failed by `troupe sweep tell`";
   (void)conductor.hear(message);
   (void)conductor.view();
@@ -96,7 +105,7 @@ Run add_sweep_tell(CLI::App& app) {
   app.add_option("DIR", options->folder, "directory of the sweep")->required();
   add_integer(app, options->number, {"NUMBER", "", "trial number from `troupe sweep ask`"}, 0, UINT32_MAX)
       ->required();
-  app.add_option("VALUE", options->values, "value of the metric, or one value per step")
+  app.add_option("VALUE", options->values, "value of each metric, for one or more steps")
       ->check([](const std::string& input) -> std::string {
         double value = 0;
         if (input.empty() || CLI::detail::lexical_cast(input, value)) return {};

@@ -16,6 +16,8 @@ namespace {
 using namespace std::chrono_literals;
 using Clock = std::chrono::steady_clock;
 
+constexpr std::size_t kCurveWidth = 12;
+
 std::size_t terminal_rows() {
   winsize size{};
   return ::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_row : 24;
@@ -51,13 +53,15 @@ SweepDisplay::SweepDisplay(const sweep::Plan& plan, std::string title)
 
 std::string SweepDisplay::summary(const sweep::View& view) const {
   std::uint32_t ended = view.complete + view.stopped + view.failed;
-  std::uint64_t most = plan_.trials;
-  if (std::uint64_t places = plan_.space.places(); places != 0 && (most == 0 || places < most)) most = places;
+  std::uint64_t most = view.max_trials;
   std::string out = std::to_string(ended) + (most > 0 ? " of " + std::to_string(most) : "") + " trials";
   if (!view.running.empty()) out += ", " + std::to_string(view.running.size()) + " running";
   if (view.stopped > 0) out += ", " + std::to_string(view.stopped) + " stopped early";
   if (view.paused > 0) out += ", " + std::to_string(view.paused) + " paused";
-  if (view.failed > 0) out += ", " + std::to_string(view.failed) + " failed";
+  if (view.failed > view.timed_out + view.diverged)
+    out += ", " + std::to_string(view.failed - view.timed_out - view.diverged) + " failed";
+  if (view.timed_out > 0) out += ", " + std::to_string(view.timed_out) + " timed out";
+  if (view.diverged > 0) out += ", " + std::to_string(view.diverged) + " diverged";
   if (view.best.trial != 0)
     out += "; best " + plan_.metric.name + " " + short_number(view.best.best) + " (trial " +
            std::to_string(view.best.trial) + ")";
@@ -67,16 +71,19 @@ std::string SweepDisplay::summary(const sweep::View& view) const {
 std::string SweepDisplay::table(const sweep::View& view) const {
   double passed = std::chrono::duration<double>(Clock::now() - began_).count();
   std::string out = title_ + "  " + summary(view) + "  " + text::format_duration(passed) + "\n";
-  if (view.best.trial != 0) out += "best: " + view.best.parameters + "\n";
+  if (view.best.trial != 0) out += "best: " + one_line(view.best.parameters, std::string::npos) + "\n";
   if (!view.running.empty()) {
     Table rows(
         {"TRIAL", "STEP", plan_.metric.name.empty() ? "VALUE" : plan_.metric.name, "CURVE", "PARAMETERS"});
     std::size_t fit = std::max<std::size_t>(terminal_rows(), 8) - 6;
     for (const auto& row : view.running) {
       if (fit-- == 0) break;
+      // The curve has a fixed width, so the parameters stay in place as it grows.
+      std::size_t points = std::min(row.curve.size(), kCurveWidth);
+      std::string curve = sparkline({row.curve.end() - static_cast<std::ptrdiff_t>(points), row.curve.end()});
       rows.add({std::to_string(row.trial),
                 std::to_string(row.step) + (row.until > 0 ? "/" + std::to_string(row.until) : ""),
-                short_number(row.last), sparkline(row.curve), row.parameters});
+                short_number(row.last), curve.append(kCurveWidth - points, ' '), row.parameters});
     }
     out += rows.text();
   }
@@ -84,13 +91,16 @@ std::string SweepDisplay::table(const sweep::View& view) const {
   return out;
 }
 
-void SweepDisplay::show(const sweep::View& view) {
-  for (const std::string& one : view.news) {
-    if (status_.is_terminal())
-      status_.print(one);
-    else
-      std::fprintf(stderr, "%s\n", one.c_str());
+void SweepDisplay::print(const std::string& message) {
+  if (status_.is_terminal()) {
+    status_.print(message);
+  } else {
+    std::fprintf(stderr, "%s\n", message.c_str());
   }
+}
+
+void SweepDisplay::show(const sweep::View& view) {
+  for (const std::string& message : view.news) print(message);
   auto now = Clock::now();
   if (status_.is_terminal()) {
     last_ = table(view);

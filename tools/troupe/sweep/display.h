@@ -19,8 +19,9 @@ class SweepDisplay {
  public:
   SweepDisplay(const sweep::Plan& plan, std::string title);
   void show(const sweep::View& view);
-  void end();   // Erases the table.
-  void keep();  // Leaves the table on the screen. Later output appears below it.
+  void print(const std::string& message);  // The message stays above the table.
+  void end();                              // Erases the table.
+  void keep();                             // Leaves the table on the screen. Later output appears below it.
 
  private:
   std::string table(const sweep::View& view) const;

@@ -15,6 +15,7 @@
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/serve/facts.h"
 #include "tools/troupe/sweep/display.h"
+#include "tools/troupe/sweep/summary.h"
 #include "tools/troupe/sweep/sweep.h"
 #include "troupe/serve.h"
 
@@ -23,12 +24,16 @@ namespace {
 
 namespace fs = std::filesystem;
 
-std::string json_number(double number) { return std::isfinite(number) ? sweep::show_number(number) : "null"; }
-
 std::string json_of(const sweep::Onlooker& all, const sweep::TrialState& trial) {
-  return "{\"trial\":" + std::to_string(trial.number) + ",\"state\":\"" + to_string(trial.standing) +
-         "\",\"best\":" + json_number(trial.best) + ",\"step\":" + std::to_string(trial.step) +
-         ",\"parameters\":" + to_json(all.plan().space.values(trial.at)) + "}";
+  std::string out =
+      fmt::format(R"({{"trial":{},"state":"{}","best":{},"value":{},"step":{},"parameters":{})", trial.number,
+                  to_string(trial.standing), sweep::json_number(trial.best), sweep::json_number(trial.value),
+                  trial.step, to_json(all.plan().parameters(trial.number, trial.at)));
+  if (all.plan().other_metrics.empty()) return out + "}";
+  std::string values;
+  for (double value : all.state().objectives(trial))
+    values += (values.empty() ? "" : ",") + sweep::json_number(value);
+  return out + ",\"values\":[" + values + "]}";
 }
 
 struct Options {
@@ -54,10 +59,10 @@ int status(const Options& options) {
     std::string best = view.best.trial == 0 ? "null" : json_of(all, *all.state().best());
     std::printf(
         "{\"folder\":%s,\"begun\":%u,\"running\":%zu,\"complete\":%u,\"stopped\":%u,\"paused\":%u,\"failed\":"
-        "%u,"
+        "%u,\"timed_out\":%u,\"diverged\":%u,"
         "\"driven\":%s,\"ended\":%s,\"best\":%s}\n",
         sweep::quote_json(folder).c_str(), view.begun, view.running.size(), view.complete, view.stopped,
-        view.paused, view.failed, sweep::is_driven(folder) ? "true" : "false",
+        view.paused, view.failed, view.timed_out, view.diverged, sweep::is_driven(folder) ? "true" : "false",
         view.closed.empty() ? "null" : sweep::quote_json(view.closed).c_str(), best.c_str());
     return kOk;
   }
@@ -91,8 +96,9 @@ void push(const Options& options, const sweep::Onlooker& all, const sweep::Trial
   std::vector<std::pair<std::string, std::string>> facts = {
       {"sweep", fs::absolute(folder).string()},
       {"trial", std::to_string(trial.number)},
-      {all.plan().metric.name, sweep::show_number(trial.best)}};
-  for (const auto& [name, value] : all.plan().space.values(trial.at)) facts.emplace_back(name, show(value));
+      {all.plan().metric.name, sweep::show_number(trial.value)}};
+  for (const auto& [name, value] : all.plan().parameters(trial.number, trial.at))
+    facts.emplace_back(name, show(value));
   for (auto& fact : read_facts(options.facts)) facts.push_back(std::move(fact));
   bool is_one_file = entries.size() == 1 && !fs::is_directory(entries[0]);
   auto number = serve::push(options.model, (is_one_file ? entries[0] : files).string(), facts);
@@ -104,28 +110,45 @@ int best(const Options& options) {
   std::string folder = sweep_folder(options.folder);
   sweep::Onlooker all(folder);
   const sweep::TrialState* found = all.state().best();
-  if (found == nullptr) throw Failed("no trial has reported " + all.plan().metric.name);
-  if (options.json)
-    std::printf("%s\n", json_of(all, *found).c_str());
-  else
+  if (all.plan().metric.name.empty())
+    throw Failed("the sweep has no metric, so no trial is the best; see `troupe sweep trials`");
+  if (found == nullptr)
+    throw Failed(fmt::format("no trial has a result for {}; failed and diverged trials do not count",
+                             all.plan().metric.name));
+  std::vector<std::uint32_t> front = all.state().pareto_front();
+  if (front.size() > 1 && !options.model.empty())
+    throw Failed(fmt::format(
+        "--push requires a single best trial, but the Pareto front has {}; choose one and push its "
+        "files with `troupe model push`",
+        front.size()));
+  if (options.json) {
+    if (front.empty()) front = {found->number};
+    for (std::uint32_t number : front)
+      std::printf("%s\n", json_of(all, all.state().trials()[number - 1]).c_str());
+  } else if (!front.empty()) {
+    std::fputs(pareto_table(all).c_str(), stdout);
+  } else {
     std::printf("trial %u: %s = %s\n%s\n", found->number, all.plan().metric.name.c_str(),
-                sweep::show_number(found->best).c_str(),
-                sweep::show(all.plan().space.values(found->at)).c_str());
+                sweep::show_number(found->value).c_str(),
+                sweep::show(all.plan().parameters(found->number, found->at)).c_str());
+  }
   if (!options.model.empty()) push(options, all, *found, folder);
   return kOk;
 }
 
 int trials(const Options& options) {
   sweep::Onlooker all(sweep_folder(options.folder));
-  Table table({"TRIAL", "STATE", "BEST", "STEP", "TIME", "PARAMETERS"});
+  Table table({"TRIAL", "STATE", all.plan().ranks_by_last ? "LAST" : "BEST", "STEP", "TIME", "PARAMETERS"});
   for (const auto& trial : all.state().trials()) {
     if (options.json) {
       std::printf("%s\n", json_of(all, trial).c_str());
       continue;
     }
+    double value = all.state().objectives(trial).front();
     table.add({std::to_string(trial.number), to_string(trial.standing),
-               std::isnan(trial.best) ? "-" : sweep::show_number(trial.best), std::to_string(trial.step),
-               text::format_duration(trial.took), sweep::show(all.plan().space.values(trial.at))});
+               std::isnan(value) ? "-" : sweep::show_number(value), std::to_string(trial.step),
+               text::format_duration(trial.took),
+               sweep::show(all.plan().parameters(trial.number, trial.at))});
   }
   if (!options.json) std::fputs(table.text().c_str(), stdout);
   return kOk;
@@ -135,10 +158,11 @@ int stop(const Options& options) {
   std::string folder = sweep_folder(options.folder);
   if (!sweep::ask_to_stop(folder)) throw Failed(fmt::format("the sweep in {} is not running", folder));
   // Its trials have their time to end, so that it can be gone on with at once.
-  constexpr int kTries = 300;
+  std::int64_t timeout = sweep::Onlooker(folder).plan().grace_period.count() + 25;
   for (int tries = 0; sweep::is_driven(folder); ++tries) {
-    if (tries == kTries)
-      throw Failed("the sweep is still running 30s after the stop request; its trials are slow to exit");
+    if (tries == 10 * timeout)
+      throw Failed(fmt::format(
+          "the sweep is still running {}s after the stop request; its trials are slow to exit", timeout));
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
   std::printf("stopped; resume with: troupe sweep resume %s\n", folder.c_str());

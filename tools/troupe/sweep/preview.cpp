@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "actors/sweep/stopping/rules.h"
+#include "actors/sweep/trial/command_line.h"
 #include "actors/sweep/view.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
@@ -40,6 +41,36 @@ void print_brackets(const sweep::HyperbandOptions& options) {
               static_cast<long long>(sum));
 }
 
+// Quotes the words as a POSIX shell needs it.
+std::string shell_text(const std::vector<std::string>& words) {
+  constexpr const char* kPlain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=/.,:@%";
+  std::string out;
+  for (const std::string& word : words) {
+    std::string quoted = "'";
+    for (char letter : word) quoted += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
+    out += out.empty() ? "" : " ";
+    out += !word.empty() && word.find_first_not_of(kPlain) == word.npos ? word : quoted + "'";
+  }
+  return out;
+}
+
+void print_first_trials(const sweep::Plan& plan) {
+  std::printf("first three trials:\n");
+  sweep::SweepState state(plan);
+  std::vector<std::string> command;
+  for (int i = 0; i < 3; ++i) {
+    std::optional<sweep::Record> record = state.next();
+    if (!record) break;
+    state.apply(*record);
+    sweep::Parameters parameters = plan.parameters(record->trial, record->at);
+    std::printf("  %s\n", sweep::show(parameters).c_str());
+    if (i == 0)
+      command =
+          sweep::command_line(plan, {parameters, "DIR/parameters.json", "1", "DIR/files", "PORT", false});
+  }
+  if (!command.empty()) std::printf("first command:\n  %s\n", shell_text(command).c_str());
+}
+
 int preview(const std::string& file, const std::vector<std::string>& changes) {
   using Kind = sweep::Stopping::Kind;
   std::ifstream in(file, std::ios::binary);
@@ -47,27 +78,27 @@ int preview(const std::string& file, const std::vector<std::string>& changes) {
   text << in.rdbuf();
   if (!in) throw Failed(fmt::format("cannot read the sweep file {}", file));
   sweep::Plan plan = sweep::read_plan({file, text.str(), "", changes});
+  check_runnable(plan);
+  print_warnings(plan);
   std::printf("searcher: %s\n", plan.searcher.c_str());
   if (plan.space.places() != 0)
-    std::printf("grid points: %llu\n", static_cast<unsigned long long>(plan.space.places()));
+    std::printf("grid points: %llu\n", static_cast<unsigned long long>(plan.space.combinations()));
   if (plan.trials != 0) std::printf("trials: at most %u\n", plan.trials);
   const sweep::Stopping& stopping = plan.stopping;
+  auto eta = static_cast<std::int64_t>(stopping.eta);
+  if (plan.pbt)
+    fmt::print("population-based training: {} trials at a time for {} steps, compared every {} steps\n",
+               plan.pbt->population_size, plan.pbt->max_steps, plan.pbt->perturbation_interval);
   if (stopping.kind == Kind::bands)
-    print_steps("early stopping at steps", sweep::band_steps({stopping.min, stopping.max, stopping.brackets,
-                                                              static_cast<double>(stopping.eta), false}));
+    print_steps("early stopping at steps",
+                sweep::band_steps({stopping.min, stopping.max, stopping.brackets, stopping.eta, false}));
   if (stopping.kind == Kind::asha)
     print_steps(stopping.promote ? "trials pause at steps" : "early stopping at steps",
-                sweep::rung_steps({stopping.min, stopping.max, stopping.eta}));
+                sweep::rung_steps({stopping.min, stopping.max, eta}));
   if (stopping.kind == Kind::median)
     std::printf("early stopping for trials that are worse than the median of earlier trials\n");
-  if (stopping.kind == Kind::hyperband) print_brackets({stopping.min, stopping.max, stopping.eta});
-  std::printf("first three trials:\n");
-  for (std::uint32_t number = 1; number <= 3; ++number) {
-    sweep::SweepState state(plan);
-    for (std::uint32_t i = 1; i < number; ++i)
-      if (auto record = state.next()) state.apply(*record);
-    if (auto record = state.next()) std::printf("  %s\n", sweep::show(plan.space.values(record->at)).c_str());
-  }
+  if (stopping.kind == Kind::hyperband) print_brackets({stopping.min, stopping.max, eta});
+  print_first_trials(plan);
   return kOk;
 }
 

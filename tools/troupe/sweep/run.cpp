@@ -1,36 +1,31 @@
 // troupe sweep run, troupe sweep resume
 #include <fmt/core.h>
-#include <signal.h>
 
-#include <atomic>
-#include <chrono>
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
 #include <memory>
 #include <sstream>
-#include <thread>
 #include <utility>
 
-#include "actors/sweep/driver.h"
 #include "actors/sweep/folder.h"
+#include "actors/sweep/metrics/metric_pattern.h"
 #include "actors/sweep/plan/typed_sweep.h"
+#include "actors/sweep/trial/command_line.h"
+#include "actors/sweep/view.h"
+#include "actors/sweep/warm_start.h"
 #include "core/os/process.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/client/head_client.h"
-#include "tools/troupe/sweep/display.h"
+#include "tools/troupe/sweep/conduct.h"
 #include "tools/troupe/sweep/sweep.h"
-#include "troupe/program.h"
-#include "troupe/runtime.h"
+#include "troupe/errors.h"
 #include "troupe/text.h"
 
 namespace troupe::tools {
 namespace {
 
-using namespace std::chrono_literals;
 namespace fs = std::filesystem;
-
-std::atomic<int> interruption{0};
 
 std::string read_file(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
@@ -53,89 +48,6 @@ std::string folder_for(const std::string& file, const std::string& program) {
   return !program.empty() && fs::exists(beside / program) ? beside.string() : fs::current_path().string();
 }
 
-void print_end(const sweep::View& view, const sweep::Plan& plan, const std::string& folder) {
-  if (view.closed != sweep::kDone) std::printf("sweep ended: %s\n", view.closed.c_str());
-  if (view.best.trial != 0)
-    std::printf("best %s: %s in trial %u\n  %s\n", plan.metric.name.c_str(),
-                sweep::show_number(view.best.best).c_str(), view.best.trial, view.best.parameters.c_str());
-  std::string paused = view.paused > 0 ? ", " + std::to_string(view.paused) + " paused" : "";
-  std::printf("%u trials: %u complete, %u stopped early, %u failed%s; see %s/trials.csv\n", view.begun,
-              view.complete, view.stopped, view.failed, paused.c_str(), folder.c_str());
-}
-
-int conduct_programs(const std::string& folder, const std::optional<std::string>& head) {
-  Runtime runtime(program_arguments().count, program_arguments().values, {},
-                  RuntimeOptions().head(head.value_or("")));
-  for (int number : {SIGINT, SIGTERM}) ::signal(number, [](int which) { interruption = which; });
-  sweep::Driver driver(fs::absolute(folder).string(), sweep::launch_programs());
-  for (const std::string& key : driver.plan().unused)
-    std::printf("ignoring the key %s, which Troupe does not use\n", key.c_str());
-  SweepDisplay display(driver.plan(), folder);
-  auto pause = 10ms;
-  for (;;) {
-    sweep::View view = driver.turn();
-    display.show(view);
-    if (view.over) {
-      display.end();
-      print_end(view, driver.plan(), folder);
-      return view.complete + view.stopped > 0 || view.failed == 0 ? kOk : kFailed;
-    }
-    int number = sweep::is_asked_to_stop(folder) ? SIGTERM : interruption.load();
-    if (number != 0) {
-      display.end();
-      std::printf("interrupted: stopping the running trials\n");
-      std::fflush(stdout);
-      driver.interrupt();
-      std::printf("resume with: troupe sweep resume %s\n", folder.c_str());
-      return 128 + number;
-    }
-    std::this_thread::sleep_for(pause);
-    pause = std::min<std::chrono::milliseconds>(2 * pause, 200ms);
-  }
-}
-
-// Trials that are functions of the program: it runs them itself, and this command watches.
-int watch_program(const std::string& folder, const sweep::Plan& plan,
-                  const std::optional<std::string>& head) {
-  std::vector<std::string> environment = {"TROUPE_SWEEP=" + fs::absolute(folder).string()};
-  if (head) environment.push_back("TROUPE_HEAD=" + *head);
-  ChildProgram program({.command = {plan.program},
-                        .environment = environment,
-                        .folder = plan.folder,
-                        .ends_with_thread = true});
-  for (int number : {SIGINT, SIGTERM}) ::signal(number, [](int which) { interruption = which; });
-  sweep::Onlooker all(folder);
-  SweepDisplay display(plan, folder);
-  std::string said;
-  bool runs = true, is_ending = false;
-  while (runs) {
-    runs = program.runs(200ms, [&](std::string_view text) {
-      (said += text).erase(0, said.size() - std::min<std::size_t>(said.size(), 4096));
-    });
-    all.look();
-    display.show(all.view());
-    if (sweep::is_asked_to_stop(folder)) interruption = SIGTERM;
-    if (interruption != 0 && !std::exchange(is_ending, true)) program.end();
-  }
-  display.end();
-  sweep::View view = all.view();
-  if (interruption != 0) {
-    std::printf("interrupted; resume with: troupe sweep resume %s\n", folder.c_str());
-    return 128 + interruption;
-  }
-  if (!view.over || program.status() != 0)
-    throw Failed(fmt::format("{} {} before the sweep finished{}", plan.program, program.ending(),
-                             said.empty() ? "" : ":\n" + said));
-  print_end(view, plan, folder);
-  return kOk;
-}
-
-int conduct(const std::string& folder, const std::optional<std::string>& head) {
-  sweep::Plan plan = sweep::read_plan(sweep::decode_record(sweep::plan_record(folder)).source);
-  (void)sweep::is_asked_to_stop(folder);  // of an earlier time
-  return plan.command.empty() ? watch_program(folder, plan, head) : conduct_programs(folder, head);
-}
-
 struct Options {
   std::optional<std::string> head;
   std::vector<std::string> what;
@@ -143,8 +55,19 @@ struct Options {
   std::optional<std::uint32_t> trials;
   std::optional<int> concurrency;
   std::optional<std::uint64_t> seed;
-  std::vector<std::string> changes;
+  std::vector<std::string> changes, initial_trials;
+  std::string warm_start;
+  bool detaches = false;
 };
+
+struct ResumeOptions {
+  std::string directory;
+  std::optional<std::string> head;
+  std::optional<std::uint32_t> trials;
+  bool retries_failed = false, detaches = false;
+};
+
+constexpr const char* kDetachHelp = "run the sweep as a job, which continues after the terminal is closed";
 
 bool is_sweep_file(const std::string& name) {
   std::string ending = fs::path(name).extension().string();
@@ -156,6 +79,8 @@ sweep::PlanSource source_of_options(const Options& options) {
   if (options.trials) changes.push_back("run_cap=" + std::to_string(*options.trials));
   if (options.concurrency) changes.push_back("troupe.concurrency=" + std::to_string(*options.concurrency));
   if (options.seed) changes.push_back("troupe.seed=" + std::to_string(*options.seed));
+  if (!options.initial_trials.empty())
+    changes.push_back("troupe.initial_trials=" + sweep::initial_trials_of(options.initial_trials));
   const std::string& first = options.what.front();
   if (is_sweep_file(first)) {
     if (options.what.size() > 1)
@@ -179,6 +104,41 @@ sweep::PlanSource source_of_options(const Options& options) {
       fs::current_path().string(), std::move(changes)};
 }
 
+// The seed defaults to 0, so running a file again samples the same parameters.
+void warn_if_repeated(const std::string& earlier, const sweep::PlanSource& source, const sweep::Plan& plan) {
+  if (plan.states_seed || plan.searcher == "grid" || !fs::exists(sweep::journal_of(earlier))) return;
+  try {
+    if (sweep::decode_record(sweep::plan_record(earlier)).source.text != source.text) return;
+  } catch (const Failure&) {
+    return;  // An unreadable earlier sweep does not matter to this one.
+  }
+  fmt::print(
+      stderr,
+      "warning: this sweep starts with the same parameters as {0}, because both use seed 0; pass --seed N "
+      "for others, or --warm-start {0}\n",
+      earlier);
+}
+
+int resume(const ResumeOptions& options) {
+  std::string folder = sweep_folder(options.directory);
+  if (options.trials || options.retries_failed) {
+    sweep::Onlooker all(folder);
+    sweep::View view = all.view();
+    if (all.plan().pbt) throw Failed("--trials and --retry-failed do not apply to population-based training");
+    if (options.trials && *options.trials < view.begun)
+      throw Failed(fmt::format("--trials is the total number of trials, so it must be at least {}, got {}",
+                               view.begun, *options.trials));
+    if (options.retries_failed && view.failed == view.diverged)
+      std::printf("no trial has failed or timed out\n");
+    sweep::Record record;
+    record.kind = sweep::Record::Kind::reopen;
+    record.max_trials = options.trials.value_or(0);
+    record.retries_failed = options.retries_failed;
+    if (options.trials || view.failed > view.diverged) sweep::amend_sweep(folder, record);
+  }
+  return options.detaches ? detach(folder, options.head) : conduct(folder, options.head);
+}
+
 int run(const Options& options) {
   sweep::PlanSource source = source_of_options(options);
   sweep::Plan plan = sweep::read_plan(source);
@@ -186,11 +146,30 @@ int run(const Options& options) {
     throw Failed(
         fmt::format("{}: program is missing; set it to the program that each trial runs", source.file));
   std::string folder = options.out.empty() ? new_folder(options.what.front()) : options.out;
-  sweep::begin_sweep(folder, source);
-  return conduct(folder, options.head);
+  check_runnable(plan);
+  sweep::WarmStart warm_start;
+  if (!options.warm_start.empty()) {
+    warm_start = sweep::read_warm_start(sweep_folder(options.warm_start), plan);
+    std::printf("%s\n", warm_start.summary.c_str());
+  } else {
+    warn_if_repeated("sweeps/" + fs::path(options.what.front()).stem().string(), source, plan);
+  }
+  sweep::begin_sweep(folder, source, warm_start.priors);
+  if (!options.detaches) return conduct(folder, options.head);
+  print_warnings(plan);
+  return detach(folder, options.head);
 }
 
 }  // namespace
+
+void check_runnable(const sweep::Plan& plan) {
+  (void)sweep::command_line(plan, {.parameters = {}, .json_file = {}, .expands_variables = false});
+  if (!plan.metric_pattern.empty()) (void)sweep::MetricPattern(plan.metric_pattern);
+}
+
+void print_warnings(const sweep::Plan& plan) {
+  for (const std::string& warning : plan.warnings) std::fprintf(stderr, "warning: %s\n", warning.c_str());
+}
 
 sweep::PlanSource source_of(const std::string& file, std::vector<std::string> changes) {
   // The journal stores the text as JSON, which cannot hold other encodings.
@@ -220,6 +199,11 @@ Run add_sweep_run(CLI::App& app) {
       {"--concurrency", "N", "maximum number of concurrent trials", "the file's value, or as many as fit"}, 1,
       100'000);
   add_integer(app, options->seed, {"--seed", "N", "random seed", "the file's seed, or 0"}, 0);
+  add_repeated(app, options->initial_trials,
+               {"--initial-trial", "NAME=VALUE,...", "parameters to try before the search starts"});
+  add_value(app, options->warm_start,
+            {"--warm-start", "DIR", "earlier sweep whose results the search starts from", "none"});
+  app.add_flag("--detach", options->detaches, kDetachHelp);
   add_value(app, options->changes, kSweepOverrides);
   set_help(app,
            {.examples = {"troupe sweep run sweep.yaml --trials 30",
@@ -229,12 +213,16 @@ Run add_sweep_run(CLI::App& app) {
 }
 
 Run add_sweep_resume(CLI::App& app) {
-  auto folder = std::make_shared<std::string>();
-  auto head = std::make_shared<std::optional<std::string>>();
-  add_value(app, *folder, kSweepDirectory);
-  add_head_option(app, *head);
-  set_help(app, {.examples = {"troupe sweep resume sweeps/train"}});
-  return [folder, head] { return conduct(sweep_folder(*folder), *head); };
+  auto options = std::make_shared<ResumeOptions>();
+  add_value(app, options->directory, kSweepDirectory);
+  add_head_option(app, options->head);
+  add_integer(app, options->trials,
+              {"--trials", "N", "new maximum for the total number of trials", "unchanged"}, 1, 1'000'000'000);
+  app.add_flag("--retry-failed", options->retries_failed, "run the failed and timed-out trials again");
+  app.add_flag("--detach", options->detaches, kDetachHelp);
+  set_help(app, {.examples = {"troupe sweep resume sweeps/train",
+                              "troupe sweep resume --trials 100 --retry-failed"}});
+  return [options] { return resume(*options); };
 }
 
 }  // namespace troupe::tools

@@ -7,7 +7,7 @@ namespace troupe::tools {
 Run add_sweep(CLI::App& app) {
   constexpr Command kCommands[] = {
       {"run", "start a sweep", add_sweep_run},
-      {"resume", "resume an interrupted sweep", add_sweep_resume},
+      {"resume", "resume an interrupted sweep, or extend a finished one", add_sweep_resume},
       {"status", "show the progress of a sweep", add_sweep_status},
       {"best", "show the best trial", add_sweep_best},
       {"trials", "list all trials", add_sweep_trials},

@@ -28,6 +28,9 @@ Run add_sweep_tell(CLI::App& app);
 
 // What a sweep in that file is made from. Throws Failed, Failure.
 sweep::PlanSource source_of(const std::string& file, std::vector<std::string> changes);
+// Throws InvalidArgument for mistakes that would otherwise appear only when a trial starts.
+void check_runnable(const sweep::Plan& plan);
+void print_warnings(const sweep::Plan& plan);
 // The folder that was named, or the newest one under sweeps/. Throws Failed.
 std::string sweep_folder(const std::string& named);
 

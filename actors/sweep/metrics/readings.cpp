@@ -1,0 +1,311 @@
+#include "actors/sweep/metrics/readings.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstdlib>
+#include <nlohmann/json.hpp>
+
+namespace troupe::sweep {
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+constexpr std::size_t kMaxReadings = 2048;
+constexpr int kMaxJsonDepth = 16;
+
+bool is_digit(char letter) { return letter >= '0' && letter <= '9'; }
+bool is_identifier(char letter) {
+  return std::isalnum(static_cast<unsigned char>(letter)) != 0 || letter == '_';
+}
+bool is_word(char letter) {
+  return is_identifier(letter) || letter == '-' || letter == '.' || letter == '/' || letter == '@';
+}
+bool is_quote(char letter) { return letter == '\'' || letter == '"'; }
+
+bool is_one_of(std::string_view word, std::initializer_list<std::string_view> words) {
+  return std::find(words.begin(), words.end(), word) != words.end();
+}
+
+std::string lowercase(std::string_view text) {
+  std::string out(text);
+  for (char& letter : out) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+  return out;
+}
+
+std::string_view after_blanks(std::string_view text) {
+  return text.substr(std::min(text.find_first_not_of(" \t"), text.size()));
+}
+
+// Removes the separators of "1,234,567.8". Returns false for other commas between digits, as in "0,25".
+bool remove_thousands_separators(std::string& number) {
+  std::size_t first = number.starts_with('-') ? 1 : 0;
+  std::size_t end = std::min(number.find_first_not_of("0123456789", first), number.size());
+  bool may_group = end > first && end - first <= 3 && number[first] != '0';
+  while (end + 1 < number.size() && number[end] == ',' && is_digit(number[end + 1])) {
+    std::size_t next = std::min(number.find_first_not_of("0123456789", end + 1), number.size());
+    if (!may_group || next - end != 4) return false;
+    number.erase(end, 1);
+    end = next - 1;
+  }
+  return true;
+}
+
+// Returns 0 for a name that is not a counter. A swept parameter is never one.
+int counter_priority(const Plan& plan, std::string_view name) {
+  std::string word = lowercase(name);
+  if (name == plan.metric.name) return 0;
+  if (!plan.step_key.empty()) return word == lowercase(plan.step_key) ? 1 : 0;
+  int priority = word == "epoch" ? 2 : is_one_of(word, {"step", "_step", "iteration", "iter"}) ? 1 : 0;
+  return priority > 0 && plan.space.has(name) ? 0 : priority;
+}
+
+void offer_counter(Readings& to, const Counter& counter) {
+  if (!(counter.value >= 0 && counter.value < 1e15)) return;
+  auto strength = [](const Counter& one) { return std::pair(one.is_step, one.priority); };
+  if (!to.counter || strength(counter) >= strength(*to.counter)) to.counter = counter;
+}
+
+void add_other(const Plan& plan, Readings& to, const std::string& name, double value) {
+  if (to.metrics.size() < kMaxReadings || plan.is_objective(name)) set_metric(to.metrics, name, value);
+}
+
+void add_metric(const Plan& plan, Readings& to, Source source, double value) {
+  if (source < to.source) return;
+  to.source = source;
+  set_metric(to.metrics, plan.metric.name, value);
+}
+
+// A name with a value in a line of text.
+struct Field {
+  std::string qualifier;  // The word before the name, in lowercase.
+  std::string_view name;
+  char separator = ' ';
+  bool is_quoted = false;
+  std::string_view value;  // The rest of the line.
+};
+
+// "val loss: 0.1" is another metric than "loss: 0.1", but "average loss: 0.1" is the same.
+Source match(const Field& field, const std::string& metric) {
+  std::string name = lowercase(field.name);
+  std::string wanted = lowercase(metric);
+  Source plain = field.separator == ' ' ? Source::loose : Source::printed;
+  if (field.qualifier + " " + name == wanted) return plain;
+  if (name != wanted) return Source::none;
+  if (is_one_of(field.qualifier,
+                {"best", "target", "previous", "last", "min", "max", "lowest", "highest", "baseline"}))
+    return Source::none;
+  if (is_one_of(field.qualifier, {"val", "valid", "validation", "test", "eval"}))
+    return field.separator == '=' ? Source::loose : Source::none;
+  return is_one_of(field.qualifier, {"train", "training"}) ? Source::training : plain;
+}
+
+void read_field(const Plan& plan, const Field& field, bool lists_settings, Readings& to) {
+  int priority = counter_priority(plan, field.name);
+  std::optional<double> value = read_number(field.value, priority > 0);
+  if (!value) return;
+  bool is_integer = *value == std::floor(*value);
+  if (priority > 0) {
+    bool is_step = field.separator != ' ' || !plan.step_key.empty();
+    if (!lists_settings && (is_integer || priority == 2 || !plan.step_key.empty()))
+      offer_counter(to, {*value, is_step, priority});
+    return;
+  }
+  // Without a separator, "loss 3 times" is prose and "loss 3.0" is a value.
+  if (field.separator == ' ' && std::isfinite(*value) && is_integer &&
+      field.value.substr(0, field.value.find(' ')).find(".0") == std::string_view::npos)
+    return;
+  if (Source source = match(field, plan.metric.name); source != Source::none)
+    return add_metric(plan, to, lists_settings ? Source::echo : source, *value);
+  for (const Metric& objective : plan.other_metrics)
+    if (match(field, objective.name) != Source::none) return add_other(plan, to, objective.name, *value);
+  if (lowercase(field.name) == lowercase(plan.metric.name)) {
+    if (field.qualifier.starts_with("val") || is_one_of(field.qualifier, {"test", "eval"}))
+      to.similar_metric = field.qualifier + " " + plan.metric.name;
+    return;
+  }
+  // Other words before a colon are prose.
+  bool is_assignment = field.separator == '=' || (field.separator == ':' && field.is_quoted);
+  if (is_assignment && !lists_settings && !plan.space.has(field.name) && !plan.is_objective(field.name))
+    add_other(plan, to, std::string(field.name), *value);
+}
+
+// Python's json module writes NaN and Infinity, which JSON lacks.
+std::string quote_nonfinite(std::string_view text) {
+  std::string out;
+  bool in_string = false;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    std::string_view word;
+    for (std::string_view candidate : {"NaN", "Infinity", "-Infinity"})
+      if (!in_string && text.substr(at).starts_with(candidate)) word = candidate;
+    if (!word.empty()) {
+      out.append(1, '"').append(word).append(1, '"');
+      at += word.size() - 1;
+      continue;
+    }
+    out += text[at];
+    if (in_string && text[at] == '\\' && at + 1 < text.size()) {
+      out += text[++at];
+    } else if (text[at] == '"') {
+      in_string = !in_string;
+    }
+  }
+  return out;
+}
+
+void flatten(const Plan& plan, const Json& object, const std::string& prefix, int depth, Metrics& to) {
+  for (const auto& [key, value] : object.items()) {
+    std::string name = prefix + key;
+    if (value.is_object() && depth < kMaxJsonDepth) flatten(plan, value, name + ".", depth + 1, to);
+    if (value.is_number()) to.emplace_back(name, value.get<double>());
+    if (value.is_boolean()) to.emplace_back(name, value.get<bool>() ? 1 : 0);
+    std::optional<double> number = value.is_string() ? read_number(value.get<std::string>()) : std::nullopt;
+    if (number && (!std::isfinite(*number) || plan.is_objective(name))) to.emplace_back(name, *number);
+  }
+}
+
+std::string text_field(const Json& object, const char* key) {
+  auto found = object.find(key);
+  return found != object.end() && found->is_string() ? found->get<std::string>() : std::string();
+}
+
+// In a call of wandb.log(), a counter only tells a final evaluation or a resumed trial from a new start.
+int logged_counter_priority(std::string_view name) {
+  if (name == "_step") return 3;
+  if (name.ends_with("global_step")) return 2;
+  return name == "epoch" || name == "step" ? 1 : 0;
+}
+
+}  // namespace
+
+void set_metric(Metrics& metrics, const std::string& name, double value) {
+  auto known =
+      std::find_if(metrics.begin(), metrics.end(), [&](const auto& one) { return one.first == name; });
+  if (known == metrics.end()) {
+    metrics.emplace_back(name, value);
+  } else {
+    known->second = value;
+  }
+}
+
+std::optional<double> read_number(std::string_view text, bool is_counter) {
+  constexpr std::size_t kMaxLength = 400;
+  text = after_blanks(text);
+  for (std::string_view wrapper : {"tensor(", "np.float64(", "np.float32(", "np.float16(", "np.int64(",
+                                   "array(", "Array(", "tf.Tensor(", "'", "\"", "+"})
+    if (text.starts_with(wrapper)) text.remove_prefix(wrapper.size());
+  std::string digits(text.substr(0, std::min(text.find_first_of(" \t"), kMaxLength)));
+  if (!remove_thousands_separators(digits)) return {};
+  double value = 0;
+  auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
+  if (error == std::errc::invalid_argument) return {};
+  std::string_view number(digits.data(), end);
+  if (error == std::errc::result_out_of_range) {
+    bool is_tiny = number.find('-', 1) != number.npos;
+    value = std::copysign(is_tiny ? 0 : HUGE_VAL, number.starts_with('-') ? -1.0 : 1.0);
+  }
+  std::string_view rest = std::string_view(digits).substr(number.size());
+  if (rest.size() > 1 && rest[0] == '/' && is_digit(rest[1])) {
+    std::optional<double> total =
+        is_counter || rest.find('/', 1) != rest.npos ? std::nullopt : read_number(rest.substr(1));
+    return total && *total != 0 ? std::optional(value / *total)
+           : is_counter         ? std::optional(value)
+                                : std::nullopt;
+  }
+  bool ends_sentence = rest.starts_with('.') && (rest.size() == 1 || !is_word(rest[1]));
+  bool is_time = rest.size() > 1 && rest[0] == ':' && is_digit(rest[1]);
+  if (is_time || (!rest.empty() && is_word(rest[0]) && !ends_sentence)) return {};
+  return value;
+}
+
+std::string without_escape_codes(std::string_view line) {
+  std::string out;
+  for (std::size_t at = 0; at < line.size(); ++at) {
+    if (line[at] == '\x1b' && at + 1 < line.size() && line[at + 1] == '[') {
+      at += 2;
+      while (at < line.size() && (line[at] < '@' || line[at] > '~')) ++at;
+    } else if (line[at] != '\b') {
+      out += line[at];
+    }
+  }
+  return out;
+}
+
+Readings read_text(const Plan& plan, std::string_view line) {
+  Readings out;
+  std::string previous;
+  bool lists_settings = false;
+  int call_depth = 0;  // Text such as Config(loss=0.0) shows an object, not a result.
+  for (std::size_t at = 0; at < line.size();) {
+    if (!is_word(line[at])) {
+      if (line[at] == '(' && (call_depth > 0 || (at > 0 && is_identifier(line[at - 1])))) ++call_depth;
+      if (line[at] == ')' && call_depth > 0) --call_depth;
+      if (line[at] != ' ') previous.clear();
+      ++at;
+      continue;
+    }
+    std::size_t begin = at;
+    while (at < line.size() && is_word(line[at])) ++at;
+    Field field;
+    field.name = line.substr(begin, at - begin);
+    bool is_flag = field.name.starts_with("--") && field.name.size() > 2 && is_identifier(field.name[2]);
+    field.name.remove_prefix(std::min(field.name.find_first_not_of("-."), field.name.size()));
+    field.qualifier = std::exchange(previous, lowercase(field.name));
+    field.is_quoted = at < line.size() && is_quote(line[at]);
+    std::string_view rest = line.substr(field.is_quoted ? at + 1 : at);
+    field.value = after_blanks(rest);
+    if (field.value.starts_with('=') || field.value.starts_with(':')) {
+      field.separator = field.value[0];
+      field.value = after_blanks(field.value.substr(1));
+    } else if (field.value.size() == rest.size()) {
+      continue;
+    }
+    if (field.separator != ' ' && is_one_of(previous, {"config", "configuration", "args", "arguments",
+                                                       "hyperparameters", "hparams", "settings", "options"}))
+      lists_settings = true;
+    if (call_depth == 0 && !field.name.empty() && !is_digit(field.name[0]))
+      read_field(plan, field, lists_settings || is_flag, out);
+  }
+  return out;
+}
+
+std::optional<Readings> read_json(const Plan& plan, std::string_view line, Source source) {
+  Json object = Json::parse(line, nullptr, false);
+  if (object.is_discarded()) object = Json::parse(quote_nonfinite(line), nullptr, false);
+  if (!object.is_object()) return {};
+  Readings out;
+  if (source == Source::logged) {
+    out.origin = text_field(object, "_source");
+    out.notice = text_field(object, "_notice");
+    out.event_file = text_field(object, "_tensorboard");
+    out.announces_logger = object.contains("_logger");
+    if (object.contains("_rank")) source = Source::other_rank;
+  }
+  Metrics values;
+  flatten(plan, object, "", 0, values);
+  bool counts_calls = !out.origin.empty() && plan.step_key.empty();
+  for (const auto& [name, value] : values) {
+    int priority = counts_calls ? logged_counter_priority(name) : counter_priority(plan, name);
+    if (priority > 0) offer_counter(out, {value, !counts_calls, priority});
+    bool is_metric = priority == 0 || (counts_calls && name != "_step");
+    bool is_parameter = out.origin.empty() && plan.space.has(name) && !plan.is_objective(name);
+    if (name == plan.metric.name) {
+      add_metric(plan, out, source, value);
+    } else if (is_metric && !is_parameter && name != "_rank") {
+      add_other(plan, out, name, value);
+    }
+  }
+  // {"metrics": {"loss": 0.25}} reports loss, unless several groups have that name or the group holds
+  // settings.
+  auto is_nested = [&](const auto& one) { return one.first.ends_with("." + plan.metric.name); };
+  auto nested = std::find_if(values.begin(), values.end(), is_nested);
+  if (out.source == Source::none && source == Source::printed && nested != values.end() &&
+      std::count_if(values.begin(), values.end(), is_nested) == 1) {
+    std::string group = nested->first.substr(0, nested->first.find('.'));
+    if (!is_one_of(group, {"config", "args", "params", "parameters", "hparams", "best"}))
+      add_metric(plan, out, group.starts_with("train") ? Source::training : Source::loose, nested->second);
+  }
+  return out;
+}
+
+}  // namespace troupe::sweep

@@ -1,0 +1,246 @@
+#include "actors/sweep/metrics/report_reader.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+namespace troupe::sweep {
+namespace {
+
+constexpr std::size_t kMaxLine = 1 << 20, kMaxPending = 2048;
+constexpr int kMaxObjectLines = 500;
+constexpr std::string_view kTuneMetric = "[tune-metric]:";
+
+bool contains(std::string_view text, std::string_view part) { return text.find(part) != text.npos; }
+
+std::string_view trimmed(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
+  return text.substr(0, text.find_last_not_of(" \t") + 1);
+}
+
+std::string excerpt(std::string_view line) {
+  constexpr std::size_t kMaxLength = 200;
+  return line.size() <= kMaxLength ? std::string(line) : std::string(line.substr(0, kMaxLength)) + "...";
+}
+
+void append_bounded(std::string& line, std::string_view text) {
+  line += text.substr(0, kMaxLine - line.size());
+}
+
+double value_in(const Metrics& metrics, const std::string& name) {
+  auto found =
+      std::find_if(metrics.begin(), metrics.end(), [&](const auto& one) { return one.first == name; });
+  return found == metrics.end() ? NAN : found->second;
+}
+
+// In "Epochs: 30%|###   | 3/10", the bar's own position counts epochs. A full bar only repeats the last
+// epoch.
+std::optional<Counter> epoch_of_bar(std::string_view text) {
+  std::size_t end = text.rfind("| ");
+  if (end == text.npos || (!contains(text, "poch") && !contains(text, "POCH"))) return {};
+  std::optional<double> position = read_number(text.substr(end + 2), true);
+  if (!position) return {};
+  return Counter{read_number(text.substr(end + 2)) == 1.0 ? *position - 1 : *position};
+}
+
+}  // namespace
+
+ReportReader::ReportReader(const Plan& plan, Attempt attempt, Callbacks callbacks)
+    : plan_(plan), attempt_(std::move(attempt)), callbacks_(std::move(callbacks)) {
+  if (!plan.metric_pattern.empty()) pattern_.emplace(plan.metric_pattern);
+}
+
+void ReportReader::output(std::string_view text) {
+  while (!text.empty()) {
+    // Only the next character tells a redrawn line from a line that ends with CR LF.
+    if (after_return_ && text[0] != '\n' && text[0] != '\r') {
+      after_return_ = false;
+      segment(std::exchange(output_, {}), false);
+    }
+    std::size_t end = text.find_first_of("\r\n");
+    append_bounded(output_, text.substr(0, end));
+    if (end == text.npos) return;
+    after_return_ = text[end] == '\r';
+    if (!after_return_) segment(std::exchange(output_, {}), true);
+    text.remove_prefix(end + 1);
+  }
+}
+
+void ReportReader::segment(std::string_view text, bool ends_line) {
+  std::string line(trimmed(without_escape_codes(text)));
+  bool is_bar = !ends_line || overwrites_ || contains(line, "%|");
+  overwrites_ = !ends_line && !line.empty();
+  if (!line.empty() && is_bar) {
+    redraw_bar(read_output(line), line);
+  } else if (!line.empty()) {
+    take_printed(read_output(line), line);
+  }
+  // A bar that counts epochs lasts until the next epoch, although nested bars and messages interrupt it.
+  bool is_erased = line.empty() && !text.empty();
+  if ((ends_line || is_erased) && bar_ && !bar_->readings.counter) commit_bar();
+}
+
+Readings ReportReader::read_output(const std::string& line) {
+  if (object_lines_ > 0 && (line.ends_with(',') || line.starts_with(')'))) {
+    object_lines_ = line.starts_with(')') ? 0 : object_lines_ - 1;
+    return {};
+  }
+  object_lines_ = line.size() > 1 && line.ends_with('(') ? kMaxObjectLines : 0;
+  std::optional<Readings> json;
+  if (std::size_t marker = line.find(kTuneMetric); marker != line.npos) {
+    json = read_json(plan_, std::string_view(line).substr(marker + kTuneMetric.size()), Source::logged);
+  } else if (line.starts_with('{')) {
+    json = read_json(plan_, line, Source::printed);
+  }
+  Readings readings = json ? std::move(*json) : read_text(plan_, line);
+  for (const auto& [name, given] : attempt_.parameters) {
+    if (name == plan_.metric.name && readings.source != Source::logged &&
+        as_number(given) == value_in(readings.metrics, name))
+      readings.source = Source::echo;
+  }
+  if (auto match = pattern_ ? pattern_->find(line) : std::nullopt) {
+    readings.source = Source::pattern;
+    set_metric(readings.metrics, plan_.metric.name, match->value);
+    if (match->step && *match->step >= 0 && *match->step < 1e15)
+      readings.counter = Counter{*match->step, true};
+  } else if (pattern_) {
+    readings.source = Source::none;
+  }
+  return readings;
+}
+
+void ReportReader::redraw_bar(Readings readings, const std::string& text) {
+  // A step counter that changes with every drawing would make each batch a report.
+  bool names_epoch = readings.counter && (readings.counter->priority != 1 || !plan_.step_key.empty());
+  if (!names_epoch) readings.counter = epoch_of_bar(text);
+  if (bar_ && bar_->readings.counter && readings.counter &&
+      readings.counter->value != bar_->readings.counter->value &&
+      (names_epoch || readings.source != Source::none))
+    commit_bar();
+  if (readings.source == Source::none) return;
+  if (readings.source < Source::tensorboard)
+    readings.source = std::min(readings.source, Source::progress_bar);
+  bar_ = Bar{std::move(readings), excerpt(text)};
+}
+
+void ReportReader::commit_bar() {
+  if (std::optional<Bar> bar = std::exchange(bar_, {})) take_printed(bar->readings, bar->text);
+}
+
+void ReportReader::take_printed(const Readings& readings, std::string_view line) {
+  if (!readings.similar_metric.empty()) similar_metric_ = readings.similar_metric;
+  for (const auto& [name, value] : readings.metrics) {
+    if (name == plan_.metric.name && readings.source == Source::none) continue;
+    if (printed_.size() < kMaxPending || plan_.is_objective(name)) set_metric(printed_, name, value);
+  }
+  if (readings.source != Source::none) {
+    offer(readings, readings.source, fmt::format("the output line \"{}\"", excerpt(line)));
+  } else if (readings.counter) {
+    header_ = readings.counter;
+  }
+}
+
+void ReportReader::results(std::string_view text) {
+  while (!text.empty()) {
+    std::size_t end = text.find('\n');
+    append_bounded(results_, text.substr(0, end));
+    if (end == text.npos) return;
+    text.remove_prefix(end + 1);
+    std::string line = std::exchange(results_, {});
+    if (line.find_first_not_of(" \t\r") == line.npos) continue;
+    std::optional<Readings> readings = read_json(plan_, line, Source::logged);
+    if (!readings) {
+      callbacks_.on_notice(
+          "ignoring lines of $TROUPE_RESULTS_PATH that are not JSON objects of at most 1MiB");
+      continue;
+    }
+    if (readings->announces_logger) announced_ = Source::logged;
+    if (!readings->notice.empty()) callbacks_.on_notice(readings->notice);
+    if (!readings->event_file.empty()) {
+      announced_ = std::max(announced_, Source::tensorboard);
+      callbacks_.on_event_file(readings->event_file);
+    }
+    take_logged(*readings, readings->origin.empty() ? "the file $TROUPE_RESULTS_PATH" : readings->origin);
+  }
+}
+
+void ReportReader::tensorboard_scalar(const std::string& tag, double value, std::int64_t step) {
+  if (active_ > Source::tensorboard && logged_names_.contains(tag)) return;
+  Readings readings;
+  readings.metrics = {{tag, value}};
+  readings.counter = Counter{static_cast<double>(step), plan_.step_key == "step"};
+  if (tag == plan_.metric.name) readings.source = Source::tensorboard;
+  take_logged(readings, "a TensorBoard event file");
+}
+
+void ReportReader::take_logged(const Readings& readings, const std::string& origin) {
+  for (const auto& [name, value] : readings.metrics) {
+    if (logged_names_.size() >= kMaxPending && !logged_names_.contains(name) && !plan_.is_objective(name))
+      continue;
+    logged_names_.insert(name);
+    set_metric(logged_, name, value);
+  }
+  if (readings.source != Source::none && !pattern_) offer(readings, readings.source, origin);
+}
+
+// Once a trial logs the metric, printed text counts only for objectives that it never logs.
+Metrics ReportReader::other_metrics(Source source) const {
+  bool is_logged =
+      source >= Source::tensorboard && source != Source::pattern && logged_names_.contains(plan_.metric.name);
+  Metrics metrics = logged_;
+  for (const auto& [name, value] : printed_)
+    if (!logged_names_.contains(name) && (!is_logged || plan_.is_objective(name)))
+      metrics.emplace_back(name, value);
+  return metrics;
+}
+
+bool ReportReader::holds_back(Source source) const {
+  if (source == Source::echo) return true;
+  if (source == active_ || source == attempt_.usual_source) return false;
+  return source == Source::other_rank || source < attempt_.usual_source || source < announced_;
+}
+
+void ReportReader::offer(const Readings& readings, Source source, const std::string& origin) {
+  if (source < active_) return;
+  double value = value_in(readings.metrics, plan_.metric.name);
+  Report report{0, other_metrics(source), {}, source, origin};
+  set_metric(report.metrics, plan_.metric.name, value);
+  ReportSeries& series = series_.try_emplace(source, plan_, attempt_).first->second;
+  bool is_printed = source < Source::tensorboard || source == Source::pattern;
+  bool is_kept = series.add(std::move(report), value, readings.counter, is_printed ? header_ : std::nullopt);
+  if (holds_back(source)) return;
+  deliver(source);
+  header_.reset();
+  if (!is_kept) return;
+  printed_.clear();
+  logged_.clear();
+}
+
+void ReportReader::deliver(Source source) {
+  active_ = source;
+  for (Report& report : series_.at(source).take()) callbacks_.on_report(std::move(report));
+}
+
+void ReportReader::end(bool exited_normally) {
+  output("\n");
+  results("\n");
+  if (exited_normally) commit_bar();
+  Source chosen = exited_normally && !series_.empty() ? series_.rbegin()->first : active_;
+  // These are other quantities than the one by which the sweep compares trials.
+  bool is_misleading =
+      (chosen == Source::echo || chosen == Source::training) && chosen < attempt_.usual_source;
+  if (chosen != Source::none && !is_misleading) {
+    series_.at(chosen).finish();
+    deliver(chosen);
+  }
+  if (active_ == Source::training && !similar_metric_.empty())
+    callbacks_.on_notice(
+        fmt::format("{0} is read from the training lines, but the output also has \"{1}\"; to compare "
+                    "trials by that value, name the metric \"{1}\"",
+                    plan_.metric.name, similar_metric_));
+  Metrics rest = other_metrics(active_);
+  std::erase_if(rest, [&](const auto& one) { return one.first == plan_.metric.name; });
+  if (!rest.empty()) callbacks_.on_report({0, std::move(rest)});
+}
+
+}  // namespace troupe::sweep

@@ -1,0 +1,142 @@
+// The part of SweepState that decides the state in which an attempt ends.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cmath>
+
+#include "actors/sweep/state/sweep_state.h"
+
+namespace troupe::sweep {
+namespace {
+
+constexpr std::uint32_t kMaxEarlyFailures = 5;
+constexpr std::uint32_t kMaxLosses = 10;  // A trial that is lost this often probably kills its own process.
+
+}  // namespace
+
+// Returns the reason why a trial that exited normally has no result, or an empty string.
+std::string SweepState::missing_objective(const TrialState& trial) const {
+  std::string missing = trial.has_metric ? "" : plan_.metric.name;
+  for (const Metric& metric : plan_.other_metrics) {
+    auto has_name = [&](const auto& one) { return names_[one.first] == metric.name; };
+    if (missing.empty() && std::none_of(trial.metrics.begin(), trial.metrics.end(), has_name))
+      missing = metric.name;
+  }
+  if (missing.empty()) return {};
+  std::string reason = "the trial finished without reporting " + missing;
+  for (std::size_t i = 0; i < trial.metrics.size() && i < 8; ++i)
+    reason += (i == 0 ? "; it reported " : ", ") + names_[trial.metrics[i].first];
+  return reason;
+}
+
+void SweepState::end(const Record& record) {
+  if (record.trial == 0 || record.trial > trials_.size()) return;
+  TrialState& trial = trials_[record.trial - 1];
+  if (trial.attempt != record.attempt || trial.standing != Standing::running) return;
+  const TrialHistory& history = histories_[trial.number];
+  bool is_finishing = history.is_finishing;
+  trial.took = record.time - trial.began;
+  trial.note = record.note;
+  if (record.ending != Ending::complete && record.ending != Ending::stopped)
+    return retry_or_fail(trial, record.ending);
+  if (std::string missing = missing_objective(trial); record.ending == Ending::complete && !missing.empty()) {
+    trial.note = missing + (record.note.empty() ? "" : ":\n" + record.note);
+    return retry_or_fail(trial, Ending::failed);
+  }
+  bool has_all_steps = plan_.max_steps() > 0 && trial.step >= plan_.max_steps();
+  if (record.ending == Ending::complete) trial.note.clear();
+  if (population_ && is_finishing && !has_all_steps) {
+    conclude(trial, Standing::paused);
+  } else if (record.ending == Ending::stopped && !has_all_steps) {
+    rule_->failed(trial.number);
+    conclude(trial, Standing::stopped);
+  } else {
+    if (!is_finishing) full_length_ = trial.step;
+    rule_->ended(trial.number);
+    conclude(trial, Standing::complete);
+  }
+  tell_population(trial);
+}
+
+void SweepState::retry_or_fail(TrialState& trial, Ending ending) {
+  bool retries = ending == Ending::interrupted;
+  if (ending == Ending::lost) retries = ++trial.losses < kMaxLosses;
+  if (ending == Ending::failed || ending == Ending::timed_out) {
+    retries = ++trial.failures <= static_cast<std::uint32_t>(plan_.retries);
+    rank(trial, NAN);
+  }
+  if (retries) {
+    stand(trial, Standing::waiting);
+    again_.push_back(trial.number);
+    return;
+  }
+  rule_->failed(trial.number);
+  conclude(trial, ending == Ending::timed_out ? Standing::timed_out : Standing::failed);
+  tell_population(trial);
+  if (has_result_) return;
+  if (++early_failures_ == kMaxEarlyFailures) first_wave_ = static_cast<std::uint32_t>(trials_.size());
+  if (first_wave_ != 0 && running() == 0 && again_.empty() && closed_.empty())
+    closed_ = fmt::format("the first {} trials have all failed", kMaxEarlyFailures);
+}
+
+void SweepState::conclude(TrialState& trial, Standing standing) {
+  bool may_diverge = standing != Standing::failed && (standing != Standing::paused || population_);
+  if (may_diverge && trial.has_metric && !std::isfinite(trial.last)) {
+    standing = Standing::diverged;
+    trial.note = fmt::format("{} was {} at step {}", plan_.metric.name, show_number(trial.last), trial.step);
+  } else if (standing == Standing::complete && !plan_.other_metrics.empty()) {
+    std::vector<double> values = objectives(trial);
+    for (std::size_t i = 1; i < values.size(); ++i) {
+      if (std::isfinite(values[i])) continue;
+      standing = Standing::diverged;
+      trial.note = fmt::format("{} was {}", plan_.other_metrics[i - 1].name, show_number(values[i]));
+    }
+  }
+  stand(trial, standing);
+  bool is_void = standing == Standing::failed || standing == Standing::diverged;
+  rank(trial, is_void ? NAN : ranking_value(trial));
+  has_result_ =
+      has_result_ || (standing != Standing::failed && (standing != Standing::timed_out || trial.has_metric));
+  tell_searcher(trial);
+  if (standing == Standing::paused) {
+    TrialHistory& history = histories_[trial.number];
+    history.progress.checkpoint = history.progress.last;
+    history.final_step = 0;
+  } else if (standing != Standing::failed && standing != Standing::timed_out) {
+    histories_.erase(trial.number);
+    if (std::isnan(trial.value)) return;
+    Ranked ranked(plan_.metric.loss(trial.value), trial.number);
+    open_ranking_.erase(ranked);
+    final_best_ = std::min(ranked, final_best_.value_or(ranked));
+  }
+}
+
+void SweepState::tell_searcher(const TrialState& trial) {
+  if (plan_.metric.name.empty())
+    return proposer_.ended(trial.number, trial.standing == Standing::complete ? 0 : NAN);
+  if (plan_.other_metrics.empty()) {
+    double value = trial.value;
+    if (trial.standing == Standing::failed && plan_.metric.impute != Metric::Impute::worst)
+      value = plan_.metric.impute == Metric::Impute::best ? trial.best : trial.last;
+    return proposer_.ended(trial.number, std::isfinite(value) ? plan_.metric.loss(value) : NAN);
+  }
+  if (trial.standing != Standing::complete) return proposer_.ended(trial.number, NAN);
+  for (auto [number, pareto_rank] : pareto_.add(trial.number, plan_.losses(objectives(trial))))
+    proposer_.ended(number, pareto_rank);
+}
+
+void SweepState::tell_population(TrialState& trial) {
+  if (!population_) return;
+  std::vector<std::uint32_t> replaced;
+  if (trial.standing == Standing::paused) {
+    replaced = population_->paused(trial.number, plan_.metric.loss(trial.last), trial.at);
+  } else {
+    replaced = trial.standing == Standing::complete ? population_->completed() : population_->failed();
+  }
+  for (std::uint32_t number : replaced) {
+    trials_[number - 1].note = "replaced by a copy of a better trial";
+    conclude(trials_[number - 1], Standing::stopped);
+  }
+}
+
+}  // namespace troupe::sweep

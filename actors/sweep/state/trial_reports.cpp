@@ -1,0 +1,172 @@
+// The part of SweepState that records reports, ranks trials, and tells running trials how to proceed.
+#include <algorithm>
+#include <cmath>
+
+#include "actors/sweep/state/sweep_state.h"
+
+namespace troupe::sweep {
+namespace {
+
+// When the sweep closes, a trial whose length is unknown may just be saving its model.
+constexpr std::int64_t kClosingTimeoutSeconds = 10;
+
+std::optional<double> find_value(const Metrics& metrics, const std::string& name) {
+  auto found =
+      std::find_if(metrics.rbegin(), metrics.rend(), [&](const auto& one) { return one.first == name; });
+  return found == metrics.rend() ? std::nullopt : std::optional(found->second);
+}
+
+}  // namespace
+
+std::optional<Record> SweepState::judge(std::uint32_t number, std::uint32_t attempt, Report given,
+                                        double time) {
+  if (number == 0 || number > trials_.size()) return {};
+  const TrialState& trial = trials_[number - 1];
+  if (trial.attempt != attempt || (trial.standing != Standing::running && trial.standing != Standing::paused))
+    return {};
+  TrialHistory& history = histories_[number];
+  bool is_paused = trial.standing == Standing::paused;
+  if (find_value(given.metrics, plan_.metric.name) && (is_paused || history.is_finishing)) {
+    // After its last step, a program may evaluate its model once more before it saves.
+    bool has_trained = given.label && given.label > history.progress.last.label;
+    bool may_evaluate = !is_paused && (!population_ || trial.step >= plan_.max_steps());
+    history.overruns = ++history.extra_reports > 1 || has_trained || !may_evaluate;
+    return {};
+  }
+  Record out;
+  out.kind = Record::Kind::report;
+  out.trial = number;
+  out.attempt = attempt;
+  out.time = time;
+  out.step = given.step;
+  out.metrics = std::move(given.metrics);
+  out.label = given.label;
+  out.metric_source = given.source;
+  if (given.source > usual_source_) out.note = std::move(given.origin);
+  idle_ = false;
+  out.verdict = report(out, {});
+  return out;
+}
+
+Directive SweepState::directive(std::uint32_t number, std::uint32_t attempt) const {
+  Directive stop{Directive::Kind::stop};
+  Directive finish{Directive::Kind::finish, plan_.finish_timeout.count()};
+  auto found = histories_.find(number);
+  if (found == histories_.end()) return stop;
+  const TrialHistory& history = found->second;
+  const TrialState& trial = trials_[number - 1];
+  if (trial.attempt != attempt || history.overruns) return stop;
+  if (trial.standing == Standing::paused) return finish;
+  if (trial.standing != Standing::running) return stop;
+  if (history.is_finishing) return finish;
+  if (closed_.empty()) return {};
+  if (!history.has_reported) return stop;
+  if (number == target_trial_ || trial.step == full_length_) return finish;
+  return {Directive::Kind::finish, std::min(kClosingTimeoutSeconds, finish.timeout_seconds)};
+}
+
+void SweepState::store_metrics(TrialState& trial, const Metrics& metrics) {
+  for (const auto& [name, value] : metrics) {
+    auto known = name_indexes_.find(name);
+    if (known == name_indexes_.end()) {
+      if (names_.size() >= kMaxMetrics && !plan_.is_objective(name)) continue;
+      known = name_indexes_.emplace(name, static_cast<std::uint16_t>(names_.size())).first;
+      names_.push_back(name);
+    }
+    auto is_before = [](const auto& one, std::uint16_t index) { return one.first < index; };
+    auto slot = std::lower_bound(trial.metrics.begin(), trial.metrics.end(), known->second, is_before);
+    if (slot == trial.metrics.end() || slot->first != known->second)
+      slot = trial.metrics.insert(slot, {known->second, 0});
+    slot->second = value;
+  }
+}
+
+Verdict SweepState::decide(const TrialState& trial, TrialHistory& history) {
+  Verdict verdict = Verdict::go_on;
+  // A trial that runs again repeats steps that the rule has seen.
+  if (trial.step > history.judged_step) {
+    history.judged_step = trial.step;
+    verdict = rule_->reported(trial.number, trial.step,
+                              std::isfinite(trial.last) ? plan_.metric.loss(trial.last) : HUGE_VAL);
+  }
+  if (verdict == Verdict::pause) return verdict;
+  for (std::int64_t last : {plan_.max_steps(), history.final_step, population_ ? trial.until : 0})
+    if (last > 0 && trial.step >= last) return Verdict::finish;
+  if (trial.number == target_trial_) return Verdict::go_on;
+  if (!closed_.empty()) verdict = Verdict::stop;
+  // Stopping a program at its own last step would only cost it its model. A function saves after report()
+  // anyway.
+  if (verdict == Verdict::stop && trial.step == full_length_ && !plan_.command.empty())
+    return Verdict::finish;
+  return verdict;
+}
+
+Verdict SweepState::report(const Record& record, std::optional<Verdict> written) {
+  if (record.trial == 0 || record.trial > trials_.size()) return Verdict::stop;
+  TrialState& trial = trials_[record.trial - 1];
+  std::optional<double> value = find_value(record.metrics, plan_.metric.name);
+  if (!value || trial.standing != Standing::running) {
+    store_metrics(trial, record.metrics);
+    return Verdict::go_on;
+  }
+  TrialHistory& history = histories_[record.trial];
+  if (trial.attempt > 1 && !history.has_reported && record.step <= 1)
+    trial.metrics.clear();  // They belong to an earlier attempt.
+  store_metrics(trial, record.metrics);
+  history.add(trial, plan_.metric, {record.step, {}, record.label, record.metric_source}, *value);
+  usual_source_ = std::max(usual_source_, record.metric_source);
+  rank(trial, ranking_value(trial));
+  if (closed_.empty() && plan_.metric.reaches_target(*value)) {
+    closed_ = plan_.metric.name + " has reached its target, " + show_number(plan_.metric.target.value_or(0));
+    target_trial_ = trial.number;
+  }
+  Verdict verdict = decide(trial, history);
+  verdict = written.value_or(verdict);
+  if (verdict == Verdict::finish) {
+    history.is_finishing = true;
+    history.final_step = record.step;
+  } else if (verdict != Verdict::go_on) {
+    trial.took = record.time - trial.began;
+    // Journals of version 1 have the verdict stop for a trial's last step.
+    bool is_last = plan_.version < 2 && plan_.stopping.max > 0 && record.step >= plan_.stopping.max;
+    conclude(trial, verdict == Verdict::pause ? Standing::paused
+                    : is_last                 ? Standing::complete
+                                              : Standing::stopped);
+  }
+  return verdict;
+}
+
+double SweepState::ranking_value(const TrialState& trial) const {
+  if (!std::isfinite(trial.last)) return NAN;
+  return plan_.ranks_by_last ? trial.last : trial.best;
+}
+
+void SweepState::rank(TrialState& trial, double value) {
+  if (value == trial.value) return;
+  if (!std::isnan(trial.value)) open_ranking_.erase({plan_.metric.loss(trial.value), trial.number});
+  trial.value = value;
+  if (!std::isnan(value)) open_ranking_.emplace(plan_.metric.loss(value), trial.number);
+}
+
+const TrialState* SweepState::best() const {
+  // Of the trials that tie in the first objective, the front has one that is not dominated.
+  if (!plan_.other_metrics.empty()) {
+    if (auto front = pareto_.front(); !front.empty()) return &trials_[front.front() - 1];
+  }
+  std::optional<Ranked> leader = final_best_;
+  if (!open_ranking_.empty() && (!leader || *open_ranking_.begin() < *leader))
+    leader = *open_ranking_.begin();
+  return leader ? &trials_[leader->second - 1] : nullptr;
+}
+
+std::vector<double> SweepState::objectives(const TrialState& trial) const {
+  std::vector<double> values = {plan_.ranks_by_last ? trial.last : trial.best};
+  for (const Metric& metric : plan_.other_metrics) {
+    auto has_name = [&](const auto& one) { return names_[one.first] == metric.name; };
+    auto found = std::find_if(trial.metrics.begin(), trial.metrics.end(), has_name);
+    values.push_back(found == trial.metrics.end() ? NAN : found->second);
+  }
+  return values;
+}
+
+}  // namespace troupe::sweep

@@ -1,0 +1,38 @@
+#include "actors/sweep/state/trial_state.h"
+
+namespace troupe::sweep {
+
+const char* to_string(Standing standing) {
+  constexpr const char* kNames[] = {"running", "waiting", "paused",    "complete",
+                                    "stopped", "failed",  "timed_out", "diverged"};
+  return kNames[static_cast<int>(standing)];
+}
+
+void TrialHistory::add(TrialState& trial, const Metric& metric, const Report& report, double value) {
+  if (has_reported && report.source > source) {
+    std::erase_if(improvements, [&](const auto& one) { return one.first > progress.checkpoint.step; });
+    judged_step = progress.checkpoint.step;
+  } else if (!has_reported) {
+    std::erase_if(improvements, [&](const auto& one) { return one.first >= report.step; });
+  }
+  has_reported = true;
+  source = report.source;
+  if (std::isfinite(value) &&
+      (improvements.empty() || metric.loss(value) < metric.loss(improvements.back().second)))
+    improvements.emplace_back(report.step, value);
+  progress.last = {report.step, report.label};
+  progress.counts_from_zero = progress.counts_from_zero || report.label.value_or(1) < 1;
+  trial.has_metric = true;
+  trial.best = improvements.empty() ? NAN : improvements.back().second;
+  trial.last = value;
+  trial.step = report.step;
+}
+
+void TrialHistory::start_attempt() {
+  has_reported = false;
+  is_finishing = false;
+  extra_reports = 0;
+  overruns = false;
+}
+
+}  // namespace troupe::sweep

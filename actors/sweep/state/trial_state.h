@@ -1,0 +1,69 @@
+// The state of a trial, and the history that a trial needs as long as it may run again.
+//
+// These are plain data, which one thread at a time may use.
+#pragma once
+
+#include <cmath>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/state/report.h"
+
+namespace troupe::sweep {
+
+enum class Standing : std::uint8_t {
+  running,
+  waiting,  // It will run again, because it was lost or is retried.
+  paused,   // The stopping rule or the population may resume it.
+  complete,
+  stopped,  // The stopping rule, or the end of the sweep, cut it short.
+  failed,
+  timed_out,
+  diverged,  // Its last value of the metric is not finite.
+};
+inline constexpr Standing kStandings[] = {Standing::running,   Standing::waiting, Standing::paused,
+                                          Standing::complete,  Standing::stopped, Standing::failed,
+                                          Standing::timed_out, Standing::diverged};
+const char* to_string(Standing standing);
+inline bool has_ended(Standing standing) { return standing >= Standing::complete; }
+
+struct TrialState {
+  std::uint32_t number = 0;  // Trial numbers start at 1.
+  std::uint32_t attempt = 0, failures = 0, losses = 0;
+  std::uint32_t parent = 0;  // The trial whose checkpoint it started from.
+  Standing standing = Standing::running;
+  bool has_metric = false;
+  Point at;
+  std::int64_t step = 0, until = 0;
+  std::int64_t inherited_steps = 0;
+  double best = NAN, last = NAN;  // Values of the metric.
+  double value = NAN;             // The value that ranks the trial, or NaN if it cannot be the best.
+  double began = 0, took = 0;
+  std::vector<std::pair<std::uint16_t, double>>
+      metrics;       // The last value of each, by index in SweepState::names().
+  std::string note;  // The reason why it did not complete.
+};
+
+struct TrialHistory {
+  // Applies a value of the metric. It replaces the values that an earlier attempt reported from this step on,
+  // and all values from a less trusted source.
+  void add(TrialState& trial, const Metric& metric, const Report& report, double value);
+  void start_attempt();
+
+  Progress progress;
+  std::vector<std::pair<std::int64_t, double>> improvements;  // Each step that set a new best value.
+  Source source = Source::none;
+  std::int64_t judged_step = 0;  // The stopping rule has seen the steps up to this one.
+  std::int64_t final_step = 0;   // The step at which it was told to finish, if any.
+
+  // These describe the current attempt.
+  bool has_reported = false;
+  bool is_finishing = false;
+  int extra_reports = 0;  // Reports after it was told to pause or finish.
+  bool overruns = false;  // It kept training instead.
+};
+
+}  // namespace troupe::sweep

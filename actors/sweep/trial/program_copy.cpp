@@ -1,0 +1,38 @@
+#include "actors/sweep/trial/program_copy.h"
+
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <filesystem>
+
+#include "actors/support/folders/tree.h"
+#include "actors/sweep/folder.h"
+#include "troupe/context.h"
+#include "troupe/errors.h"
+
+namespace troupe::sweep {
+
+bool sees(const std::string& path) { return ::access(path.c_str(), R_OK) == 0; }
+
+bool ProgramCopy::is_needed(const std::string& sweep_directory, const Plan& plan) {
+  return !sees(journal_of(sweep_directory)) || !sees(plan.folder);
+}
+
+ProgramCopy::ProgramCopy(const Handle<Conductor>& conductor, Plan& plan) {
+  if (plan.command.empty()) return;  // trials are functions of this program
+  std::string copy = place_.path() + "/program";
+  std::filesystem::create_directory(copy);
+  Blobs blobs;
+  blobs.collect();
+  try {
+    folders::unpack(blobs, conductor.call<&Conductor::lend_program>().get(), copy);
+  } catch (const ActorError& refusal) {
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("node {} cannot access the sweep's directories and cannot get a copy: {}",
+                                    context().node_name(), refusal.error().message)));
+  }
+  if (plan.program.starts_with(plan.folder + "/")) plan.program.replace(0, plan.folder.size(), copy);
+  plan.folder = copy;
+}
+
+}  // namespace troupe::sweep

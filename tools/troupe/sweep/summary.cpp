@@ -1,0 +1,62 @@
+#include "tools/troupe/sweep/summary.h"
+
+#include <fmt/core.h>
+
+#include <filesystem>
+
+#include "actors/sweep/folder.h"
+#include "tools/troupe/cli/table.h"
+#include "tools/troupe/command.h"
+
+namespace troupe::tools {
+namespace {
+
+void print_best(const sweep::Onlooker& all, const std::string& directory) {
+  const sweep::Plan& plan = all.plan();
+  const sweep::TrialState* best = all.state().best();
+  if (best == nullptr) return;
+  if (!all.state().pareto_front().empty()) return fmt::print("Pareto front:\n{}", pareto_table(all));
+  std::string state;
+  if (best->standing != sweep::Standing::complete)
+    state = fmt::format(" ({} at step {})", to_string(best->standing), best->step);
+  fmt::print("best {}: {} in trial {}{}\n  {}\n", plan.metric.name, sweep::show_number(best->value),
+             best->number, state, sweep::show(plan.parameters(best->number, best->at)));
+  std::string files = sweep::folder_of(directory, best->number) + "/files";
+  std::error_code error;
+  if (!std::filesystem::is_empty(files, error) && !error) fmt::print("  its files are in {}\n", files);
+}
+
+}  // namespace
+
+std::string pareto_table(const sweep::Onlooker& all) {
+  std::vector<std::string> titles = {"TRIAL", all.plan().metric.name};
+  for (const sweep::Metric& metric : all.plan().other_metrics) titles.push_back(metric.name);
+  titles.emplace_back("PARAMETERS");
+  Table table(titles);
+  for (std::uint32_t number : all.state().pareto_front()) {
+    const sweep::TrialState& trial = all.state().trials()[number - 1];
+    std::vector<std::string> row = {std::to_string(number)};
+    for (double value : all.state().objectives(trial)) row.push_back(sweep::show_number(value));
+    row.push_back(sweep::show(all.plan().parameters(number, trial.at)));
+    table.add(std::move(row));
+  }
+  return table.text();
+}
+
+int print_summary(const sweep::Onlooker& all, const std::string& directory) {
+  sweep::View view = all.view();
+  if (view.closed != sweep::kDone) fmt::print("sweep ended: {}\n", view.closed);
+  print_best(all, directory);
+  std::string others;
+  for (auto [count, label] : {std::pair(view.timed_out, "timed out"), std::pair(view.diverged, "diverged"),
+                              std::pair(view.paused, "paused"), std::pair(view.waiting, "unfinished")})
+    if (count > 0) others += fmt::format(", {} {}", count, label);
+  std::uint32_t failed = view.failed - view.timed_out - view.diverged;
+  fmt::print("{} trials: {} complete, {} stopped early, {} failed{}; see {}/trials.csv\n", view.begun,
+             view.complete, view.stopped, failed, others, directory);
+  if (failed > 0 && !all.plan().pbt)
+    fmt::print("to run the failed trials again: troupe sweep resume --retry-failed {}\n", directory);
+  return view.has_no_result() ? kFailed : kOk;
+}
+
+}  // namespace troupe::tools

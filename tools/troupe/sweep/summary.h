@@ -1,0 +1,15 @@
+// Prints the results of a sweep. Only the main thread calls these functions.
+#pragma once
+
+#include <string>
+
+#include "actors/sweep/view.h"
+
+namespace troupe::tools {
+
+// Returns a table of the trials on the Pareto front.
+std::string pareto_table(const sweep::Onlooker& all);
+// Prints the best trial and the number of trials in each state. Returns the command's exit status.
+int print_summary(const sweep::Onlooker& all, const std::string& directory);
+
+}  // namespace troupe::tools
