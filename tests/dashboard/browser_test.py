@@ -104,7 +104,7 @@ class Browser(InBrowser):
     def trials_show_how_they_ended(self) -> None:
         Path("uneven.sh").write_text(UNEVEN_TRIAL)
         Path("uneven.yaml").write_text(
-            "{command: [sh, uneven.sh], method: grid, metric: {name: loss}, parameters: {x: {min: 1, max: 8}}, troupe: {time: 5s, wandb: false}}"
+            "{command: [sh, uneven.sh], method: grid, metric: {name: loss}, parameters: {x: {min: 1, max: 8}}, troupe: {trial_time: 10s, wandb: false}}"
         )
         support.run("sweep", "run", "uneven.yaml", "--out", "uneven", check=False)
         self.go("sweeps?q=uneven")
