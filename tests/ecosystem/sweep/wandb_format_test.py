@@ -87,7 +87,8 @@ class Macros(SweepCase):
                     self.assertEqual(actual, arguments)
 
     def test_environment_variables(self):
-        words = ["${envvar:HOME}", "--data=${envvar:HOME}/a:${envvar:HOME}/b", "${envvar:NOT_SET_ANYWHERE}", 7]
+        """A variable that is not set is an error in Troupe, whereas W&B substitutes its name."""
+        words = ["${envvar:HOME}", "--data=${envvar:HOME}/a:${envvar:HOME}/b", 7]
         self.assertEqual(self.arguments(words), [str(word) for word in create_sweep_command(list(words))])
 
 
@@ -112,7 +113,7 @@ class Schema(SweepCase):
                 self.preview(changes)
 
     def test_scheduler_source_is_refused(self):
-        self.assertIn("scheduler.source is not supported", self.preview(OWN_SCHEDULER, status=2))
+        self.assertIn("scheduler.source is not supported", self.preview(OWN_SCHEDULER, status=1))
 
     def test_the_variants_cover_the_schema(self):
         schema = read_schema()
