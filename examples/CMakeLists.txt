@@ -15,6 +15,9 @@ troupe_paths(digits "kDigitsFile=${CMAKE_CURRENT_SOURCE_DIR}/data/digits.csv.gz"
 troupe_example(sweep_digits sweep_digits/main.cpp sweep_digits/perceptron.cpp digits/dataset.cpp)
 target_link_libraries(sweep_digits PRIVATE troupe::serve troupe::sweep TBB::tbb ZLIB::ZLIB)
 troupe_paths(sweep_digits "kDigitsFile=${CMAKE_CURRENT_SOURCE_DIR}/data/digits.csv.gz")
+troupe_example(pbt_digits sweep_digits/pbt.cpp sweep_digits/perceptron.cpp digits/dataset.cpp)
+target_link_libraries(pbt_digits PRIVATE troupe::serve troupe::sweep TBB::tbb ZLIB::ZLIB)
+troupe_paths(pbt_digits "kDigitsFile=${CMAKE_CURRENT_SOURCE_DIR}/data/digits.csv.gz")
 
 if(TROUPE_HAS_TORCH)
   troupe_example(conv conv/main.cpp digits/dataset.cpp)

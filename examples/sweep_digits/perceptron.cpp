@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <fstream>
 
 namespace sweep_digits {
 namespace {
@@ -111,6 +112,39 @@ double Perceptron::accuracy(const digits::Rows& rows) {
     correct += std::max_element(out.begin(), out.end()) - out.begin() == rows.labels[i] ? 1 : 0;
   }
   return static_cast<double>(correct) / static_cast<double>(rows.size());
+}
+
+double Perceptron::loss(const digits::Rows& rows) {
+  double total = 0;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    const auto& logits = forward(&rows.pixels[i * digits::kInputs]);
+    double max_logit = *std::max_element(logits.begin(), logits.end());
+    double sum = 0;
+    for (float logit : logits) sum += std::exp(logit - max_logit);
+    total += std::log(sum) + max_logit - logits[rows.labels[i]];
+  }
+  return total / static_cast<double>(rows.size());
+}
+
+void Perceptron::save_checkpoint(const std::string& path) const {
+  std::ofstream file(path, std::ios::binary);
+  file.exceptions(std::ios::failbit | std::ios::badbit);
+  for (const Layer& layer : layers_) {
+    for (const auto* values : {&layer.weights, &layer.bias, &layer.weights_velocity, &layer.bias_velocity})
+      file.write(reinterpret_cast<const char*>(values->data()),
+                 static_cast<std::streamsize>(values->size() * sizeof(float)));
+  }
+  file.close();
+}
+
+void Perceptron::load_checkpoint(const std::string& path) {
+  std::ifstream file(path, std::ios::binary);
+  file.exceptions(std::ios::failbit | std::ios::badbit);
+  for (Layer& layer : layers_) {
+    for (auto* values : {&layer.weights, &layer.bias, &layer.weights_velocity, &layer.bias_velocity})
+      file.read(reinterpret_cast<char*>(values->data()),
+                static_cast<std::streamsize>(values->size() * sizeof(float)));
+  }
 }
 
 void Perceptron::save(const std::string& path) const {

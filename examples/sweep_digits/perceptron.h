@@ -22,7 +22,11 @@ class Perceptron {
   Perceptron(const Shape& shape, std::uint64_t seed);
   void train(const digits::Rows& rows);  // trains for one epoch, in shuffled order
   double accuracy(const digits::Rows& rows);
+  double loss(const digits::Rows& rows);     // returns the mean cross-entropy
   void save(const std::string& path) const;  // writes a file for `troupe model push`
+  // A checkpoint holds the weights and their velocities. Both functions throw std::ios_base::failure.
+  void save_checkpoint(const std::string& path) const;
+  void load_checkpoint(const std::string& path);
 
  private:
   struct Layer {

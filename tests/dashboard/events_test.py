@@ -44,6 +44,7 @@ class Events(Watching):
         self.node("asked").terminate()
         self.soon(lambda: "node asked has left" in troupe("events"))
 
+    @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "a sanitizer adds its own memory to every process")
     def test_who_uses_the_memory(self) -> None:
         self.start("watched", "modest")
         self.start("watched", "hungry", "80")

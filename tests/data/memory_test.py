@@ -5,6 +5,7 @@ memory_test.py [GIGABYTES]
 
 import contextlib
 import gzip
+import os
 import shutil
 import subprocess
 import sys
@@ -28,6 +29,7 @@ def held_by(process: int, kind: str = "RssAnon") -> int:
     return 0
 
 
+@unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "a sanitizer adds its own memory to every process")
 class Memory(unittest.TestCase):
     def expect_bounds(self, size: int, copies: int, *rows: str) -> None:
         folder = Path(tempfile.mkdtemp())

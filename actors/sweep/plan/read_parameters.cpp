@@ -150,8 +150,8 @@ Distribution read_one(const Section& from, const std::string& parameter, Plan& p
       }
     }
   } else if (kind == Kind::beta) {
-    out.low = needed(from, "a", name);
-    out.high = needed(from, "b", name);
+    out.low = from.number("a", 1);
+    out.high = from.number("b", 1);
   } else if (kind == Kind::normal || kind == Kind::log_normal) {
     out.low = from.number("mu", 0);
     out.high = from.number("sigma", 1);

@@ -82,7 +82,8 @@ class HyperbandRule final : public Rule {
   void open_bracket(std::uint64_t first_trial) {
     Bracket bracket = brackets_[runs_.size() % brackets_.size()];
     std::uint64_t planned = bracket.front().trials;
-    std::uint64_t actual = limit_ >= first_trial ? std::min(planned, limit_ - first_trial + 1) : planned;
+    std::uint64_t actual =
+        limit_ != 0 && limit_ >= first_trial ? std::min(planned, limit_ - first_trial + 1) : planned;
     for (Rung& rung : bracket)
       rung.trials = static_cast<std::uint32_t>(std::max<std::uint64_t>(rung.trials * actual / planned, 1));
     vacancies_ = bracket.front().trials;

@@ -128,5 +128,59 @@ TEST(SweepFile, ParametersWithinParameters) {
   EXPECT_EQ(to_json(plan.space.values({})), "{\"optimizer\":{\"lr\":0.1,\"name\":\"adam\"}}");
 }
 
+std::string first_values(const std::string& parameters, int version = kSweepVersion) {
+  Plan plan =
+      read_plan({"sweep.yaml", "program: a\nmethod: grid\nparameters:\n" + parameters, "/", {}, version});
+  return plan.space.wandb_json(plan.space.values(plan.space.place(0)));
+}
+
+TEST(SweepFile, NumbersAndNamesAsWeightsAndBiasesPassesThem) {
+  EXPECT_EQ(first_values("  a: 1_000\n  b: 1e5\n  c: 1.0\n  d: 1_a\n  e.f: 1\n  g: {parameters: {h: 2}}"),
+            R"({"a":1000,"b":100000,"c":1.0,"d":"1_a","e.f":1,"g":{"h":2}})");
+}
+
+TEST(SweepFile, OfVersion1KeepsItsValues) {
+  std::string parameters = "  a: 1_000\n  b: 1e5\n  c: {distribution: q_uniform, min: 10, max: 100, q: 32}";
+  EXPECT_EQ(first_values(parameters, 1), R"({"a":"1_000","b":100000.0,"c":0})");
+  EXPECT_EQ(first_values(parameters), R"({"a":1000,"b":100000,"c":10})");
+}
+
+TEST(SweepFile, MergedKeysCanBeOverridden) {
+  EXPECT_EQ(
+      first_values(
+          "  a: &a {min: 1, max: 9}\n  b: &b {<<: *a, min: 2}\n  c: {min: 3, <<: *a}\n  d: {<<: [*b, *a]}"),
+      R"({"a":1,"b":2,"c":3,"d":2})");
+}
+
+TEST(SweepFile, RoundedValuesStayWithinTheirBounds) {
+  Plan plan = read(
+      "{program: a, method: random, parameters: {x: {distribution: q_uniform, min: 1, max: 100, q: 8}}}");
+  EXPECT_EQ(to_json(plan.space.values({0})), R"({"x":8})");
+  EXPECT_EQ(to_json(plan.space.values({0.9999})), R"({"x":96})");
+}
+
+TEST(SweepFile, SuspiciousRanges) {
+  EXPECT_THAT(read(kFile).warnings, ElementsAre());
+  EXPECT_THAT(read(with("  x: {distribution: log_uniform, min: 0.0001, max: 0.1}")).warnings,
+              ElementsAre(HasSubstr("log_uniform_values")));
+  EXPECT_THAT(read(with("  x: {min: 1e-5, max: 0.1}")).warnings,
+              ElementsAre(HasSubstr("log_uniform_values")));
+  EXPECT_THAT(read(with("  x: {min: 0, max: 1}")).warnings, ElementsAre(HasSubstr("write 0.0 and 1.0")));
+  EXPECT_THAT(error_of(with("  x: {distribution: log_uniform, min: 1, max: 1000}")),
+              HasSubstr("exponents of e"));
+  EXPECT_THAT(error_of(with("  x: {distribution: q_log_uniform_values, min: 1e-5, max: 0.01}")),
+              HasSubstr("no multiple of q (1)"));
+}
+
+TEST(SweepFile, MistakesInConditions) {
+  EXPECT_THAT(error_of(with("  x: {value: 1, when: {optimiser: sgd}}")),
+              HasSubstr("did you mean optimizer?"));
+  EXPECT_THAT(error_of(with("  x: {value: 1, when: {optimizer: SGD}}")),
+              HasSubstr("never has the value \"SGD\""));
+  EXPECT_THAT(error_of(with("  x: {value: 1, when: {lr: 0.01}}")), HasSubstr("discrete parameter"));
+  EXPECT_THAT(error_of(with("  x: {value: 1, when: {y: 1}}\n  y: {value: 1, when: {x: 1}}")),
+              HasSubstr("form a cycle"));
+}
+
 }  // namespace
 }  // namespace troupe::sweep

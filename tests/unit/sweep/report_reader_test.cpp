@@ -1,13 +1,15 @@
-#include "actors/sweep/trial/report_reader.h"
+#include "actors/sweep/metrics/report_reader.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
 
 #include <cmath>
+#include <filesystem>
+#include <fstream>
 
-#include "actors/sweep/trial/bounded_log.h"
-#include "actors/sweep/trial/command_line.h"
+#include "actors/sweep/metrics/event_files.h"
+#include "actors/sweep/report/tensorboard.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {
@@ -26,17 +28,19 @@ Plan plan(const std::string& more = "") {
 }
 
 // What is found, as "1: loss=0.5 acc=0.9".
-std::vector<std::string> reports(const std::vector<std::string>& pieces, const std::string& results = "") {
+std::vector<std::string> reports(const std::vector<std::string>& pieces, const std::string& results = "",
+                                 const std::string& more = "", const Attempt& attempt = {}) {
   std::vector<std::string> out;
-  Plan of = plan();
-  ReportReader reader(of, [&](std::int64_t step, const Metrics& metrics) {
-    std::string line = std::to_string(step) + ":";
-    for (const auto& [name, value] : metrics) line += " " + name + "=" + show_number(value);
+  Plan of = plan(more);
+  auto on_report = [&](const Report& report) {
+    std::string line = std::to_string(report.step) + ":";
+    for (const auto& [name, value] : report.metrics) line += " " + name + "=" + show_number(value);
     out.push_back(line);
-  });
+  };
+  ReportReader reader(of, attempt, {on_report});
   for (const std::string& piece : pieces) reader.output(piece);
   reader.results(results);
-  reader.end();
+  reader.end(true);
   return out;
 }
 
@@ -66,7 +70,7 @@ TEST(Reports, StepsCountFromOne) {
   EXPECT_THAT(reports({"epoch=0 loss=3\nepoch=1 loss=2\nepoch=5 loss=1\n"}),
               ElementsAre("1: loss=3", "2: loss=2", "6: loss=1"));
   EXPECT_THAT(reports({"epoch: 3\nacc=1\nloss=3\n", "epoch=3 loss=2\n"}),
-              ElementsAre("3: acc=1 loss=3", "4: loss=2"));
+              ElementsAre("1: acc=1 loss=3", "3: loss=2"));
 }
 
 TEST(Reports, ABarOfProgressIsOneLine) {
@@ -76,36 +80,110 @@ TEST(Reports, ABarOfProgressIsOneLine) {
 TEST(Reports, AsJson) {
   EXPECT_THAT(reports({"[tune-metric]: {\"loss\": 0.5, \"epoch\": 2}\n"}), ElementsAre("2: loss=0.5"));
   EXPECT_THAT(reports({}, "{\"loss\": 0.5, \"good\": true, \"_step\": 1}\nno json\n{\"loss\": \"nan\"}"),
-              ElementsAre("1: good=1 loss=0.5", "2: loss=nan"));
+              ElementsAre("1: loss=0.5 good=1", "2: loss=nan"));
 }
 
-TEST(Command, EachFormOfArguments) {
-  auto command = [](const std::string& form) {
-    Plan of = plan("command: [\"${program}\", \"" + form + "\"]\n");
-    return command_line(of, of.space.values({}), "/p.json");
-  };
-  EXPECT_THAT(command("${args}"), ElementsAre("train.py", "--lr=0.1", "--flag=True"));
-  EXPECT_THAT(command("${args_no_hyphens}"), ElementsAre("train.py", "lr=0.1", "flag=True"));
-  EXPECT_THAT(command("${args_no_equals}"), ElementsAre("train.py", "--lr", "0.1", "--flag", "True"));
-  EXPECT_THAT(command("${args_no_boolean_flags}"), ElementsAre("train.py", "--lr=0.1", "--flag"));
-  EXPECT_THAT(command("${args_json}"), ElementsAre("train.py", "{\"lr\":0.1,\"flag\":true}"));
-  EXPECT_THAT(command("--config=${args_json_file}"), ElementsAre("train.py", "--config=/p.json"));
-  EXPECT_THROW(command("${argz}"), InvalidArgument);
+TEST(Reports, OtherNumbersAreNotTheMetric) {
+  for (const char* line :
+       {"best loss=0", "Config(loss=0.0, lr=1)", "Arguments(\nloss=0.0,\n)", "train.py --loss=0",
+        "config: {'loss': 0}", "loss: 0,25", "loss 3 times", "loss: 10:30"})
+    EXPECT_THAT(reports({line + std::string("\nloss=0.5\n")}), ElementsAre("1: loss=0.5")) << line;
 }
 
-TEST(TrialLog, KeepsItsBeginningAndItsEnd) {
-  std::string path = testing::TempDir() + "/log-" + std::to_string(::getpid()), line(1023, 'x');
-  std::remove(path.c_str());
-  BoundedLog log(path);
-  for (int i = 0; i < 20'000; ++i) log.write(std::to_string(i % 10) + line.substr(1) + "\n");
-  log.write("the last\n");
-  EXPECT_EQ(log.last_lines(1), "the last");
-  log.close();
-  std::ifstream in(path);
-  std::string text((std::istreambuf_iterator<char>(in)), {});
-  EXPECT_LE(text.size(), BoundedLog::kBeginning + 2 * BoundedLog::kEnd + 100);
-  EXPECT_EQ(text.substr(text.size() - 9), "the last\n");
-  EXPECT_NE(text.find("bytes omitted"), text.npos);
+TEST(Reports, NumbersInOtherForms) {
+  for (const char* line : {"epoch 1 loss 1234.5", "loss:\t1234.5", "loss: 1,234.5", "loss=np.float64(1234.5)",
+                           "{'loss': '1234.5'}", "Loss = 1.2345e3."})
+    EXPECT_THAT(reports({line}), ElementsAre("1: loss=1234.5")) << line;
+  EXPECT_THAT(reports({"loss=1e999\nloss=1e-999"}), ElementsAre("1: loss=inf", "2: loss=0"));
+  EXPECT_THAT(reports({R"({"eval": {"loss": 2}})"}), ElementsAre("1: eval.loss=2 loss=2"));
+  EXPECT_THAT(reports({}, R"({"loss": NaN, "note": "NaN \" Infinity x", "x": -Infinity})"),
+              ElementsAre(testing::HasSubstr("loss=nan")));
+}
+
+TEST(Reports, OtherNumbersAreNotTheStep) {
+  EXPECT_THAT(reports({"epoch: 10\nloss=3\nloss=2\n"}), ElementsAre("1: loss=3", "2: loss=2"));
+  EXPECT_THAT(reports({"step=100\nloss=3\nstep=200\nloss=2\n"}), ElementsAre("1: loss=3", "200: loss=2"));
+  EXPECT_THAT(reports({"epoch=1 step=500 loss=3\n"}), ElementsAre("1: loss=3"));
+  EXPECT_THAT(reports({"step=50 loss=3\n"}, "", "  step: [50]\n"), ElementsAre("1: loss=3"));
+  EXPECT_THAT(reports({"step=500 loss=3\n"}, "", "troupe: {stopping: {type: asha, max: 9}}"),
+              ElementsAre("1: loss=3"));
+  EXPECT_THAT(reports({"step=500 loss=3\n"}, "", "early_terminate: {type: hyperband, min_iter: 3}"),
+              ElementsAre("1: loss=3"));
+  std::string call = R"json({"loss": 3, "_step": 50, "_source": "wandb.log()"})json";
+  EXPECT_THAT(reports({}, call), ElementsAre("1: loss=3"));
+  EXPECT_THAT(reports({}, call, "troupe: {step_key: _step}"), ElementsAre("50: loss=3"));
+}
+
+TEST(Reports, ABarGivesOneForEachEpoch) {
+  EXPECT_THAT(
+      reports({"\rEpoch 0: 100%|#| 4/4 [loss=9]\n\rValidation: 50%|#|\x1b[A\rEpoch 0: 100%|#| 4/4 [loss=8]",
+               "\rEpoch 1: 0%| | 0/4 [loss=8]\rEpoch 1: 100%|#| 4/4 [loss=7]\n"}),
+      ElementsAre("1: loss=8", "2: loss=7"));
+  EXPECT_THAT(
+      reports({"\rEpochs: 0%| | 0/2 [loss=9]\rEpochs: 50%|#| 1/2 [loss=9]\rEpochs: 50%|#| 1/2 [loss=8]",
+               "\rEpochs: 100%|#| 2/2 [loss=8]\n"}),
+      ElementsAre("1: loss=9", "2: loss=8"));
+  EXPECT_THAT(reports({"epoch=1 loss=3\r", "\nepoch=2 loss=2\r\n"}), ElementsAre("1: loss=3", "2: loss=2"));
+}
+
+TEST(Reports, AUsersPattern) {
+  EXPECT_THAT(reports({"loss=1\nround 4 scored 0.5\n"}, "",
+                      R"(troupe: {metric_pattern: 'round (?<step>\d+) scored (\S+)'})"),
+              ElementsAre("4: loss=0.5"));
+  EXPECT_THROW(MetricPattern("no group"), InvalidArgument);
+  EXPECT_THROW(MetricPattern("(unclosed"), InvalidArgument);
+}
+
+TEST(Reports, PrintedValuesWaitForAnAnnouncedLogger) {
+  Plan of = plan();
+  for (bool logs : {true, false}) {
+    std::vector<Report> found;
+    ReportReader reader(of, {}, {[&](Report report) { found.push_back(std::move(report)); }});
+    reader.results("{\"_logger\": \"wandb\"}\n");
+    reader.output("loss=9\n");
+    EXPECT_TRUE(found.empty());
+    if (logs) reader.results("{\"loss\": 1, \"_source\": \"wandb.log() at a.py:3\"}\n");
+    reader.end(true);
+    ASSERT_EQ(found.size(), 1U);
+    EXPECT_EQ(found[0].origin, logs ? "wandb.log() at a.py:3" : "the output line \"loss=9\"");
+  }
+}
+
+TEST(Reports, ThinningKeepsTheBestAndTheLast) {
+  std::string output;
+  for (int step = 1; step <= 1234; ++step) output += step == 1111 ? "loss=1\n" : "loss=2\n";
+  std::vector<std::string> found = reports({output});
+  found.erase(found.begin(), found.begin() + 1000);
+  EXPECT_THAT(found, ElementsAre("1100: loss=2", "1111: loss=1", "1200: loss=2", "1234: loss=2"));
+}
+
+TEST(Reports, ALaterAttemptContinuesOrStartsOver) {
+  Attempt paused{.progress = {{3, 2}, {3, 2}, true}, .has_files = true};
+  EXPECT_THAT(reports({"epoch=3 loss=1"}, "", "", paused), ElementsAre("4: loss=1"));
+  EXPECT_THAT(reports({"epoch=0 loss=1"}, "", "", paused), ElementsAre("1: loss=1"));
+  EXPECT_THAT(reports({"loss=1"}, "", "", paused), ElementsAre("4: loss=1"));
+  paused.has_files = false;
+  EXPECT_THAT(reports({"loss=1"}, "", "", paused), ElementsAre("1: loss=1"));
+}
+
+TEST(EventFiles, OnlyNewAndCompleteRecordsAreRead) {
+  std::string directory = testing::TempDir() + "/events-" + std::to_string(::getpid());
+  std::filesystem::create_directories(directory + "/logs");
+  std::ofstream file(directory + "/logs/events.out.tfevents.1", std::ios::binary);
+  file << tensorboard_value(0, 1, "earlier", 9) << std::flush;
+  EventFiles files;
+  files.watch(directory, true);
+  std::string record = tensorboard_value(0, 300, "val/loss", 0.5F);
+  std::string found;
+  for (const std::string& piece : {record.substr(0, 20), record.substr(20)}) {
+    EXPECT_EQ(found, "");
+    file << piece << std::flush;
+    files.read([&](const std::string& tag, double value, std::int64_t step) {
+      found += tag + "=" + show_number(value) + "@" + std::to_string(step);
+    });
+  }
+  EXPECT_EQ(found, "val/loss=0.5@300");
+  std::filesystem::remove_all(directory);
 }
 
 }  // namespace

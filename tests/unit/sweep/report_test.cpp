@@ -16,7 +16,7 @@ void run(SweepState& state) {
   for (std::uint32_t i = 1; i <= 60; ++i) {
     auto record = state.next();
     state.apply(*record);
-    state.judge(i, record->attempt, 1, {{"loss", record->at[0] + record->at[1] / 10}}, 0);
+    state.judge(i, record->attempt, {1, {{"loss", record->at[0] + record->at[1] / 10}}}, 0);
   }
 }
 

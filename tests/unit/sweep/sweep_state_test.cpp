@@ -85,13 +85,15 @@ class Play {
     ++job.at;
     double x = std::get<double>(plan_.space.values(state_->trials()[trial - 1].at)[0].second);
     auto judged =
-        state_->judge(trial, job.attempt, job.at, {{"loss", x + 1.0 / static_cast<double>(job.at)}}, 0);
-    if (judged.record) write(*judged.record);
-    if (judged.verdict == Verdict::go_on && job.at < 9) return;
-    if (judged.verdict == Verdict::go_on) end(trial, job.attempt, Ending::complete);
+        state_->judge(trial, job.attempt, {job.at, {{"loss", x + 1.0 / static_cast<double>(job.at)}}}, 0);
+    if (judged) write(*judged);
+    furthest_[trial] = std::max(furthest_[trial], job.at);
+    Directive::Kind kind = state_->directive(trial, job.attempt).kind;
+    if (kind == Directive::Kind::proceed && job.at < 9) return;
+    end(trial, job.attempt, kind == Directive::Kind::stop ? Ending::stopped : Ending::complete);
     running_.erase(next);
   }
-  std::int64_t known(std::uint32_t trial) const { return state_->trials()[trial - 1].step * 1000 + trial; }
+  std::int64_t known(std::uint32_t trial) { return furthest_[trial] * 1000 + trial; }
 
   const Plan& plan_;
   Random random_, kills_;
@@ -99,6 +101,7 @@ class Play {
   std::vector<std::string> journal_;
   std::unique_ptr<SweepState> state_;
   std::map<std::uint32_t, Job> running_;
+  std::map<std::uint32_t, std::int64_t> furthest_;
   std::string decisions_;
 };
 
@@ -113,11 +116,13 @@ TEST_P(Resumed, ASweepThatWasKilledDecidesAsAnUndisturbedOne) {
 
 INSTANTIATE_TEST_SUITE_P(
     Sweeps, Resumed,
-    testing::Values("method: random\nrun_cap: 30\n", "method: random\nrun_cap: 30\ntroupe: {searcher: tpe}\n",
-                    "method: random\nrun_cap: 30\ntroupe: {searcher: cma-es}\n",
-                    "method: random\nrun_cap: 30\ntroupe: {searcher: sobol, stopping: median}\n",
-                    "method: random\nrun_cap: 30\ntroupe: {stopping: {type: asha, max: 9}}\n",
-                    "method: random\nrun_cap: 30\nearly_terminate: {type: hyperband, min_iter: 3}\n"));
+    testing::Values(
+        "method: random\nrun_cap: 30\n", "method: random\nrun_cap: 30\ntroupe: {searcher: tpe}\n",
+        "method: random\nrun_cap: 30\ntroupe: {searcher: cma-es}\n",
+        "method: random\nrun_cap: 30\ntroupe: {searcher: sobol, stopping: median}\n",
+        "method: random\nrun_cap: 30\ntroupe: {stopping: {type: asha, max: 9}}\n",
+        "method: random\nrun_cap: 30\nearly_terminate: {type: hyperband, min_iter: 3}\n",
+        "method: random\ntroupe: {pbt: {population_size: 16, perturbation_interval: 1, max_steps: 9}}\n"));
 
 void apply(SweepState& state, Ending ending, const char* note = "") {
   auto record = state.next();
@@ -161,7 +166,7 @@ TEST(SweepState, ATrialThatFailsIsNotTheBest) {
   SweepState state(of);
   for (std::uint32_t i = 1; i <= 3; ++i) {
     state.apply(*state.next());
-    state.judge(i, 1, 1, {{"loss", i == 3 ? -HUGE_VAL : i}}, 0);
+    state.judge(i, 1, {1, {{"loss", i == 3 ? -HUGE_VAL : i}}}, 0);
   }
   EXPECT_EQ(state.best()->number, 1U);
   Record end;
@@ -189,9 +194,9 @@ TEST(SweepState, ATargetEndsIt) {
   auto record = state.next();
   ASSERT_TRUE(record);
   state.apply(*record);
-  EXPECT_EQ(state.judge(1, 1, 1, {{"acc", 0.5}}, 0).verdict, Verdict::go_on);
-  EXPECT_EQ(state.judge(1, 1, 2, {{"acc", std::nan("")}}, 0).verdict, Verdict::go_on);
-  state.judge(1, 1, 3, {{"acc", 0.95}}, 0);
+  EXPECT_EQ(state.judge(1, 1, {1, {{"acc", 0.5}}}, 0)->verdict, Verdict::go_on);
+  EXPECT_EQ(state.judge(1, 1, {2, {{"acc", std::nan("")}}}, 0)->verdict, Verdict::go_on);
+  state.judge(1, 1, {3, {{"acc", 0.95}}}, 0);
   EXPECT_EQ(state.closed(), "acc has reached its target, 0.9");
   EXPECT_EQ(state.best()->best, 0.95);
 }

@@ -1,8 +1,6 @@
 // troupe sweep run --detach, troupe sweep resume --detach
 #include <fcntl.h>
 #include <fmt/core.h>
-#include <signal.h>
-#include <sys/wait.h>
 
 #include <chrono>
 #include <filesystem>
@@ -21,6 +19,8 @@ extern char** environ;
 
 namespace troupe::tools {
 namespace {
+
+constexpr std::chrono::seconds kStartTimeout{20};
 
 // These describe the submitting process or its cluster. The job gets its own.
 bool is_troupe_variable(std::string_view entry) {
@@ -63,16 +63,31 @@ void start_in_background(const std::string& directory) {
              *pid, log);
 }
 
+// Commands such as `status` and `stop` should find the sweep running. A job may have to wait for a node,
+// though.
+void wait_for_start(const std::string& directory, std::filesystem::file_time_type before) {
+  auto end = std::chrono::steady_clock::now() + kStartTimeout;
+  while (std::filesystem::last_write_time(sweep::journal_of(directory)) == before) {
+    if (std::chrono::steady_clock::now() > end)
+      return fmt::print("no trial has started within {}s; see the sweep's output for the reason\n",
+                        kStartTimeout.count());
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
+}
+
 }  // namespace
 
 int detach(const std::string& folder, const std::optional<std::string>& head) {
   std::string directory = std::filesystem::canonical(folder).string();
   (void)sweep::lock_sweep(directory);  // It throws if the sweep is running.
+  if (sweep::Onlooker(directory).view().over) return conduct(folder, head);
+  auto before = std::filesystem::last_write_time(sweep::journal_of(directory));
   if (!head && OwnCluster::is_needed()) {
     start_in_background(directory);
   } else {
     submit_sweep(directory, head);
   }
+  wait_for_start(directory, before);
   fmt::print("watch it with `troupe sweep status --watch {0}`, and stop it with `troupe sweep stop {0}`\n",
              folder);
   return kOk;
