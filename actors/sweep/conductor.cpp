@@ -100,8 +100,7 @@ void Conductor::end(std::uint32_t trial, std::uint32_t attempt, Ending ending, c
     unreviewed_.push_back(other.number);
     board_->refresh(other.number);
   }
-  bool is_routine =
-      state.standing == Standing::complete || (state.standing == Standing::stopped && note.empty());
+  bool is_routine = state.standing == Standing::stopped && note.empty();
   if (was_running && !is_routine && !is_interrupted_ && !state.note.empty() && news_.size() < kMostNews)
     news_.push_back(fmt::format("trial {}: {}{}", trial, state.note,
                                 state.standing == Standing::waiting ? "\nthe trial will be retried" : ""));

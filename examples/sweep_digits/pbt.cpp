@@ -14,7 +14,7 @@ extern "C" const char kDigitsFile[];  // defined by the build
 
 namespace {
 
-constexpr int kPopulation = 8, kEpochs = 12, kInterval = 2;
+constexpr int kPopulation = 8, kEpochs = 6, kInterval = 1;
 
 void train(troupe::sweep::Trial& trial) {
   static const digits::Rows rows = digits::load_rows(kDigitsFile, 0, digits::kTrainingRows);
@@ -38,7 +38,7 @@ void train(troupe::sweep::Trial& trial) {
 
 troupe::sweep::Result search(bool uses_pbt, int seed, const std::string& directory) {
   troupe::sweep::Sweep sweep;
-  sweep.log_uniform("lr", 0.001, 1).uniform("momentum", 0, 0.95).values("batch_size", {8, 16, 32, 64});
+  sweep.log_uniform("lr", 0.0001, 1).uniform("momentum", 0, 0.95).values("batch_size", {8, 16, 32, 64});
   sweep.minimize("loss")
       .set("troupe.rank_by", "best")
       .trials(kPopulation)

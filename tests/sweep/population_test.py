@@ -58,7 +58,7 @@ class Population(SweepTest):
     def test_it_beats_random_search_on_the_digits(self):
         output = self.command("pbt_digits", "out", "20")
         epochs = re.findall(r"in (\d+) epochs, .* in (\d+) epochs", output)
-        self.assertEqual(epochs, [("96", "96")] * 20)
+        self.assertEqual(epochs, [("48", "48")] * 20)
         self.assertGreaterEqual(int(re.search(r"with (\d+) of 20 seeds", output)[1]), 15, output)
 
 

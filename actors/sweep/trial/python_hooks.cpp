@@ -10,7 +10,6 @@ namespace troupe::sweep {
 
 std::string install_python_hooks(const std::string& sweep_directory) {
   namespace fs = std::filesystem;
-  if (const char* own = std::getenv("TROUPE_TRIAL_PYTHON_DIR")) return own;
   // The digest keeps a sweep that is resumed by a later release from using outdated modules.
   std::string path = sweep_directory + "/python-" + kPythonHooksDigest;
   if (fs::exists(path)) return path;
