@@ -68,7 +68,8 @@ void Conductor::commit() {
 }
 
 void Conductor::announce(const std::string& notice) {
-  if (announced_.size() < kMostNews && announced_.insert(notice).second) news_.push_back(notice);
+  if (announced_.size() < kMostNews && announced_.insert(notice.substr(0, notice.find('\n'))).second)
+    news_.push_back(notice);
 }
 
 void Conductor::write(const Record& record) {
@@ -101,6 +102,10 @@ void Conductor::end(std::uint32_t trial, std::uint32_t attempt, Ending ending, c
     board_->refresh(other.number);
   }
   bool is_routine = state.standing == Standing::stopped && note.empty();
+  // The state of a paused trial does not change when its process crashes or has to be terminated.
+  bool is_unsaved =
+      !was_running && (ending == Ending::failed || (ending == Ending::stopped && !note.empty()));
+  if (is_unsaved && news_.size() < kMostNews) news_.push_back(fmt::format("trial {}: {}", trial, note));
   if (was_running && !is_routine && !is_interrupted_ && !state.note.empty() && news_.size() < kMostNews)
     news_.push_back(fmt::format("trial {}: {}{}", trial, state.note,
                                 state.standing == Standing::waiting ? "\nthe trial will be retried" : ""));
@@ -113,7 +118,8 @@ void Conductor::take_reports(const Message& message) {
     if (!record) continue;
     write(*record);
     curves_.add(*plan_, *record);
-    if (!record->note.empty()) announce(fmt::format("reading {} from {}", plan_->metric.name, record->note));
+    if (!record->note.empty())
+      announce(fmt::format("reading {} from {} (trial {})", plan_->metric.name, record->note, record->trial));
   }
   if (state_->names().size() >= SweepState::kMaxMetrics)
     announce(fmt::format("only the first {} metrics and the sweep's objectives are recorded",
@@ -129,9 +135,18 @@ Assignment Conductor::assign(std::uint32_t worker) {
   if (!record) return {};
   if (plan_->pbt) {
     commit();
-    if (!files_->prepare_generation(*record))
-      announce(
-          "population-based training has no effect, because trials save no checkpoint in $TROUPE_TRIAL_DIR");
+    try {
+      if (!files_->prepare_generation(*record))
+        announce(
+            "population-based training has no effect, because trials save no checkpoint in "
+            "$TROUPE_TRIAL_DIR");
+    } catch (const std::filesystem::filesystem_error& error) {
+      error_ =
+          fmt::format("cannot copy the checkpoint of trial {}: {}; fix that and run `troupe sweep resume {}`",
+                      record->trial, error.what(), folder_);
+      is_interrupted_ = true;
+      return {};
+    }
   }
   record->time = now();
   write(*record);
@@ -257,6 +272,7 @@ View Conductor::view() {
   if (plan_->command.empty()) overdue = end_overdue_functions();
   if (state_->over() && state_->closed().empty()) close(state_->end_reason());
   View out = view_of(*plan_, *state_, curves_);
+  out.error = error_;
   out.overdue_workers = std::move(overdue);
   out.busy_workers = static_cast<std::uint32_t>(active_.size());
   for (const auto& [worker, active] : active_) out.has_lent = out.has_lent || active.is_lent;

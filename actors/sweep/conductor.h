@@ -37,7 +37,9 @@ class Conductor {
   // For whoever shows it, a few times a second. Writes the results that are due.
   View view();
   void close(const std::string& why);
-  // Assigns no more trials and interrupts the running ones, except those that are saving their files.
+  // Assigns no more trials and interrupts the running ones, except those that are saving their files. The
+  // driver
+  // waits for those only briefly.
   void interrupt() { is_interrupted_ = true; }
 
   // A trial that was paused may be promoted while its last worker still saves.
@@ -83,6 +85,7 @@ class Conductor {
   std::vector<std::string> news_;
   std::set<std::string> announced_;
   bool is_interrupted_ = false;
+  std::string error_;  // See View.
   std::chrono::steady_clock::time_point synced_{};
 };
 

@@ -174,6 +174,10 @@ View Driver::turn() {
   collect();
   look_for_room();
   View view = conductor_.with(CallOptions().retries(5)).call<&Conductor::view>().get();
+  if (!view.error.empty()) {
+    interrupt();
+    throw_failure(Error(ErrorKind::unavailable, view.error));
+  }
   // The runtime kills the process of a canceled function that does not return.
   for (std::uint32_t number : view.overdue_workers) {
     auto worker = std::find_if(workers_.begin(), workers_.end(),

@@ -30,6 +30,7 @@ struct View {
   std::vector<std::uint32_t> overdue_workers;  // The driver must cancel them.
   std::uint32_t wanted = 0;                    // trials that could run now
   std::string closed;
+  std::string error;      // The reason why the sweep cannot continue now.
   bool has_lent = false;  // files of trials are on other nodes
   bool over = false;
   std::vector<std::string> news;  // Failures and notices since the last view.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "actors/sweep/folder.h"
 #include "actors/sweep/view.h"
 #include "troupe/errors.h"
 
@@ -28,7 +29,7 @@ std::string locate_trial(const Space& space, const Parameters& earlier, Point& a
     auto given =
         std::find_if(earlier.begin(), earlier.end(), [&](const auto& one) { return one.first == name; });
     if (given == earlier.end()) {
-      if (space.varies(i)) obstacles[name] = "it has no value for " + name;
+      obstacles[name] = "it has no value for " + name;
     } else if (!space.move_to(at, i, given->second)) {
       obstacles[name] =
           fmt::format("{}={} is outside the new search space", name, format_value(given->second));
@@ -49,6 +50,33 @@ void rank_priors(const Plan& plan, const std::vector<std::vector<double>>& objec
   }
 }
 
+struct EarlierResult {
+  std::string name;
+  Parameters parameters;
+  std::vector<double> values;  // One for each objective.
+};
+
+// The results that the earlier sweep inherited are passed on, unless they were stored as Pareto ranks.
+std::vector<EarlierResult> results_of(const std::string& directory, const Onlooker& earlier) {
+  const Plan& plan = earlier.plan();
+  bool has_one_metric = plan.other_metrics.empty();
+  std::vector<EarlierResult> results;
+  RecordFollower(journal_of(directory), kJournalKind).poll([&](std::string_view text) {
+    if (!has_one_metric || text.find("\"prior\"") == text.npos) return;
+    Record record = decode_record(text);
+    if (record.kind == Record::Kind::prior && !record.metrics.empty())
+      results.push_back(
+          {"an inherited result", plan.space.values(record.at), {record.metrics.front().second}});
+  });
+  for (const TrialState& trial : earlier.state().trials()) {
+    bool is_idle = trial.standing != Standing::running && trial.standing != Standing::waiting;
+    if (trial.standing == Standing::complete || (has_one_metric && is_idle && !std::isnan(trial.value)))
+      results.push_back({fmt::format("trial {}", trial.number), plan.parameters(trial.number, trial.at),
+                         earlier.state().objectives(trial)});
+  }
+  return results;
+}
+
 }  // namespace
 
 WarmStart read_warm_start(const std::string& earlier_directory, const Plan& plan) {
@@ -66,33 +94,29 @@ WarmStart read_warm_start(const std::string& earlier_directory, const Plan& plan
   std::vector<std::vector<double>> objectives;
   std::size_t skipped = 0;
   std::string example;
-  const TrialState* best = nullptr;
-  for (const TrialState& trial : earlier.state().trials()) {
-    bool has_result = trial.standing == Standing::complete ||
-                      (plan.other_metrics.empty() && !std::isnan(trial.value) &&
-                       trial.standing != Standing::running && trial.standing != Standing::waiting);
-    if (!has_result) continue;
+  std::vector<EarlierResult> results = results_of(earlier_directory, earlier);
+  const EarlierResult* best = nullptr;
+  for (const EarlierResult& result : results) {
     Record prior;
     prior.kind = Record::Kind::prior;
     prior.at = plan.space.settle(Point(plan.space.dimensions().size(), 0.5), false);
-    std::string obstacle =
-        locate_trial(plan.space, earlier.plan().parameters(trial.number, trial.at), prior.at);
-    if (!obstacle.empty()) {
-      if (skipped++ == 0) example = fmt::format("trial {}: {}", trial.number, obstacle);
+    if (std::string obstacle = locate_trial(plan.space, result.parameters, prior.at); !obstacle.empty()) {
+      if (skipped++ == 0) example = fmt::format("{}: {}", result.name, obstacle);
       continue;
     }
-    prior.metrics = {{plan.metric.name, trial.value}};
+    prior.metrics = {{plan.metric.name, result.values[0]}};
     out.priors.push_back(std::move(prior));
-    objectives.push_back(earlier.state().objectives(trial));
-    if (best == nullptr || plan.metric.loss(trial.value) < plan.metric.loss(best->value)) best = &trial;
+    objectives.push_back(result.values);
+    if (best == nullptr || plan.metric.loss(result.values[0]) < plan.metric.loss(best->values[0]))
+      best = &result;
   }
   if (best == nullptr)
     refuse(skipped == 0 ? "it has no results" : "none of its results can be used (" + example + ")");
   if (!plan.other_metrics.empty()) rank_priors(plan, objectives, out.priors);
   out.summary = fmt::format("starting from {} results of {}", out.priors.size(), earlier_directory);
   if (best != nullptr && !plan.metric.name.empty())
-    out.summary += fmt::format(", whose best {} is {} in its trial {}", plan.metric.name,
-                               show_number(best->value), best->number);
+    out.summary +=
+        fmt::format(", whose best {} is {} ({})", plan.metric.name, show_number(best->values[0]), best->name);
   if (skipped > 0) out.summary += fmt::format("; skipping {} others ({})", skipped, example);
   return out;
 }

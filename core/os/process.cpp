@@ -137,6 +137,12 @@ Result<pid_t> spawn_process(const SpawnOptions& options) {
                         "cannot execute "};
   std::string text = what[std::clamp(message[0], 0, 2)] + options.executable;
   if (message[0] == 1) text += " (" + options.directory + ")";
+  // For a script, ENOENT may be about its interpreter.
+  if (std::string line; message[0] == 2 && message[1] == ENOENT &&
+                        std::getline(std::ifstream(options.executable), line) && line.starts_with("#!"))
+    text += line.ends_with('\r')
+                ? ", whose #! line ends with a carriage return (convert it to Unix line endings)"
+                : fmt::format(" with the interpreter in its first line ({})", line);
   return system_error(message[1], text);
 }
 

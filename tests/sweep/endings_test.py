@@ -14,7 +14,7 @@ time.sleep(0.7)
 
 class Saving(SweepTest):
     def test_after_the_last_step_and_a_final_evaluation(self):
-        script = 'for epoch in (1, 2, 3, 3): print(f"epoch={epoch} loss={1 / epoch + time.time() % 0.01}")' + SAVE
+        script = 'for loss in (3, 2, 1, 0.9, 0.8): print(f"loss={loss}")' + SAVE
         self.write(script, {"x": [1]}, {"stopping": {"type": "asha", "max": 3}})
         self.run_sweep()
         self.assertEqual((self.column("state"), self.column("step"), self.saved(1)), (["complete"], [3], "weights"))
@@ -22,7 +22,7 @@ class Saving(SweepTest):
     def test_a_trial_that_trains_past_max_is_terminated(self):
         script = 'for epoch in range(1, 5): print(f"epoch={epoch} loss={1 / epoch}")\nwait_for("never")'
         self.write(script, {"x": [1]}, {"stopping": {"type": "asha", "max": 2}})
-        self.run_sweep()
+        self.assertIn("kept reporting after its last step", self.run_sweep())
         self.assertEqual((self.column("state"), self.column("best")), (["complete"], [0.5]))
 
     def test_a_crash_while_saving_is_a_failure(self):

@@ -72,6 +72,12 @@ class Launch(SweepTest):
         self.command("troupe", "job", "wait", job)
         self.assertIn("2 trials: 2 complete", self.command("troupe", "job", "logs", job))
 
+    def test_a_detached_sweep_can_be_stopped(self):
+        self.write('wait_for("never")', {"x": [1]})
+        job = self.run_sweep("--detach").split("runs as job ")[1].split(";")[0]
+        self.sweep("stop", "out")
+        self.command("troupe", "job", "wait", job, status=143)
+
     def test_detach_without_a_cluster(self):
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("TROUPE_")}
         self.environment["TROUPE_HOME"] = str(self.directory / "home")

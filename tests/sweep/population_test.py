@@ -1,6 +1,7 @@
 """Population-based training."""
 
 import re
+import textwrap
 import unittest
 
 from sweeping import SweepTest
@@ -54,6 +55,14 @@ class Population(SweepTest):
     def test_it_says_when_trials_save_nothing(self):
         self.write('for epoch in range(until): print(f"epoch={epoch} loss={given[\'x\']}")', {"x": [1, 2, 3, 4]}, PBT, method="random")
         self.assertIn("save no checkpoint", self.run_sweep())
+
+    def test_a_failed_copy_leaves_the_sweep_resumable(self):
+        self.write('if not Path("fixed").exists(): os.mkfifo(files / "pipe")\n' + textwrap.dedent(SCRIPT), {"x": [1, 2, 3, 4]}, PBT, method="random")
+        self.assertIn("cannot copy the checkpoint", self.run_sweep(status=1))
+        (self.directory / "fixed").touch()
+        for pipe in self.directory.glob("out/trials/*/files/pipe"):
+            pipe.unlink()
+        self.assertIn("4 complete", self.sweep("resume", "out"))
 
     def test_it_beats_random_search_on_the_digits(self):
         output = self.command("pbt_digits", "out", "20")

@@ -33,6 +33,11 @@ class Search(SweepTest):
         output = self.run_sweep("--warm-start", "old")
         self.assertRegex(output, "starting from 2 results of old.*skipping 1 others .trial 1: x=1 is outside")
         self.assertEqual(self.column("parameters"), [{"x": 4}, {"x": 5}])
+        self.write(SQUARE, {"x": [3, 5, 6]})
+        self.run_sweep("--warm-start", "out", out="third")
+        self.assertEqual(self.column("parameters", "third"), [{"x": 6}])
+        self.write(SQUARE, {"x": [1], "epochs": 3})
+        self.assertIn("no value for epochs", self.run_sweep("--warm-start", "old", out="bad", status=1))
         self.write(SQUARE, {"x": [1]}, metric={"name": "accuracy"})
         self.assertIn('its objective is "minimize loss"', self.run_sweep("--warm-start", "old", out="bad", status=1))
 
@@ -69,6 +74,15 @@ class Search(SweepTest):
         self.write(SQUARE, RANGE, method="random", run_cap=1)
         self.assertNotIn("warning", self.sweep("run", "sweep.json"))
         self.assertIn("same parameters as sweeps/sweep", self.sweep("run", "sweep.json"))
+
+    def test_mistakes_on_the_command_line(self):
+        script = self.directory / "train.sh"
+        script.write_bytes(b"#!/bin/sh\r\necho accuracy=1\r\n")
+        script.chmod(0o755)
+        output = self.sweep("run", "./train.sh", "layers=[64,64],[32]", "--metric", "accuracy", "--out", "out", status=1)
+        self.assertIn("accuracy is minimized", output)
+        self.assertIn("ends with a carriage return", output)
+        self.assertEqual(self.column("parameters"), [{"layers": [64, 64]}, {"layers": [32]}])
 
     def test_preview_shows_the_command(self):
         self.write("", {"x": [1.0], "tag": ["a b"]}, command=["python3", "${program}", "${args}", "dir=${now:%H}"])

@@ -63,9 +63,8 @@ std::optional<double> tensor_scalar(std::string_view tensor) {
   return type == 1 ? load<float>(content) : type == 2 ? load<double>(content) : std::nullopt;
 }
 
-}  // namespace
-
-void read_event(std::string_view event, const EventFiles::OnScalar& on_scalar) {
+// Reads the scalars of one serialized tensorflow.Event.
+void read_event(const std::string& run, std::string_view event, const EventFiles::OnScalar& on_scalar) {
   enum Field : std::uint8_t { kStep = 2, kSummary = 5, kValue = 1, kTag = 1, kSimpleValue = 2, kTensor = 8 };
   std::int64_t step = 0;
   std::string_view summary;
@@ -82,9 +81,11 @@ void read_event(std::string_view event, const EventFiles::OnScalar& on_scalar) {
       if (field == kSimpleValue) value = load<float>(bytes);
       if (field == kTensor) value = tensor_scalar(bytes);
     });
-    if (value && !tag.empty()) on_scalar(tag, *value, step);
+    if (value && !tag.empty()) on_scalar(run, tag, *value, step);
   });
 }
+
+}  // namespace
 
 void EventFiles::watch(const std::string& path, bool only_new) {
   std::error_code error;
@@ -119,6 +120,7 @@ void EventFiles::read(const OnScalar& on_scalar) {
     std::uint64_t size = fs::file_size(path, error);
     if (error || size <= offset) continue;
     std::ifstream in(path, std::ios::binary);
+    std::string run = fs::path(path).parent_path().filename().string();
     while (size - offset >= kHeaderSize + kFooterSize) {
       char header[kHeaderSize];
       if (!in.seekg(static_cast<std::streamoff>(offset)).read(header, sizeof header)) break;
@@ -128,7 +130,7 @@ void EventFiles::read(const OnScalar& on_scalar) {
       offset += kHeaderSize + length + kFooterSize;
       if (length > kMaxEventSize) continue;
       std::string event(length, '\0');
-      if (in.read(event.data(), static_cast<std::streamsize>(length))) read_event(event, on_scalar);
+      if (in.read(event.data(), static_cast<std::streamsize>(length))) read_event(run, event, on_scalar);
     }
   }
 }

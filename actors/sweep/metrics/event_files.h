@@ -15,7 +15,9 @@ namespace troupe::sweep {
 
 class EventFiles {
  public:
-  using OnScalar = std::function<void(const std::string& tag, double value, std::int64_t step)>;
+  // `run` is the name of the directory that contains the event file.
+  using OnScalar =
+      std::function<void(const std::string& run, const std::string& tag, double value, std::int64_t step)>;
 
   // Follows a file, or the event files anywhere in a directory. The directory's present contents are skipped
   // if `only_new` is set.
@@ -30,8 +32,5 @@ class EventFiles {
   std::set<std::string> directories_;
   std::map<std::string, std::uint64_t> offsets_;
 };
-
-// Reads the scalars of one serialized tensorflow.Event.
-void read_event(std::string_view event, const EventFiles::OnScalar& on_scalar);
 
 }  // namespace troupe::sweep

@@ -11,7 +11,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-constexpr std::size_t kMaxReadings = 2048;
+constexpr std::size_t kMaxReadings = 2048, kMaxShape = 200;
 constexpr int kMaxJsonDepth = 16;
 
 bool is_digit(char letter) { return letter >= '0' && letter <= '9'; }
@@ -82,6 +82,8 @@ struct Field {
   std::string_view name;
   char separator = ' ';
   bool is_quoted = false;
+  bool is_about_training = false;  // The line said "train" before, and neither "val" nor "test" since.
+  std::string_view words_before;
   std::string_view value;  // The rest of the line.
 };
 
@@ -97,16 +99,17 @@ Source match(const Field& field, const std::string& metric) {
     return Source::none;
   if (is_one_of(field.qualifier, {"val", "valid", "validation", "test", "eval"}))
     return field.separator == '=' ? Source::loose : Source::none;
-  return is_one_of(field.qualifier, {"train", "training"}) ? Source::training : plain;
+  return field.is_about_training ? Source::training : plain;
 }
 
 void read_field(const Plan& plan, const Field& field, bool lists_settings, Readings& to) {
   int priority = counter_priority(plan, field.name);
-  std::optional<double> value = read_number(field.value, priority > 0);
+  bool is_bracketed = priority > 0 && field.value.starts_with('[');  // "Epoch [1/3]"
+  std::optional<double> value = read_number(field.value.substr(is_bracketed ? 1 : 0), priority > 0);
   if (!value) return;
   bool is_integer = *value == std::floor(*value);
   if (priority > 0) {
-    bool is_step = field.separator != ' ' || !plan.step_key.empty();
+    bool is_step = (field.separator != ' ' && !is_bracketed) || !plan.step_key.empty();
     if (!lists_settings && (is_integer || priority == 2 || !plan.step_key.empty()))
       offer_counter(to, {*value, is_step, priority});
     return;
@@ -115,8 +118,12 @@ void read_field(const Plan& plan, const Field& field, bool lists_settings, Readi
   if (field.separator == ' ' && std::isfinite(*value) && is_integer &&
       field.value.substr(0, field.value.find(' ')).find(".0") == std::string_view::npos)
     return;
-  if (Source source = match(field, plan.metric.name); source != Source::none)
+  if (Source source = match(field, plan.metric.name); source != Source::none) {
+    // "epoch 1 loss 0.25" is certainly a report.
+    if (source == Source::loose && field.separator == ' ' && to.counter) source = Source::printed;
+    if (source >= to.source) to.shape = field.words_before;
     return add_metric(plan, to, lists_settings ? Source::echo : source, *value);
+  }
   for (const Metric& objective : plan.other_metrics)
     if (match(field, objective.name) != Source::none) return add_other(plan, to, objective.name, *value);
   if (lowercase(field.name) == lowercase(plan.metric.name)) {
@@ -128,6 +135,26 @@ void read_field(const Plan& plan, const Field& field, bool lists_settings, Readi
   bool is_assignment = field.separator == '=' || (field.separator == ':' && field.is_quoted);
   if (is_assignment && !lists_settings && !plan.space.has(field.name) && !plan.is_objective(field.name))
     add_other(plan, to, std::string(field.name), *value);
+}
+
+bool is_about_validation(std::string_view word) {
+  return is_one_of(word.substr(0, word.find_first_of("_/-")),
+                   {"val", "valid", "validation", "test", "testing", "eval", "dev"});
+}
+
+// Finds a metric whose name is more than two plain words, such as "valid_1's l2" or "mAP(B)".
+void read_unusual_name(const Plan& plan, std::string_view line, Readings& to) {
+  const std::string& name = plan.metric.name;
+  bool has_plain_words =
+      std::all_of(name.begin(), name.end(), [](char letter) { return is_word(letter) || letter == ' '; });
+  if (has_plain_words && std::count(name.begin(), name.end(), ' ') <= 1) return;
+  std::size_t at = line.rfind(name);
+  if (at == line.npos || (at > 0 && is_word(line[at - 1]))) return;
+  std::string_view rest = line.substr(at + name.size());
+  rest = after_blanks(rest.substr(!rest.empty() && is_quote(rest[0]) ? 1 : 0));
+  std::optional<double> value =
+      rest.starts_with('=') || rest.starts_with(':') ? read_number(rest.substr(1)) : std::nullopt;
+  if (value) add_metric(plan, to, Source::printed, *value);
 }
 
 // Python's json module writes NaN and Infinity, which JSON lacks.
@@ -234,6 +261,8 @@ std::string without_escape_codes(std::string_view line) {
 Readings read_text(const Plan& plan, std::string_view line) {
   Readings out;
   std::string previous;
+  std::string words;
+  bool is_about_training = false;
   bool lists_settings = false;
   int call_depth = 0;  // Text such as Config(loss=0.0) shows an object, not a result.
   for (std::size_t at = 0; at < line.size();) {
@@ -251,6 +280,12 @@ Readings read_text(const Plan& plan, std::string_view line) {
     bool is_flag = field.name.starts_with("--") && field.name.size() > 2 && is_identifier(field.name[2]);
     field.name.remove_prefix(std::min(field.name.find_first_not_of("-."), field.name.size()));
     field.qualifier = std::exchange(previous, lowercase(field.name));
+    field.is_about_training = is_about_training;
+    if (is_one_of(previous, {"train", "training"})) is_about_training = true;
+    if (is_about_validation(previous)) is_about_training = false;
+    if (words.size() < kMaxShape && std::none_of(previous.begin(), previous.end(), is_digit))
+      words += previous;
+    field.words_before = words;
     field.is_quoted = at < line.size() && is_quote(line[at]);
     std::string_view rest = line.substr(field.is_quoted ? at + 1 : at);
     field.value = after_blanks(rest);
@@ -266,6 +301,9 @@ Readings read_text(const Plan& plan, std::string_view line) {
     if (call_depth == 0 && !field.name.empty() && !is_digit(field.name[0]))
       read_field(plan, field, lists_settings || is_flag, out);
   }
+  if (out.source == Source::none) read_unusual_name(plan, line, out);
+  // "Epoch 3" is a step in the line of the metric, and otherwise possibly a heading above many reports.
+  if (out.source != Source::none && out.counter && out.counter->priority == 2) out.counter->is_step = true;
   return out;
 }
 

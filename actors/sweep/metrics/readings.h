@@ -23,6 +23,7 @@ struct Readings {
   Metrics metrics;               // It includes the sweep's metric if `source` is set.
   Source source = Source::none;  // Where the sweep's metric came from.
   std::optional<Counter> counter;
+  std::string shape;           // The words up to the metric, which tell different kinds of lines apart.
   std::string similar_metric;  // A name such as "val loss", if the sweep's metric is loss.
 
   // These are the fields that Troupe's Python hooks write.

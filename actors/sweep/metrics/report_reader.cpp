@@ -68,6 +68,13 @@ void ReportReader::output(std::string_view text) {
 
 void ReportReader::segment(std::string_view text, bool ends_line) {
   std::string line(trimmed(without_escape_codes(text)));
+  // A line that is printed while a bar is visible continues the bar's line.
+  std::size_t bar_end = line.find(']', std::min({line.find("%|"), line.find("it/s"), line.find("s/it")}));
+  if (ends_line && bar_end != line.npos && bar_end + 1 < line.size() && line[bar_end + 1] != ',') {
+    segment(std::string_view(line).substr(0, bar_end + 1), false);
+    overwrites_ = false;
+    return segment(std::string_view(line).substr(bar_end + 1), true);
+  }
   bool is_bar = !ends_line || overwrites_ || contains(line, "%|");
   overwrites_ = !ends_line && !line.empty();
   if (!line.empty() && is_bar) {
@@ -118,13 +125,12 @@ void ReportReader::redraw_bar(Readings readings, const std::string& text) {
       (names_epoch || readings.source != Source::none))
     commit_bar();
   if (readings.source == Source::none) return;
-  if (readings.source < Source::tensorboard)
-    readings.source = std::min(readings.source, Source::progress_bar);
-  bar_ = Bar{std::move(readings), excerpt(text)};
+  if (is_printed(readings.source)) readings.source = std::min(readings.source, Source::progress_bar);
+  bar_ = Line{std::move(readings), excerpt(text)};
 }
 
 void ReportReader::commit_bar() {
-  if (std::optional<Bar> bar = std::exchange(bar_, {})) take_printed(bar->readings, bar->text);
+  if (std::optional<Line> bar = std::exchange(bar_, {})) take_printed(bar->readings, bar->text);
 }
 
 void ReportReader::take_printed(const Readings& readings, std::string_view line) {
@@ -134,9 +140,24 @@ void ReportReader::take_printed(const Readings& readings, std::string_view line)
     if (printed_.size() < kMaxPending || plan_.is_objective(name)) set_metric(printed_, name, value);
   }
   if (readings.source != Source::none) {
+    compare_lines(readings, line);
     offer(readings, readings.source, fmt::format("the output line \"{}\"", excerpt(line)));
   } else if (readings.counter) {
     header_ = readings.counter;
+  }
+}
+
+// Lines for batches and lines for epochs often use the same name for different quantities.
+void ReportReader::compare_lines(const Readings& readings, std::string_view line) {
+  if (!is_printed(readings.source) || mixed_lines_.contains(readings.source)) return;
+  auto first = first_lines_.find(readings.source);
+  if (first == first_lines_.end()) {
+    first_lines_.emplace(readings.source, Line{readings, excerpt(line)});
+  } else if (first->second.readings.shape != readings.shape) {
+    mixed_lines_[readings.source] = fmt::format(
+        "{} is read from different kinds of lines; if they do not measure the same thing, "
+        "set troupe.metric_pattern\n  {}\n  {}",
+        plan_.metric.name, first->second.text, excerpt(line));
   }
 }
 
@@ -164,13 +185,26 @@ void ReportReader::results(std::string_view text) {
   }
 }
 
-void ReportReader::tensorboard_scalar(const std::string& tag, double value, std::int64_t step) {
+// Keras and add_scalars() write the same tag for training and for validation, to separate run directories.
+void ReportReader::tensorboard_scalar(const std::string& run, const std::string& tag, double value,
+                                      std::int64_t step) {
   if (active_ > Source::tensorboard && logged_names_.contains(tag)) return;
+  bool is_training = run.ends_with("train") || run.ends_with("training");
+  std::string qualified = run + "/" + tag;
+  bool is_qualified =
+      plan_.is_objective(qualified) || (is_training && tag != plan_.metric.name && !plan_.is_objective(tag));
   Readings readings;
-  readings.metrics = {{tag, value}};
+  readings.metrics = {{is_qualified ? qualified : tag, value}};
   readings.counter = Counter{static_cast<double>(step), plan_.step_key == "step"};
-  if (tag == plan_.metric.name) readings.source = Source::tensorboard;
-  take_logged(readings, "a TensorBoard event file");
+  if (readings.metrics[0].first == plan_.metric.name) {
+    readings.source = is_training && !is_qualified ? Source::tensorboard_training : Source::tensorboard;
+    if (runs_.try_emplace(readings.source, run).first->second != run)
+      return callbacks_.on_notice(
+          fmt::format("several TensorBoard runs of a trial have the tag {0}, and only the first "
+                      "counts; to choose one, name the metric DIRECTORY/{0}",
+                      tag));
+  }
+  take_logged(readings, fmt::format("a TensorBoard event file in the directory {}", run));
 }
 
 void ReportReader::take_logged(const Readings& readings, const std::string& origin) {
@@ -180,13 +214,19 @@ void ReportReader::take_logged(const Readings& readings, const std::string& orig
     logged_names_.insert(name);
     set_metric(logged_, name, value);
   }
-  if (readings.source != Source::none && !pattern_) offer(readings, readings.source, origin);
+  if (readings.source == Source::none || pattern_) return;
+  if (origin.starts_with("wandb.summary")) {
+    summary_ = readings;
+    return;
+  }
+  if (readings.source >= Source::other_rank) summary_.reset();
+  offer(readings, readings.source, origin);
 }
 
 // Once a trial logs the metric, printed text counts only for objectives that it never logs.
 Metrics ReportReader::other_metrics(Source source) const {
   bool is_logged =
-      source >= Source::tensorboard && source != Source::pattern && logged_names_.contains(plan_.metric.name);
+      !is_printed(source) && source != Source::pattern && logged_names_.contains(plan_.metric.name);
   Metrics metrics = logged_;
   for (const auto& [name, value] : printed_)
     if (!logged_names_.contains(name) && (!is_logged || plan_.is_objective(name)))
@@ -203,11 +243,12 @@ bool ReportReader::holds_back(Source source) const {
 void ReportReader::offer(const Readings& readings, Source source, const std::string& origin) {
   if (source < active_) return;
   double value = value_in(readings.metrics, plan_.metric.name);
-  Report report{0, other_metrics(source), {}, source, origin};
+  Report report{.metrics = other_metrics(source), .source = source, .origin = origin};
   set_metric(report.metrics, plan_.metric.name, value);
+  has_counter_ = has_counter_ || readings.counter || header_;
   ReportSeries& series = series_.try_emplace(source, plan_, attempt_).first->second;
-  bool is_printed = source < Source::tensorboard || source == Source::pattern;
-  bool is_kept = series.add(std::move(report), value, readings.counter, is_printed ? header_ : std::nullopt);
+  bool is_output = is_printed(source) || source == Source::pattern;
+  bool is_kept = series.add(std::move(report), value, readings.counter, is_output ? header_ : std::nullopt);
   if (holds_back(source)) return;
   deliver(source);
   header_.reset();
@@ -225,14 +266,24 @@ void ReportReader::end(bool exited_normally) {
   output("\n");
   results("\n");
   if (exited_normally) commit_bar();
+  if (summary_) offer(*summary_, summary_->source, summary_->origin);
   Source chosen = exited_normally && !series_.empty() ? series_.rbegin()->first : active_;
-  // These are other quantities than the one by which the sweep compares trials.
-  bool is_misleading =
-      (chosen == Source::echo || chosen == Source::training) && chosen < attempt_.usual_source;
-  if (chosen != Source::none && !is_misleading) {
+  // A trial that skipped the call with which the others log the metric has printed some other quantity.
+  Source usual = attempt_.usual_source;
+  bool is_misleading = chosen != active_ && chosen < usual &&
+                       (chosen == Source::echo || (is_printed(chosen) && !is_printed(usual)));
+  if (is_misleading) {
+    callbacks_.on_notice(
+        fmt::format("ignoring the {} that a trial printed, because other trials report it in another way",
+                    plan_.metric.name));
+  } else if (chosen != Source::none) {
     series_.at(chosen).finish();
     deliver(chosen);
   }
+  if (mixed_lines_.contains(active_)) callbacks_.on_notice(mixed_lines_[active_]);
+  if (active_ != Source::none && !plan_.step_key.empty() && !has_counter_)
+    callbacks_.on_notice(
+        fmt::format("no report has the step_key {}, so each report is one step", plan_.step_key));
   if (active_ == Source::training && !similar_metric_.empty())
     callbacks_.on_notice(
         fmt::format("{0} is read from the training lines, but the output also has \"{1}\"; to compare "

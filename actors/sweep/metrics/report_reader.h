@@ -33,14 +33,14 @@ class ReportReader {
   // These take pieces of any size.
   void output(std::string_view text);
   void results(std::string_view text);
-  void tensorboard_scalar(const std::string& tag, double value, std::int64_t step);
+  // `run` is the name of the event file's directory.
+  void tensorboard_scalar(const std::string& run, const std::string& tag, double value, std::int64_t step);
   // Delivers the remaining reports. Those that were held back count only if the program exited normally.
   void end(bool exited_normally);
   bool has_reported() const { return active_ != Source::none; }
 
  private:
-  // The latest drawing of a progress bar that shows the metric.
-  struct Bar {
+  struct Line {
     Readings readings;
     std::string text;
   };
@@ -49,6 +49,7 @@ class ReportReader {
   void redraw_bar(Readings readings, const std::string& text);
   void commit_bar();
   void take_printed(const Readings& readings, std::string_view line);
+  void compare_lines(const Readings& readings, std::string_view line);
   void take_logged(const Readings& readings, const std::string& origin);
   void offer(const Readings& readings, Source source, const std::string& origin);
   Metrics other_metrics(Source source) const;
@@ -63,13 +64,18 @@ class ReportReader {
   bool after_return_ = false;     // The unfinished line of output ends with a carriage return.
   bool overwrites_ = false;       // It replaces visible text.
   int object_lines_ = 0;          // The remaining lines of a printed object that spans several lines.
-  std::optional<Bar> bar_;
+  std::optional<Line> bar_;       // The latest drawing of a progress bar that shows the metric.
   std::optional<Counter> header_;
   Metrics printed_, logged_;  // Other metrics since the last report.
   std::set<std::string> logged_names_;
   std::map<Source, ReportSeries> series_;
+  std::map<Source, std::string> runs_;  // The TensorBoard run that each source reads.
   Source active_ = Source::none, announced_ = Source::none;
   std::string similar_metric_;
+  std::map<Source, Line> first_lines_;
+  std::map<Source, std::string> mixed_lines_;  // A warning for each source whose lines differ in kind.
+  std::optional<Readings> summary_;            // W&B's summary counts only with its final value.
+  bool has_counter_ = false;
 };
 
 }  // namespace troupe::sweep

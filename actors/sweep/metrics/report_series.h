@@ -27,19 +27,23 @@ class ReportSeries {
 
   // `header` is a counter from an earlier line. Returns whether the report was kept now, rather than thinned.
   bool add(Report report, double value, std::optional<Counter> counter, const std::optional<Counter>& header);
-  // Keeps the best and the last of the thinned reports.
+  // Keeps the best and the last of the thinned reports. No more reports may be added.
   void finish();
-  std::vector<Report> take() { return std::exchange(kept_, {}); }
+  std::vector<Report> take() { return is_undecided_ ? std::vector<Report>() : std::exchange(kept_, {}); }
 
  private:
+  void start(const std::optional<Counter>& counter);
   std::int64_t steps_before(const std::optional<Counter>& counter) const;
+  void keep_thinned();
   bool is_due(const Report& report, double value) const;
 
   const Plan& plan_;
   const Attempt& attempt_;
   std::int64_t count_ = 0, step_ = 0, offset_ = 0;
   bool counts_reports_ = false;  // The program's counter does not set the step.
-  std::optional<double> label_;
+  // Without a counter, only the number of reports tells whether a resumed trial loaded its checkpoint.
+  bool is_undecided_ = false;
+  std::optional<double> label_, previous_label_;
   double value_ = 0, best_loss_ = HUGE_VAL;
   std::optional<Report> thinned_best_, thinned_last_;
   std::vector<Report> kept_;

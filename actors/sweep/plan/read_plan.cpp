@@ -1,6 +1,7 @@
 // Sweep files: the keys of Weights & Biases, and our own under `troupe`.
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cmath>
 
 #include "actors/support/settings/section.h"
@@ -60,6 +61,13 @@ void ignore_keys(const Section& from, std::initializer_list<const char*> keys, P
       to.warnings.push_back(fmt::format("ignoring the key {}, which Troupe does not use", key));
 }
 
+bool sounds_like_a_score(std::string name) {
+  for (char& letter : name) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+  auto has = [&](const char* part) { return name.find(part) != name.npos; };
+  const char* scores[] = {"acc", "auc", "f1", "precision", "recall", "reward", "bleu", "iou", "dice"};
+  return std::any_of(std::begin(scores), std::end(scores), has) && !has("loss") && !has("err");
+}
+
 Metric read_metric(const Section& from, Plan& plan) {
   from.expect({"name", "goal", "target", "impute", "impute_while_running"});
   ignore_keys(from, {"impute_while_running"}, plan);
@@ -67,6 +75,9 @@ Metric read_metric(const Section& from, Plan& plan) {
   out.name = from.text("name");
   if (out.name.empty()) from.fail("metric.name is missing");
   out.maximize = from.choice("goal", {"minimize", "maximize"}) == "maximize";
+  if (!from.has("goal") && sounds_like_a_score(out.name) && !plan.command.empty())
+    plan.warnings.push_back(fmt::format(
+        "{} is minimized, because it has no goal; set goal: maximize, or pass --goal maximize", out.name));
   out.target = from.number("target");
   std::string impute = from.choice("impute", {"worst", "best", "latest"});
   if (impute != "worst") out.impute = impute == "best" ? Metric::Impute::best : Metric::Impute::latest;

@@ -90,7 +90,7 @@ std::string range(const std::vector<std::string>& parts, const std::string& para
 std::string distribution(const std::string& text, const std::string& parameter) {
   auto open = text.find('(');
   if (text.empty() || text.back() != ')' || open == text.npos || open == 0) {
-    bool is_list = text.size() > 1 && text.front() == '[' && text.back() == ']';
+    bool is_list = text.size() > 1 && text.front() == '[' && text.back() == ']' && split(text).size() == 1;
     auto parts = split(is_list ? text.substr(1, text.size() - 2) : text);
     if (parts.size() > 1 || is_list) return list(parts, parameter);
     return "{\"value\": " + listed(text, parameter) + "}";
@@ -152,7 +152,7 @@ std::string sweep_file_of(const TypedSweep& typed) {
     out += ", \"troupe\": {\"searcher\": " + quote_json(typed.searcher) + "}";
   if (!typed.metric.empty())
     out += ", \"metric\": {\"name\": " + quote_json(typed.metric) +
-           ", \"goal\": " + quote_json(typed.goal.empty() ? "minimize" : typed.goal) + "}";
+           (typed.goal.empty() ? "" : ", \"goal\": " + quote_json(typed.goal)) + "}";
   return out + "}";
 }
 

@@ -22,11 +22,14 @@ enum class Source : std::uint8_t {
   training = 30,      // "Train accuracy: 0.99" for the metric accuracy.
   loose = 40,         // "loss 0.25", or "val loss=0.25" for the metric loss.
   printed = 50,
+  tensorboard_training = 55,  // An event file in a directory such as logs/train.
   tensorboard = 60,
   other_rank = 70,  // wandb.log() in a process whose rank is not 0.
   logged = 80,      // wandb.log(), the results file, or Trial::report().
   pattern = 90,     // The user's regular expression.
 };
+
+inline bool is_printed(Source source) { return source <= Source::printed; }
 
 struct Report {
   std::int64_t step = 0;
@@ -35,7 +38,8 @@ struct Report {
   // checkpoint.
   std::optional<double> label = {};
   Source source = Source::logged;
-  std::string origin = {};  // The line or call. Only the first report from a source has it.
+  bool is_numbered = false;  // That counter, rather than the number of reports, gave the step.
+  std::string origin = {};   // The line or call. Only the first report from a source has it.
 };
 
 // How far the earlier attempts of a trial came.

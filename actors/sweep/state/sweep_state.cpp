@@ -44,7 +44,12 @@ std::optional<Record> SweepState::next() {
     decided_ = true;
     return restart(again->trial, again->until);
   }
-  idle_ = true;
+  std::optional<Record> record = next_new_trial();
+  idle_ = !record;
+  return record;
+}
+
+std::optional<Record> SweepState::next_new_trial() {
   if (!has_proof_of_health()) return {};
   if (population_) return next_in_population(*population_);
   auto number = static_cast<std::uint32_t>(trials_.size() + 1);
@@ -146,6 +151,13 @@ void SweepState::start(const Record& record) {
   if (trial.standing == Standing::paused && !was_decided) (void)rule_->next();
   TrialHistory& history = histories_[record.trial];
   history.start_attempt();
+  // The values of a failed attempt count again only if this one continues from them. Version 1 journals lack
+  // the reports that a retry repeated.
+  if (std::exchange(history.has_failed, false) && plan_.version >= 2) {
+    trial.has_metric = false;
+    trial.best = NAN;
+    trial.last = NAN;
+  }
   if (population_) {
     if (trial.standing != Standing::waiting) population_->started();
     history.progress.last = history.progress.checkpoint;  // The conductor restores that checkpoint.
@@ -166,6 +178,10 @@ void SweepState::add_prior(const Record& record) {
 }
 
 void SweepState::reopen(const Record& record) {
+  // Retrying failed trials does not undo a target or a time limit.
+  bool was_hopeless = first_wave_ != 0 && !has_result_;
+  if (!closed_.empty() && closed_ != kDone && !was_hopeless)
+    run_cap_ = static_cast<std::uint32_t>(trials_.size());
   closed_.clear();
   target_trial_ = 0;
   early_failures_ = 0;

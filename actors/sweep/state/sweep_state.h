@@ -7,6 +7,7 @@
 
 #include <deque>
 #include <iterator>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -51,7 +52,7 @@ class SweepState {
 
   const std::vector<TrialState>& trials() const { return trials_; }
   Progress progress(std::uint32_t trial) const;
-  // Returns the source of the metric that trials are known to use.
+  // Returns the source of the metric that most trials with a result used.
   Source usual_source() const { return usual_source_; }
   const std::vector<std::string>& names() const { return names_; }  // Returns the names of the metrics.
   // Returns the trial's ranking value of each objective, or NaN.
@@ -66,6 +67,7 @@ class SweepState {
 
   // sweep_state.cpp starts trials.
   Record restart(std::uint32_t trial, std::int64_t until) const;
+  std::optional<Record> next_new_trial();
   std::optional<Record> next_in_population(const Population& population);
   bool has_proof_of_health() const;
   void start(const Record& record);
@@ -86,6 +88,7 @@ class SweepState {
   std::string missing_objective(const TrialState& trial) const;
   void retry_or_fail(TrialState& trial, Ending ending);
   void conclude(TrialState& trial, Standing standing);
+  void count_source(const TrialState& trial);
   void tell_searcher(const TrialState& trial);
   void tell_population(TrialState& trial);
 
@@ -103,8 +106,9 @@ class SweepState {
   std::unordered_map<std::string, std::uint16_t> name_indexes_;
   std::string closed_;
   std::uint32_t run_cap_;
-  std::uint32_t target_trial_ = 0;  // The trial that reached the target.
-  std::int64_t full_length_ = 0;    // The steps of the latest trial that completed by itself.
+  std::uint32_t target_trial_ = 0;                 // The trial that reached the target.
+  std::int64_t full_length_ = 0;                   // The steps of the latest trial that completed by itself.
+  std::map<Source, std::uint32_t> source_counts_;  // It has every source that was reported.
   Source usual_source_ = Source::none;
   // Until a trial has a result, failures are counted. After too many, only the trials up to `first_wave_` can
   // prove that the program works.

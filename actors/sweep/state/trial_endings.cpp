@@ -26,13 +26,21 @@ std::string SweepState::missing_objective(const TrialState& trial) const {
   std::string reason = "the trial finished without reporting " + missing;
   for (std::size_t i = 0; i < trial.metrics.size() && i < 8; ++i)
     reason += (i == 0 ? "; it reported " : ", ") + names_[trial.metrics[i].first];
+  if (!plan_.command.empty()) reason += "; for another output format, set troupe.metric_pattern";
   return reason;
 }
 
 void SweepState::end(const Record& record) {
   if (record.trial == 0 || record.trial > trials_.size()) return;
   TrialState& trial = trials_[record.trial - 1];
-  if (trial.attempt != record.attempt || trial.standing != Standing::running) return;
+  if (trial.attempt != record.attempt) return;
+  // It crashed while it saved its checkpoint. The stopping rule has it already, and may give it another
+  // attempt.
+  if (trial.standing == Standing::paused && record.ending == Ending::failed) {
+    trial.note = record.note;
+    rank(trial, NAN);
+  }
+  if (trial.standing != Standing::running) return;
   const TrialHistory& history = histories_[trial.number];
   bool is_finishing = history.is_finishing;
   trial.took = record.time - trial.began;
@@ -63,6 +71,7 @@ void SweepState::retry_or_fail(TrialState& trial, Ending ending) {
   if (ending == Ending::lost) retries = ++trial.losses < kMaxLosses;
   if (ending == Ending::failed || ending == Ending::timed_out) {
     retries = ++trial.failures <= static_cast<std::uint32_t>(plan_.retries);
+    histories_[trial.number].has_failed = true;
     rank(trial, NAN);
   }
   if (retries) {
@@ -97,6 +106,7 @@ void SweepState::conclude(TrialState& trial, Standing standing) {
   rank(trial, is_void ? NAN : ranking_value(trial));
   has_result_ =
       has_result_ || (standing != Standing::failed && (standing != Standing::timed_out || trial.has_metric));
+  count_source(trial);
   tell_searcher(trial);
   if (standing == Standing::paused) {
     TrialHistory& history = histories_[trial.number];
@@ -109,6 +119,14 @@ void SweepState::conclude(TrialState& trial, Standing standing) {
     open_ranking_.erase(ranked);
     final_best_ = std::min(ranked, final_best_.value_or(ranked));
   }
+}
+
+void SweepState::count_source(const TrialState& trial) {
+  Source source = histories_[trial.number].source;
+  // Version 1 did not record sources, so its reports look as if they were logged.
+  if (std::isnan(trial.value) || (plan_.version < 2 && source == Source::logged)) return;
+  std::uint32_t count = ++source_counts_[source];
+  if (usual_source_ == Source::none || count > source_counts_[usual_source_]) usual_source_ = source;
 }
 
 void SweepState::tell_searcher(const TrialState& trial) {

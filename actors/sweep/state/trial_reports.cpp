@@ -27,11 +27,14 @@ std::optional<Record> SweepState::judge(std::uint32_t number, std::uint32_t atte
   TrialHistory& history = histories_[number];
   bool is_paused = trial.standing == Standing::paused;
   if (find_value(given.metrics, plan_.metric.name) && (is_paused || history.is_finishing)) {
-    // After its last step, a program may evaluate its model once more before it saves.
-    bool has_trained = given.label && given.label > history.progress.last.label;
-    bool may_evaluate = !is_paused && (!population_ || trial.step >= plan_.max_steps());
-    history.overruns = ++history.extra_reports > 1 || has_trained || !may_evaluate;
-    return {};
+    ++history.renewals;
+    // After its last step, a program may evaluate its model before it saves. A later epoch shows that it
+    // still trains.
+    bool continues_later = is_paused || (population_ && trial.step < plan_.max_steps());
+    if (given.step > trial.step)
+      history.overruns =
+          history.overruns || given.is_numbered || ++history.extra_reports > (continues_later ? 1 : 2);
+    if (given.step > trial.step || is_paused) return {};
   }
   Record out;
   out.kind = Record::Kind::report;
@@ -42,7 +45,7 @@ std::optional<Record> SweepState::judge(std::uint32_t number, std::uint32_t atte
   out.metrics = std::move(given.metrics);
   out.label = given.label;
   out.metric_source = given.source;
-  if (given.source > usual_source_) out.note = std::move(given.origin);
+  if (!source_counts_.contains(given.source)) out.note = std::move(given.origin);
   idle_ = false;
   out.verdict = report(out, {});
   return out;
@@ -55,10 +58,11 @@ Directive SweepState::directive(std::uint32_t number, std::uint32_t attempt) con
   if (found == histories_.end()) return stop;
   const TrialHistory& history = found->second;
   const TrialState& trial = trials_[number - 1];
-  if (trial.attempt != attempt || history.overruns) return stop;
-  if (trial.standing == Standing::paused) return finish;
-  if (trial.standing != Standing::running) return stop;
-  if (history.is_finishing) return finish;
+  if (trial.attempt != attempt) return stop;
+  if (history.overruns) return {stop.kind, 0, history.renewals};
+  if (trial.standing != Standing::running && trial.standing != Standing::paused) return stop;
+  if (trial.standing == Standing::paused || history.is_finishing)
+    return {finish.kind, finish.timeout_seconds, history.renewals};
   if (closed_.empty()) return {};
   if (!history.has_reported) return stop;
   if (number == target_trial_ || trial.step == full_length_) return finish;
@@ -93,6 +97,8 @@ Verdict SweepState::decide(const TrialState& trial, TrialHistory& history) {
   for (std::int64_t last : {plan_.max_steps(), history.final_step, population_ ? trial.until : 0})
     if (last > 0 && trial.step >= last) return Verdict::finish;
   if (trial.number == target_trial_) return Verdict::go_on;
+  // The trial that would win the sweep must not be terminated before it has saved its model.
+  if (best() == &trial && !plan_.command.empty()) verdict = Verdict::go_on;
   if (!closed_.empty()) verdict = Verdict::stop;
   // Stopping a program at its own last step would only cost it its model. A function saves after report()
   // anyway.
@@ -114,7 +120,7 @@ Verdict SweepState::report(const Record& record, std::optional<Verdict> written)
     trial.metrics.clear();  // They belong to an earlier attempt.
   store_metrics(trial, record.metrics);
   history.add(trial, plan_.metric, {record.step, {}, record.label, record.metric_source}, *value);
-  usual_source_ = std::max(usual_source_, record.metric_source);
+  source_counts_.try_emplace(record.metric_source, 0);
   rank(trial, ranking_value(trial));
   if (closed_.empty() && plan_.metric.reaches_target(*value)) {
     closed_ = plan_.metric.name + " has reached its target, " + show_number(plan_.metric.target.value_or(0));
@@ -137,7 +143,7 @@ Verdict SweepState::report(const Record& record, std::optional<Verdict> written)
 }
 
 double SweepState::ranking_value(const TrialState& trial) const {
-  if (!std::isfinite(trial.last)) return NAN;
+  if (!trial.has_metric || !std::isfinite(trial.last)) return NAN;
   return plan_.ranks_by_last ? trial.last : trial.best;
 }
 

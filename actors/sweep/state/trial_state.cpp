@@ -21,7 +21,7 @@ void TrialHistory::add(TrialState& trial, const Metric& metric, const Report& re
       (improvements.empty() || metric.loss(value) < metric.loss(improvements.back().second)))
     improvements.emplace_back(report.step, value);
   progress.last = {report.step, report.label};
-  progress.counts_from_zero = progress.counts_from_zero || report.label.value_or(1) < 1;
+  progress.counts_from_zero = progress.counts_from_zero || report.label == 0.0;
   trial.has_metric = true;
   trial.best = improvements.empty() ? NAN : improvements.back().second;
   trial.last = value;
@@ -32,6 +32,7 @@ void TrialHistory::start_attempt() {
   has_reported = false;
   is_finishing = false;
   extra_reports = 0;
+  renewals = 0;
   overruns = false;
 }
 

@@ -35,9 +35,9 @@ class HalvingRule final : public Rule {
 
   Verdict reported(std::uint32_t trial, std::int64_t step, double loss) override {
     if (trial >= next_.size()) next_.resize(trial + 1);
-    for (std::uint8_t& next = next_[trial]; next < steps_.size() && step >= steps_[next]; ++next) {
+    for (std::uint8_t& next = next_[trial]; next < steps_.size() && step >= steps_[next];) {
+      Ranks& rung = rungs_[next++];
       if (std::isnan(loss)) return Verdict::stop;
-      Ranks& rung = rungs_[next];
       rung.add({loss, trial});
       rung.keep(std::max<std::size_t>(rung.size() / eta_, 1));  // the best goes on, also before there are eta
       if (loss > rung.last_of_best().first) return Verdict::stop;

@@ -29,7 +29,12 @@ class HyperbandRule final : public Rule {
  public:
   explicit HyperbandRule(const HyperbandOptions& options) : brackets_(hyperband_brackets(options)) {}
 
-  void set_trial_limit(std::uint64_t trials) override { limit_ = trials; }
+  void set_trial_limit(std::uint64_t trials) override {
+    limit_ = trials;
+    std::uint64_t begun = trials_.empty() ? 0 : trials_.size() - 1;
+    for (; limit_ != 0 && vacancies_ > 0 && begun + vacancies_ > limit_; --vacancies_)
+      count_arrival(runs_.back());
+  }
 
   bool wants_more() const override {
     return vacancies_ > 0 || limit_ != 0 || runs_.size() < brackets_.size();
@@ -93,7 +98,10 @@ class HyperbandRule final : public Rule {
   // When a rung's last one is through, its best go on. Fewer where trials failed.
   void leave(std::uint32_t number) {
     trials_[number].runs = false;
-    Run& run = runs_[trials_[number].bracket];
+    count_arrival(runs_[trials_[number].bracket]);
+  }
+
+  void count_arrival(Run& run) {
     const Bracket& bracket = run.bracket;
     if (--run.missing > 0 || run.rung + 1 == bracket.size()) return;
     const Rung& rung = bracket[++run.rung];

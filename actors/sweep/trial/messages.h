@@ -22,7 +22,7 @@ struct Assignment {
 struct Message {
   std::uint32_t worker = 0, trial = 0, attempt = 0;
   std::vector<Report> reports;
-  std::vector<std::string> notices;  // The user sees each distinct notice once.
+  std::vector<std::string> notices;  // The user sees one notice for each distinct first line.
   bool ended = false;
   Ending ending = Ending::complete;
   std::string note;

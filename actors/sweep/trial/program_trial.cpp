@@ -28,7 +28,7 @@ struct Termination {
 // Decides when a trial's processes are terminated.
 class Supervision {
  public:
-  Supervision(const Plan& plan, const Link& link) : plan_(plan), link_(link) {}
+  Supervision(const Plan& plan, Link& link) : plan_(plan), link_(link) {}
 
   std::optional<Termination> check() {
     TrialClock::Duration elapsed = clock_.tick();
@@ -36,9 +36,17 @@ class Supervision {
     if (node_is_drained()) return Termination{Ending::interrupted, "its node is draining"};
     if (context().cancelled() || directive.kind == Directive::Kind::interrupt)
       return Termination{Ending::interrupted, "the trial was interrupted"};
-    if (directive.kind == Directive::Kind::stop) return Termination{Ending::stopped, ""};
+    if (directive.kind == Directive::Kind::stop) {
+      if (directive.renewals > 0)
+        link_.notice(
+            "a trial kept reporting after its last step and was terminated, possibly before it saved its "
+            "files; "
+            "make it stop at step $TROUPE_UNTIL");
+      return Termination{Ending::stopped, ""};
+    }
     if (directive.kind == Directive::Kind::finish) {
-      if (!finishing_since_) finishing_since_ = elapsed;
+      if (std::exchange(renewals_, directive.renewals) != directive.renewals || !finishing_since_)
+        finishing_since_ = elapsed;
       if (elapsed - *finishing_since_ < std::chrono::seconds(directive.timeout_seconds)) return {};
       return Termination{Ending::stopped,
                          fmt::format("the trial was terminated because it did not exit within {}s of "
@@ -52,9 +60,10 @@ class Supervision {
 
  private:
   const Plan& plan_;
-  const Link& link_;
+  Link& link_;
   TrialClock clock_;
   std::optional<TrialClock::Duration> finishing_since_;
+  std::uint32_t renewals_ = 0;
 };
 
 // The trial's commands on other nodes. Those that still run are terminated with this object.
@@ -139,7 +148,7 @@ void ProgramRunner::run(const Plan& plan, const std::string& directory, const As
   }
   std::optional<Termination> termination = supervise(plan, *program, followers, sources, log, link);
   sources.end(!termination && program->status() == 0);
-  std::string last = log.last_lines(kLastLines);
+  std::string last = without_escape_codes(log.last_lines(kLastLines));
   log.close();
   if (termination) return link.ended(termination->ending, std::move(termination->note));
   // The last lines explain a trial that turns out to have reported nothing.

@@ -40,9 +40,7 @@ void ReportSources::read_results() {
 
 void ReportSources::read_event_files(bool searches) {
   if (searches) event_files_.find_new_files();
-  event_files_.read([this](const std::string& tag, double value, std::int64_t step) {
-    reader_.tensorboard_scalar(tag, value, step);
-  });
+  event_files_.read(std::bind_front(&ReportReader::tensorboard_scalar, &reader_));
 }
 
 // A logger announces itself in the results file before the program prints anything that it should override.

@@ -18,7 +18,7 @@
 namespace troupe::sweep {
 namespace {
 
-constexpr std::chrono::seconds kTurn{10}, kLongestSave{600};
+constexpr std::chrono::seconds kTurn{10}, kCopyTimeout{600};
 constexpr int kMostHomecomings = 60;
 constexpr int kTurnsForACopy = 20;  // so that copying takes a twentieth at most
 
@@ -61,8 +61,9 @@ class Copies {
   ProgramCopy program_;
 };
 
-void wait_for_earlier_attempts(const Handle<Conductor>& conductor, const Assignment& trial) {
-  auto end = std::chrono::steady_clock::now() + kLongestSave;
+void wait_for_earlier_attempts(const Plan& plan, const Handle<Conductor>& conductor,
+                               const Assignment& trial) {
+  auto end = std::chrono::steady_clock::now() + plan.finish_timeout + plan.grace_period + kCopyTimeout;
   while (trial.attempt > 1 && std::chrono::steady_clock::now() < end &&
          conductor.call<&Conductor::is_still_run>(trial.trial, trial.attempt).get())
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
@@ -81,7 +82,7 @@ void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const 
   auto end = began + kTurn + kTurnsForACopy * (std::chrono::steady_clock::now() - began);
   Link link(conductor, worker, plan.pbt || plan.stopping.kind != Stopping::Kind::none);
   for (Assignment trial = link.next(); trial.trial != 0; trial = link.next()) {
-    wait_for_earlier_attempts(conductor, trial);
+    wait_for_earlier_attempts(plan, conductor, trial);
     telemetry::Span running("trial", "sweep");
     if (running)
       running.describe(std::to_string(trial.trial) + ": " + brief(plan.parameters(trial.trial, trial.at)));

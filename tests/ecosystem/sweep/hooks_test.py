@@ -122,6 +122,18 @@ class SavedModels(TrialCase):
         self.assertIn("cannot keep a copy", blocked)
         self.assertIn("loaded last.pt after another process had overwritten it", overwritten)
 
+    def test_a_checkpoint_that_an_earlier_trial_left(self):
+        script = """
+            import os, shutil, torch
+            if os.path.exists("best.pt"):
+                torch.load("best.pt")
+            torch.save(1, "last.pt")
+            shutil.copyfile("last.pt", "best.pt")
+        """
+        first = self.trial(script)
+        self.assertEqual((files_in(first.files), first.notices()), (["best.pt", "last.pt"], []))
+        self.assertIn("loaded best.pt, which another trial had saved", self.trial(script).notices()[0])
+
     def test_concurrent_trials_keep_their_own_weights(self):
         script = """
             import glob, os, time, torch

@@ -37,6 +37,8 @@ class Surroundings : public testing::Test {
 };
 
 TEST_F(Surroundings, AForkedChildCannotHarmItsParent) {
+  scene.set("LSAN_OPTIONS",
+            "detect_leaks=0");  // In a forked child, the memory of all other threads looks leaked.
   auto outcome = scene.run({bin("troupe"), "run", "--cpus", "4", bin("probe"), "forks"});
   EXPECT_EQ(outcome.status, 0) << outcome.output;
 }

@@ -126,6 +126,72 @@ TEST(Reports, ABarGivesOneForEachEpoch) {
   EXPECT_THAT(reports({"epoch=1 loss=3\r", "\nepoch=2 loss=2\r\n"}), ElementsAre("1: loss=3", "2: loss=2"));
 }
 
+TEST(Reports, LinesOfTheSameEpochShareItsStep) {
+  EXPECT_THAT(reports({"epoch=1 loss=5\nepoch=1 loss=4\nepoch=2 loss=3\nepoch=1 loss=2\nepoch=3 loss=1"}),
+              ElementsAre("1: loss=5", "1: loss=4", "2: loss=3", "2: loss=2", "3: loss=1"));
+  EXPECT_THAT(reports({"{'loss': 2, 'epoch': 0.5}\n{'loss': 1, 'epoch': 1.0}"}),
+              ElementsAre("1: loss=2", "2: loss=1"));
+}
+
+TEST(Reports, LinesThatArePrintedBesideABar) {
+  EXPECT_THAT(reports({"\r 0%| | 0/2 [00:00<?, ?it/s]epoch=1 loss=2\nepoch=2 loss=1\n"}),
+              ElementsAre("1: loss=2", "2: loss=1"));
+}
+
+TEST(Reports, PrintedValuesDoNotReplaceTheLoggedOnesOfOtherTrials) {
+  EXPECT_THAT(reports({"loss=0.01"}, "", "", {.usual_source = Source::logged}), ElementsAre());
+  EXPECT_THAT(reports({"Train loss: 0.5"}, "", "", {.usual_source = Source::printed}),
+              ElementsAre("1: loss=0.5"));
+}
+
+TEST(Reports, ValidationEventsOutrankTrainingEvents) {
+  Plan of = plan();
+  std::vector<double> found;
+  ReportReader reader(of, {.usual_source = Source::tensorboard},
+                      {[&](const Report& report) { found.push_back(report.metrics.back().second); }});
+  for (int epoch = 0; epoch < 2; ++epoch) {
+    reader.tensorboard_scalar("train", "loss", 0.1, epoch);
+    reader.tensorboard_scalar("validation", "loss", 0.5, epoch);
+  }
+  reader.end(true);
+  EXPECT_THAT(found, ElementsAre(0.5, 0.5));
+}
+
+TEST(Reports, TestLinesOutrankTrainingLines) {
+  Attempt later{.usual_source = Source::printed};
+  for (const char* output :
+       {"Train Epoch: 1 [0/60 (0%)]\tLoss: 0.1\nTest set: Average loss: 0.5, Accuracy: 9/10",
+        "[train] epoch 1 loss: 0.1\n[valid] epoch 1 loss: 0.5", "training's loss: 0.1\tvalid_1's loss: 0.5"})
+    EXPECT_THAT(reports({output}, "", "", later), ElementsAre("1: loss=0.5")) << output;
+  EXPECT_THAT(reports({"Epoch [1/3], Step [100/400], Loss: 2\nEpoch [1/3], Step [200/400], Loss: 1"}),
+              ElementsAre("1: loss=2", "1: loss=1"));
+}
+
+TEST(Reports, DifferentKindsOfLinesGetAWarning) {
+  Plan of = plan();
+  std::vector<std::string> notices;
+  ReportReader reader(of, {},
+                      {[](const Report&) {}, [&](const std::string& text) { notices.push_back(text); }});
+  reader.output("batch 1 loss=0.1\nbatch 2 loss=0.2\naverage loss=0.5\n");
+  reader.end(true);
+  EXPECT_THAT(notices, ElementsAre(testing::EndsWith("\n  batch 1 loss=0.1\n  average loss=0.5")));
+}
+
+TEST(Reports, ASummaryCountsOnlyWithItsFinalValue) {
+  auto row = [](const char* value, const char* call) {
+    return std::string("{\"loss\": ") + value + ", \"_source\": \"wandb." + call + " at a.py:1\"}\n";
+  };
+  EXPECT_THAT(reports({}, row("0", "summary") + row("0.5", "log()")), ElementsAre("1: loss=0.5"));
+  EXPECT_THAT(reports({}, row("0", "summary") + row("0.4", "summary")), ElementsAre("1: loss=0.4"));
+}
+
+TEST(Reports, AMetricWithAnUnusualName) {
+  Plan of = plan();
+  of.metric.name = "valid_1's l2";
+  EXPECT_EQ(read_text(of, "[1]\ttraining's l2: 0.4\tvalid_1's l2: 0.5").metrics,
+            (Metrics{{"valid_1's l2", 0.5}}));
+}
+
 TEST(Reports, AUsersPattern) {
   EXPECT_THAT(reports({"loss=1\nround 4 scored 0.5\n"}, "",
                       R"(troupe: {metric_pattern: 'round (?<step>\d+) scored (\S+)'})"),
@@ -161,7 +227,11 @@ TEST(Reports, ALaterAttemptContinuesOrStartsOver) {
   Attempt paused{.progress = {{3, 2}, {3, 2}, true}, .has_files = true};
   EXPECT_THAT(reports({"epoch=3 loss=1"}, "", "", paused), ElementsAre("4: loss=1"));
   EXPECT_THAT(reports({"epoch=0 loss=1"}, "", "", paused), ElementsAre("1: loss=1"));
-  EXPECT_THAT(reports({"loss=1"}, "", "", paused), ElementsAre("4: loss=1"));
+
+  paused.until = 6;
+  EXPECT_THAT(reports({"loss=3\nloss=2\nloss=1"}, "", "", paused),
+              ElementsAre("4: loss=3", "5: loss=2", "6: loss=1"));
+  EXPECT_EQ(reports({"loss=4\nloss=3\nloss=2\nloss=1"}, "", "", paused).back(), "4: loss=1");
   paused.has_files = false;
   EXPECT_THAT(reports({"loss=1"}, "", "", paused), ElementsAre("1: loss=1"));
 }
@@ -178,11 +248,11 @@ TEST(EventFiles, OnlyNewAndCompleteRecordsAreRead) {
   for (const std::string& piece : {record.substr(0, 20), record.substr(20)}) {
     EXPECT_EQ(found, "");
     file << piece << std::flush;
-    files.read([&](const std::string& tag, double value, std::int64_t step) {
-      found += tag + "=" + show_number(value) + "@" + std::to_string(step);
+    files.read([&](const std::string& run, const std::string& tag, double value, std::int64_t step) {
+      found += run + " " + tag + "=" + show_number(value) + "@" + std::to_string(step);
     });
   }
-  EXPECT_EQ(found, "val/loss=0.5@300");
+  EXPECT_EQ(found, "logs val/loss=0.5@300");
   std::filesystem::remove_all(directory);
 }
 

@@ -181,7 +181,9 @@ TEST(SweepState, ATrialWithoutItsMetricHasFailed) {
   Plan of = plan("method: random\nrun_cap: 1\n");
   SweepState state(of);
   apply(state, Ending::complete);
-  EXPECT_EQ(state.trials()[0].note, "the trial finished without reporting loss");
+  EXPECT_EQ(
+      state.trials()[0].note,
+      "the trial finished without reporting loss; for another output format, set troupe.metric_pattern");
 }
 
 TEST(SweepState, ATargetEndsIt) {

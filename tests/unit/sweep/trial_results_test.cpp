@@ -37,6 +37,13 @@ class Driven {
     record.ending = ending;
     state.apply(record);
   }
+  void reopen(std::uint32_t max_trials, bool retries_failed) {
+    Record record;
+    record.kind = Record::Kind::reopen;
+    record.max_trials = max_trials;
+    record.retries_failed = retries_failed;
+    state.apply(record);
+  }
   const TrialState& trial(std::uint32_t number) const { return state.trials().at(number - 1); }
 
   Plan plan;
@@ -54,6 +61,63 @@ TEST(TrialResults, ARetryReplacesTheStepsThatItRepeats) {
     sweep.end(1);
     EXPECT_EQ(sweep.trial(1).value, best);
   }
+}
+
+TEST(TrialResults, ASilentRetryDoesNotReviveTheFailedAttempt) {
+  for (Ending ending : {Ending::complete, Ending::timed_out, Ending::stopped}) {
+    Driven sweep("metric: {name: loss}, troupe: {retries: 1}");
+    sweep.report(sweep.start(), 1, 0.01);
+    sweep.end(1, Ending::failed);
+    sweep.end(sweep.start(), ending);
+    EXPECT_EQ(sweep.state.best(), nullptr);
+  }
+}
+
+TEST(TrialResults, APausedTrialThatCrashesIsNotTheBest) {
+  Driven sweep("metric: {name: loss}, troupe: {stopping: {type: asha, max: 3, promote: true}}");
+  sweep.report(sweep.start(), 1, 0.01);
+  sweep.end(1, Ending::failed);
+  EXPECT_EQ(sweep.state.best(), nullptr);
+}
+
+TEST(TrialResults, TheLeadingTrialIsNotStopped) {
+  Driven sweep("metric: {name: loss}, troupe: {stopping: {type: asha, min: 2}}");
+  sweep.report(sweep.start(), 2, 0.5);
+  for (double first : {0.1, 0.3}) {
+    std::uint32_t number = sweep.start();
+    sweep.report(number, 1, first);
+    sweep.report(number, 2, 0.9);
+  }
+  EXPECT_EQ(sweep.trial(2).standing, Standing::running);
+  EXPECT_EQ(sweep.trial(3).standing, Standing::stopped);
+}
+
+TEST(TrialResults, TheUsualSourceIsThatOfMostResults) {
+  Driven sweep("metric: {name: loss}");
+  for (Source source : {Source::printed, Source::training, Source::training, Source::printed}) {
+    std::uint32_t number = sweep.start();
+    sweep.report(number, {1, {{"loss", 1}}, {}, source});
+    sweep.end(number);
+  }
+  EXPECT_EQ(sweep.state.usual_source(), Source::training);
+}
+
+TEST(Proposals, RetryingAfterTheTargetStartsNoNewTrial) {
+  Driven sweep("metric: {name: loss, target: 1}");
+  sweep.end(sweep.start(), Ending::failed);
+  sweep.report(sweep.start(), 1, 0.5);
+  sweep.end(2);
+  sweep.reopen(0, true);
+  EXPECT_EQ(sweep.start(), 1U);
+  EXPECT_EQ(sweep.start(), 0U);
+}
+
+TEST(Proposals, ALowerLimitShrinksTheOpenBracket) {
+  Driven sweep("metric: {name: loss}, run_cap: 20, troupe: {stopping: {type: hyperband, max: 9}}");
+  sweep.report(sweep.start(), 1, 0.5);
+  sweep.end(1);
+  sweep.reopen(1, false);
+  EXPECT_EQ(sweep.start(), 1U);
 }
 
 TEST(TrialResults, AMoreTrustedSourceReplacesEarlierValues) {

@@ -36,7 +36,7 @@ void submit_sweep(const std::string& directory, const std::optional<std::string>
   job.folder = directory;
   job.node = sweep::node_with_access(directory, {});
   job.cpus = 0;
-  job.retries = 3;
+
   job.notice_ms = std::chrono::milliseconds(plan.grace_period + std::chrono::seconds(25)).count();
   for (char** entry = environ; *entry != nullptr; ++entry)
     if (!is_troupe_variable(*entry)) job.environment.emplace_back(*entry);

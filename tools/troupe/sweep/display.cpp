@@ -54,7 +54,8 @@ SweepDisplay::SweepDisplay(const sweep::Plan& plan, std::string title)
 std::string SweepDisplay::summary(const sweep::View& view) const {
   std::uint32_t ended = view.complete + view.stopped + view.failed;
   std::uint64_t most = view.max_trials;
-  std::string out = std::to_string(ended) + (most > 0 ? " of " + std::to_string(most) : "") + " trials";
+  std::string out =
+      std::to_string(ended) + (most > 0 ? " of " + std::to_string(most) : "") + " trials finished";
   if (!view.running.empty()) out += ", " + std::to_string(view.running.size()) + " running";
   if (view.stopped > 0) out += ", " + std::to_string(view.stopped) + " stopped early";
   if (view.paused > 0) out += ", " + std::to_string(view.paused) + " paused";

@@ -147,6 +147,11 @@ int run(const Options& options) {
         fmt::format("{}: program is missing; set it to the program that each trial runs", source.file));
   std::string folder = options.out.empty() ? new_folder(options.what.front()) : options.out;
   check_runnable(plan);
+  // A detached sweep would fail where the user does not see it.
+  bool runs_script =
+      plan.command.size() > 2 && plan.command[1] == "${interpreter}" && plan.command[2] == "${program}";
+  if (options.detaches && runs_script && !fs::exists(fs::path(plan.folder) / plan.program))
+    throw Failed(fmt::format("program {} not found in {}", plan.program, plan.folder));
   sweep::WarmStart warm_start;
   if (!options.warm_start.empty()) {
     warm_start = sweep::read_warm_start(sweep_folder(options.warm_start), plan);

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <filesystem>
 
 #include "actors/sweep/folder.h"
@@ -23,7 +24,22 @@ void print_best(const sweep::Onlooker& all, const std::string& directory) {
              best->number, state, sweep::show(plan.parameters(best->number, best->at)));
   std::string files = sweep::folder_of(directory, best->number) + "/files";
   std::error_code error;
-  if (!std::filesystem::is_empty(files, error) && !error) fmt::print("  its files are in {}\n", files);
+  if (!std::filesystem::is_empty(files, error) && !error) {
+    fmt::print("  its files are in {}\n", files);
+  } else if (!state.empty()) {
+    fmt::print("  it saved no files in $TROUPE_TRIAL_DIR\n");
+  }
+}
+
+void warn_if_never_compared(const sweep::Onlooker& all) {
+  std::int64_t longest = 0;
+  for (const sweep::TrialState& trial : all.state().trials()) longest = std::max(longest, trial.step);
+  if (longest == 0 || longest >= all.plan().stopping.min) return;
+  fmt::print(stderr,
+             "warning: early stopping starts at step {}, but the longest trial had {} steps; a step is one "
+             "report of "
+             "{}, unless troupe.step_key names a counter\n",
+             all.plan().stopping.min, longest, all.plan().metric.name);
 }
 
 }  // namespace
@@ -47,6 +63,7 @@ int print_summary(const sweep::Onlooker& all, const std::string& directory) {
   sweep::View view = all.view();
   if (view.closed != sweep::kDone) fmt::print("sweep ended: {}\n", view.closed);
   print_best(all, directory);
+  warn_if_never_compared(all);
   std::string others;
   for (auto [count, label] : {std::pair(view.timed_out, "timed out"), std::pair(view.diverged, "diverged"),
                               std::pair(view.paused, "paused"), std::pair(view.waiting, "unfinished")})

@@ -29,6 +29,20 @@ def _lock_file(*key: str) -> str:
     return os.path.join(directory, hashlib.sha256(os.fsencode("\0".join(key))).hexdigest()[:32])
 
 
+def record_writer(path: str) -> None:
+    """Records that this trial was the last to save to the path. The caller must hold the path's lock."""
+    with open(_lock_file("writer", path), "wb") as file:
+        file.write(os.fsencode(trial.DIRECTORY))
+
+
+def has_other_writer(path: str) -> bool:
+    try:
+        with open(_lock_file("writer", path), "rb") as file:
+            return file.read() not in (b"", os.fsencode(trial.DIRECTORY))
+    except FileNotFoundError:
+        return False
+
+
 def _try_lock(file: int) -> bool:
     try:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -99,6 +99,7 @@ def _copying(path: Any, source: str, is_wanted: Callable[[str], bool]) -> Iterat
                     _copy_file(file, os.path.normpath(os.path.join(target, os.path.relpath(file, source))))
                     _copies[source] = target
                     _versions[file] = version
+                    locks.record_writer(file)
 
 
 @contextlib.contextmanager
@@ -127,6 +128,24 @@ def was_overwritten(path: Any) -> bool:
     """Returns whether a file has changed since this process saved it."""
     source = shared_path(path)
     return source is not None and source in _versions and os.path.isfile(source) and _version(source) != _versions[source]
+
+
+def is_from_other_trial(path: Any) -> bool:
+    source = shared_path(path)
+    return source is not None and locks.has_other_writer(source)
+
+
+def duplicate_copy(old: Any, new: Any) -> None:
+    """Follows a script that copies its checkpoint, as in `shutil.copyfile("last.pt", "best.pt")`."""
+    source = shared_path(old)
+    duplicate = shared_path(new)
+    if source is None or duplicate is None or source not in _versions or source not in _copies:
+        return
+    with results.notice_on_error("cannot keep a copy of a saved model in the trial's directory"):
+        _copy_file(_copies[source], copy_path(new))
+        _copies[duplicate] = copy_path(new)
+        _versions[duplicate] = _version(duplicate)
+        locks.record_writer(duplicate)
 
 
 def remove_copy(path: Any) -> None:
@@ -159,3 +178,4 @@ def rename_copy(old: Any, new: Any) -> None:
         os.replace(copy, target)
         _copies[renamed] = target
         _versions[renamed] = version
+        locks.record_writer(renamed)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import os
 import re
+import shutil
 from typing import Any
 
 from . import results, saved_models
@@ -37,10 +38,17 @@ def _rename(original: Any, *args: Any, **kwargs: Any) -> Any:
     return result
 
 
+def _copy(original: Any, *args: Any, **kwargs: Any) -> Any:
+    result = original(*args, **kwargs)
+    saved_models.duplicate_copy(argument(args, kwargs, 0, "src"), argument(args, kwargs, 1, "dst"))
+    return result
+
+
 @functools.lru_cache(maxsize=None)
-def _follow_renames() -> None:
+def _follow_renames_and_copies() -> None:
     wrap(os, "rename", _rename)
     wrap(os, "replace", _rename)
+    wrap(shutil, "copyfile", _copy)
 
 
 def _save(original: Any, *args: Any, **kwargs: Any) -> Any:
@@ -48,7 +56,7 @@ def _save(original: Any, *args: Any, **kwargs: Any) -> Any:
     with saved_models.saving(path):
         result = original(*args, **kwargs)
     if saved_models.has_copy(path):
-        _follow_renames()
+        _follow_renames_and_copies()
         _limit_series(os.path.abspath(os.fsdecode(path)))
     return result
 
@@ -60,6 +68,11 @@ def _load(original: Any, *args: Any, **kwargs: Any) -> Any:
             results.notice(
                 f"a trial loaded {os.path.basename(path)} after another process had overwritten it, so its results may "
                 "be those of another trial; save the file in $TROUPE_TRIAL_DIR, or set troupe.concurrency to 1"
+            )
+        elif saved_models.is_from_other_trial(path):
+            results.notice(
+                f"a trial loaded {os.path.basename(path)}, which another trial had saved, so its results are not its own; "
+                "save and load the file in $TROUPE_TRIAL_DIR"
             )
     return original(*args, **kwargs)
 
