@@ -197,6 +197,12 @@ void Invocation::run_task() {
     not_here();
 }
 
-void Invocation::drop_task() { delete this; }
+// A pending call and its continuation own each other. Failing the call hands the continuation to the lane
+// that is being destroyed, which discards it.
+void Invocation::drop_task() {
+  if (returning_ && state && !state->done())
+    state->fail(Error(ErrorKind::cancelled, "the process is exiting"));
+  delete this;
+}
 
 }  // namespace troupe

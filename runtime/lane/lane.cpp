@@ -86,6 +86,7 @@ Lane::~Lane() {
   while (Runnable* item = ready_.pop()) item->discard();
   for (auto& [id, cell] : actors_) cell->release();
   tasks_.drop_all();  // answers of what ended just now
+  while (Runnable* item = ready_.pop()) item->discard();
   guest.reset();
   if (lends()) Attendant::get().leave(*this);
 }

@@ -142,9 +142,8 @@ ModelVersion Registry::push(const std::string& model, const std::string& path,
                             const std::vector<std::pair<std::string, std::string>>& facts) {
   check_name(model, "a model name");
   for (int tries = 0;; ++tries) {
-    auto files = add_files(blobs_, path);
     try {
-      return add_version(model, std::move(files), facts);
+      return add_version(model, add_files(blobs_, path), facts);
     } catch (const NotFound&) {
       // Some of them were a removed version's too, and went with it before they had a name here.
       if (tries == kTries) throw;

@@ -205,7 +205,7 @@ Run add_sweep_run(CLI::App& app) {
       100'000);
   add_integer(app, options->seed, {"--seed", "N", "random seed", "the file's seed, or 0"}, 0);
   add_repeated(app, options->initial_trials,
-               {"--initial-trial", "NAME=VALUE,...", "parameters to try before the search starts"});
+               {"--initial-trial", "VALUES", "parameters to try first, such as lr=0.001,layers=2"});
   add_value(app, options->warm_start,
             {"--warm-start", "DIR", "earlier sweep whose results the search starts from", "none"});
   app.add_flag("--detach", options->detaches, kDetachHelp);

@@ -77,6 +77,9 @@ std::string split_with_few(const std::filesystem::path& folder, int rank) {
 }
 
 TEST(Descriptors, ARankWithoutAnyFailsItsPartAndTheGroupGoesOn) {
+#ifdef __SANITIZE_ADDRESS__
+  GTEST_SKIP() << "the checks of -fsanitize=undefined need file descriptors too";
+#endif
   Folder folder;
   std::vector<pid_t> ranks;
   for (int rank = 0; rank < 4; ++rank) {
