@@ -31,10 +31,12 @@ void odd_values() {
   auto said = [&](int bytes) { return failure_of([&] { actor.call<&Odd::fail>(bytes).get(); }).message; };
   check(said(-1) == "an exception without a message", "what() is null");
   check(said(70 << 20).ends_with(" more bytes)"), "a text beyond any message");
+#ifndef __SANITIZE_THREAD__  // ThreadSanitizer supports at most 65,535 stack frames.
   for (odd::Nested deep : {odd::Nested{100'000'000, 0}, odd::Nested{0, 100'000'000}}) {
     auto error = failure_of([&] { actor.call<&Odd::depth>(deep).get(); });
     check(error.message.find("nested too deeply") != std::string::npos, error.message);
   }
+#endif
   check(actor.call<&Odd::depth>(odd::Nested{0, 1000}).get() == 1000, "it goes on serving");
   auto large = failure_of([&] { actor.call<&Odd::note>(std::string(65 << 20, 'x')).get(); });
   check(large.message.find("troupe::put") != std::string::npos, large.message);
