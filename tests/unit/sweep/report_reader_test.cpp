@@ -1,5 +1,6 @@
 #include "actors/sweep/metrics/report_reader.h"
 
+#include <fmt/core.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
@@ -249,7 +250,7 @@ TEST(EventFiles, OnlyNewAndCompleteRecordsAreRead) {
     EXPECT_EQ(found, "");
     file << piece << std::flush;
     files.read([&](const std::string& run, const std::string& tag, double value, std::int64_t step) {
-      found += run + " " + tag + "=" + show_number(value) + "@" + std::to_string(step);
+      found += fmt::format("{} {}={}@{}", run, tag, value, step);
     });
   }
   EXPECT_EQ(found, "logs val/loss=0.5@300");
