@@ -32,7 +32,7 @@ enum class Ending : std::uint8_t {
 struct Record {
   enum class Kind : std::uint8_t {
     plan,    // the first: source
-    start,   // a trial begins, or goes on: trial, attempt, until, at, parent
+    start,   // a trial starts or resumes: trial, attempt, until, at, parent
     report,  // trial, attempt, step, metrics, label, metric_source, note (its origin), and the verdict on it
     end,     // trial, attempt, ending, note
     close,   // nothing more begins: note says why

@@ -13,7 +13,7 @@ namespace troupe::sweep {
 
 enum class Verdict : std::uint8_t {
   go_on,
-  pause,   // it ends for now; next() may let it go on
+  pause,   // The trial is paused, and next() may resume it.
   stop,    // it ends for good
   finish,  // It has run its last step, and keeps running until it has saved its files. Rules never return
            // this.
