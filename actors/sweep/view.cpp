@@ -106,6 +106,7 @@ void Onlooker::take(const Record& record) {
   state_->apply(record);
   if (record.kind == Record::Kind::report) curves_.add(*plan_, record);
   if (record.kind == Record::Kind::end) curves_.end(record.trial);
+  if (record.kind == Record::Kind::prior) priors_.push_back(record);
 }
 
 }  // namespace troupe::sweep

@@ -61,6 +61,7 @@ class Onlooker {
   const Plan& plan() const { return *plan_; }
   const PlanSource& source() const { return source_; }
   const SweepState& state() const { return *state_; }
+  const std::vector<Record>& priors() const { return priors_; }  // Returns the results of a warm start.
   View view() const { return view_of(*plan_, *state_, curves_); }
 
  private:
@@ -71,6 +72,7 @@ class Onlooker {
   std::unique_ptr<Plan> plan_;
   std::unique_ptr<SweepState> state_;
   Curves curves_;
+  std::vector<Record> priors_;
 };
 
 }  // namespace troupe::sweep

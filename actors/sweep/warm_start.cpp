@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cmath>
 
-#include "actors/sweep/folder.h"
 #include "actors/sweep/view.h"
 #include "troupe/errors.h"
 
@@ -57,17 +56,14 @@ struct EarlierResult {
 };
 
 // The results that the earlier sweep inherited are passed on, unless they were stored as Pareto ranks.
-std::vector<EarlierResult> results_of(const std::string& directory, const Onlooker& earlier) {
+std::vector<EarlierResult> results_of(const Onlooker& earlier) {
   const Plan& plan = earlier.plan();
   bool has_one_metric = plan.other_metrics.empty();
   std::vector<EarlierResult> results;
-  RecordFollower(journal_of(directory), kJournalKind).poll([&](std::string_view text) {
-    if (!has_one_metric || text.find("\"prior\"") == text.npos) return;
-    Record record = decode_record(text);
-    if (record.kind == Record::Kind::prior && !record.metrics.empty())
-      results.push_back(
-          {"an inherited result", plan.space.values(record.at), {record.metrics.front().second}});
-  });
+  for (const Record& prior : earlier.priors()) {
+    if (has_one_metric && !prior.metrics.empty())
+      results.push_back({"an inherited result", plan.space.values(prior.at), {prior.metrics.front().second}});
+  }
   for (const TrialState& trial : earlier.state().trials()) {
     bool is_idle = trial.standing != Standing::running && trial.standing != Standing::waiting;
     if (trial.standing == Standing::complete || (has_one_metric && is_idle && !std::isnan(trial.value)))
@@ -94,7 +90,7 @@ WarmStart read_warm_start(const std::string& earlier_directory, const Plan& plan
   std::vector<std::vector<double>> objectives;
   std::size_t skipped = 0;
   std::string example;
-  std::vector<EarlierResult> results = results_of(earlier_directory, earlier);
+  std::vector<EarlierResult> results = results_of(earlier);
   const EarlierResult* best = nullptr;
   for (const EarlierResult& result : results) {
     Record prior;
@@ -118,6 +114,10 @@ WarmStart read_warm_start(const std::string& earlier_directory, const Plan& plan
     out.summary +=
         fmt::format(", whose best {} is {} ({})", plan.metric.name, show_number(best->values[0]), best->name);
   if (skipped > 0) out.summary += fmt::format("; skipping {} others ({})", skipped, example);
+  if (!plan.other_metrics.empty() && !earlier.priors().empty())
+    out.summary +=
+        fmt::format("; skipping the {} results that it inherited, because only their ranks are stored",
+                    earlier.priors().size());
   return out;
 }
 

@@ -36,6 +36,23 @@ class Saving(SweepTest):
         self.assertIn("reached its target", self.run_sweep())
         self.assertEqual((self.column("state"), self.column("best"), self.saved(1)), (["complete"], [0.05], "weights"))
 
+    def test_the_target_applies_to_the_last_value_if_that_ranks_trials(self):
+        script = 'print("loss=0.1")\nprint("loss:", {1: 0.9, 2: 0.15, 3: 0.01}[given["x"]])'
+        self.write(script, {"x": [1, 2, 3]}, {"concurrency": 1, "rank_by": "last"}, metric={"name": "loss", "target": 0.2})
+        self.assertIn("reached its target", self.run_sweep())
+        self.assertEqual(self.column("value"), [0.9, 0.15])
+
+    def test_a_run_that_wandb_marks_as_failed_is_not_the_best(self):
+        script = """
+            import wandb
+            wandb.init().define_metric("loss", summary="mean")
+            wandb.log({"loss": given["x"]})
+            wandb.finish(exit_code=int(given["x"] == 1))
+        """
+        self.write(script, {"x": [1, 2]})
+        self.assertIn('ignoring define_metric("loss", summary="mean")', self.run_sweep())
+        self.assertEqual(self.column("state"), ["failed", "complete"])
+
     def test_when_a_band_is_its_last_epoch(self):
         script = 'for epoch in range(3): print("loss:", given["x"])' + SAVE
         self.write(script, {"x": [1, 2]}, {"concurrency": 1}, early_terminate={"type": "hyperband", "min_iter": 3})

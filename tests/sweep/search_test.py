@@ -52,6 +52,8 @@ class Search(SweepTest):
         parameters = {"momentum": {"values": [0.0, 0.9], "when": {"optimizer": "sgd"}}, "optimizer": ["adam", "sgd"]}
         self.write('print("loss:", len(sys.argv) - 1)', parameters)
         self.assertIn("grid points: 3", self.sweep("preview", "sweep.json"))
+        output = self.run_sweep("--initial-trial", "optimizer=adam,momentum=0.9", out="initial")
+        self.assertIn("ignoring momentum = 0.9, because its condition does not hold", output)
         self.run_sweep()
         with open(self.directory / "out/trials.csv") as file:
             rows = [(row["optimizer"], row["momentum"], row["loss"]) for row in csv.DictReader(file)]
@@ -69,6 +71,15 @@ class Search(SweepTest):
         self.assertEqual([trial["values"] for trial in front], [[1, 1], [2, 5], [4, 9]])
         self.assertEqual(self.column("pareto"), [True, True, False, True])
         self.assertEqual([bool(self.saved(trial)) for trial in (1, 2, 3, 4)], [True, True, False, True])
+
+    def test_a_warm_start_names_the_results_that_it_cannot_pass_on(self):
+        script = 'print("loss: %s, speed: %s" % (given["x"], given["x"]))'
+        metrics = [{"name": "loss"}, {"name": "speed", "goal": "maximize"}]
+        self.write(script, {"x": [1, 2]}, metric=None, metrics=metrics)
+        self.run_sweep(out="first")
+        self.write(script, {"x": [1, 2, 3]}, metric=None, metrics=metrics)
+        self.run_sweep("--warm-start", "first", out="second")
+        self.assertIn("skipping the 2 results that it inherited", self.run_sweep("--warm-start", "second"))
 
     def test_a_second_run_says_that_it_repeats_the_first(self):
         self.write(SQUARE, RANGE, method="random", run_cap=1)

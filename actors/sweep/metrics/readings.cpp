@@ -315,6 +315,7 @@ std::optional<Readings> read_json(const Plan& plan, std::string_view line, Sourc
   if (source == Source::logged) {
     out.origin = text_field(object, "_source");
     out.notice = text_field(object, "_notice");
+    out.failure = text_field(object, "_failure");
     out.event_file = text_field(object, "_tensorboard");
     out.announces_logger = object.contains("_logger");
     if (object.contains("_rank")) source = Source::other_rank;

@@ -27,7 +27,7 @@ struct Readings {
   std::string similar_metric;  // A name such as "val loss", if the sweep's metric is loss.
 
   // These are the fields that Troupe's Python hooks write.
-  std::string origin, notice, event_file;
+  std::string origin, notice, failure, event_file;
   bool announces_logger = false;
 };
 

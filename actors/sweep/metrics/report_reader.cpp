@@ -176,6 +176,7 @@ void ReportReader::results(std::string_view text) {
       continue;
     }
     if (readings->announces_logger) announced_ = Source::logged;
+    if (readings->announces_logger || !readings->failure.empty()) failure_ = readings->failure;
     if (!readings->notice.empty()) callbacks_.on_notice(readings->notice);
     if (!readings->event_file.empty()) {
       announced_ = std::max(announced_, Source::tensorboard);

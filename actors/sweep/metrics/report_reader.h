@@ -38,6 +38,8 @@ class ReportReader {
   // Delivers the remaining reports. Those that were held back count only if the program exited normally.
   void end(bool exited_normally);
   bool has_reported() const { return active_ != Source::none; }
+  // Returns why the program declared its latest run failed, or an empty string.
+  const std::string& failure() const { return failure_; }
 
  private:
   struct Line {
@@ -70,6 +72,7 @@ class ReportReader {
   std::set<std::string> logged_names_;
   std::map<Source, ReportSeries> series_;
   std::map<Source, std::string> runs_;  // The TensorBoard run that each source reads.
+  std::string failure_;
   Source active_ = Source::none, announced_ = Source::none;
   std::string similar_metric_;
   std::map<Source, Line> first_lines_;

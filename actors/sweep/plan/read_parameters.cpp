@@ -5,7 +5,9 @@
 
 #include <cmath>
 #include <map>
+#include <set>
 
+#include "actors/sweep/search/random.h"
 #include "actors/sweep/space/value.h"
 
 namespace troupe::sweep {
@@ -265,6 +267,26 @@ void read_initial_values(const Section& from, const std::string& prefix, const S
   }
 }
 
+// The parameters that an initial trial leaves open are drawn later, so several draws are tried here.
+void warn_of_inactive_values(const Parameters& given, Plan& plan) {
+  constexpr int kDraws = 256;
+  std::set<std::string> active;
+  Random random(0, 0);
+  for (int draw = 0; draw < kDraws; ++draw) {
+    Point at(plan.space.dimensions().size());
+    for (double& coordinate : at) coordinate = random.uniform();
+    for (const auto& [name, value] : given)
+      if (auto index = plan.space.find(name)) plan.space.move_to(at, *index, value);
+    for (const auto& parameter : plan.space.values(at)) active.insert(parameter.first);
+  }
+  for (const auto& [name, value] : given) {
+    if (active.contains(name)) continue;
+    plan.warnings.push_back(
+        fmt::format("initial trial {}: ignoring {} = {}, because its condition does not hold",
+                    plan.initial_trials.size(), name, to_json(value)));
+  }
+}
+
 }  // namespace
 
 std::size_t find_parameter(const Section& from, const YamlNode& name, const Space& space) {
@@ -284,9 +306,11 @@ void read_initial_trials(const Section& troupe, Plan& to) {
   const YamlNode& list = troupe.node("initial_trials");
   if (list.kind != YamlNode::Kind::list)
     troupe.fail("initial_trials must be a list of mappings, such as [{lr: 0.001, layers: 2}]", list);
-  for (const YamlNode& item : list.items)
-    read_initial_values({item, troupe.file(), "an initial trial"}, "", to.space,
-                        to.initial_trials.emplace_back());
+  for (const YamlNode& item : list.items) {
+    Parameters& given = to.initial_trials.emplace_back();
+    read_initial_values({item, troupe.file(), "an initial trial"}, "", to.space, given);
+    warn_of_inactive_values(given, to);
+  }
 }
 
 }  // namespace troupe::sweep

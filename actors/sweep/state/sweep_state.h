@@ -80,6 +80,7 @@ class SweepState {
   Verdict report(const Record& record, std::optional<Verdict> written);
   void store_metrics(TrialState& trial, const Metrics& metrics);
   Verdict decide(const TrialState& trial, TrialHistory& history);
+  void check_target(const TrialState& trial, double value);
   double ranking_value(const TrialState& trial) const;
   void rank(TrialState& trial, double value);
 

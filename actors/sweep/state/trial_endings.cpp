@@ -106,6 +106,8 @@ void SweepState::conclude(TrialState& trial, Standing standing) {
   rank(trial, is_void ? NAN : ranking_value(trial));
   has_result_ =
       has_result_ || (standing != Standing::failed && (standing != Standing::timed_out || trial.has_metric));
+  if (plan_.ranks_by_last && has_ended(standing) && !std::isnan(trial.value))
+    check_target(trial, trial.value);
   count_source(trial);
   tell_searcher(trial);
   if (standing == Standing::paused) {

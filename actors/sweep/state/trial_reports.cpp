@@ -122,10 +122,7 @@ Verdict SweepState::report(const Record& record, std::optional<Verdict> written)
   history.add(trial, plan_.metric, {record.step, {}, record.label, record.metric_source}, *value);
   source_counts_.try_emplace(record.metric_source, 0);
   rank(trial, ranking_value(trial));
-  if (closed_.empty() && plan_.metric.reaches_target(*value)) {
-    closed_ = plan_.metric.name + " has reached its target, " + show_number(plan_.metric.target.value_or(0));
-    target_trial_ = trial.number;
-  }
+  if (!plan_.ranks_by_last || plan_.pbt) check_target(trial, *value);
   Verdict verdict = decide(trial, history);
   verdict = written.value_or(verdict);
   if (verdict == Verdict::finish) {
@@ -140,6 +137,12 @@ Verdict SweepState::report(const Record& record, std::optional<Verdict> written)
                                               : Standing::stopped);
   }
   return verdict;
+}
+
+void SweepState::check_target(const TrialState& trial, double value) {
+  if (!closed_.empty() || !plan_.metric.reaches_target(value)) return;
+  closed_ = plan_.metric.name + " has reached its target, " + show_number(plan_.metric.target.value_or(0));
+  target_trial_ = trial.number;
 }
 
 double SweepState::ranking_value(const TrialState& trial) const {

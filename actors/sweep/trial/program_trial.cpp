@@ -151,6 +151,8 @@ void ProgramRunner::run(const Plan& plan, const std::string& directory, const As
   std::string last = without_escape_codes(log.last_lines(kLastLines));
   log.close();
   if (termination) return link.ended(termination->ending, std::move(termination->note));
+  if (program->status() == 0 && !sources.failure().empty())
+    return link.ended(Ending::failed, sources.failure());
   // The last lines explain a trial that turns out to have reported nothing.
   if (program->status() == 0) return link.ended(Ending::complete, sources.has_reported() ? "" : last);
   link.ended(Ending::failed, fmt::format("the program {}{}{}", program->ending(),

@@ -22,6 +22,7 @@ class ReportSources {
   void poll();  // Reads what was appended to the files.
   void end(bool exited_normally);
   bool has_reported() const { return reader_.has_reported(); }
+  const std::string& failure() const { return reader_.failure(); }
 
  private:
   void read_results();

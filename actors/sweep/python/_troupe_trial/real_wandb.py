@@ -82,6 +82,16 @@ def _log(original: Any, *args: Any, **kwargs: Any) -> Any:
     return result
 
 
+def _finish(original: Any, *args: Any, **kwargs: Any) -> Any:
+    wandb_reports.finished(argument(args, kwargs, 1, "exit_code"))
+    return original(*args, **kwargs)
+
+
+def _define_metric(original: Any, *args: Any, **kwargs: Any) -> Any:
+    wandb_reports.metric_defined(argument(args, kwargs, 1, "name"), argument(args, kwargs, 5, "summary"))
+    return original(*args, **kwargs)
+
+
 def _update_summary(original: Any, summary: Any, record: Any) -> Any:
     result = original(summary, record)
     wandb_reports.summarized({".".join(map(str, item.key)): item.value for item in record.update})
@@ -111,6 +121,8 @@ def observe(wandb: Any) -> None:
     run_class = wandb.sdk.wandb_run.Run
     wrap(wandb, "init", _init)
     wrap(run_class, "log", _log)
+    wrap(run_class, "finish", _finish)
+    wrap(run_class, "define_metric", _define_metric)
     wrap(wandb.sdk.wandb_summary.Summary, "_update", _update_summary)
     wandb.sweep = wandb_reports.sweep
     wandb.agent = wandb_reports.agent

@@ -70,6 +70,17 @@ def summarized(data: Mapping[Any, Any]) -> None:
         _report(new, "wandb.summary", None)
 
 
+def finished(exit_code: Any) -> None:
+    """W&B marks such a run as failed, whatever status its process exits with."""
+    if exit_code and trial.rank() == 0:
+        results.append({"_failure": f"its W&B run finished with exit code {exit_code}"})
+
+
+def metric_defined(name: Any, summary: Any) -> None:
+    if name == trial.METRIC and summary in ("mean", "last"):
+        results.notice(f'ignoring define_metric("{name}", summary="{summary}"); troupe.rank_by selects the best or the last value')
+
+
 def sweep(*_args: Any, **_kwargs: Any) -> str:
     """Replaces `wandb.sweep()`: the sweep already exists."""
     return trial.SWEEP_ID

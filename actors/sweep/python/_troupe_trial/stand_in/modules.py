@@ -74,7 +74,8 @@ def _add_functions(wandb: Any) -> None:
     wandb.sweep = wandb_reports.sweep
     wandb.agent = wandb_reports.agent
     wandb.login = session.login
-    wandb.define_metric = wandb.require = wandb.setup = wandb.Settings = session.ignore
+    wandb.define_metric = current.define_metric
+    wandb.require = wandb.setup = wandb.Settings = session.ignore
 
 
 class _Loader:

@@ -8,7 +8,7 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from .. import trial
+from .. import trial, wandb_reports
 from .config import Config
 from .nothing import Nothing, unknown
 from .summary import Summary
@@ -53,10 +53,12 @@ class Run:
         if commit or (commit is None and step is None):
             self.step += 1
 
-    def define_metric(self, *_args: Any, **_kwargs: Any) -> Nothing:
+    def define_metric(self, name: str, *_args: Any, summary: Any = None, **_kwargs: Any) -> Nothing:
+        wandb_reports.metric_defined(name, summary)
         return Nothing()
 
-    def finish(self, *_args: Any, **_kwargs: Any) -> None:
+    def finish(self, exit_code: int | None = None, *_args: Any, **_kwargs: Any) -> None:
+        wandb_reports.finished(exit_code)
         wandb: Any = sys.modules["wandb"]
         if wandb.run is self:
             wandb.run = None

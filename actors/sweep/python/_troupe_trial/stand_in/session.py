@@ -54,7 +54,12 @@ class Session:
         else:
             self._module.run.log(data, step, commit)
 
-    def finish(self, *_args: Any, **_kwargs: Any) -> None:
+    def define_metric(self, name: str, *_args: Any, summary: Any = None, **_kwargs: Any) -> Nothing:
+        wandb_reports.metric_defined(name, summary)
+        return Nothing()
+
+    def finish(self, exit_code: int | None = None, *_args: Any, **_kwargs: Any) -> None:
+        wandb_reports.finished(exit_code)
         self._module.run = None
 
 
