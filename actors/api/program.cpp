@@ -88,6 +88,7 @@ std::string path_of(const ProgramOptions& options) {
 struct ChildProgram::State {
   pid_t pid = -1;
   UniqueFd output, process;  // the second: readable when it has ended
+  UniqueFd output_writer;    // While it is open, the program's exit causes one wakeup instead of two.
   std::chrono::milliseconds grace;
   std::optional<Clock::time_point> kill_at;
   std::optional<int> own_status;   // the program's; others of its group may be ending yet
@@ -146,6 +147,7 @@ ChildProgram::ChildProgram(const ProgramOptions& options) : state_(std::make_uni
   if (!pid) throw_failure(pid.error());
   state_->pid = *pid;
   state_->process = UniqueFd(static_cast<int>(::syscall(SYS_pidfd_open, *pid, 0)));
+  if (state_->process) state_->output_writer = std::move(out);
 }
 
 ChildProgram::~ChildProgram() {
@@ -171,6 +173,7 @@ bool ChildProgram::runs(std::chrono::milliseconds limit, const OnOutput& on_outp
     // It has closed its output, and may go on.
     state.output.reset();
   }
+  if (state.process && waits[1].revents == 0) return true;
   siginfo_t info{};
   bool has_ended = state.own_status ||
                    (::waitid(P_PID, static_cast<id_t>(state.pid), &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&

@@ -10,6 +10,9 @@
 namespace troupe::sweep {
 namespace {
 
+// The dashboard refreshes once a second.
+constexpr std::chrono::milliseconds kUpdateInterval{500};
+
 std::string few_digits(double number) {
   char digits[32];
   return std::isfinite(number)
@@ -44,7 +47,7 @@ void Board::take(const Record& record) {
   for (; first_ + kShown <= record.trial; ++first_) {
     curves_.erase(first_);
     changed_.erase(first_);
-    telemetry::show("trials " + folder_, std::to_string(first_), "");
+    if (first_ <= last_shown_) telemetry::show("trials " + folder_, std::to_string(first_), "");
   }
 }
 
@@ -63,6 +66,10 @@ std::string Board::json_of(const TrialState& trial) {
 }
 
 void Board::show(const View& view) {
+  auto now = std::chrono::steady_clock::now();
+  if (now < next_update_ && !view.over) return;
+  next_update_ = now + kUpdateInterval;
+  last_shown_ = view.begun;
   for (std::uint32_t number : std::exchange(changed_, {}))
     if (number <= state_.trials().size())
       telemetry::show("trials " + folder_, std::to_string(number), json_of(state_.trials()[number - 1]),

@@ -3,6 +3,7 @@
 // Owner: the conductor, whose plan and state outlive it. Thread: its actor's.
 #pragma once
 
+#include <chrono>
 #include <map>
 #include <set>
 #include <string>
@@ -35,6 +36,8 @@ class Board {
   std::set<std::uint32_t> changed_;
   bool has_ended_ = false;
   std::uint32_t first_ = 1;  // that is shown
+  std::uint32_t last_shown_ = 0;
+  std::chrono::steady_clock::time_point next_update_{};
 };
 
 }  // namespace troupe::sweep

@@ -267,6 +267,21 @@ void Conductor::take_back(std::uint32_t trial, std::uint32_t attempt, const std:
     Parcels(folder_).receive_trial(trial, parcel, folder_of(folder_, trial));
 }
 
+Outcome Conductor::outcome() const {
+  View view = view_of(*plan_, *state_, curves_);
+  Outcome out{{}, view.begun, view.complete,  view.stopped, view.failed,
+              0,  folder_,    view.timed_out, view.diverged};
+  for (const TrialState& trial : state_->trials()) out.steps += trial.step - trial.inherited_steps;
+  auto summarize = [&](const TrialState& trial) {
+    return Best{trial.number, trial.value, to_json(plan_->parameters(trial.number, trial.at)),
+                state_->objectives(trial)};
+  };
+  if (const TrialState* best = state_->best()) out.best = summarize(*best);
+  for (std::uint32_t number : state_->pareto_front())
+    out.pareto_front.push_back(summarize(state_->trials()[number - 1]));
+  return out;
+}
+
 View Conductor::view() {
   std::vector<std::uint32_t> overdue;
   if (plan_->command.empty()) overdue = end_overdue_functions();

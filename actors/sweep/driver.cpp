@@ -195,6 +195,17 @@ View Driver::turn() {
   return view;
 }
 
+void Driver::wait() {
+  pause_ = std::min(pause_ * 2, 200ms);
+  std::this_thread::sleep_for(1ms);  // Workers that fail at once must not make this a busy loop.
+  if (workers_.empty()) return std::this_thread::sleep_for(pause_);
+  (void)workers_.front().end.wait_for(pause_);
+}
+
+Outcome Driver::outcome() {
+  return conductor_.with(CallOptions().retries(5)).call<&Conductor::outcome>().get();
+}
+
 // A command's worker terminates it and copies its files back. A function can only be canceled.
 void Driver::interrupt() {
   bool runs_functions = plan_.command.empty();

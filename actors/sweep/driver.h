@@ -29,6 +29,9 @@ class Driver {
   std::string gpu_warning() const;
   // Looks after everything, and tells how it stands. To be called several times a second.
   View turn();
+  // Waits until the next turn is due: at most 200 ms, and less at the start or when a worker has finished.
+  void wait();
+  Outcome outcome();  // Returns the result of a sweep that is over.
   // Asks the running trials to end, and waits for that as long as they may take. The sweep can be resumed.
   void interrupt();
 
@@ -54,6 +57,7 @@ class Driver {
   std::uint32_t last_worker_ = 0;
   std::uint32_t room_ = 0;
   bool has_run_ = false;  // a trial, so the cluster can hold one
+  std::chrono::milliseconds pause_{1};
   std::chrono::steady_clock::time_point look_at_{}, began_;
 };
 

@@ -8,7 +8,6 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
-#include <thread>
 
 #include "actors/sweep/driver.h"
 #include "actors/sweep/folder.h"
@@ -50,7 +49,6 @@ Outcome drive(const std::string& folder, const detail::Launch& launch, bool is_w
   warnings.push_back(driver.gpu_warning());
   for (const std::string& warning : warnings)
     if (!warning.empty()) std::fprintf(stderr, "warning: %s\n", warning.c_str());
-  auto pause = std::chrono::milliseconds(2);
   while (!driver.turn().over) {
     if (!is_watched && is_asked_to_stop(folder)) {
       driver.interrupt();
@@ -58,23 +56,9 @@ Outcome drive(const std::string& folder, const detail::Launch& launch, bool is_w
           Error(ErrorKind::cancelled,
                 fmt::format("the sweep in {} was stopped; run the program again to resume it", folder)));
     }
-    std::this_thread::sleep_for(pause);
-    pause = std::min(pause * 2, std::chrono::milliseconds(200));
+    driver.wait();
   }
-  Onlooker all(folder);
-  View view = all.view();
-  Outcome out{{}, view.begun, view.complete, view.stopped, view.failed, 0, folder};
-  for (const TrialState& trial : all.state().trials()) out.steps += trial.step - trial.inherited_steps;
-  out.timed_out = view.timed_out;
-  out.diverged = view.diverged;
-  auto summarize = [&](const TrialState& trial) {
-    return Best{trial.number, trial.value, to_json(all.plan().parameters(trial.number, trial.at)),
-                all.state().objectives(trial)};
-  };
-  if (const TrialState* best = all.state().best()) out.best = summarize(*best);
-  for (std::uint32_t number : all.state().pareto_front())
-    out.pareto_front.push_back(summarize(all.state().trials()[number - 1]));
-  return out;
+  return driver.outcome();
 }
 
 }  // namespace

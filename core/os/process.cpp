@@ -54,27 +54,33 @@ struct Child {
     ::_exit(127);
   }
 
+  static void reset_handlers() {
+    for (int number = 1; number < 32; ++number) {
+      struct sigaction action;
+      if (::sigaction(number, nullptr, &action) != 0) continue;
+      if (action.sa_handler != SIG_DFL && action.sa_handler != SIG_IGN) ::signal(number, SIG_DFL);
+    }
+  }
+
   [[noreturn]] void run() const {
     if (new_group) ::setpgid(0, 0);
     if (death_signal != 0) {
       ::prctl(PR_SET_PDEATHSIG, death_signal);
       if (::getppid() != parent) ::_exit(127);
     }
-    // No handler may run here once signals are let in; what is ignored stays so, but for SIGPIPE.
-    for (int number = 1; number < 32; ++number) {
-      struct sigaction action;
-      if (::sigaction(number, nullptr, &action) != 0 || action.sa_handler == SIG_DFL) continue;
-      if (action.sa_handler == SIG_IGN && number != SIGPIPE) continue;
-      action = {};
-      action.sa_handler = SIG_DFL;
-      ::sigaction(number, &action, nullptr);
-    }
+    // A signal for the parent's process group must not run the parent's handler here. In a new group, only
+    // one that is already pending can arrive, which spares 31 system calls.
+    sigset_t pending;
+    sigemptyset(&pending);
+    if (!new_group || ::sigpending(&pending) != 0 || !sigisemptyset(&pending)) reset_handlers();
+    ::signal(SIGPIPE, SIG_DFL);  // Other ignored signals stay ignored.
     sigset_t none;
     sigemptyset(&none);
     ::sigprocmask(SIG_SETMASK, &none, nullptr);
     // First out of the way of the targets, then onto them.
     for (std::size_t i = 0; i < fd_count; ++i) {
-      copies[i] = ::fcntl(fds[i].first, F_DUPFD_CLOEXEC, first_free);
+      int from = fds[i].first;
+      copies[i] = from >= first_free ? from : ::fcntl(from, F_DUPFD_CLOEXEC, first_free);
       if (copies[i] < 0) fail(0);
     }
     for (std::size_t i = 0; i < fd_count; ++i) {
@@ -265,21 +271,21 @@ std::string describe_threads(pid_t pid) {
 
 std::vector<std::string> overlay_environment(const std::vector<std::string>& over,
                                              const std::vector<std::string>& without) {
-  auto name_of = [](const std::string& text) { return text.substr(0, text.find('=')); };
-  std::vector<std::string> out;
-  std::unordered_map<std::string, std::size_t> places;
-  auto put = [&](const std::string& text) {
-    std::string name = name_of(text);
+  std::vector<std::string_view> entries;
+  std::unordered_map<std::string_view, std::size_t> places;
+  places.reserve(128);
+  auto put = [&](std::string_view text) {
+    std::string_view name = text.substr(0, text.find('='));
     if (std::find(without.begin(), without.end(), name) != without.end()) return;
-    auto [at, fresh] = places.try_emplace(std::move(name), out.size());
+    auto [at, fresh] = places.try_emplace(name, entries.size());
     if (fresh)
-      out.push_back(text);
+      entries.push_back(text);
     else
-      out[at->second] = text;
+      entries[at->second] = text;
   };
   for (char** at = environ; at != nullptr && *at != nullptr; ++at) put(*at);
   for (const auto& text : over) put(text);
-  return out;
+  return {entries.begin(), entries.end()};
 }
 
 }  // namespace troupe

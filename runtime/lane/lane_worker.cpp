@@ -11,6 +11,11 @@
 #include "runtime/lane/lane_internal.h"
 
 namespace troupe {
+namespace {
+
+constexpr int kReplyPolls = 20;  // In polling budgets. The actor that replies may have to wait for a CPU.
+
+}  // namespace
 
 using namespace lane_internal;
 
@@ -71,6 +76,25 @@ bool Lane::add_spare() {
 
 bool Lane::wait_handing_off(CallState& state, std::int64_t limit) {
   flush();
+  // Handing the lane to another thread and back takes longer than a quick reply. So while the lane has
+  // nothing else to run, this thread polls for the reply itself, and yields the CPU to the actor that
+  // computes it.
+  auto is_alone = [&] {
+    return runners_ == 1 && ready_.empty() && contenders_.load(std::memory_order_relaxed) == 0 && !stopping_;
+  };
+  auto budget = &state.lane() == this && is_alone() ? polling_.next_wait() : std::chrono::microseconds(0);
+  if (budget.count() > 0) {
+    std::int64_t end = steady_ns() + kReplyPolls * std::chrono::nanoseconds(budget).count();
+    if (limit != 0) end = std::min(end, limit);
+    do {
+      std::this_thread::yield();
+      tasks_.run_all();
+      receive();
+      flush();
+    } while (!state.done() && is_alone() && steady_ns() < end);
+    polling_.polled(state.done());
+    if (state.done()) return true;
+  }
   if (runners_ > 1) {
     // Another thread came back from a wait, and has yet to park: it goes on with the lane. If it sleeps it
     // knows nothing of what this one has begun.

@@ -62,7 +62,7 @@ double programs_per_second() {
   double begun = seconds_now();
   sweep::Driver driver(folder.path(), sweep::launch_programs());
   sweep::View view;
-  while (!(view = driver.turn()).over) std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  while (!(view = driver.turn()).over) driver.wait();
   if (view.complete != kTrials) throw std::runtime_error("trials were lost");
   return kTrials / (seconds_now() - begun);
 }

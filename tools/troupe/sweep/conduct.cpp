@@ -36,8 +36,7 @@ int conduct_programs(const std::string& folder, const std::optional<std::string>
   if (std::string warning = driver.gpu_warning(); !warning.empty())
     std::fprintf(stderr, "warning: %s\n", warning.c_str());
   SweepDisplay display(driver.plan(), folder);
-  auto pause = 10ms;
-  for (;;) {
+  for (;; driver.wait()) {
     sweep::View view = driver.turn();
     display.show(view);
     if (view.over) {
@@ -54,8 +53,6 @@ int conduct_programs(const std::string& folder, const std::optional<std::string>
       std::printf("resume with: troupe sweep resume %s\n", folder.c_str());
       return 128 + number;
     }
-    std::this_thread::sleep_for(pause);
-    pause = std::min<std::chrono::milliseconds>(2 * pause, 200ms);
   }
 }
 
