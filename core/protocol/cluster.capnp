@@ -16,6 +16,14 @@ struct NodeInfo {
   objectsPath @5 :Text;     # where its object store takes processes with the same host id; empty: it has none
   objectsPort @6 :UInt16;   # and the agents of other nodes, at `address`
   release @7 :Release;
+  runsJobs @8 :Bool;        # Its agent is a TaskAgent (jobs.capnp).
+  expiresUnixMs @9 :Int64;  # The time at which the node must shut down, or 0.
+}
+
+struct TaskKey {
+  # Identifies the part of a batch job's attempt that runs on one node. The time tells apart the tasks of clusters that
+  # have used the same directory.
+  job @0 :UInt64; attempt @1 :UInt32; rank @2 :UInt32; startedUnixMs @3 :Int64;
 }
 
 struct Release {
@@ -145,9 +153,10 @@ struct NodeEvent {
 
 interface Head {
   # Bootstrap capability of the head's port.
-  join @0 (info :NodeInfo, agent :Agent, jobs :List(UInt64), was :UInt64) -> (node :UInt64, name :Text, membership :Membership, release :Release);
+  join @0 (info :NodeInfo, agent :Agent, jobs :List(UInt64), was :UInt64, tasks :List(TaskKey))
+    -> (node :UInt64, name :Text, membership :Membership, release :Release);
   # An agent that comes back names the node it was and the jobs it still runs. It gets its old number if it was not declared lost; with
-  # another number, nothing of before may go on.
+  # another number, nothing of before may go on, except for `tasks`: those that run, or whose end no head has acknowledged.
   openJob @1 (info :JobInfo, client :JobClient) -> (job :UInt64, process :UInt64, session :Session, release :Release);
   # With info.job set a driver comes back to its job.
   admin @2 () -> (admin :Admin);
@@ -293,12 +302,15 @@ struct ClusterView {
 struct Queue {
   name @0 :Text; parent @1 :Text; weight @2 :Float64 = 1;
   quota @3 :List(Common.Amount); limit @4 :List(Common.Amount); borrows @5 :Bool = true;
+  forbidden @6 :List(Text);  # The resources whose limit is 0.
+  defaultTimeLimitMs @7 :Int64; maxTimeLimitMs @8 :Int64;  # Of batch jobs. With 0, the parent's value applies.
 }
 struct QueueView {
   queue @0 :Queue; waiting @1 :UInt32; running @2 :UInt32;  # gangs in it and below it
   used @3 :List(Common.Amount); share @4 :Float64;          # of the cluster, by the resource of which it has most
 }
 struct GangView {
+  # The gang of batch job N is named "job N". Admin.queues returns at most 100 such gangs that are waiting.
   spec @0 :Gang; state @1 :GangState; job @2 :UInt64; submittedUnix @3 :Int64; removed @4 :Bool;
 }
 

@@ -24,6 +24,7 @@ struct NodeType {
   Time join = 120'000;                          // from its start until it must be in the cluster
   std::map<std::string, std::string> settings;  // for the engine
   std::vector<std::string> options;             // the same, as its own command takes them
+  Time lifetime = 0;  // From a node's start until it is told to shut down, or 0 if it has no time limit.
 };
 
 // Its record is written before the engine hears of it, so that a head which starts anew knows all there may

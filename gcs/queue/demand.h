@@ -29,6 +29,8 @@ struct Demand {
   Time estimate = 0;  // how long it will run, in all; 0: unknown
   bool preemptible = false;
   Time notice = 0;  // what it needs to save its work
+  // If it is backfilled and exceeds its estimate, the work that it overtook may preempt it.
+  bool gives_way = false;
 };
 
 struct Queue {
@@ -38,6 +40,10 @@ struct Queue {
   Resources quota;      // its own: served before those who borrow, and got back from them
   Resources limit;      // of all that runs in it and below it; what is not named has none
   bool borrows = true;  // uses more than its quota while others leave it free
+  std::vector<std::string> forbidden = {};  // The resources whose limit is 0.
+  // These apply to batch jobs. With 0, the parent's value applies.
+  Time default_time_limit = 0;
+  Time max_time_limit = 0;
 };
 
 struct QueueTree {
