@@ -271,6 +271,12 @@ endforeach()
 add_test(NAME Examples.Autoscale COMMAND ${with_programs} ${troupe_SOURCE_DIR}/examples/autoscale/grow.py)
 set_tests_properties(Autoscaler.local Autoscaler.slurm Examples.Autoscale PROPERTIES TIMEOUT ${long_limit} LABELS autoscaler SKIP_RETURN_CODE 77)
 
+# Batch jobs on private clusters.
+foreach(test agents chaos commands environment exec heads launch limits output)
+  add_test(NAME Jobs.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/jobs/${test}_test.py)
+  set_tests_properties(Jobs.${test} PROPERTIES TIMEOUT ${long_limit} LABELS jobs)
+endforeach()
+
 # What operators meet: heads that move, odd machines, other people's Redis.
 foreach(test heads machines redis)
   add_test(NAME Operations.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/operations/${test}_test.py)

@@ -88,7 +88,7 @@ class Help(unittest.TestCase):
                     self.assertRegex(text, r"^\S+ \w")
                     self.assertNotRegex(text, r"^(that|what|it|its|of|how|where|only|else)\b|; else ")
                     if flags(command).get(synopsis.split()[0].rstrip(",")):
-                        self.assertRegex(synopsis, r" [A-Z][A-Z=]*(\.\.\.)?$")
+                        self.assertRegex(synopsis, r" [A-Z][A-Z=]*(\[=[A-Z]+\])?(\.\.\.)?$")
                         self.assertRegex(text, r" \((default: \S.*|required)\)$")
         submit = entries(("job", "submit"), "Options")
         self.assertIn("(default: 1)", submit["--cpus N"])

@@ -98,6 +98,7 @@ class Ff7d47d(Mixed):
                 self.node_of(node)
                 for program, other in itertools.permutations(both):
                     self.check_program(program, other)
+                self.check_jobs(head, node)
 
     def check_program(self, release: str, other: str) -> None:
         self.assertEqual(self.result(accounts(release), "use"), "1050")
@@ -105,7 +106,45 @@ class Ff7d47d(Mixed):
         self.assertEqual(self.result(accounts(other), "deposit", release), "1060")
         command = programs_of(release) / "troupe"
         self.assertIn(release, self.done(command, "list", "actors"))
-        self.assertIn("result: 1050", self.done(command, "job", "submit", "--wait", "--", accounts(other), "use"))
+
+    def check_jobs(self, head: str, node: str) -> None:
+        """Batch jobs need the command of the head's release. With the current head, they also need a current node."""
+        if head != CURRENT:
+            self.assertIn("head", self.done(programs_of(CURRENT) / "troupe", "job", "list", status=1))
+        if head != CURRENT or node == CURRENT:
+            for program in ("ff7d47d", CURRENT):
+                said = self.done(programs_of(head) / "troupe", "job", "submit", "--wait", "--", accounts(program), "use")
+                self.assertIn("result: 1050", said)
+
+    def job(self, name: str) -> dict:
+        return next(job for job in self.records("job", "list") if job["name"] == name)
+
+    def test_running_and_queued_jobs_survive_an_upgrade(self) -> None:
+        self.install("ff7d47d")
+        old_head = self.head()
+        self.node("--name", "old")
+        submit = ("troupe", "job", "submit", "--cpus", "2")
+        script = "echo $$ >> pids; until [ -e go ]; do sleep 0.05; done; exit 7"
+        self.done(*submit, "--name", "running", "--", "sh", "-c", script, WHO="one", FIRST_KEY="key")
+        self.soon((ROOT / "pids").exists)
+        script = 'echo "$WHO $GIVEN ${FIRST_KEY-unset}" > seen'
+        self.done(*submit, "--name", "queued", "--env", "GIVEN=given", "--", "sh", "-c", script, WHO="two")
+        self.end_alone(old_head)
+
+        self.install(CURRENT)
+        self.head()
+        self.assertEqual((self.job("running")["state"], self.job("queued")["state"]), ("running", "waiting"))
+        (ROOT / "go").touch()
+        self.done("troupe", "job", "wait", str(self.job("running")["job"]), status=7)
+        finished = self.job("running")
+        self.assertEqual((finished["state"], finished["status"], finished["attempts"]), ("failed", 7, 1))
+        self.assertEqual(len((ROOT / "pids").read_text().split()), 1)
+
+        self.soon(lambda: "older release" in self.job("queued")["note"], lambda: str(self.job("queued")))
+        self.assertFalse((ROOT / "seen").exists())
+        self.node("--name", "new")
+        self.done("troupe", "job", "wait", str(self.job("queued")["job"]))
+        self.assertEqual((self.job("queued")["node"], (ROOT / "seen").read_text()), ("new", "two given unset\n"))
 
 
 if __name__ == "__main__":

@@ -28,8 +28,8 @@ class Stored(Upgrading):
         self.expected = json.loads((ROOT / "expected.json").read_text())
         self.install(CURRENT)
 
-    def start_cluster(self, **node_variables: str) -> list:
-        head = self.head("--grace", "1")
+    def start_cluster(self, *head_options: str, **node_variables: str) -> list:
+        head = self.head("--grace", "1", *head_options)
         return [head, self.node("--name", "n1"), self.node("--name", "n2", "--state", ROOT / "n2", **node_variables)]
 
     def check_head_store(self) -> None:
@@ -126,7 +126,7 @@ class Ff7d47d(Stored):
         self.assertIn("again\n", self.done("troupe", "job", "submit", "--wait", "--", "echo", "again"))
 
     def test_interrupted_job_runs_again(self) -> None:
-        self.start_cluster()
+        self.start_cluster("--job-node-timeout", "1s")
 
         def job() -> dict:
             return next(job for job in self.records("job", "list") if job["name"] == "interrupted")

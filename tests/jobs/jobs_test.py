@@ -1,8 +1,6 @@
 """Commands that are submitted: who submitted them has gone, and their end is known all the same."""
 
 import json
-import os
-import signal
 import subprocess
 import sys
 import tempfile
@@ -97,15 +95,6 @@ class Jobs(unittest.TestCase):
         troupe("job", "wait", number)
         self.assertIn("1 2 x y --cpus 9", troupe("job", "logs", number))
         self.assertIn("unknown option --cpu", troupe("job", "submit", "--cpu", "2", "--", "true", status=2))
-
-    def test_whoever_runs_it_may_die(self) -> None:
-        with tempfile.TemporaryDirectory() as folder:
-            number = submit("--workdir", folder, "--retries", "1", "--", "sh", "-c", "echo x >> seen; [ $(wc -l < seen) = 2 ] || sleep 1000")
-            self.assertTrue(eventually(Path(folder, "seen").exists))
-            actors = json.loads(troupe("list", "actors", "--json"))
-            os.kill(next(actor["pid"] for actor in actors if actor["name"] == f"troupe.job/{number}"), signal.SIGKILL)
-            troupe("job", "wait", number)
-        self.assertEqual(job(number)["attempts"], 2)
 
     def test_the_list_of_all_jobs_has_it_and_may_kill_it(self) -> None:
         number = submit("--", "sleep", "1000")

@@ -5,7 +5,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from troupe_jobs import eventually, job, submit, troupe
+from troupe_jobs import eventually, job, logs, submit, troupe
 
 
 class Nodes(unittest.TestCase):
@@ -52,12 +52,12 @@ class Nodes(unittest.TestCase):
             troupe("drain", "second", "--in", "60s")
             troupe("job", "wait", number)
         self.assertEqual(job(number)["node"], "first")
-        self.assertEqual(troupe("job", "logs", number), "one\ntwo\n")
+        self.assertEqual(logs(number), b"one\n1%\rtwo\n")
         for node in nodes:
             node.terminate()
             node.wait()
         self.start("first")
-        self.assertEqual(troupe("job", "logs", number), "one\ntwo\n")
+        self.assertEqual(logs(number), b"one\n1%\rtwo\n")
 
 
 if __name__ == "__main__":

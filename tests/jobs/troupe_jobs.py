@@ -17,6 +17,10 @@ def submit(*words: str) -> str:
     return str(json.loads(troupe("job", "submit", "--json", *words).splitlines()[0])["job"])
 
 
+def logs(number: str) -> bytes:
+    return subprocess.run(["troupe", "job", "logs", number], stdout=subprocess.PIPE, check=True, timeout=300).stdout
+
+
 def job(number: str) -> dict[str, object]:
     lines = troupe("job", "list", "--json").splitlines()
     return next(found for found in map(json.loads, lines) if str(found["job"]) == number)

@@ -49,10 +49,10 @@ class Machines(Operating):
 
     def test_mig_instances_are_handed_out_by_name(self) -> None:
         self.head()
-        self.node(LD_LIBRARY_PATH=NVML, FAKE_NVML_CARDS="cut")
+        node = self.node(LD_LIBRARY_PATH=NVML, FAKE_NVML_CARDS="cut")
         said = self.done("troupe", "job", "submit", "--wait", "--gpus", "3", "--", "printenv", "CUDA_VISIBLE_DEVICES")
         self.assertIn("GPU-0-f,MIG-101-f,MIG-102-f", said)
-        self.assertIn("request one GPU per actor", "".join(log.read_text() for log in self.folder.glob("home/nodes/*/logs/*")))
+        self.assertIn("MIG instance", said + node.said())
 
     def test_a_program_that_was_deleted_still_runs(self) -> None:
         self.head()

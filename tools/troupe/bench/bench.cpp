@@ -1,7 +1,8 @@
 // troupe bench CASE…: runs the benchmark program, which lies beside this one, on a local cluster of its own.
-// Cases between hosts run between network namespaces.
+// Cases between hosts run between network namespaces. The script `jobs` runs the cases of batch jobs.
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -25,6 +26,8 @@ namespace {
   throw Failed("cannot run " + arguments[0] + ": " + std::strerror(errno));
 }
 
+bool is_job_case(const std::string& name) { return name.starts_with("job_"); }
+
 }  // namespace
 
 Run add_bench(CLI::App& app) {
@@ -45,10 +48,14 @@ Run add_bench(CLI::App& app) {
     namespace fs = std::filesystem;
     fs::path folder = fs::read_symlink("/proc/self/exe").parent_path();
     std::string troupe = folder / "troupe", bench = folder / "troupe-bench", hosts = folder / "hosts";
+    std::string jobs = folder / "jobs";
     if (!fs::exists(bench))
       throw Failed("the benchmark is not built: cmake --build build/release --target troupe-bench");
-    if (options->list) become({bench, "--list"});
+    if (options->list) become({"/bin/sh", "-c", R"("$0" --list && exec "$1" --list)", bench, jobs});
     if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
+    bool runs_jobs = std::ranges::any_of(options->cases, is_job_case);
+    if (runs_jobs && !std::ranges::all_of(options->cases, is_job_case))
+      throw UsageError("the job_ cases need their own cluster; run them separately from the other cases");
     // How many far hosts a case needs, and the rate of each host's link.
     static const std::map<std::string, std::string> remote = {
         {"actor_remote_sync", "1"}, {"actor_remote_async", "1"},     {"silent_host", "1"},
@@ -63,7 +70,9 @@ Run add_bench(CLI::App& app) {
     const std::string& far = *places.begin();
     // Polling is set for a whole cluster: a case that needs it otherwise comes alone.
     std::vector<std::string> line;
-    if (!far.empty())
+    if (runs_jobs)
+      line = {jobs};
+    else if (!far.empty())
       line = {hosts, far, troupe, bench, bench};
     else
       line = {troupe, "run", "--local", bench};

@@ -1,0 +1,135 @@
+"""What a job's command gets from its submitter, and what the cluster shows of that."""
+
+import os
+import re
+import shutil
+import unittest
+
+from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, Cluster, JobsCase, SharedClusterCase, read_process_file, wait_until
+
+
+class Environment(SharedClusterCase):
+    nodes = {"a": ("--cpus", "8", "--gpus", "2")}
+
+    def write(self, name, text):
+        (self.cluster.work / name).write_text(text)
+        return name
+
+    def output(self, *words, **variables):
+        return self.cluster.run("job", "submit", "--wait", *words, **variables).stdout
+
+    def test_values_of_variables_are_shown_nowhere(self):
+        cluster = self.cluster
+        script = f"echo $FROM_FILE $FROM_FLAG $BY_NAME $INHERITED > seen; {UNTIL_GO}; exit 3"
+        file = self.write("job.yaml", f"command: '{script}'\nenv: {{FROM_FILE: made-up-1}}\n")
+        number = cluster.submit("--env", "FROM_FLAG=made-up-2", "--env", "BY_NAME", file, BY_NAME="made-up-3", INHERITED="made-up-4")
+        self.assertEqual(cluster.wait_for_lines("seen"), ["made-up-1 made-up-2 made-up-3 made-up-4"])
+        shown = {f"process {pid}": read_process_file(pid, "cmdline").decode(errors="replace") for pid in cluster.processes_of("a")}
+        cluster.go()
+        cluster.run("job", "wait", number, status=3)
+        wait_until(lambda: "status 3" in cluster.text("events", "--failed", "--job", number), "the event of the failure")
+
+        for command in ("job list", f"job status {number}", "list jobs", "list actors", "events", "status", "queue list"):
+            shown[command] = cluster.text(*command.split()) + cluster.text(*command.split(), "--json")
+        shown |= {path: cluster.fetch(path) for path in ("/api/jobs", "/metrics")}
+        shown |= {"head": cluster.head.output(), "node": cluster.nodes["a"].output(), "log": cluster.text("job", "logs", number)}
+        shown["event file"] = (cluster.root / "home" / "head" / "events.jsonl").read_text()
+        self.assertEqual([where for where, text in shown.items() if "made-up" in text], [])
+
+    def test_a_nested_job_gets_its_own_variables(self):
+        self.write("inner.sh", "echo $OMP_NUM_THREADS ${RANK-none} ${TROUPE_ARRAY_INDEX-none} $TROUPE_USER $KEPT > seen")
+        inner = ("troupe", "job", "submit", "--wait", "--cpus", "6", "--", "sh", "inner.sh")
+        outer = self.cluster.submit("--launch", "gpu", "--array", "4-4", "--", *inner, TROUPE_USER="ada@lab", KEPT="kept")
+        self.cluster.run("job", "wait", outer)
+        self.assertEqual(self.cluster.lines("seen"), ["6 none none ada@lab kept"])
+
+    def test_the_node_decides_which_gpus_are_visible(self):
+        file = self.write("job.yaml", f"command: 'echo $CUDA_VISIBLE_DEVICES >> seen; {UNTIL_GO}'\ngpus: 1\nenv: {{CUDA_VISIBLE_DEVICES: 0}}\n")
+        for _ in range(2):
+            self.cluster.submit(file)
+        self.assertCountEqual(self.cluster.wait_for_lines("seen", 2), ["0", "1"])
+        self.assertEqual(self.output("--", "printenv", "CUDA_VISIBLE_DEVICES", CUDA_VISIBLE_DEVICES="0"), b"\n")
+
+    def test_a_job_file_can_source_a_script(self):
+        self.write("activate", "export INSIDE=yes\n")
+        self.assertEqual(self.output(self.write("job.yaml", "command: |\n  source ./activate\n  echo $INSIDE\n")), b"yes\n")
+
+    def test_a_job_file_warns_about_numbers_without_units(self):
+        for line in ("time: 30", "memory: 16"):
+            file = self.write("job.yaml", f"command: 'true'\nhold: true\n{line}\n")
+            self.assertRegex(self.cluster.run("job", "submit", file).stderr.decode(), f"warning: .*{line.split()[1]}")
+
+    def test_a_job_file_has_keys_for_all_options(self):
+        first = self.cluster.submit("--", "true")
+        keys = f"launch: node\ntime_limit: 1h\noutput: o%a\nerror: e%a\narray: 1-2\nafter: [{first}]\nhold: true\n"
+        array = self.cluster.submit(self.write("job.yaml", f"command: echo $NNODES; echo oops >&2\n{keys}"))
+        for job in self.cluster.jobs(array):
+            self.assert_fields(job, held=True, time_limit=3600)
+        self.cluster.run("job", "release", array)
+        self.cluster.run("job", "wait", array)
+        self.assertEqual((self.cluster.lines("o2"), self.cluster.lines("e1")), (["1"], ["oops"]))
+        number = self.cluster.submit(self.write("job.yaml", "command: 'true'\nresources: {tpu: 1}\n"))
+        self.assertIn("tpu", self.cluster.job(number)["note"])
+
+    def test_sbatch_directives_get_a_note_with_their_equivalents(self):
+        script = self.write("train.sh", "#!/bin/sh\n#SBATCH --time=01:00:00\n#SBATCH --gres=gpu:2\necho trained\n")
+        (self.cluster.work / script).chmod(0o755)
+        done = self.cluster.run("job", "submit", "--wait", "--", f"./{script}")
+        self.assertEqual(done.stdout, b"trained\n")
+        for word in (b"#SBATCH", b"--time-limit", b"--gpus"):
+            self.assertIn(word, done.stderr)
+
+    def test_arguments_and_variables_need_not_be_utf8(self):
+        latin1 = b"r\xe9sultat.txt"
+        self.assertEqual(self.output("--env", b"NAME=" + latin1, "--", "sh", "-c", 'echo "$0" "$NAME"', latin1), latin1 + b" " + latin1 + b"\n")
+        self.assertEqual(self.cluster.jobs()[-1]["state"], "succeeded")
+
+    def test_an_upload_does_not_need_the_submitters_temporary_directory(self):
+        (self.cluster.work / "code").mkdir()
+        self.write("code/file", "hello\n")
+        temporary = self.cluster.work / "login-tmp"
+        temporary.mkdir()
+        number = self.cluster.submit("--hold", "--upload-workdir", "--workdir", "code", "--", "cat", "file", TMPDIR=str(temporary))
+        shutil.rmtree(temporary)
+        self.cluster.run("job", "release", number)
+        self.cluster.run("job", "wait", number)
+        self.assertEqual(self.cluster.logs(number), b"hello\n")
+
+
+@unittest.skipUnless(os.geteuid() == 0, "only root can start processes as other users")
+class ServiceUser(JobsCase):
+    @staticmethod
+    def account(cluster, uid):
+        """Creates a private home directory, and returns the options that start a process as its owner."""
+        home = cluster.root / str(uid)
+        home.mkdir(mode=0o700)
+        os.chown(home, uid, uid)
+        cluster.env["HOME"] = str(home)
+        return {"user": uid, "group": uid, "extra_groups": [], "cwd": home}
+
+    def test_an_upload_runs_although_the_node_cannot_read_the_submitters_home(self):
+        cluster = self.enterContext(Cluster())
+        cluster.root.chmod(0o755)
+        if any(not parent.stat().st_mode & 0o001 for parent in cluster.root.parents):
+            self.skipTest(f"other users cannot enter {cluster.root}")
+        shutil.copy(shutil.which("troupe"), cluster.root)  # The build directory may be private.
+        cluster.env["PATH"] = f"{cluster.root}:{cluster.env['PATH']}"
+        cluster.env.pop("TMPDIR", None)
+        del cluster.env["TROUPE_HOME"]
+        service = self.account(cluster, 61400)
+        cluster.start_head(**service)
+        cluster.start_node("a", "--cpus", "1", **service)
+
+        user = self.account(cluster, 61401)
+        cluster.env["TROUPE_HEAD"] = re.search(r"head: listening on (\S+)", cluster.head.output())[1]
+        cluster.env["TROUPE_TOKEN"] = (service["cwd"] / ".troupe" / "token").read_text().strip()
+        code = user["cwd"] / "code"
+        code.mkdir()
+        (code / "file").write_text("hello\n")
+        submit = cluster.start("job", "submit", "--wait", "--upload-workdir", "--workdir", "code", "--", "cat", "file", **user)
+        self.assertEqual(submit.wait(TIMEOUT_SECONDS), 0, submit.output())
+        self.assertIn("hello\n", submit.output())
+
+
+if __name__ == "__main__":
+    unittest.main()
