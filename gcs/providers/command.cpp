@@ -59,12 +59,11 @@ bool read_both(int out, int err, std::string& output, std::string& errors, Clock
 
 }  // namespace
 
-Result<std::string> run_command(const std::vector<std::string>& command, const std::string& input,
-                                std::chrono::seconds limit) {
+Result<std::string> run_command(const std::vector<std::string>& command, const CommandOptions& how) {
   const std::string& name = command.front();
   auto program = find_program(name);
   if (!program) return program.error();
-  UniqueFd in = file_of(input);
+  UniqueFd in = file_of(how.input);
   int out[2], err[2];
   if (!in || ::pipe2(out, O_CLOEXEC) != 0) return system_error(errno, "cannot start " + name);
   UniqueFd out_read(out[0]), out_write(out[1]);
@@ -74,23 +73,27 @@ Result<std::string> run_command(const std::vector<std::string>& command, const s
   options.executable = *program;
   options.arguments = command;
   options.environment = overlay_environment({}, {"TROUPE_TOKEN", "TROUPE_HEAD"});
+  for (const std::string& prefix : how.unset_prefixes)
+    std::erase_if(options.environment, [&](const std::string& entry) { return entry.starts_with(prefix); });
   options.fds = {{in.get(), 0}, {out_write.get(), 1}, {err_write.get(), 2}};
   auto pid = spawn_process(options);
   if (!pid) return pid.error();
   out_write.reset();
   err_write.reset();
   std::string output, errors;
-  bool in_time = read_both(out_read.get(), err_read.get(), output, errors, Clock::now() + limit);
+  bool in_time = read_both(out_read.get(), err_read.get(), output, errors, Clock::now() + how.limit);
   if (!in_time) ::kill(-*pid, SIGKILL);
   int status = 0;
   ::waitpid(*pid, &status, 0);
   if (!in_time) {
     return Error(ErrorKind::unavailable,
-                 fmt::format("{} did not finish within {} s and was killed", name, limit.count()));
+                 fmt::format("{} did not finish within {} s and was killed", name, how.limit.count()));
   }
-  if (status == 0) return output;
+  bool reports_failure = !how.failure_text.empty() && errors.find(how.failure_text) != std::string::npos;
+  if (status == 0 && !reports_failure) return output;
   std::string words = last_line(errors.empty() ? output : errors);
-  return Error(ErrorKind::internal, name + " " + describe_exit(status) + (words.empty() ? "" : ": " + words));
+  std::string outcome = status == 0 ? std::string("failed") : describe_exit(status);
+  return Error(ErrorKind::internal, name + " " + outcome + (words.empty() ? "" : ": " + words));
 }
 
 }  // namespace troupe::gcs

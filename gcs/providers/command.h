@@ -9,9 +9,16 @@
 
 namespace troupe::gcs {
 
-// What it wrote to standard output. Without this cluster's token in its environment. Errors: unavailable,
-// when it took longer than `limit` and was killed: what it was to do may be done; else with its last words.
-Result<std::string> run_command(const std::vector<std::string>& command, const std::string& input,
-                                std::chrono::seconds limit);
+struct CommandOptions {
+  std::string input;
+  std::chrono::seconds limit{30};
+  std::vector<std::string> unset_prefixes;  // Variables that start with one of these are not passed on.
+  std::string failure_text;  // If standard error contains this text, the command fails even with status 0.
+};
+
+// Returns the command's standard output. The command does not get this cluster's token. Fails with
+// unavailable if the command exceeded the limit and was killed, in which case it may have taken effect. Other
+// errors quote the last line of its output.
+Result<std::string> run_command(const std::vector<std::string>& command, const CommandOptions& how);
 
 }  // namespace troupe::gcs

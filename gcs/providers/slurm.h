@@ -5,17 +5,21 @@
 
 #include <map>
 #include <set>
+#include <utility>
 
 #include "core/control/background.h"
 #include "gcs/providers/provider.h"
 #include "gcs/providers/slurm_jobs.h"
+#include "gcs/providers/slurm_queue.h"
 
 namespace troupe::gcs {
 
 class SlurmProvider final : public Provider {
  public:
   // `all` is what nodes have in common. The prefix tells this cluster's jobs from others.
-  explicit SlurmProvider(SlurmNode all) : all_(std::move(all)) {}
+  // `clusters` are the Slurm clusters whose queues are listed (see slurm_clusters).
+  SlurmProvider(SlurmNode all, std::set<std::string> clusters)
+      : all_(std::move(all)), clusters_(std::move(clusters)) {}
 
   kj::Promise<void> launch(const std::string& name, const NodeType& type) override;
   kj::Promise<void> end(const std::string& name) override;
@@ -26,8 +30,10 @@ class SlurmProvider final : public Provider {
   std::vector<Machine> take(std::vector<SlurmJob> jobs);
 
   SlurmNode all_;
+  std::set<std::string> clusters_;
   std::map<std::string, SlurmJob> jobs_;  // by the machine's name
-  std::set<std::string> over_;            // jobs that have ended, and need not be told: Slurm lists them on
+  // The IDs and machine names of ended jobs that were already reported. Slurm lists them for some minutes.
+  std::set<std::pair<std::string, std::string>> over_;
   Background background_;
 };
 

@@ -2,38 +2,23 @@
 
 #include <fmt/core.h>
 
-#include <algorithm>
-#include <nlohmann/json.hpp>
-#include <set>
-
 #include "gcs/providers/node_command.h"
 
 namespace troupe::gcs {
 namespace {
 
-using nlohmann::json;
-
-// The first state is the one that counts; others are flags such as COMPLETING.
-std::string state_of(const json& job) {
-  const json& state = job.at("job_state");
-  if (state.is_string()) return state.get<std::string>();
-  return state.empty() ? "" : state.front().get<std::string>();
-}
-
-bool has_flag(const json& job, const char* flag) {
-  const json& state = job.at("job_state");
-  return state.is_array() && std::find(state.begin(), state.end(), flag) != state.end();
-}
-
-Machine::State phase_of(const json& job, const std::string& state) {
-  static const std::set<std::string> kWait = {"PENDING", "CONFIGURING", "REQUEUED", "REQUEUE_HOLD",
-                                              "SPECIAL_EXIT"};
-  static const std::set<std::string> kRun = {"RUNNING",   "COMPLETING", "SUSPENDED", "STOPPED",
-                                             "SIGNALING", "STAGE_OUT",  "RESIZING"};
-  if (kWait.count(state) != 0) return Machine::State::queued;
-  if (kRun.count(state) != 0 || has_flag(job, "COMPLETING")) return Machine::State::running;
-  return Machine::State::ended;
-}
+// Sets $left to the seconds until the Slurm job's time limit, or leaves it empty. Unlike the configured
+// limit, this covers a partition's default and --time-min. Slurm sets SLURM_JOB_END_TIME from 23.02 on.
+constexpr const char* kFindTimeLeft = R"script(if [ "${SLURM_JOB_END_TIME:-0}" -gt 0 ]; then
+  left=$((SLURM_JOB_END_TIME - $(date +%s)))
+else
+  left=$(timeout 10 squeue --noheader --jobs="$SLURM_JOB_ID" --format=%L | awk -F '[-:]' '
+    /^([0-9]+-)?([0-9]+:)+[0-9]+$/ {
+      printf "%d", $NF + 60 * $(NF - 1) + (NF > 2 ? 3600 * $(NF - 2) : 0) + (NF > 3 ? 86400 * $1 : 0)
+      exit
+    }')
+fi
+)script";
 
 std::string quoted(const std::string& text) {
   std::string out = "'";
@@ -42,28 +27,6 @@ std::string quoted(const std::string& text) {
 }
 
 }  // namespace
-
-Result<std::vector<SlurmJob>> read_jobs(const std::string& text, const std::string& prefix) {
-  std::vector<SlurmJob> all;
-  try {
-    json answer = json::parse(text);
-    for (const json& job : answer.at("jobs")) {
-      std::string name = job.at("name").is_string() ? job.at("name").get<std::string>() : "";
-      if (name.rfind(prefix, 0) != 0) continue;
-      std::string id = std::to_string(job.at("job_id").get<std::uint64_t>()), state = state_of(job);
-      Machine machine{name.substr(prefix.size()), phase_of(job, state), "Slurm job "};
-      machine.note.append(id).append(" is ").append(state);
-      std::string reason = job.value("state_reason", "");
-      if (machine.state != Machine::State::running && !reason.empty() && reason != "None")
-        machine.note += " (" + reason + ")";
-      all.push_back({std::move(id), std::move(machine)});
-    }
-  } catch (const json::exception& wrong) {
-    return Error(ErrorKind::internal,
-                 fmt::format("cannot parse the output of `squeue --json`: {}", wrong.what()));
-  }
-  return all;
-}
 
 std::vector<std::string> sbatch_command(const SlurmNode& node, const NodeType& type) {
   auto whole = [&](const char* resource) {
@@ -91,10 +54,14 @@ std::vector<std::string> sbatch_command(const SlurmNode& node, const NodeType& t
 
 // The agent takes the shell's place, so that the notice before the time limit reaches it.
 std::string batch_script(const SlurmNode& node, const NodeType& type) {
-  std::string script =
-      "#!/bin/sh\nexport TROUPE_HOME=" + quoted(node.home) + "\nexec " + quoted(node.executable);
+  std::string script = "#!/bin/sh\nexport TROUPE_HOME=" + quoted(node.home) + "\n" + kFindTimeLeft;
+  script +=
+      fmt::format("lifetime={}\n", type.lifetime > 0 ? std::to_string(type.lifetime / 1000) : std::string());
+  script += fmt::format("[ -z \"$left\" ] || lifetime=$((left > {0} ? left - {0} : 1))\n", notice_of(type));
+  script += "exec " + quoted(node.executable);
   for (const std::string& word : node_arguments(node.name, type)) script += " " + quoted(word);
-  return script + " --host " + quoted(node.host) + " --notice " + agents_notice(type) + "\n";
+  script += " --host " + quoted(node.host) + " --notice " + agents_notice(type);
+  return script + " ${lifetime:+--lifetime ${lifetime}s}\n";
 }
 
 }  // namespace troupe::gcs

@@ -1,22 +1,12 @@
-// What Slurm says and is told. Pure: text in, text out.
+// The sbatch command and the batch script that start a node. These functions are pure.
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "core/base/error.h"
 #include "gcs/autoscaler/instance.h"
 
 namespace troupe::gcs {
-
-struct SlurmJob {
-  std::string id;
-  Machine machine;  // its name without the prefix
-};
-
-// Those of `squeue --json` whose names begin with `prefix`. A job's state is a string in Slurm 22.05, and a
-// list of them from 23.11 on.
-Result<std::vector<SlurmJob>> read_jobs(const std::string& json, const std::string& prefix);
 
 struct SlurmNode {
   std::string name, prefix;

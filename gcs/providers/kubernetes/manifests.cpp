@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <string_view>
 
 #include "gcs/providers/node_command.h"
 
@@ -22,6 +23,36 @@ void merge(json& to, const NodeType& type, const char* setting) {
       more[list].insert(more[list].begin(), to[list].begin(), to[list].end());
   }
   to.merge_patch(more);
+}
+
+bool has_entry(const json& part, const char* list, const char* key, std::string_view value) {
+  if (!part.contains(list)) return false;
+  const json& entries = part.at(list);
+  return std::any_of(entries.begin(), entries.end(), [&](const json& entry) {
+    if (!entry.contains(key) || !entry.at(key).is_string()) return false;
+    return entry.at(key).get_ref<const std::string&>() == value;
+  });
+}
+
+// A container's own /dev/shm has 64 MiB, which is too little for NCCL and for PyTorch's data loaders. The
+// volume counts toward the container's memory limit. A malformed template is left to the API server to
+// reject.
+void add_shared_memory(json& spec) {
+  constexpr const char* kVolume = "troupe-shm";
+  json& containers = spec["containers"];
+  if (!containers.is_array() || containers.empty()) return;
+  json& container = containers.front();
+  for (const char* path : {"/dev/shm", "/dev/shm/"}) {
+    if (has_entry(container, "volumeMounts", "mountPath", path)) return;
+  }
+  if (spec.contains("hostIPC") && spec["hostIPC"] == json(true)) return;  // The pod uses the host's /dev/shm.
+  if (spec.contains("volumes") && !spec["volumes"].is_array()) return;
+  if (container.contains("volumeMounts") && !container["volumeMounts"].is_array()) return;
+  json mount = {{"name", kVolume}, {"mountPath", "/dev/shm"}};
+  container["volumeMounts"].push_back(std::move(mount));
+  json volume = {{"name", kVolume}};
+  volume["emptyDir"]["medium"] = "Memory";
+  spec["volumes"].push_back(std::move(volume));
 }
 
 // CPUs are no limit: a throttled agent would miss its heartbeats.
@@ -88,6 +119,7 @@ std::string pod_manifest(const Cluster& cluster, const std::string& node, const 
                  {"automountServiceAccountToken", false},
                  {"terminationGracePeriodSeconds", notice_of(type)}};
   merge(pod["spec"], type, "pod");
+  add_shared_memory(pod["spec"]);
   merge(pod["metadata"], type, "metadata");
   pod["metadata"]["name"] = cluster.pod(node);
   pod["metadata"]["labels"][kClusterLabel] = cluster.mark;

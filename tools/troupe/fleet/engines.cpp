@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <functional>
 
@@ -17,6 +18,7 @@
 #include "gcs/providers/kubernetes/provider.h"
 #include "gcs/providers/local.h"
 #include "gcs/providers/slurm.h"
+#include "gcs/providers/slurm_options.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {
@@ -38,8 +40,20 @@ kj::Promise<std::uint64_t> vacate(ControlLoop& loop, const Token& token, const g
   return count.exclusiveJoin(kj::mv(late));
 }
 
+// Returns the clusters that sbatch uses if its command line names none.
+std::string clusters_from_environment() {
+  for (const char* name : {"SLURM_CLUSTERS", "SBATCH_CLUSTERS"}) {
+    const char* value = std::getenv(name);
+    if (value == nullptr) continue;
+    if (std::string(value) == "all")
+      throw Failed(fmt::format("{} must list the Slurm clusters by name, got \"all\"", name));
+    return value;
+  }
+  return {};
+}
+
 // Their home is a folder of their own, which has what they need to find this head, and the next one there.
-std::shared_ptr<gcs::Provider> make_slurm(const HeadPlace& place) {
+std::shared_ptr<gcs::Provider> make_slurm(const FleetFile& file, const HeadPlace& place) {
   std::string home = place.state + "/slurm";
   auto need = [](Result<void> done) {
     if (!done) throw Failed(done.error());
@@ -51,7 +65,8 @@ std::shared_ptr<gcs::Provider> make_slurm(const HeadPlace& place) {
   std::string mark = std::to_string(std::hash<std::string>()(place.token.hex() + place.state)).substr(0, 6);
   bool is_here = place.address.rfind("127.", 0) == 0;
   return std::make_shared<gcs::SlurmProvider>(
-      gcs::SlurmNode{"", "troupe-" + mark + "-", own_executable(), home, is_here ? "127.0.0.1" : "auto"});
+      gcs::SlurmNode{"", "troupe-" + mark + "-", own_executable(), home, is_here ? "127.0.0.1" : "auto"},
+      gcs::slurm_clusters(file.types, clusters_from_environment()));
 }
 
 gcs::kubernetes::Cluster cluster_of_pods(const FleetFile& file, const HeadPlace& place) {
@@ -83,7 +98,7 @@ std::shared_ptr<const gcs::FleetOptions> make_fleet(const FleetFile& file, const
   std::error_code none;
   // Or a head before this one may have left nodes there.
   if (has_slurm || std::filesystem::exists(place.state + "/slurm", none))
-    fleet->engines["slurm"] = make_slurm(place);
+    fleet->engines["slurm"] = make_slurm(file, place);
   if (file.kubernetes)
     fleet->engines["kubernetes"] =
         std::make_shared<gcs::kubernetes::KubernetesProvider>(*file.kubernetes, cluster_of_pods(file, place));

@@ -8,6 +8,7 @@
 #include "core/base/labels.h"
 #include "core/config/amounts.h"
 #include "gcs/providers/node_command.h"
+#include "gcs/providers/slurm_options.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/fleet/kubernetes.h"
 #include "tools/troupe/queue/queue_file.h"
@@ -20,6 +21,7 @@ using settings::Section;
 
 constexpr std::int64_t kMostNodes = 10'000;
 constexpr std::size_t kLongestName = 40;
+constexpr int kEarlySignal = 30;  // Slurm checks time limits at this interval, in seconds.
 
 bool is_name(const std::string& text) {
   auto fits = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-'; };
@@ -52,18 +54,34 @@ void read_notice(const Section& section, gcs::NodeType& type) {
 }
 
 void read_slurm(const Section& section, gcs::NodeType& type) {
-  constexpr int kEarly = 30;  // seconds between two looks of Slurm at time limits
   expect_type(section, {"engine", "least", "most", "join", "notice"}, "grace_period", "partition", "time");
   read_notice(section, type);
   if (section.has("partition")) type.settings["partition"] = section.text("partition");
   if (!section.has("time")) return;
   long minutes = std::lround(std::ceil(section.seconds("time") / 60));  // as sbatch has it
-  if (minutes * 60 <= gcs::notice_of(type) + kEarly)
+  if (minutes * 60 <= gcs::notice_of(type) + kEarlySignal)
     section.fail(fmt::format("time must be more than {}s longer than the grace period of {}s, got \"{}\"; "
                              "set a longer time with its unit, such as 30m, or a shorter grace_period",
-                             kEarly, gcs::notice_of(type), section.text("time")),
+                             kEarlySignal, gcs::notice_of(type), section.text("time")),
                  section.node("time"));
   type.settings["time"] = std::to_string(minutes);
+}
+
+// The options can override `time`, so they must have been read.
+void apply_slurm_options(const Section& section, gcs::NodeType& type) {
+  const settings::YamlNode& options = section.node("options");
+  if (gcs::slurm_clusters({type}, "").contains("all"))
+    section.fail("--clusters in options must list the clusters by name, got \"all\"", options);
+  Result<std::int64_t> limit = gcs::slurm_time_limit(type);
+  if (!limit) section.fail("options: " + limit.error().message, options);
+  if (*limit == 0) return;
+  int notice = gcs::notice_of(type);
+  if (*limit <= notice + kEarlySignal)
+    section.fail(
+        fmt::format("--time in options must be more than {}s longer than the grace period of {}s, got {}s",
+                    kEarlySignal, notice, *limit),
+        options);
+  type.lifetime = (*limit - notice) * 1000;
 }
 
 void read_pod(const Section& section, gcs::NodeType& type) {
@@ -135,6 +153,7 @@ gcs::NodeType read_type(const std::string& name, const Section& section) {
   if (section.has("price")) type.settings["price"] = std::to_string(section.number("price", 0));
   if (!(type.cost > 0)) reject(section, "cost", "a number > 0");
   type.options = read_options(section);
+  if (type.engine == "slurm") apply_slurm_options(section, type);
   return type;
 }
 

@@ -6,6 +6,8 @@
 
 #include <deque>
 
+#include "gcs/providers/kubernetes/manifests.h"
+
 namespace troupe::gcs::kubernetes {
 namespace {
 
@@ -68,6 +70,23 @@ TEST_F(PodsTest, WhatWasCreatedOrMayBeIsInTheNextList) {
   EXPECT_EQ(list({page("c")}), "c");
   answers = {{409, ""}, {409, ""}};
   EXPECT_TRUE(pods.create("c", type));
+}
+
+TEST_F(PodsTest, APodGetsSharedMemoryUnlessItsTemplateProvidesIt) {
+  auto manifest = [&] { return pod_manifest({"m", "head:1", "token"}, "a", type); };
+  EXPECT_THAT(manifest(),
+              testing::HasSubstr(R"("volumeMounts":[{"mountPath":"/dev/shm","name":"troupe-shm"}])"));
+  type.settings["pod"] = R"({"volumes":[{"name":"data"}]})";
+  type.settings["container"] = R"({"volumeMounts":[{"name":"data","mountPath":"/data"}]})";
+  EXPECT_THAT(manifest(),
+              testing::HasSubstr(R"("name":"data"},{"mountPath":"/dev/shm","name":"troupe-shm"}])"));
+  EXPECT_THAT(manifest(), testing::HasSubstr(
+                              R"([{"name":"data"},{"emptyDir":{"medium":"Memory"},"name":"troupe-shm"}])"));
+  type.settings["container"] = R"({"volumeMounts":[{"name":"data","mountPath":"/dev/shm"}]})";
+  EXPECT_THAT(manifest(), testing::Not(testing::HasSubstr("troupe-shm")));
+  type.settings.erase("container");
+  type.settings["pod"] = R"({"hostIPC":true})";
+  EXPECT_THAT(manifest(), testing::Not(testing::HasSubstr("troupe-shm")));
 }
 
 }  // namespace
