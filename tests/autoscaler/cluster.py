@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 from types import TracebackType
+from typing import Any
 
 LIMIT = 120.0
 
@@ -55,6 +56,19 @@ class Cluster:
 
     def submit(self, *words: str) -> str:
         return str(json.loads(self.troupe("job", "submit", "--json", *words).splitlines()[0])["job"])
+
+    def job(self, number: str) -> dict[str, Any]:
+        jobs: list[dict[str, Any]] = [json.loads(line) for line in self.troupe("job", "list", "--json").splitlines()]
+        return next(one for one in jobs if str(one["job"]) == number)
+
+    def log(self, number: str) -> str:
+        """Returns the job's output without the notes that `job logs` writes to standard error."""
+        command = ["troupe", "job", "logs", number]
+        return subprocess.run(command, env=self.environment, stdout=subprocess.PIPE, text=True, check=True, timeout=LIMIT).stdout
+
+    def launched(self) -> list[str]:
+        """Returns the names of all nodes that the autoscaler has requested, including those that are gone."""
+        return [one["name"] for one in json.loads(self.troupe("status", "--json"))["autoscaler"]["instances"]]
 
     def nodes(self) -> int:
         return sum(node["alive"] for node in json.loads(self.troupe("list", "nodes", "--json")))

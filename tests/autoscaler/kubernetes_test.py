@@ -56,6 +56,7 @@ class Kubernetes(unittest.TestCase):
                     cluster.head = cluster.start_head()
                 self.assertTrue(eventually(lambda: cluster.nodes() == 3), cluster.words())
                 self.assertEqual([one["metadata"]["name"][-5:] for one in self.api.pods()], ["pod-1", "pod-2", "pod-3"])
+                self.assertIn({"name": "troupe-shm", "emptyDir": {"medium": "Memory"}}, self.api.pods()[0]["spec"]["volumes"])
                 self.assertNotIn((cluster.folder / "home/token").read_text().strip(), json.dumps(self.api.pods()))
                 (cluster.folder / "go").touch()
                 cluster.troupe("job", "wait", job)
@@ -75,7 +76,7 @@ class Kubernetes(unittest.TestCase):
             self.assertTrue(eventually((cluster.folder / "runs").exists), cluster.words())
             self.api.ask("DELETE", "pods")
             cluster.troupe("job", "wait", job)
-            self.assertEqual(cluster.troupe("job", "logs", job), "saved\ngoes on\n")
+            self.assertEqual(cluster.log(job), "saved\ngoes on\n")
 
     def test_a_watch_that_has_expired_is_followed_by_a_list_in_pages(self) -> None:
         many = POD.replace("max: 3", "max: 110, min: 110, pod: {nodeSelector: {a: b}}")

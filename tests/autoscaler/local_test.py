@@ -32,10 +32,28 @@ class Local(unittest.TestCase):
             self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
             self.assertEqual(cluster.nodes(), 0)
             self.assertFalse([line for line in cluster.processes() if " node " in line])
-            # Who knows the jobs sleeps, and is woken by the question.
-            self.assertEqual(json.loads(cluster.troupe("job", "list", "--json").splitlines()[0])["state"], "succeeded")
+            self.assertEqual(cluster.job(job)["state"], "succeeded")
             cluster.troupe("down")
             self.assertTrue(eventually(lambda: not cluster.processes()), str(cluster.processes()))
+
+    def test_job_commands_on_a_cluster_scaled_to_zero_start_no_node(self) -> None:
+        with Cluster(FLEET) as cluster:
+            self.assertEqual(cluster.troupe("job", "list", "--json"), "")
+            job = cluster.submit("--", "echo", "hello")
+            cluster.troupe("job", "wait", job)
+            self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
+            for restarts_head in (False, True):
+                if restarts_head:
+                    cluster.kill_head()
+                    cluster.head = cluster.start_head()
+                self.assertIn("succeeded", cluster.troupe("job", "list"))
+                self.assertIn("succeeded", cluster.troupe("job", "status", job))
+                self.assertEqual(cluster.log(job), "hello\n")
+                # The note about this job shows that the autoscaler has made a decision since those commands.
+                too_large = cluster.submit("--cpus", "64", "--", "true")
+                self.assertTrue(eventually(lambda: "no node type can fit cpu 64" in cluster.notes()), cluster.words())
+                cluster.troupe("job", "stop", too_large)
+                self.assertEqual(cluster.launched(), ["small-1"])
 
     def test_a_head_that_was_killed_goes_on_with_its_nodes(self) -> None:
         with Cluster(FLEET) as cluster:
@@ -54,9 +72,11 @@ class Local(unittest.TestCase):
             self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
 
     def test_one_that_is_killed_is_replaced_also_below_a_relative_state(self) -> None:
-        with tempfile.TemporaryDirectory() as here, contextlib.chdir(here), Cluster(FLEET, head=("troupe", "head", "--state", "state")) as cluster:
+        head = ("troupe", "head", "--state", "state", "--job-node-timeout", "3s")
+        with tempfile.TemporaryDirectory() as here, contextlib.chdir(here), Cluster(FLEET, head=head) as cluster:
             os.chdir(cluster.folder)
-            job = cluster.submit("--retries", "1", "--", "sh", "-c", "[ -e runs ] || { touch runs; exec sleep 1000; }")
+            script = "[ -e runs ] || { touch runs; while [ -e runs ]; do sleep 0.1; done; }"
+            job = cluster.submit("--retries", "1", "--grace-period", "1s", "--", "sh", "-c", script)
             self.assertTrue(eventually(Path("runs").exists), cluster.words())
             os.kill(json.loads(cluster.troupe("list", "nodes", "--json"))[0]["pid"], signal.SIGKILL)
             cluster.troupe("job", "wait", job)
@@ -86,11 +106,10 @@ class Local(unittest.TestCase):
 
     def test_nodes_that_do_not_come_are_told_with_their_reason(self) -> None:
         with Cluster(FLEET.replace("max: 3", "max: 3, startup_timeout: 5s").replace("64MiB", "much")) as cluster:
-            waiting = subprocess.Popen(["troupe", "job", "submit", "--", "true"], env=cluster.environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-            self.addCleanup(waiting.wait)
-            self.addCleanup(waiting.kill)
+            job = cluster.submit("--", "true")
             self.assertTrue(eventually(lambda: "cannot launch nodes of type small" in cluster.notes()), cluster.words())
             self.assertIn("--object-memory", cluster.notes())
+            self.assertEqual(cluster.job(job)["state"], "waiting")
 
     def test_what_no_type_could_serve_is_said_in_words(self) -> None:
         with Cluster(FLEET) as cluster:
@@ -100,18 +119,16 @@ class Local(unittest.TestCase):
             cluster.troupe("job", "stop", job)
             self.assertTrue(eventually(lambda: not cluster.notes()), cluster.notes())
 
-    def test_who_waits_for_too_many_nodes_is_told_and_makes_none_come_and_go(self) -> None:
+    def test_a_job_that_needs_too_many_nodes_says_so_and_starts_none(self) -> None:
         with Cluster(FLEET + "  clock: {cpus: 1, max: 1, cost: 9, labels: {is: clock}, options: [--object-memory, 0]}\n") as cluster:
             self.assertIn("can never fit 4", cluster.troupe("job", "submit", "--nodes", "4", "--cpus", "2", "--", "true"))
             self.assertTrue(eventually(lambda: "more nodes than the maximum allows" in cluster.notes()), cluster.notes())
             with subprocess.Popen(["troupe", "job", "wait", "1"], env=cluster.environment) as waiting:
                 try:
-                    kept = set()
-                    for _ in range(2):  # another node comes, idles and goes meanwhile
-                        cluster.troupe("job", "submit", "--wait", "--label", "is=clock", "--", "true")
-                        self.assertTrue(eventually(lambda: len(cluster.instances()) == 1), cluster.words())
-                        kept.add(cluster.instances()[0]["name"])
-                    self.assertEqual(len(kept), 1, cluster.words())
+                    # Another node starts, becomes idle and shuts down in the meantime.
+                    cluster.troupe("job", "submit", "--wait", "--label", "is=clock", "--", "true")
+                    self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
+                    self.assertEqual(cluster.launched(), ["clock-1"])
                 finally:
                     waiting.kill()
 
@@ -138,6 +155,9 @@ class Local(unittest.TestCase):
             "types:\n  a: {cpus: 2, max: 1, resources: {a b: 1}}\n": "a custom resource name must consist of",
             "types:\n  a: {cpus: 2, max: 1, labels: {a: }}\n": "is not a valid label",
             "types:\n  a: {cpus: 2, max: 1, provider: slurm, time: 30}\n": "longer than the grace period of 60s",
+            "types:\n  a: {cpus: 2, max: 1, provider: slurm, time: 1h, options: [-t1]}\n": "longer than the grace period of 60s",
+            "types:\n  a: {cpus: 2, max: 1, provider: slurm, options: [--time=5m]}\n": 'D-HH:MM:SS or UNLIMITED, got "5m"',
+            "types:\n  a: {cpus: 2, max: 1, provider: slurm, options: [-M, all]}\n": "must list the clusters by name",
             "types:\n  a: {cpus: 2, max: 1, provider: kubernetes}\n": "image is required",
             "types:\n  a: {}\n  a: {}\n": "has the key a twice",
             "idle_timeout: 1m\n": "types must define at least one node type",

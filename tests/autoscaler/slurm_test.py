@@ -5,6 +5,7 @@ import json
 import os
 import random
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -51,9 +52,11 @@ class Slurm(unittest.TestCase):
         subprocess.run([ENGINE, "stop", cls.folder], check=False)
         shutil.rmtree(cls.folder, ignore_errors=True)
 
+    def slurm(self, *command: str) -> str:
+        return subprocess.run(command, env={**os.environ, **self.environment}, stdout=subprocess.PIPE, text=True, check=True).stdout
+
     def queue(self, form: str = "%i") -> list[str]:
-        done = subprocess.run(["squeue", "-h", "-o", form], env={**os.environ, **self.environment}, capture_output=True, text=True, check=True)
-        return done.stdout.split()
+        return self.slurm("squeue", "-h", "-o", form).split()
 
     def test_grows_for_a_job_and_shrinks_to_nothing(self) -> None:
         with Cluster(FLEET, self.environment) as cluster:
@@ -98,16 +101,56 @@ class Slurm(unittest.TestCase):
             self.assertRegex(words, r"sees [01]\n")
 
     def test_one_that_slurm_ends_is_replaced(self) -> None:
-        with Cluster(FLEET, self.environment) as cluster:
-            again = ("sh", "-c", "echo x >> seen; [ $(wc -l < seen) = 2 ] || sleep 1000")
-            job = cluster.submit("--workdir", str(cluster.folder), "--retries", "1", "--cpus", "2", "--", *again)
-            self.assertTrue(eventually((cluster.folder / "seen").exists), cluster.words())
-            subprocess.run(["scancel", *self.queue()], env={**os.environ, **self.environment}, check=True)
-            cluster.troupe("job", "wait", job)
-            jobs = [json.loads(line) for line in cluster.troupe("job", "list", "--json").splitlines()]
-            self.assertEqual(jobs[0]["attempts"], 2)
-            cluster.troupe("down")
+        # After SIGKILL, only the provider can tell the head that the job is gone before the node timeout has passed.
+        for options in ((), ("--signal=KILL", "--full")):
+            with self.subTest(options=options), Cluster(FLEET, self.environment, ("troupe", "head", "--job-node-timeout", "1h")) as cluster:
+                again = ("sh", "-c", "echo x >> seen; [ $(wc -l < seen) = 2 ] || while [ -e seen ]; do sleep 0.1; done")
+                job = cluster.submit("--workdir", str(cluster.folder), "--retries", "1", "--cpus", "2", "--", *again)
+                self.assertTrue(eventually((cluster.folder / "seen").exists), cluster.words())
+                self.slurm("scancel", *options, *self.queue())
+                cluster.troupe("job", "wait", job)
+                self.assertEqual((cluster.job(job)["restarts"], cluster.job(job)["node"]), (1, "batch-2"))
+                cluster.troupe("down")
+            self.assertTrue(eventually(lambda: not self.queue()))
+
+    def test_a_job_longer_than_the_time_limit_starts_no_node_and_says_why(self) -> None:
+        for fleet in (FLEET, FLEET.replace("time: 30m", "time: 9h").replace("--comment=test", "-t, '0-0:30'")):
+            with self.subTest(fleet=fleet), Cluster(fleet, self.environment) as cluster:
+                jobs = [cluster.submit(option, "5h", "--", "true") for option in ("--time-limit", "--estimate")]
+                for job in jobs:
+                    self.assertTrue(eventually(lambda job=job: "time limit" in cluster.job(job)["note"]), cluster.job(job))
+                self.assertTrue(eventually(lambda: "time limit" in cluster.notes()), cluster.notes())
+                self.assertEqual(cluster.launched(), [])
+                cluster.troupe("job", "submit", "--wait", "--time-limit", "5m", "--", "true")
+                self.assertEqual([cluster.job(job)["attempts"] for job in jobs], [0, 0])
+                self.assertEqual(cluster.launched(), ["batch-1"])
+            self.assertTrue(eventually(lambda: not self.queue()))
+
+    def test_a_node_knows_the_default_time_limit_of_its_partition(self) -> None:
+        with Cluster(FLEET.replace("time: 30m", "min: 1"), self.environment) as cluster:
+            self.assertTrue(eventually(lambda: cluster.nodes() == 1), cluster.words())
+            node = next(one for one in json.loads(cluster.troupe("list", "nodes", "--json")) if one["alive"])
+            words = Path(f"/proc/{node['pid']}/cmdline").read_text().split("\0")
+            self.assertIn(int(words[words.index("--lifetime") + 1].removesuffix("s")), range(2, 9 * 60 + 1))
         self.assertTrue(eventually(lambda: not self.queue()))
+
+    def test_a_pending_job_survives_an_outage_of_the_controller(self) -> None:
+        other = self.slurm("sbatch", "--parsable", "--hold", "--job-name=a|b\nc", "--wrap=true").strip()
+        self.addCleanup(self.slurm, "scancel", other)
+        fleet = FLEET.replace("--comment=test", "--hold").replace("max: 3", "min: 1, max: 3")
+        filters = {"SQUEUE_NAMES": "none", "SQUEUE_STATES": "RUNNING", "SCANCEL_STATE": "RUNNING"}
+        with Cluster(fleet, self.environment | filters) as cluster:
+            self.assertTrue(eventually(lambda: "JobHeldUser" in cluster.troupe("status")), cluster.words())
+            before = sorted(self.queue())
+            os.kill(int((self.folder / "run" / "slurmctld.pid").read_text()), signal.SIGTERM)
+            try:
+                self.assertTrue(eventually(lambda: "Unable to contact slurm controller" in cluster.notes()), cluster.words())
+            finally:
+                self.slurm("slurmctld")
+            self.assertTrue(eventually(lambda: not cluster.notes()), cluster.notes())
+            self.assertEqual(sorted(self.queue()), before)
+            self.assertEqual(cluster.launched(), ["batch-1"])
+        self.assertTrue(eventually(lambda: self.queue() == [other]))
 
     def proof_of_the_notice(self) -> None:
         """It waits for a time limit: `tools/test --slurm-notice`."""
@@ -115,8 +158,8 @@ class Slurm(unittest.TestCase):
             script = "trap 'sleep 2; echo saved | tee state; exit 1' TERM; if [ -e state ]; then echo goes on; else sleep 1000 & wait; fi"
             job = cluster.submit("--workdir", str(cluster.folder), "--cpus", "2", "--", "sh", "-c", script)
             cluster.troupe("job", "wait", job)
-            self.assertEqual(cluster.troupe("job", "logs", job), "saved\ngoes on\n")
-            state = json.loads(cluster.troupe("job", "list", "--json"))
+            self.assertEqual(cluster.log(job), "saved\ngoes on\n")
+            state = cluster.job(job)
             self.assertEqual((state["node"], state["attempts"]), ("batch-2", 1))
             self.assertTrue(eventually(lambda: not self.queue()))
             self.assertNotIn("Time limit exhausted", (self.folder / "log" / "slurmctld.log").read_text())
