@@ -121,7 +121,7 @@ std::string command_path(const CLI::App& app) {
 }
 
 std::vector<const CLI::App*> subcommands_of(const CLI::App& app) {
-  return app.get_subcommands([](const CLI::App*) { return true; });
+  return app.get_subcommands([](const CLI::App* sub) { return !sub->get_group().empty(); });
 }
 
 std::vector<std::string> documented_options(const CLI::App& app) {

@@ -24,7 +24,7 @@ void set_help(CLI::App& app, CommandHelp help);
 
 // Returns, for example, "troupe job submit".
 std::string command_path(const CLI::App& app);
-// Returns all subcommands, whether or not they are on the command line.
+// Returns all subcommands except aliases, whether or not they are on the command line.
 std::vector<const CLI::App*> subcommands_of(const CLI::App& app);
 // Returns the long options with their dashes, except for internal options and old names.
 std::vector<std::string> documented_options(const CLI::App& app);

@@ -57,6 +57,15 @@ std::string show_amounts(capnp::List<wire::Amount>::Reader amounts) {
   return out;
 }
 
+std::string show_amounts(const Resources& amounts) {
+  std::string out;
+  for (const auto& [name, units] : amounts.all()) {
+    if (!out.empty()) out += ", ";
+    out += is_label(name) ? name : name + " " + show(name, units);
+  }
+  return out;
+}
+
 std::string show_free(capnp::List<wire::Amount>::Reader free, capnp::List<wire::Amount>::Reader total) {
   std::string out;
   for (auto one : total) {
@@ -73,6 +82,10 @@ std::string show_free(capnp::List<wire::Amount>::Reader free, capnp::List<wire::
 
 std::string show_age(std::int64_t since_unix) {
   return since_unix <= 0 ? "-" : text::format_duration(static_cast<double>(std::time(nullptr) - since_unix));
+}
+
+std::string count_of(std::size_t count, const char* singular, const char* plural) {
+  return std::to_string(count) + " " + (count == 1 ? singular : plural);
 }
 
 std::string one_line(std::string text, std::size_t max_bytes) {

@@ -8,7 +8,7 @@ namespace troupe::tools {
 
 HeadClient::HeadClient(const std::optional<std::string>& head) {
   auto found = find_cluster(head);
-  if (!found) throw Failed(found.error());
+  if (!found) throw HeadFailed(found.error());
   token_ = found->token;
   try {
     connection_ = connect_to_head(loop_, *found).wait(loop_.scope());
@@ -19,7 +19,7 @@ HeadClient::HeadClient(const std::optional<std::string>& head) {
           fmt::format("cannot connect to the head at {} (from {}): {}; start one with `troupe head`",
                       found->text(), found->source, error.message);
     }
-    throw Failed(error);
+    throw HeadFailed(error);
   }
   admin_ = connection_->bootstrap().castAs<wire::Head>().adminRequest().send().getAdmin();
 }

@@ -1,6 +1,6 @@
 // A command's connection to the head, used one call after the other.
 //
-// Owner: the command. Thread: main. Failures are thrown as Failed.
+// Owner: the command. Thread: main. Failures are thrown as HeadFailed.
 #pragma once
 
 #include <memory>
@@ -15,11 +15,27 @@
 
 namespace troupe::tools {
 
+// A failed attempt to connect to the head or to call it.
+struct HeadFailed : Failed {
+  explicit HeadFailed(const Error& error) : Failed(error), kind(error.kind) {}
+  explicit HeadFailed(const kj::Exception& failure) : HeadFailed(error_of(failure)) {
+    is_unimplemented = failure.getType() == kj::Exception::Type::UNIMPLEMENTED;
+  }
+  // If this is true, the call may or may not have taken effect.
+  bool is_unreachable() const {
+    return kind == ErrorKind::unavailable || kind == ErrorKind::deadline_exceeded;
+  }
+
+  ErrorKind kind;
+  bool is_unimplemented = false;  // The head is of an older release.
+};
+
 class HeadClient {
  public:
   explicit HeadClient(const std::optional<std::string>& head);
 
   wire::Admin::Client admin() { return admin_; }
+  ControlLoop& loop() { return loop_; }
   // Waits for a call's answer, 30 s at most.
   template <class T>
   auto wait(T&& promise) {
@@ -33,7 +49,7 @@ class HeadClient {
           .exclusiveJoin(kj::mv(late))
           .wait(loop_.scope());
     } catch (const kj::Exception& failure) {
-      throw Failed(error_of(failure));
+      throw HeadFailed(failure);
     }
   }
   kj::Own<RpcConnection> connect(const Address& address);  // to another process of the cluster

@@ -30,6 +30,21 @@ json to_json(capnp::List<wire::Amount>::Reader list) {
   return out;
 }
 
+json queue_bounds(wire::Queue::Reader queue) {
+  json limit = to_json(queue.getLimit());
+  for (auto name : queue.getForbidden()) limit[name.cStr()] = 0;
+  return {{"quota", to_json(queue.getQuota())},
+          {"limit", std::move(limit)},
+          {"default_time_limit", seconds_or_null(queue.getDefaultTimeLimitMs())},
+          {"max_time_limit", seconds_or_null(queue.getMaxTimeLimitMs())}};
+}
+
+json seconds_or_null(std::int64_t milliseconds) {
+  if (milliseconds <= 0) return nullptr;
+  if (milliseconds % 1000 == 0) return milliseconds / 1000;
+  return static_cast<double>(milliseconds) / 1000;
+}
+
 const char* phase_name(wire::ActorPhase phase) {
   switch (phase) {
     case wire::ActorPhase::PENDING:

@@ -12,6 +12,9 @@ nlohmann::json to_json(wire::NodeView::Reader node);
 nlohmann::json to_json(wire::JobView::Reader job);
 nlohmann::json to_json(wire::ActorView::Reader actor);
 nlohmann::json to_json(wire::ClusterView::Reader cluster);
+// Returns the keys quota, limit, default_time_limit and max_time_limit. An unset time limit is null.
+nlohmann::json queue_bounds(wire::Queue::Reader queue);
+nlohmann::json seconds_or_null(std::int64_t milliseconds);  // It is null for 0.
 
 const char* phase_name(wire::ActorPhase phase);
 std::string actor_id_text(wire::ActorView::Reader actor);

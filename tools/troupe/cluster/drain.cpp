@@ -7,7 +7,9 @@
 
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
+#include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
+#include "tools/troupe/job/queries.h"
 
 namespace troupe::tools {
 namespace {
@@ -43,15 +45,22 @@ int drain(const Options& options) {
   // What is ended at the last moment needs a little longer to be gone.
   constexpr std::chrono::seconds kLast{30};
   auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(notice) + kLast;
-  std::optional<unsigned> before;
+  std::string before;
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
     auto left = actors_on(client, options.node);
-    if (!left || *left == 0) break;
-    if (before != left) std::fprintf(stderr, "%u actors or placement groups remain on %s\n", *left, node);
-    before = left;
+    if (!left) break;
+    std::size_t jobs =
+        count_jobs(client, {.states = {JobState::RUNNING, JobState::STOPPING}, .node = options.node});
+    if (*left == 0 && jobs == 0) break;
+    std::string remaining = jobs > 0 ? fmt::format("{} still running", count_of(jobs, "job is", "jobs are"))
+                                     : fmt::format("{} actors or placement groups remain", *left);
+    if (before != remaining) std::fprintf(stderr, "%s on %s\n", remaining.c_str(), node);
+    before = remaining;
     if (std::chrono::steady_clock::now() > end)
-      throw Failed(fmt::format(
-          "node {0} is not empty after the deadline; see `troupe list actors --node {0}`", options.node));
+      throw Failed(
+          fmt::format("node {0} is not empty after the deadline; see `troupe list actors --node {0}` and "
+                      "`troupe job list --active --node {0}`",
+                      options.node));
   }
   std::printf("node %s is empty and accepts no new work\n", node);
   return kOk;

@@ -1,119 +1,106 @@
 // troupe job logs
-#include <chrono>
-#include <cstdio>
-#include <cstdlib>
+#include "tools/troupe/job/logs.h"
+
+#include <fmt/core.h>
+
 #include <memory>
-#include <sstream>
 #include <thread>
 
-#include "actors/jobs/job_runner.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/head_client.h"
-#include "tools/troupe/client/log_news.h"
-#include "tools/troupe/job/visit.h"
+#include "tools/troupe/job/commands.h"
+#include "tools/troupe/job/presentation.h"
 
 namespace troupe::tools {
 namespace {
 
-using jobs::JobOutput;
-using jobs::JobPhase;
-using jobs::JobState;
+constexpr std::chrono::milliseconds kMinPollInterval{5};
+constexpr std::chrono::milliseconds kMaxPollInterval{200};
 
-struct Options {
+struct LogsOptions {
   std::optional<std::string> head;
   std::string job;
   std::uint32_t lines = 100;
-  bool follows = false;
+  bool all = false;
+  LogSelection selection;
 };
 
-// A node's log has what other actors of the job have written too, each line behind its process and actor.
-void read_from_nodes(const JobVisit& visit, std::uint64_t number, std::uint64_t log, JobOutput& to) {
-  HeadClient client(visit.head());
-  auto request = client.admin().logsRequest();
-  request.setTarget("job:" + std::to_string(log));
-  request.setLines(kAllLines);
-  std::istringstream all(client.wait(request.send()).getText().cStr());
-  const std::string mark = " " + jobs::runner_name(number) + ": ";
-  JobOutput found;
-  for (std::string line; std::getline(all, line);) {
-    auto at = line.find(mark);
-    if (at == line.npos || at != line.find(' ')) continue;
-    found[std::strtoull(line.c_str(), nullptr, 10)].append(line, at + mark.size()).push_back('\n');
-  }
-  for (auto& [process, text] : found) to[process] = std::move(text);
+LogSink standard_streams(std::uint64_t id) {
+  return {
+      .write = [](bool is_error, std::string_view bytes) { write_output(is_error ? stderr : stdout, bytes); },
+      .header = [](const std::string& line) { fmt::print(stderr, "{}\n", line); },
+      .note = [](const std::string& sentence) { fmt::print(stderr, "note: {}\n", sentence); },
+      .hint = fmt::format("`troupe job logs {} --all` shows everything", id)};
 }
 
-// As a node's log has it: of a progress bar its last state, and a line when it is whole.
-std::string as_logged(const std::string& written, bool goes_on) {
-  std::string text;
-  std::istringstream all(written);
-  for (std::string line; std::getline(all, line) && !(goes_on && all.eof());) {
-    line.erase(line.find_last_not_of('\r') + 1);
-    text.append(line, line.rfind('\r') + 1).push_back('\n');
+void print_unless_succeeded(const BatchJob& job) {
+  if (job.state == JobState::SUCCEEDED) return;
+  std::string reason = one_line(job.reason, std::string::npos);
+  if (job.state == JobState::WAITING && job.starts == 0) {
+    fmt::print(stderr, "job {} has not started{}\n", job_label(job),
+               reason.empty() ? "; `troupe job list` shows the reason" : ": " + reason);
+  } else if (!reason.empty()) {
+    fmt::print(stderr, "job {} {}: {}\n", job_label(job), job_state_name(job.state), reason);
   }
-  return text;
 }
 
-// `seen` keeps what earlier looks have found, whose nodes may be gone. The state that the log was read in.
-JobState print_news(const JobVisit& visit, std::uint64_t number, LogNews& news, JobOutput& seen) {
-  JobState job = visit.job(number);
-  if (job.log == 0) return job;
-  JobOutput kept = visit.output(number);
-  read_from_nodes(visit, number, job.log, seen);
-  for (const auto& [process, written] : kept) {
-    bool goes_on = job.phase == JobPhase::running && process == kept.rbegin()->first;
-    if (seen[process].empty()) seen[process] = as_logged(written, goes_on);
-  }
-  std::string text;
-  for (const auto& [process, lines] : seen) text += lines;
-  std::fputs(news.of(std::move(text)).c_str(), stdout);
-  std::fflush(stdout);
-  return job;
-}
-
-int logs(const Options& options) {
-  std::uint64_t number = job_number(options.job);
-  JobVisit visit(options.head);
-  LogNews news(options.lines);
-  JobState job;
-  JobOutput seen;
-  bool is_known = false;
-  for (;;) {
-    Pause pause;
-    try {
-      job = print_news(visit, number, news, seen);
-      is_known = true;
-    } catch (const std::exception&) {
-      if (!options.follows || !is_known) throw;
-      // The head begins anew.
-    }
-    if (job.has_ended() || !options.follows) break;
-    pause.wait();
-  }
-  auto n = static_cast<unsigned long long>(number);
-  if (!job.note.empty() && job.phase != JobPhase::succeeded)
-    std::fprintf(stderr, "job %llu %s: %s\n", n, to_string(job.phase),
-                 one_line(job.note, std::string::npos).c_str());
-  else if (job.phase == JobPhase::waiting)
-    std::fprintf(stderr, "job %llu has not started; `troupe job list` shows the reason\n", n);
-  if (job.has_ended() && job.log != 0 && seen.empty())
-    std::fprintf(stderr, "job %llu produced no output, or node %s no longer has its log\n", n,
-                 one_line(job.node).c_str());
+int run_logs(const CLI::App& app, const LogsOptions& options) {
+  if (options.all && app.count("--lines") > 0) throw UsageError("--all and --lines cannot be combined");
+  JobName name = parse_job_names({options.job}).front();
+  LogSelection selection = options.selection;
+  if (!options.all) selection.lines = options.lines;
+  JobSession session(options.head);
+  print_job_log(session, resolve_job(session.client(), name), selection);
   return kOk;
 }
 
 }  // namespace
 
+BatchJob stream_job_log(JobSession& session, std::uint64_t id, const LogSelection& selection) {
+  JobLogReader reader(selection, standard_streams(id));
+  BatchJob job;
+  auto read_once = [&](HeadClient& client) {
+    job = get_batch_job(client, id);
+    return reader.read(client, job, session.has_just_reconnected());
+  };
+  if (!selection.follows) {
+    read_once(session.client());
+    return job;
+  }
+  for (auto interval = kMinPollInterval;; interval = std::min(interval * 2, kMaxPollInterval)) {
+    if (session.retry(read_once)) interval = kMinPollInterval;
+    if (reader.is_done(job)) return job;
+    if (job.has_finished()) {
+      std::this_thread::sleep_for(interval);
+    } else {
+      // Unlike a sleep, this returns as soon as the job finishes.
+      session.retry([&](HeadClient& client) { return await_jobs(client, {id}, interval); });
+    }
+  }
+}
+
+void print_job_log(JobSession& session, std::uint64_t id, const LogSelection& selection) {
+  print_unless_succeeded(stream_job_log(session, id, selection));
+}
+
 Run add_job_logs(CLI::App& app) {
-  auto options = std::make_shared<Options>();
-  app.add_option("JOB", options->job, "job number")->required();
+  auto options = std::make_shared<LogsOptions>();
+  app.add_option("JOB", options->job, "job number, or ARRAY_INDEX for one job of an array")->required();
   add_head_option(app, options->head);
-  add_integer(app, options->lines, {"-n,--lines", "N", "number of recent lines to show"}, 0, UINT32_MAX);
-  app.add_flag("-f,--follow", options->follows, "stream new output until the job finishes");
-  set_help(app, {.examples = {"troupe job logs 7", "troupe job logs --follow 7"}});
-  return [options] { return logs(*options); };
+  add_integer(app, options->lines, {"-n,--lines", "N", "number of recent lines to show per node"}, 0,
+              UINT32_MAX);
+  app.add_flag("--all", options->all, "show all output that is kept");
+  app.add_flag("-f,--follow", options->selection.follows, "stream new output until the job finishes");
+  add_integer(app, options->selection.attempt,
+              {"--attempt", "N", "attempt to show, starting at 1", "all attempts"}, 1, INT32_MAX);
+  add_integer(app, options->selection.rank,
+              {"--rank", "N", "rank of the node to show, starting at 0", "all nodes"}, 0, INT32_MAX);
+  set_help(app, {.notes = {"The job's standard output and standard error are both printed to standard "
+                           "output. Notes about missing output are printed to standard error."},
+                 .examples = {"troupe job logs 7", "troupe job logs --follow 7",
+                              "troupe job logs --all --rank 1 7"}});
+  return [options, &app] { return run_logs(app, *options); };
 }
 
 }  // namespace troupe::tools

@@ -1,28 +1,21 @@
-// A job as people write it down, for `troupe job submit FILE`:
+// Reads a job file for `troupe job submit FILE`:
 //
-//   command: python3 train.py --epochs 10   # as a shell runs it; a list: as it is
-//   workdir: .                              # relative to the file's directory, which is the default
-//   upload_workdir: true
+//   command: python3 train.py --epochs 10   # A shell runs a string. A list is executed directly.
+//   workdir: .                              # It is relative to the file's directory, which is the default.
 //   env: {LR: 0.1}
-//   name: train                             # default: the file's name
-//   cpus: 2                                 # and gpus, memory, nodes, node, retries,
-//   queue: research                         # priority, estimate, preemptible, grace_period
+//   name: train                             # The default is the file's name.
+//   cpus: 2                                 # The other keys are also named after options.
 //
-// Thread: one at a time. Errors: Failed, with file and line.
+// Thread: main. It prints warnings. Errors: Failed, with the file and the line.
 #pragma once
 
 #include <string>
 
-#include "actors/jobs/job_plan.h"
+#include "tools/troupe/job/plan.h"
 
 namespace troupe::tools {
 
-struct JobFile {
-  jobs::JobPlan plan;
-  bool ships = false;
-};
-
-bool is_job_file(const std::string& path);  // by its name
-JobFile read_job(const std::string& path);
+bool is_job_file(const std::string& path);  // It checks only the name.
+JobPlan read_job_file(const std::string& path);
 
 }  // namespace troupe::tools

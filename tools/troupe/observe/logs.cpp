@@ -7,6 +7,8 @@
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/log_news.h"
+#include "tools/troupe/job/logs.h"
+#include "tools/troupe/job/queries.h"
 
 namespace troupe::tools {
 namespace {
@@ -65,7 +67,20 @@ int follow(HeadClient& client, const Options& options) {
   return kOk;
 }
 
+// Returns false if the target is not a batch job.
+bool print_batch_job_log(const Options& options) {
+  if (!options.target.starts_with("job:")) return false;
+  std::optional<JobName> name = try_parse_job_name(options.target);
+  if (!name) return false;
+  JobSession session(options.head);
+  if (!is_batch_job(session.client(), name->id)) return false;
+  print_job_log(session, resolve_job(session.client(), *name),
+                {.lines = options.lines, .follows = options.follows});
+  return true;
+}
+
 int logs(const Options& options) {
+  if (print_batch_job_log(options)) return kOk;
   HeadClient client(options.head);
   if (options.follows) return follow(client, options);
   std::fputs(read_log(client, options, options.lines).c_str(), stdout);

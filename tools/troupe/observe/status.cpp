@@ -6,6 +6,7 @@
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/views.h"
 #include "tools/troupe/fleet/view.h"
+#include "tools/troupe/job/queries.h"
 #include "tools/troupe/observe/questions.h"
 #include "tools/troupe/queue/queue_table.h"
 
@@ -53,7 +54,10 @@ int status(const Options& options) {
     std::printf("no nodes: add one with `troupe node`\n");
   if (fleet.getTypes().size() > 0) std::printf("\n%s", show_fleet(fleet).c_str());
   auto queues = client.wait(client.admin().queuesRequest().send());
-  if (queues.getGangs().size() > 0) std::printf("\n%s", show_queues(queues).c_str());
+  constexpr std::size_t kMaxWaitingRows = 20;
+  std::size_t waiting_jobs = count_waiting_jobs(client);
+  if (queues.getGangs().size() > 0 || waiting_jobs > 0)
+    std::printf("\n%s", show_queues(queues, waiting_jobs, kMaxWaitingRows).c_str());
   if (cluster.getWarnings().size() > 0) std::printf("\n");
   for (auto warning : cluster.getWarnings()) std::printf("warning: %s\n", one_line(warning, 1000).c_str());
   for (const auto& alarm : ask_alarms(client)) std::printf("alert: %s\n", one_line(alarm, 1000).c_str());

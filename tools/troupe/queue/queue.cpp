@@ -7,6 +7,7 @@
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/views.h"
+#include "tools/troupe/job/queries.h"
 #include "tools/troupe/queue/queue_file.h"
 #include "tools/troupe/queue/queue_table.h"
 
@@ -32,11 +33,12 @@ int list(const Options& options) {
                            {"waiting", view.getWaiting()},
                            {"running", view.getRunning()},
                            {"share", view.getShare()}};
+      line.update(ordered_json(queue_bounds(view.getQueue())));
       std::printf("%s\n", line.dump(-1, ' ', false, ordered_json::error_handler_t::replace).c_str());
     }
     return kOk;
   }
-  std::fputs(show_queues(answer).c_str(), stdout);
+  std::fputs(show_queues(answer, count_waiting_jobs(client)).c_str(), stdout);
   return kOk;
 }
 
@@ -60,7 +62,7 @@ Run add_one(CLI::App& app) {
   add_head_option(app, options->head);
   if (F == set) {
     app.add_option("FILE", options->file,
-                   "YAML file that defines all queues, with their weights, quotas and limits")
+                   "YAML file that defines all queues, with their weights, quotas, limits and time limits")
         ->required();
     set_help(app, {.examples = {"troupe queue set queues.yaml"}});
   } else {
@@ -74,7 +76,8 @@ Run add_one(CLI::App& app) {
 
 Run add_queue(CLI::App& app) {
   constexpr Command kCommands[] = {
-      {"list", "list the queues, their shares and the reasons why jobs are waiting", add_one<list>},
+      {"list", "list the queues, their shares and limits, and the reasons why jobs are waiting",
+       add_one<list>},
       {"set", "replace the cluster's queues with those in a file", add_one<set>},
   };
   set_help(app, {.examples = {"troupe queue set queues.yaml", "troupe queue list"}});

@@ -3,11 +3,13 @@
 #include <fmt/core.h>
 
 #include <cerrno>
+#include <cmath>
 #include <cstring>
 #include <fstream>
 #include <sstream>
 
 #include "core/base/labels.h"
+#include "tools/troupe/cli/options.h"
 #include "tools/troupe/command.h"
 #include "troupe/errors.h"
 
@@ -38,6 +40,12 @@ Resources read_amounts(const Section& section) {
   return all;
 }
 
+std::int64_t read_time_limit(const Section& section, const char* key) {
+  std::int64_t milliseconds = std::llround(section.seconds(key) * 1000);
+  warn_if_unitless(fmt::format("{}: {}", section.file(), key), section.text(key));
+  return milliseconds;
+}
+
 std::vector<std::string> read_labels(const Section& section) {
   std::vector<std::string> all;
   if (!section.has("labels")) return all;
@@ -56,11 +64,34 @@ Resources read_bounds(const Section& queue, const char* key) {
   Section amounts = queue.section(key, std::string("the ") + key);
   amounts.expect({"cpus", "gpus", "memory", "resources"});
   for (const char* name : {"cpus", "gpus", "memory"}) {
-    if (amounts.has(name) && amounts.node(name).text == "0")
+    if (std::string_view(key) == "quota" && amounts.has(name) && amounts.node(name).text == "0")
       amounts.fail(fmt::format("{} in a {} must be > 0, got 0; omit the key to set no {}", name, key, key),
                    amounts.node(name));
   }
   return read_amounts(amounts);
+}
+
+// Returns the resources that the queue's limit names with an amount of 0.
+std::vector<std::string> read_forbidden(const Section& queue, const Resources& limit) {
+  if (!queue.has("limit")) return {};
+  Section amounts = queue.section("limit", "the limit");
+  std::vector<std::string> names;
+  if (amounts.has("cpus")) names.emplace_back("cpu");
+  if (amounts.has("gpus")) names.emplace_back("gpu");
+  if (!amounts.text("memory").empty()) names.emplace_back("memory");
+  for (const auto& [name, value] : amounts.node("resources").pairs)
+    if (value.kind != settings::YamlNode::Kind::null) names.push_back(name.text);
+  std::erase_if(names, [&](const std::string& name) { return limit.units(name) > 0; });
+  return names;
+}
+
+void read_time_limits(const Section& section, gcs::Queue& queue) {
+  queue.default_time_limit = read_time_limit(section, "default_time_limit");
+  queue.max_time_limit = read_time_limit(section, "max_time_limit");
+  if (queue.max_time_limit > 0 && queue.default_time_limit > queue.max_time_limit)
+    section.fail(fmt::format("default_time_limit must not exceed max_time_limit ({}), got {}",
+                             section.text("max_time_limit"), section.text("default_time_limit")),
+                 section.node("default_time_limit"));
 }
 
 void add_queues(const Section& above, const std::string& parent, gcs::QueueTree& tree) {
@@ -70,11 +101,13 @@ void add_queues(const Section& above, const std::string& parent, gcs::QueueTree&
     tree.queues.push_back({.name = name.text, .parent = parent});
     if (settings.kind == settings::YamlNode::Kind::null) continue;
     Section section(settings, above.file(), "queue " + name.text);
-    section.expect({"weight", "quota", "limit", "borrows", "queues"});
+    section.expect({"weight", "quota", "limit", "borrows", "default_time_limit", "max_time_limit", "queues"});
     gcs::Queue& queue = tree.queues.back();
     queue.weight = section.number("weight", 1);
     queue.quota = read_bounds(section, "quota");
     queue.limit = read_bounds(section, "limit");
+    queue.forbidden = read_forbidden(section, queue.limit);
+    read_time_limits(section, queue);
     queue.borrows = section.truth("borrows", true);
     add_queues(section, name.text, tree);
   }

@@ -3,6 +3,7 @@
 //   half_life: 1d                            # after which past use counts half; 0: it does not count
 //   queues:
 //     vision: {weight: 2, quota: {gpus: 8}, limit: {gpus: 16}}
+//     teaching: {limit: {gpus: 0}, default_time_limit: 1h, max_time_limit: 8h}
 //     speech:
 //       borrows: false                       # never has more than its quota
 //       quota: {gpus: 4, cpus: 64}
@@ -32,5 +33,7 @@ ClusterPlan read_cluster(const std::string& path);
 std::string read_text(const std::string& path);            // UTF-8, whatever it was saved in
 Resources read_amounts(const settings::Section& section);  // its cpus, gpus, memory and resources
 std::vector<std::string> read_labels(const settings::Section& section);  // as KEY=VALUE
+// Returns milliseconds, or 0 if the key is absent. Prints a warning if the value has no unit.
+std::int64_t read_time_limit(const settings::Section& section, const char* key);
 
 }  // namespace troupe::tools

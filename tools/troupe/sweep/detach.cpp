@@ -9,39 +9,40 @@
 #include "actors/sweep/driver.h"
 #include "actors/sweep/folder.h"
 #include "actors/sweep/view.h"
+#include "core/base/labels.h"
 #include "core/os/fd.h"
 #include "core/os/process.h"
 #include "runtime/process/own_cluster.h"
-#include "tools/troupe/job/visit.h"
+#include "tools/troupe/job/environment.h"
+#include "tools/troupe/job/submission.h"
 #include "tools/troupe/sweep/conduct.h"
-
-extern char** environ;
+#include "troupe/runtime.h"
 
 namespace troupe::tools {
 namespace {
 
 constexpr std::chrono::seconds kStartTimeout{20};
 
-// These describe the submitting process or its cluster. The job gets its own.
-bool is_troupe_variable(std::string_view entry) {
-  return entry.starts_with("TROUPE_") || entry.starts_with("CUDA_VISIBLE_DEVICES=");
+// Only a program of the cluster can run the check on the nodes.
+std::string find_node_with_access(const std::string& directory, const std::optional<std::string>& head) {
+  Runtime runtime(program_arguments().count, program_arguments().values, {},
+                  RuntimeOptions().head(head.value_or("")).own_cluster(false));
+  return sweep::node_with_access(directory, {});
 }
 
 void submit_sweep(const std::string& directory, const std::optional<std::string>& head) {
   sweep::Plan plan = sweep::Onlooker(directory).plan();
-  JobVisit visit(head);
-  jobs::JobPlan job;
-  job.name = "sweep-" + std::filesystem::path(directory).filename().string();
-  job.command = {own_executable(), "sweep", "resume", directory};
-  job.folder = directory;
-  job.node = sweep::node_with_access(directory, {});
-  job.cpus = 0;
-
-  job.notice_ms = std::chrono::milliseconds(plan.grace_period + std::chrono::seconds(25)).count();
-  for (char** entry = environ; *entry != nullptr; ++entry)
-    if (!is_troupe_variable(*entry)) job.environment.emplace_back(*entry);
-  (void)visit.submit(job);
-  fmt::print("the sweep runs as job {0}; `troupe job logs {0}` shows its output\n", visit.number());
+  JobSpec spec;
+  spec.name = "sweep-" + std::filesystem::path(directory).filename().string();
+  spec.command = {own_executable(), "sweep", "resume", directory};
+  spec.workdir = directory;
+  spec.grace_ms = std::chrono::milliseconds(plan.grace_period + std::chrono::seconds(25)).count();
+  inherit_environment(spec, {});
+  if (std::string node = find_node_with_access(directory, head); !node.empty())
+    require_label(spec, name_label(node));
+  HeadClient client(head);
+  fmt::print("the sweep runs as job {0}; `troupe job logs {0}` shows its output\n",
+             submit_job(client, spec).id);
 }
 
 void start_in_background(const std::string& directory) {

@@ -1,0 +1,117 @@
+// troupe job stop, hold and release
+#include <fmt/core.h>
+
+#include <memory>
+
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
+#include "tools/troupe/cli/table.h"
+#include "tools/troupe/job/commands.h"
+#include "tools/troupe/job/presentation.h"
+#include "tools/troupe/job/queries.h"
+#include "tools/troupe/job/wait.h"
+
+namespace troupe::tools {
+namespace {
+
+struct ControlOptions {
+  std::optional<std::string> head;
+  std::vector<std::string> jobs;
+  JobFilter filter;
+  bool all = false;
+
+  bool has_filter() const { return !filter.name.empty() || !filter.user.empty() || !filter.queue.empty(); }
+};
+
+int run_stop(JobSession& session, const JobFilter& filter, bool is_by_number) {
+  JobIds stopped = session.retry([&](HeadClient& client) { return stop_jobs(client, filter); });
+  if (is_by_number) {
+    stopped = filter.ids;
+  } else {
+    // An earlier request may have begun to stop other matches.
+    JobFilter stopping = filter;
+    stopping.states = {JobState::STOPPING};
+    for (const BatchJob& job :
+         session.retry([&](HeadClient& client) { return list_batch_jobs(client, stopping); }))
+      stopped.push_back(job.id);
+    std::ranges::sort(stopped);
+    stopped.erase(std::unique(stopped.begin(), stopped.end()), stopped.end());
+  }
+  if (stopped.empty()) {
+    std::fputs("no unfinished jobs match\n", stderr);
+  } else {
+    wait_for_jobs(session, stopped, Expected::stop);
+  }
+  return kOk;
+}
+
+void print_changed(const JobIds& changed, const char* verb) {
+  if (changed.size() == 1) {
+    fmt::print("job {} {}\n", changed.front(), verb);
+  } else {
+    fmt::print("{} jobs {}\n", changed.size(), verb);
+  }
+  std::fflush(stdout);
+}
+
+// Naming a job that cannot be held is an error, because the user expects that it will not run.
+int run_hold(JobSession& session, const JobFilter& filter, bool is_by_number) {
+  print_changed(hold_jobs(session.client(), filter), "held");
+  JobFilter others = filter;
+  others.states = {JobState::RUNNING, JobState::STOPPING};
+  if (is_by_number)
+    others.states.insert(others.states.end(), {JobState::SUCCEEDED, JobState::FAILED, JobState::STOPPED});
+  std::vector<BatchJob> unaffected = list_batch_jobs(session.client(), others);
+  if (unaffected.empty()) return kOk;
+  auto named = std::ranges::find_if(unaffected, [&](const BatchJob& job) {
+    return std::ranges::find(filter.ids, job.id) != filter.ids.end();
+  });
+  if (named != unaffected.end())
+    throw Failed(fmt::format("only a waiting job can be held, and the state of job {} is {}",
+                             job_label(*named), job_state_name(named->state)));
+  fmt::print(stderr, "note: only waiting jobs can be held; not affected: {}\n", summarize_states(unaffected));
+  return kOk;
+}
+
+int run_release(JobSession& session, const JobFilter& filter, bool /*is_by_number*/) {
+  print_changed(release_jobs(session.client(), filter), "released");
+  return kOk;
+}
+
+Run add_control(CLI::App& app, int (*action)(JobSession&, const JobFilter&, bool)) {
+  auto options = std::make_shared<ControlOptions>();
+  app.add_option("JOB", options->jobs, "job or array numbers");
+  add_head_option(app, options->head);
+  // An unset shell variable must not widen the selection.
+  auto not_empty = [](const std::string& value) -> std::string {
+    return value.empty() ? "expected a name, got an empty value" : "";
+  };
+  add_value(app, options->filter.name, {"--name", "NAME", "select jobs by name", "any name"})
+      ->check(not_empty);
+  add_value(app, options->filter.user,
+            {"--user", "USER", "select jobs by user, as NAME or NAME@HOST", "any user"})
+      ->check(not_empty);
+  add_value(app, options->filter.queue, {"--queue", "NAME", "select jobs by queue", "any queue"})
+      ->check(not_empty);
+  app.add_flag("--all", options->all, "select all unfinished jobs, including those of other users");
+  std::string path = command_path(app);
+  set_help(app, {.notes = {"A job must match all of JOB, --name, --user and --queue that are given."},
+                 .examples = {path + " 7 8 9", path + " --user ada --name train"}});
+  return [options, action] {
+    if (options->jobs.empty() && !options->has_filter() && !options->all)
+      throw UsageError("JOB is required, unless --name, --user, --queue or --all selects the jobs");
+    std::vector<JobName> names = parse_job_names(options->jobs);
+    JobSession session(options->head);
+    JobFilter filter = options->filter;
+    filter.ids = session.retry([&](HeadClient& client) { return resolve_jobs(client, names); });
+    return action(session, filter, !names.empty() && !options->has_filter());
+  };
+}
+
+}  // namespace
+
+Run add_job_stop(CLI::App& app) { return add_control(app, run_stop); }
+Run add_job_hold(CLI::App& app) { return add_control(app, run_hold); }
+Run add_job_release(CLI::App& app) { return add_control(app, run_release); }
+
+}  // namespace troupe::tools

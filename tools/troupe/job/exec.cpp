@@ -1,0 +1,52 @@
+// troupe job exec
+#include <memory>
+
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
+#include "tools/troupe/job/attach.h"
+#include "tools/troupe/job/commands.h"
+#include "tools/troupe/job/plan_options.h"
+
+namespace troupe::tools {
+namespace {
+
+struct ExecOptions {
+  std::optional<std::string> head;
+  std::string job;
+  std::string unused;
+  AttachRequest request;
+};
+
+int run_exec(const CLI::App& app, const ExecOptions& options) {
+  AttachRequest request = options.request;
+  request.command = command_after_options(app);
+  JobName name = parse_job_names({options.job}).front();
+  HeadClient client(options.head);
+  request.job = get_batch_job(client, resolve_job(client, name)).id;
+  Interruption interruption;
+  return run_attached(client, request, interruption);
+}
+
+}  // namespace
+
+Run add_job_exec(CLI::App& app) {
+  auto options = std::make_shared<ExecOptions>();
+  app.add_option("JOB", options->job, "job number, or ARRAY_INDEX for one job of an array")->required();
+  // CLI11 leaves a subcommand at "--" unless a positional argument is unfilled, and it splits values such as
+  // "[a,b]". This argument therefore accepts nothing, and the command's words stay unchanged in remaining().
+  app.prefix_command()->validate_positionals();
+  app.add_option("COMMAND", options->unused, "program to run, with its arguments")
+      ->default_str("$SHELL on a terminal")
+      ->check([](const std::string&) -> std::string { return "is read from the remaining arguments"; });
+  add_head_option(app, options->head);
+  add_integer(app, options->request.rank, {"--rank", "N", "rank of the node to run on"}, 0, INT32_MAX);
+  app.add_flag("-t,--tty", options->request.terminal, "run the command on a pseudo-terminal");
+  set_help(app, {.arguments = "JOB [-- COMMAND...]",
+                 .notes = {"The command has the job's environment, working directory and GPUs. The exit "
+                           "status is the command's."},
+                 .examples = {"troupe job exec 7 -- nvidia-smi", "troupe job exec 7 --rank 1 --tty -- top",
+                              "troupe job exec 7"}});
+  return [options, &app] { return run_exec(app, *options); };
+}
+
+}  // namespace troupe::tools

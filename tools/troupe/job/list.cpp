@@ -1,0 +1,64 @@
+// troupe job list
+#include <memory>
+
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
+#include "tools/troupe/job/commands.h"
+#include "tools/troupe/job/presentation.h"
+#include "tools/troupe/job/queries.h"
+
+namespace troupe::tools {
+namespace {
+
+struct ListOptions {
+  std::optional<std::string> head;
+  std::vector<std::string> jobs;
+  std::vector<std::string> states;
+  JobFilter filter;
+  bool active = false;
+  bool json = false;
+};
+
+int run_list(const ListOptions& options) {
+  std::vector<JobName> names = parse_job_names(options.jobs);
+  JobFilter filter = options.filter;
+  for (JobState state : kJobStates) {
+    bool is_named = std::ranges::find(options.states, job_state_name(state)) != options.states.end();
+    if (is_named || (options.active && state < JobState::SUCCEEDED)) filter.states.push_back(state);
+  }
+  HeadClient client(options.head);
+  filter.ids = resolve_jobs(client, names);
+  std::vector<BatchJob> jobs = list_batch_jobs(client, filter);
+  std::string out;
+  if (options.json) {
+    for (const BatchJob& job : jobs) out += json_line(job_summary_json(job));
+  } else {
+    out = job_table(jobs);
+  }
+  write_output(stdout, out);
+  return kOk;
+}
+
+}  // namespace
+
+Run add_job_list(CLI::App& app) {
+  auto options = std::make_shared<ListOptions>();
+  app.add_option("JOB", options->jobs, "job or array numbers");
+  add_head_option(app, options->head);
+  std::vector<std::string> states;
+  for (JobState state : kJobStates) states.emplace_back(job_state_name(state));
+  limit_to(add_repeated(app, options->states, {"--state", "STATE", "", "all states"})
+               ->description("state filter, which may be repeated"),
+           states);
+  app.add_flag("--active", options->active, "list the jobs that are waiting, running or stopping");
+  add_value(app, options->filter.user, {"--user", "USER", "user filter, as NAME or NAME@HOST", "all users"});
+  add_value(app, options->filter.queue, {"--queue", "NAME", "queue filter", "all queues"});
+  add_value(app, options->filter.name, {"--name", "NAME", "job name filter", "all names"});
+  add_value(app, options->filter.node, {"--node", "NAME", "node filter", "all nodes"});
+  app.add_flag("--json", options->json, "print one JSON object per job");
+  set_help(app, {.examples = {"troupe job list", "troupe job list --active --user ada",
+                              "troupe job list --state failed --json"}});
+  return [options] { return run_list(*options); };
+}
+
+}  // namespace troupe::tools

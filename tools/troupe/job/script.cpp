@@ -1,0 +1,82 @@
+#include "tools/troupe/job/script.h"
+
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <fstream>
+#include <optional>
+#include <sstream>
+
+#include "core/os/process.h"
+#include "tools/troupe/job/slurm_hints.h"
+
+namespace troupe::tools {
+namespace {
+
+constexpr std::streamsize kScriptBytesToRead = 65'536;
+
+// Returns the beginning of a regular file, which has NUL bytes if the file is binary.
+std::optional<std::string> read_beginning(const std::filesystem::path& path) {
+  std::error_code ignored;
+  if (!std::filesystem::is_regular_file(path, ignored)) return std::nullopt;
+  std::ifstream file(path, std::ios::binary);
+  if (!file) return std::nullopt;
+  std::string bytes(kScriptBytesToRead, '\0');
+  file.read(bytes.data(), kScriptBytesToRead);
+  bytes.resize(static_cast<std::size_t>(file.gcount()));
+  return bytes;
+}
+
+// Like the kernel, this treats the rest of the #! line as one argument.
+std::vector<std::string> interpreter_of(const std::string& script, const std::string& file) {
+  if (script.starts_with("#!")) {
+    std::istringstream line(script.substr(2, script.find_first_of("\r\n") - 2));
+    std::string program;
+    std::string argument;
+    line >> program >> std::ws;
+    std::getline(line, argument);
+    argument.erase(argument.find_last_not_of(" \t") + 1);
+    if (!argument.empty()) return {program, argument};
+    if (!program.empty()) return {program};
+  }
+  if (file.ends_with(".py")) {
+    fmt::print(stderr, "note: {} has no #! line, so it runs with python3\n", file);
+    return {"python3"};
+  }
+  return {find_program("bash") ? "bash" : "sh"};
+}
+
+}  // namespace
+
+std::vector<std::string> shell_command(const std::string& script) {
+  if (find_program("bash")) return {"bash", "-c", script};
+  // A line that needs bash must fail the job instead of being skipped.
+  bool has_several_lines = script.find('\n') < script.find_last_not_of('\n');
+  if (has_several_lines) return {"sh", "-e", "-c", script};
+  return {"sh", "-c", script};
+}
+
+std::vector<std::string> resolve_script(std::vector<std::string> command, const std::string& workdir) {
+  const std::filesystem::path directory(workdir);
+  const std::string program = command.front();
+  std::string name = std::filesystem::path(program).filename().string();
+  if (command.size() > 1 && (name == "bash" || name == "sh" || name == "zsh")) {
+    std::fputs(sbatch_note(read_beginning(directory / command[1]).value_or(""), command[1]).c_str(), stderr);
+    return command;
+  }
+  bool has_directory = program.find('/') != std::string::npos;
+  if (!has_directory && find_program(program)) return command;
+  std::filesystem::path file = directory / program;
+  std::optional<std::string> script = read_beginning(file);
+  if (!script) return command;
+  if (!has_directory) command.front() = "./" + program;
+  if (script->find('\0') != std::string::npos) return command;
+  std::fputs(sbatch_note(*script, program).c_str(), stderr);
+  if (script->starts_with("#!") && ::access(file.c_str(), X_OK) == 0) return command;
+  std::vector<std::string> interpreter = interpreter_of(*script, program);
+  command.insert(command.begin(), interpreter.begin(), interpreter.end());
+  return command;
+}
+
+}  // namespace troupe::tools

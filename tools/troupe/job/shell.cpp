@@ -1,0 +1,119 @@
+// troupe job shell
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <memory>
+#include <thread>
+
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/table.h"
+#include "tools/troupe/job/attach.h"
+#include "tools/troupe/job/commands.h"
+#include "tools/troupe/job/plan_options.h"
+#include "tools/troupe/job/presentation.h"
+#include "tools/troupe/job/submission.h"
+#include "tools/troupe/job/wait.h"
+
+namespace troupe::tools {
+namespace {
+
+constexpr std::chrono::milliseconds kStartPollInterval{50};
+constexpr std::chrono::seconds kAttachTimeout{30};
+constexpr std::chrono::seconds kReleaseTimeout{5};
+
+struct ShellOptions {
+  PlanOptions job;
+  std::optional<std::string> head;
+  bool terminal = false;
+};
+
+// Waits until the job runs, attaches the command, and returns the exit status for this process.
+int attach_when_running(HeadClient& client, const AttachRequest& request, const Interruption& interruption) {
+  bool has_shown_reason = false;
+  std::optional<std::chrono::steady_clock::time_point> deadline;
+  for (;; std::this_thread::sleep_for(kStartPollInterval)) {
+    if (std::optional<int> status = interruption.status()) return *status;
+    BatchJob job = get_batch_job(client, request.job);
+    if (job.has_finished())
+      throw Failed(fmt::format("job {} {} before the command could start: {}", job.id,
+                               job_state_name(job.state), one_line(job.reason, std::string::npos)));
+    if (job.state != JobState::RUNNING) {
+      if (!job.reason.empty() && !std::exchange(has_shown_reason, true))
+        fmt::print(stderr, "job {} is waiting for resources: {}\n", job.id,
+                   one_line(job.reason, std::string::npos));
+      continue;
+    }
+    if (!deadline) {
+      deadline = std::chrono::steady_clock::now() + kAttachTimeout;
+      fmt::print(stderr, "job {} is running on {}\n", job.id,
+                 one_line(CLI::detail::join(current_nodes(job), ", ")));
+    }
+    try {
+      return run_attached(client, request, interruption);
+    } catch (const HeadFailed& failure) {
+      // The node may not have started the task yet.
+      bool may_pass = failure.kind == ErrorKind::unavailable || failure.kind == ErrorKind::not_found;
+      if (!may_pass || std::chrono::steady_clock::now() > *deadline) throw;
+    }
+  }
+}
+
+// An allocation ends by itself when its command detaches, but not if none was attached.
+void end_allocation(HeadClient& client, std::uint64_t id, bool has_command_exited) {
+  try {
+    if (has_command_exited && await_jobs(client, {id}, kReleaseTimeout)) {
+      if (BatchJob job = get_batch_job(client, id); job.state != JobState::SUCCEEDED) report_job_end(job);
+      return;
+    }
+    stop_jobs(client, {.ids = {id}});
+  } catch (const Failed& failure) {
+    fmt::print(stderr, "warning: job {0} may still hold its resources ({1}); run `troupe job stop {0}`\n", id,
+               failure.what());
+  }
+}
+
+int run_shell(const CLI::App& app, const ShellOptions& options) {
+  JobPlan plan = parsed_plan(app, options.job);
+  bool is_on_terminal = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0;
+  AttachRequest request{.command = std::exchange(plan.command, {}),
+                        .terminal = options.terminal || is_on_terminal};
+  if (plan.name.empty())
+    plan.name = request.command.empty() ? "shell"
+                                        : std::filesystem::path(request.command.front()).filename().string();
+  JobSpec spec = make_job_spec(plan);
+  spec.interactive = true;
+  HeadClient client(options.head);
+  if (plan.uploads) upload_workdir(spec, options.head);
+  Interruption interruption;
+  request.job = submit_job(client, spec).id;
+  try {
+    int status = attach_when_running(client, request, interruption);
+    end_allocation(client, request.job, !interruption.status());
+    return status;
+  } catch (const Failed&) {
+    end_allocation(client, request.job, false);
+    throw;
+  }
+}
+
+}  // namespace
+
+Run add_job_shell(CLI::App& app) {
+  auto options = std::make_shared<ShellOptions>();
+  app.prefix_command();
+  add_head_option(app, options->head);
+  add_allocation_options(app, options->job);
+  app.get_option("--name")->default_str("shell, or the name of the program");
+  app.get_option("--workdir")->default_str("the current directory");
+  app.add_flag("-t,--tty", options->terminal,
+               "run COMMAND on a pseudo-terminal even if there is no local terminal");
+  set_help(app, {.arguments = "[-- COMMAND...]",
+                 .notes = {"Without COMMAND, this runs $SHELL. The resources are released when it exits, and "
+                           "the exit status is its own."},
+                 .examples = {"troupe job shell --gpus 1 --time-limit 2h",
+                              "troupe job shell --cpus 4 -- python3"}});
+  return [options, &app] { return run_shell(app, *options); };
+}
+
+}  // namespace troupe::tools

@@ -1,0 +1,130 @@
+// troupe job wait
+#include "tools/troupe/job/wait.h"
+
+#include <fmt/core.h>
+
+#include <sstream>
+#include <unordered_map>
+
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/table.h"
+#include "tools/troupe/job/commands.h"
+#include "tools/troupe/job/presentation.h"
+#include "tools/troupe/job/queries.h"
+
+namespace troupe::tools {
+namespace {
+
+constexpr std::size_t kMaxReportedJobs = 20;
+constexpr std::chrono::seconds kAwaitTimeout{10};
+
+struct WaitOptions {
+  std::optional<std::string> head;
+  std::vector<std::string> jobs;
+};
+
+int exit_status_of(const BatchJob& job) {
+  return job.state == JobState::SUCCEEDED ? kOk : std::max(job.status, 1);
+}
+
+// Sorts the jobs by the first position in `ids` of the job or its array.
+void sort_as_listed(std::vector<BatchJob>& jobs, const JobIds& ids) {
+  std::unordered_map<std::uint64_t, std::size_t> positions;
+  for (std::size_t i = 0; i < ids.size(); ++i) positions.try_emplace(ids[i], i);
+  auto position_of = [&](std::uint64_t id) {
+    auto found = positions.find(id);
+    return found == positions.end() ? ids.size() : found->second;
+  };
+  auto key = [&](const BatchJob& job) { return std::min(position_of(job.id), position_of(job.submission)); };
+  if (!std::ranges::is_sorted(jobs, {}, key)) std::ranges::stable_sort(jobs, {}, key);
+}
+
+std::vector<BatchJob> fetch_as_listed(JobSession& session, const JobIds& ids) {
+  auto jobs = session.retry([&](HeadClient& client) { return list_batch_jobs(client, {.ids = ids}); });
+  sort_as_listed(jobs, ids);
+  return jobs;
+}
+
+void block_until_finished(JobSession& session, const JobIds& ids) {
+  while (!session.retry([&](HeadClient& client) { return await_jobs(client, ids, kAwaitTimeout); })) {
+  }
+}
+
+int fetch_and_report(JobSession& session, std::uint64_t id) {
+  return report_job_end(session.retry([&](HeadClient& client) { return get_batch_job(client, id); }));
+}
+
+int wait_for_each(JobSession& session, const std::vector<BatchJob>& jobs) {
+  int first_status = kOk;
+  for (const BatchJob& job : jobs) {
+    block_until_finished(session, {job.id});
+    int status = fetch_and_report(session, job.id);
+    if (first_status == kOk) first_status = status;
+  }
+  return first_status;
+}
+
+int report_summary(JobSession& session, const std::vector<BatchJob>& jobs, Expected expected) {
+  int first_status = kOk;
+  std::size_t failures = 0;
+  for (const BatchJob& job : jobs) {
+    if (first_status == kOk) first_status = exit_status_of(job);
+    if (job.state == JobState::SUCCEEDED || expected == Expected::stop) continue;
+    if (++failures <= kMaxReportedJobs) fetch_and_report(session, job.id);
+  }
+  if (failures > kMaxReportedJobs)
+    fmt::print(stderr, "… {} more did not succeed; see `troupe job list --state failed --state stopped`\n",
+               failures - kMaxReportedJobs);
+  fmt::print(stderr, "{}: {}\n", count_of(jobs.size(), "job", "jobs"), summarize_states(jobs));
+  return first_status;
+}
+
+}  // namespace
+
+std::string describe_first_failure(const BatchJob& job) {
+  if (job.spec->launch == wire::JobLaunch::ONCE || job.history.empty()) return "";
+  const JobAttempt& attempt = job.history.back();
+  if (attempt.failed_node.empty()) return "";
+  std::string out =
+      fmt::format("job {}: the first failure was on node {}{}\n", job_label(job),
+                  one_line(attempt.failed_node), attempt.last_lines.empty() ? "" : "; its last lines were:");
+  std::istringstream lines(attempt.last_lines);
+  for (std::string line; std::getline(lines, line);) out += "  " + one_line(line, std::string::npos) + "\n";
+  return out;
+}
+
+int report_job_end(const BatchJob& job) {
+  std::string out = job.state == JobState::FAILED ? describe_first_failure(job) : "";
+  out += fmt::format("job {} {}{}{}\n", job_label(job), job_state_name(job.state),
+                     job.reason.empty() ? "" : ": ", one_line(job.reason, std::string::npos));
+  std::fputs(out.c_str(), stderr);
+  return exit_status_of(job);
+}
+
+int wait_for_jobs(JobSession& session, const JobIds& ids, Expected expected) {
+  std::vector<BatchJob> jobs = fetch_as_listed(session, ids);
+  auto is_listed = [&](const BatchJob& job) { return std::ranges::find(ids, job.id) != ids.end(); };
+  if (jobs.size() <= kMaxReportedJobs && std::ranges::all_of(jobs, is_listed))
+    return wait_for_each(session, jobs);
+  if (!std::ranges::all_of(jobs, &BatchJob::has_finished)) {
+    block_until_finished(session, ids);
+    jobs = fetch_as_listed(session, ids);
+  }
+  return report_summary(session, jobs, expected);
+}
+
+Run add_job_wait(CLI::App& app) {
+  auto options = std::make_shared<WaitOptions>();
+  app.add_option("JOB", options->jobs, "job or array numbers")->required();
+  add_head_option(app, options->head);
+  set_help(app, {.notes = {"For an array or more than 20 jobs, only failures and a summary are printed."},
+                 .examples = {"troupe job wait 7", "troupe job wait 7 8 9"}});
+  return [options] {
+    std::vector<JobName> names = parse_job_names(options->jobs);
+    JobSession session(options->head);
+    return wait_for_jobs(session,
+                         session.retry([&](HeadClient& client) { return resolve_jobs(client, names); }));
+  };
+}
+
+}  // namespace troupe::tools
