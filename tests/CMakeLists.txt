@@ -44,7 +44,6 @@ target_link_libraries(test_unit_runtime PRIVATE fake_device)
 troupe_tests(unit/actors TIMEOUT ${short_limit} DEPENDS troupe_actors)
 troupe_tests(unit/sweep TIMEOUT ${short_limit} DEPENDS troupe_sweep)
 troupe_tests(unit/serve TIMEOUT ${short_limit} DEPENDS troupe_serve)
-troupe_tests(unit/jobs TIMEOUT ${short_limit} DEPENDS troupe_jobs)
 troupe_tests(unit/train TIMEOUT ${short_limit} DEPENDS troupe_train)
 troupe_tests(unit/data TIMEOUT ${short_limit} DEPENDS troupe_data)
 set_source_files_properties(unit/sweep/pruners_test.cpp PROPERTIES COMPILE_DEFINITIONS

@@ -197,7 +197,7 @@ interface TaskMembership extends(Telemetry.ObservedMembership) {
 struct SubmissionRecord { version @0 :UInt16 = 1; submission @1 :Submission; }
 
 struct BatchJobRecord {
-  struct Place { node @0 :UInt64; state @1 :UInt8; missingSinceUnixMs @2 :Int64; }
+  struct Place { node @0 :UInt64; state @1 :UInt8; giveUpUnixMs @2 :Int64; }
   version @0 :UInt16 = 1;
   job @1 :BatchJob;
   places @2 :List(Place);      # Of the running attempt's tasks.

@@ -101,6 +101,9 @@ void Autoscaler::decide(const Sight& sight, Time now, Orders& out) {
   for (const SeenNode& node : sight.nodes) nodes[node.name] = &node;
   for (auto& [number, one] : known_) {
     auto node = nodes.find(one.record.name);
+    // Ending the machine of an agent that has merely stalled would kill its jobs.
+    bool has_ended = one.is_listed && (!one.machine || one.machine->state == Machine::State::ended);
+    if (node == nodes.end() && sight.missing.contains(one.record.name) && !has_ended) continue;
     follow(one, node == nodes.end() ? nullptr : node->second, now, out);
   }
   if (!ends_) {

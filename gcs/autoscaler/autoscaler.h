@@ -31,11 +31,13 @@ struct SeenNode {
   bool is_empty = true;
   std::optional<std::uint64_t>
       held;  // objects there that somebody holds; none: not known since it was closed
+  Time time_left = NodePlan::kUnlimited;
 };
 
 struct Sight {
   std::vector<SeenNode> nodes;
-  std::vector<Wish> wishes;  // the rarest resources first
+  std::vector<Wish> wishes;            // the rarest resources first
+  std::set<std::string> missing = {};  // Lost nodes whose jobs may still be running.
 };
 
 struct FleetRules {

@@ -41,6 +41,8 @@ void Autoscaler::explain(const Wish& wish, std::uint64_t left) {
   if (left > 1) what += " and " + std::to_string(left - 1) + " more";
   if (const Resources* never = find_impossible(types_, wish)) {
     what += fmt::format(": no node type can fit {}", never->describe());
+    if (wish.duration > 0 && find_impossible(types_, {wish.bundles, wish.strategy, 1, {}}) == nullptr)
+      what += fmt::format(" for {} s within its time limit", wish.duration / 1000);
     if (wish.strategy == Strategy::strict_pack && wish.bundles.size() > 1)
       what += ", " + std::to_string(wish.bundles.size()) + " times on one node";
     for (const auto& wanted : never->all()) {
@@ -82,7 +84,7 @@ void Autoscaler::grow(const Sight& sight, const Nodes& nodes, Time now, Orders& 
   }
   std::map<std::string, std::size_t> places;
   for (const SeenNode& node : sight.nodes) {
-    if (node.is_open) places[node.name] = plan.add(*node.slots) + 1;
+    if (node.is_open) places[node.name] = plan.add(*node.slots, node.time_left) + 1;
   }
   // Those that are on their way, then those that are about to go.
   for (InstancePhase last : {InstancePhase::launched, InstancePhase::leaving}) {
@@ -93,9 +95,11 @@ void Autoscaler::grow(const Sight& sight, const Nodes& nodes, Time now, Orders& 
       const NodeType* type = this->type(one.record.type);
       auto node = nodes.find(one.record.name);
       if (node != nodes.end())
-        places[one.record.name] = plan.add(*node->second->slots) + 1;
+        places[one.record.name] = plan.add(*node->second->slots, node->second->time_left) + 1;
       else if (comes && type != nullptr)
-        places[one.record.name] = plan.add(NodeSlots(type->resources)) + 1;
+        places[one.record.name] =
+            plan.add(NodeSlots(type->resources), type->lifetime > 0 ? type->lifetime : NodePlan::kUnlimited) +
+            1;
     }
   }
   for (const Wish& wish : sight.wishes) {

@@ -25,6 +25,12 @@ struct NodeType {
   std::map<std::string, std::string> settings;  // for the engine
   std::vector<std::string> options;             // the same, as its own command takes them
   Time lifetime = 0;  // From a node's start until it is told to shut down, or 0 if it has no time limit.
+
+  // Returns whether a new node still has this much time left once work can be placed on it.
+  bool lasts(Time duration) const {
+    constexpr Time kStartup = 10'000;
+    return lifetime == 0 || duration == 0 || duration + kStartup <= lifetime;
+  }
 };
 
 // Its record is written before the engine hears of it, so that a head which starts anew knows all there may

@@ -17,7 +17,7 @@ bool holds_all(const NodeSlots& slots, const std::vector<Resources>& bundles) {
 const Resources* find_impossible(const std::vector<NodeType>& types, const Wish& wish) {
   std::vector<NodeSlots> all;
   for (const NodeType& type : types) {
-    if (type.most > 0) all.emplace_back(type.resources);
+    if (type.most > 0 && type.lasts(wish.duration)) all.emplace_back(type.resources);
   }
   auto some = [&](auto&& holds) { return std::any_of(all.begin(), all.end(), holds); };
   if (wish.strategy == Strategy::strict_pack) {
@@ -34,8 +34,8 @@ void NodePlan::offer(const NodeType& type, std::uint32_t room) {
   offers_.push_back({&type, NodeSlots(type.resources), room});
 }
 
-std::size_t NodePlan::add(const NodeSlots& free) {
-  nodes_.push_back({free, kNoOffer});
+std::size_t NodePlan::add(const NodeSlots& free, Time time_left) {
+  nodes_.push_back({free, kNoOffer, 0, 0, time_left});
   return nodes_.size() - 1;
 }
 
@@ -59,9 +59,11 @@ bool NodePlan::place(const Wish& wish, std::uint64_t alike, std::size_t& from) {
   for (std::size_t i = 0; i < wish.bundles.size(); ++i) {
     const Resources& bundle = wish.bundles[i];
     if (i > 0 && !(bundle == wish.bundles[i - 1])) at = 0;
-    while (at < nodes_.size() && ((apart && nodes_[at].last == turn_) || !nodes_[at].free.fits(bundle))) ++at;
+    while (at < nodes_.size() && ((apart && nodes_[at].last == turn_) || !nodes_[at].free.fits(bundle) ||
+                                  !lasts(nodes_[at], wish.duration)))
+      ++at;
     std::uint64_t left = apart ? 1 : std::max<std::uint64_t>(alike, wish.bundles.size() - i);
-    if (at == nodes_.size() && !launch({bundle}, left)) {
+    if (at == nodes_.size() && !launch({bundle}, left, wish.duration)) {
       undo(taken, before);
       return false;
     }
@@ -81,13 +83,18 @@ bool NodePlan::place_together(const Wish& wish, std::size_t& from) {
   return true;
 }
 
+bool NodePlan::lasts(const Node& node, Time duration) const {
+  return node.offer != kNoOffer ? offers_[node.offer].type->lasts(duration)
+                                : duration == 0 || duration < node.time_left;
+}
+
 // The type that costs least for each of them. `alike`: how many want such bundles.
-bool NodePlan::launch(const std::vector<Resources>& bundles, std::uint64_t alike) {
+bool NodePlan::launch(const std::vector<Resources>& bundles, std::uint64_t alike, Time duration) {
   std::size_t best = kNoOffer;
   double lowest = 0;
   for (std::size_t i = 0; i < offers_.size(); ++i) {
     const Offer& offer = offers_[i];
-    if (offer.room == 0) continue;
+    if (offer.room == 0 || !offer.type->lasts(duration)) continue;
     std::int64_t most = static_cast<std::int64_t>(std::min<std::uint64_t>(alike, 1'000'000));
     std::int64_t fit =
         bundles.size() == 1 ? count_fitting(offer.empty, bundles[0], most) : holds_all(offer.empty, bundles);

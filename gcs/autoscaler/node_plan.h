@@ -19,15 +19,19 @@ struct Wish {
   std::vector<Resources> bundles;
   Strategy strategy = Strategy::pack;
   std::uint64_t count = 1;
-  std::string who;  // for people
+  std::string who;    // for people
+  Time duration = 0;  // Its nodes must last this long.
 };
 
 class NodePlan {
  public:
+  static constexpr Time kUnlimited = INT64_MAX;
+
   // `room`: how many more of the type may be launched now. Types outlive the plan.
   void offer(const NodeType& type, std::uint32_t room);
   // One that is there or will be, with what is free on it. Those that are added first are used first.
-  std::size_t add(const NodeSlots& free);
+  // `time_left` is the time until it expires.
+  std::size_t add(const NodeSlots& free, Time time_left = kUnlimited);
 
   // How many of its `count` have places now. Those who have none have taken nothing.
   std::uint64_t serve(const Wish& wish);
@@ -47,6 +51,7 @@ class NodePlan {
     std::size_t offer;  // kNoOffer: it was added
     std::uint32_t uses = 0;
     std::uint64_t last = 0;  // the turn that used it
+    Time time_left = kUnlimited;
   };
   struct Taken {
     std::size_t node;
@@ -57,7 +62,8 @@ class NodePlan {
 
   bool place(const Wish& wish, std::uint64_t alike, std::size_t& from);
   bool place_together(const Wish& wish, std::size_t& from);
-  bool launch(const std::vector<Resources>& bundles, std::uint64_t alike);
+  bool launch(const std::vector<Resources>& bundles, std::uint64_t alike, Time duration = 0);
+  bool lasts(const Node& node, Time duration) const;
   void take(std::size_t node, const Resources& bundle, std::vector<Taken>& taken);
   void undo(const std::vector<Taken>& taken, std::size_t nodes);
 

@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "gcs/control_store/types.h"
+#include "gcs/jobs/job_table.h"
 
 namespace troupe::gcs {
 
@@ -80,8 +81,11 @@ struct Done {
   std::string what;
   std::uint32_t over = 0;  // of an actor: incarnations up to this one have ended, or are about to
 };
+struct JobsChanged {
+  std::vector<JobId> jobs;
+};
 using Answer = std::variant<Done, Error, NodeJoined, JobOpened, SessionOpened, std::vector<SpawnResult>,
-                            ActorState, GangState>;
+                            ActorState, GangState, JobsChanged>;
 struct Reply {
   RequestId request;
   Answer answer;
@@ -89,7 +93,8 @@ struct Reply {
 
 struct Action {
   Turn after;  // not before that turn's batch is durable; 0: at once
-  std::variant<Persist, StartJob, PlaceActor, Destroy, EndJob, NodeGone, ShutdownNode, Warn, Notify, Reply>
+  std::variant<Persist, StartJob, PlaceActor, Destroy, EndJob, NodeGone, ShutdownNode, Warn, Notify, Reply,
+               RunTask, StopTask, DropUpload, JobNews>
       what;
 };
 using Actions = std::vector<Action>;

@@ -13,6 +13,10 @@ std::string ControlStore::check_gangs(const std::map<GangId, std::uint32_t>& mem
     auto live = members.find(id);
     if (placement_.bundles().live(id) != (live == members.end() ? 0 : live->second))
       return who() + "its actors are miscounted";
+    if (job_of_gang(id)) {
+      if (!record.removed && batch_job_of(id) == nullptr) return who() + "has no job";
+      continue;
+    }
     if (!record.removed && !record.spec->name.empty() && named_gang(record.spec->name) != id)
       return who() + "is not found by its name";
     if (record.removed && record.actors.empty() && placement_.bundles().live(id) == 0)
@@ -25,6 +29,13 @@ std::string ControlStore::check_gangs(const std::map<GangId, std::uint32_t>& mem
 
 std::string ControlStore::check() const {
   if (std::string bad = placement_.check(); !bad.empty()) return bad;
+  if (std::string bad = batch_.check(); !bad.empty()) return bad;
+  for (const auto& [id, job] : batch_.jobs()) {
+    const GangRecord* record = gang(job.gang);
+    if (job.gang && !job.runner &&
+        (record == nullptr || job.is_running() == (record->phase == GangPhase::waiting)))
+      return "job " + to_string(id) + ": its gang does not match its state";
+  }
   std::uint64_t counts[5] = {};
   std::map<NodeId, std::uint32_t> live;
   std::map<std::pair<JobId, NodeId>, std::uint32_t> leases;

@@ -8,7 +8,8 @@
 namespace troupe::gcs {
 
 const char* to_string(Table table) {
-  constexpr const char* kNames[] = {"nodes", "jobs", "actors", "counters", "gangs", "instances"};
+  constexpr const char* kNames[] = {"nodes",     "jobs",        "actors",     "counters",    "gangs",
+                                    "instances", "submissions", "batch_jobs", "job_outputs", "job_usage"};
   return kNames[static_cast<int>(table)];
 }
 
@@ -26,7 +27,7 @@ void ControlStore::apply(Event event, Time now, Actions& out) {
   std::visit([&](auto& e) { on(e, out); }, event);
   doom_the_doomed(out);
   last_told_ = {};
-  settle(out);
+  settle_all(out);
   trim(out);
 }
 
@@ -37,6 +38,7 @@ std::optional<Time> ControlStore::wake_at() const {
   if (!deadlines_.empty()) sooner(*deadlines_.begin());
   if (!leaving_.empty()) sooner(leaving_.begin()->first);
   if (!drained_.empty()) sooner(drained_.begin()->first);
+  if (std::optional<Time> due = batch_.wake_at()) sooner(*due);
   if (std::optional<Time> due = scheduler_.wake_at(); due && (!gangs_.empty() || alone_ != 0)) sooner(*due);
   return at;
 }
@@ -44,6 +46,7 @@ std::optional<Time> ControlStore::wake_at() const {
 void ControlStore::on(Acknowledge& e, Actions& out) { reply(e.request, Done{}, turn_, out); }
 
 void ControlStore::on(Tick&, Actions& out) {
+  batch_.tick(now_);
   while (!wakes_.empty() && wakes_.begin()->first <= now_) {
     ActorId id = wakes_.begin()->second;
     wakes_.erase(wakes_.begin());
@@ -100,6 +103,8 @@ void ControlStore::on(Shutdown& e, Actions& out) {
   for (const auto& [id, record] : gangs_) {
     if (e.forget) gangs.push_back(id);
   }
+  if (e.forget) batch_.clear();
+  for (const std::string& name : missing_nodes()) give_up_on_node(name, "the cluster was shut down");
   for (GangId id : gangs) remove_gang(id, "the cluster was shut down", out);
   std::vector<NodeId> nodes;
   for (const auto& [id, node] : nodes_) {

@@ -35,6 +35,7 @@ class ControlStore {
     Time unknown_actor = 5'000;
     std::uint64_t id_block = 1000;
     std::vector<NodeType> types = {};  // of nodes that may come by themselves
+    JobTable::Options jobs = {};
   };
 
   explicit ControlStore(Options options);
@@ -67,6 +68,10 @@ class ControlStore {
   const Scheduler& scheduler() const { return scheduler_; }
   const std::optional<QueueTree>& queues() const { return queues_; }  // as they were given
   const std::map<std::uint64_t, Instance>& instances() const { return instances_; }
+  const JobTable& batch() const { return batch_; }
+  std::string reason_of(const BatchJob& job, Time now) const;  // Returns why it waits, or how it ended.
+  Time required_lifetime(GangId gang) const;                   // Returns how long its nodes must last, or 0.
+  std::set<std::string> missing_nodes() const;                 // Returns the lost nodes that jobs wait for.
   const Placement& placement() const { return placement_; }
   ActorId named(const std::string& name) const;
   NodeId node_named(const std::string& name) const;  // of a node that is not dead
@@ -129,6 +134,37 @@ class ControlStore {
   void on(Acknowledge&, Actions&);
   void on(Tick&, Actions&);
   void on(Shutdown&, Actions&);
+  void on(SubmitJob&, Actions&);
+  void on(ChangeJobs&, Actions&);
+  void on(TasksReported&, Actions&);
+  void on(ImportJobs&, Actions&);
+  void on(LegacyCommandEnded&, Actions&);
+
+  // Batch jobs (batch_jobs.cpp, job_nodes.cpp, legacy_jobs.cpp).
+  void settle_all(Actions& out);
+  void carry_out(SaveJobRecord& effect, Actions& out);
+  void carry_out(ReserveGang& effect, Actions& out);
+  void carry_out(ReleaseGang& effect, Actions& out);
+  void carry_out(RunTask& effect, Actions& out);
+  void carry_out(StopTask& effect, Actions& out);
+  void carry_out(DropUpload& effect, Actions& out);
+  void carry_out(JobNews& effect, Actions& out);
+  const BatchJob* batch_job_of(GangId gang) const;
+  void kill_batch_job(const JobEnd& e, Actions& out);
+  void start_batch_job(const Start& start);
+  void evict_batch_job(GangId gang, AttemptCause cause, const std::string& why, Time notice);
+  bool prepare_job_gang(StoredGang& stored, Actions& out);
+  void end_jobs_without_gangs();
+  void note_lost_nodes(GangId id);
+  std::vector<TaskKey> tasks_on(const std::string& node) const;
+  bool give_up_on_node(const std::string& name,
+                       const std::string& reason);  // Returns whether a job waited for it.
+  bool adopt(const TaskKey& task, NodeId id, Actions& out);
+  void reconcile_tasks(NodeId id, const std::vector<TaskKey>& tasks, Actions& out);
+  void list_limited_nodes();
+  std::vector<NodeId> excluded_for_job(GangId gang) const;
+  std::string explain_exclusions(const BatchJob& job) const;
+  void follow_legacy_runners();
 
   // Actors.
   SpawnResult spawn_one(ProcessId session, const ProcessRecord& from, SpecPtr spec, Turn& after,
@@ -264,6 +300,10 @@ class ControlStore {
   std::map<std::uint64_t, Instance> instances_;
   std::uint64_t settled_changes_ = ~std::uint64_t{0};  // of the placement, that gangs were settled at
   bool nodes_changed_ = false;
+  JobTable batch_{options_.jobs};
+  std::set<NodeId> legacy_nodes_;                       // Their agents cannot run batch jobs.
+  std::vector<std::pair<NodeId, Time>> limited_nodes_;  // These expire at that time.
+  Time exclusions_due_ = 0;  // Until then, the jobs' excluded nodes are up to date.
 };
 
 }  // namespace troupe::gcs

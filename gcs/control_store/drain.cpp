@@ -31,7 +31,10 @@ void ControlStore::drain(NodeId id, Time notice, Actions& out) {
     if (std::any_of(parts.begin(), parts.end(), [&](const Part& part) { return part.node == id; }))
       gangs.push_back(gang);
   }
-  for (GangId gang : gangs) warn_gang(gangs_.at(gang), notice, why, out);
+  for (GangId gang : gangs) {
+    evict_batch_job(gang, AttemptCause::drained, why, notice);
+    warn_gang(gangs_.at(gang), notice, why, out);
+  }
   if (notice == 0) return empty_node(id, out);
   drained_.insert({node.leave_by, id});
   for (ProcessId process : node.processes) {

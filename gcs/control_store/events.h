@@ -5,6 +5,7 @@
 
 #include "gcs/autoscaler/instance.h"
 #include "gcs/control_store/types.h"
+#include "gcs/jobs/legacy_job.h"
 
 namespace troupe::gcs {
 
@@ -12,8 +13,9 @@ namespace troupe::gcs {
 struct NodeJoin {
   RequestId request = 0;
   NodeInfo info;
-  std::vector<JobId> jobs = {};  // that an agent which comes back still runs
-  NodeId was = {};               // the node it takes itself for; none: it runs nothing
+  std::vector<JobId> jobs = {};     // that an agent which comes back still runs
+  NodeId was = {};                  // the node it takes itself for; none: it runs nothing
+  std::vector<TaskKey> tasks = {};  // Those that it runs, or whose end is unacknowledged.
 };
 struct NodeLost {
   NodeId node;
@@ -126,6 +128,37 @@ struct Ready {
   ProcessId process;
 };
 
+// Batch jobs. Unlike other events, a repeated SubmitJob takes effect again.
+struct SubmitJob {
+  RequestId request = 0;
+  JobSpec spec;
+  std::vector<std::uint32_t> array_indexes = {};
+  bool held = false;
+};
+struct ChangeJobs {
+  enum class Change : std::uint8_t { stop, hold, release };
+  RequestId request = 0;
+  Change change = Change::stop;
+  JobFilter filter;
+  std::string user = {};
+};
+struct TasksReported {
+  RequestId request = 0;
+  NodeId node;
+  std::vector<TaskStatus> tasks;
+  bool closed = false;  // The node starts no more tasks.
+};
+// The table that this actor of release ff7d47d has kept. The actor ends.
+struct ImportJobs {
+  ActorId keeper;
+  std::vector<LegacyJob> jobs;
+};
+// A runner of that release has reported how its command ended, as in "exited with status 3".
+struct LegacyCommandEnded {
+  JobId job;
+  std::string description;
+};
+
 // Reports of an agent.
 struct ActorAlive {
   NodeId node;
@@ -166,10 +199,10 @@ struct Shutdown {
   bool forget = false;
 };  // every job ends, every node leaves; detached durable actors wait for the next head, unless `forget`
 
-using Event =
-    std::variant<NodeJoin, NodeLost, NodeReturnFailed, JobReturnFailed, NodeRemove, NodeDrain, JobOpen,
-                 JobEnd, SessionOpen, SessionClosed, Spawn, Resolve, Find, Kill, TakeOver, Lend, GangCreate,
-                 GangAwait, GangRemove, SetQueues, SetInstance, Ready, ActorAlive, ActorFailed, ProcessEnded,
-                 ActorDestroyed, JobEndedOn, Acknowledge, Tick, Shutdown>;
+using Event = std::variant<NodeJoin, NodeLost, NodeReturnFailed, JobReturnFailed, NodeRemove, NodeDrain,
+                           JobOpen, JobEnd, SessionOpen, SessionClosed, Spawn, Resolve, Find, Kill, TakeOver,
+                           Lend, GangCreate, GangAwait, GangRemove, SetQueues, SetInstance, Ready, ActorAlive,
+                           ActorFailed, ProcessEnded, ActorDestroyed, JobEndedOn, Acknowledge, Tick, Shutdown,
+                           SubmitJob, ChangeJobs, TasksReported, ImportJobs, LegacyCommandEnded>;
 
 }  // namespace troupe::gcs

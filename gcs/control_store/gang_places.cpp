@@ -51,6 +51,7 @@ bool alike(const Demand& a, const Demand& b) { return a.strategy == b.strategy &
 // One that the cluster cannot hold as it is is kept from the scheduler, whose reservation it would take.
 void ControlStore::judge_gangs(Actions& out) {
   Emptied cluster(*this);
+  list_limited_nodes();
   judged_ = nullptr;
   for (auto& [id, record] : gangs_) {
     if (record.phase != GangPhase::waiting || record.removed) continue;
@@ -105,8 +106,14 @@ void ControlStore::settle_gangs(Actions& out) {
       continue;
     }
     GangRecord& victim = gangs_.at(preempt.victim);
-    warn_gang(victim, victim.spec->demand.notice,
-              fmt::format("preempted by gang {}", to_string(ActorId{preempt.in_favour_of.value})), out);
+    JobId job = job_of_gang(preempt.in_favour_of);
+    std::string why =
+        job ? fmt::format("preempted by job {}", job.value)
+            : fmt::format("preempted by gang {}", to_string(ActorId{preempt.in_favour_of.value}));
+    if (preempt.is_overdue) why = "exceeded the estimate on which it was backfilled, and was " + why;
+    evict_batch_job(preempt.victim, preempt.is_overdue ? AttemptCause::overran : AttemptCause::preempted, why,
+                    0);
+    warn_gang(victim, victim.spec->demand.notice, why, out);
   }
   std::map<NodeId, Resources> held;
   for (const Held& one : scheduler_.held()) held[one.node].add(one.wanted);
@@ -118,8 +125,9 @@ void ControlStore::place_gang(const Start& start, Actions& out) {
   GangRecord& record = gangs_.at(start.gang);
   record.phase = GangPhase::placed;
   ++record.epoch;
-  scheduler_.started(start.gang, placement_.place_gang(start.gang, start.nodes), now_);
+  scheduler_.started(start.gang, placement_.place_gang(start.gang, start.nodes), now_, start.backfilled);
   persist(Table::gangs, start.gang.value, out);
+  start_batch_job(start);
   announce(record, out);
 }
 
@@ -144,6 +152,7 @@ void ControlStore::warn_gang(GangRecord& record, Time notice, std::string why, A
 void ControlStore::leave_if_broken(GangId id, Actions& out) {
   auto at = gangs_.find(id);
   if (at == gangs_.end()) return;
+  if (job_of_gang(id)) return note_lost_nodes(id);
   for (const Part& part : *placement_.bundles().parts(id)) {
     if (placement_.node(part.node) != nullptr) continue;
     const NodeRecord* node = this->node(part.node);
@@ -177,7 +186,7 @@ void ControlStore::gang_left(GangId id, Actions& out) {
     scheduler_.ended(id, now_);
     gangs_.erase(at);
     if (gangs_.empty()) placement_.hold({});
-  } else if (record.phase == GangPhase::leaving) {
+  } else if (record.phase == GangPhase::leaving && !job_of_gang(id)) {  // A job releases its own gang.
     leaving_.erase({record.leave_by, id});
     placement_.leave_gang(id);
     scheduler_.yielded(id, now_);

@@ -134,7 +134,7 @@ void ControlStore::announce(GangRecord& record, Actions& out) {
 }
 
 void ControlStore::on(GangRemove& e, Actions& out) {
-  remove_gang(e.gang, "its gang was removed", out);
+  if (!job_of_gang(e.gang)) remove_gang(e.gang, "its gang was removed", out);
   reply(e.request, Done{"gang " + to_string(ActorId{e.gang.value})}, turn_, out);
 }
 
@@ -144,7 +144,7 @@ void ControlStore::remove_gang(GangId id, const std::string& why, Actions& out) 
   if (at == gangs_.end() || at->second.removed) return;
   GangRecord& record = at->second;
   record.removed = true;
-  if (!record.spec->name.empty()) gang_names_.erase(record.spec->name);
+  if (!record.spec->name.empty() && !job_of_gang(id)) gang_names_.erase(record.spec->name);
   persist(Table::gangs, id.value, out);
   placement_.close_gang(id);
   for (const GangRecord::Waiter& waiter : std::exchange(record.waiters, {}))
@@ -177,6 +177,8 @@ void ControlStore::on(SetQueues& e, Actions& out) {
 }
 
 void ControlStore::on(SetInstance& e, Actions& out) {
+  if (e.instance && e.instance->phase >= InstancePhase::ending)
+    give_up_on_node(e.instance->name, "its machine has ended");
   if (e.instance)
     instances_.insert_or_assign(e.number, std::move(*e.instance));
   else

@@ -48,6 +48,7 @@ void ControlStore::on(JobReturnFailed& e, Actions&) {
 }
 
 void ControlStore::on(JobEnd& e, Actions& out) {
+  if (e.request != 0 && batch_.knows(e.job)) return kill_batch_job(e, out);
   if (jobs_.count(e.job) == 0) {
     reply(e.request, Error(ErrorKind::not_found, fmt::format("job {} not found", to_string(e.job))), turn_,
           out);

@@ -28,6 +28,7 @@ void ControlStore::on(NodeJoin& e, Actions& out) {
       info.name = node.info.name;
       reply(e.request, NodeJoined{id, node.info.name, true}, turn_, out);  // before the commands to it
       return_node(id, node, e, out);
+      reconcile_tasks(id, e.tasks, out);
       return;
     }
     if (info.name.empty() ? !same : node.info.name != info.name) continue;
@@ -57,6 +58,7 @@ void ControlStore::on(NodeJoin& e, Actions& out) {
   reply(e.request, NodeJoined{id, node.info.name}, turn_, out);
   nodes_.emplace(id, std::move(node));
   update_exclusions();
+  reconcile_tasks(id, e.tasks, out);
   if (!ending_) return;
   out.push_back({turn_, ShutdownNode{id, "the cluster was shut down"}});
   lose_node(id, "the cluster was shut down", out);
@@ -75,11 +77,14 @@ void ControlStore::on(NodeReturnFailed& e, Actions&) {
 
 void ControlStore::on(NodeRemove& e, Actions& out) {
   NodeId id = node_named(e.name);
+  if (give_up_on_node(e.name, "it was removed") && !id)
+    return reply(e.request, Done{"node " + e.name}, turn_, out);
   if (!id) {
     reply(e.request, Error(ErrorKind::not_found, fmt::format("node {} not found", e.name)), turn_, out);
     return;
   }
   if (nodes_.at(id).phase == NodePhase::alive) out.push_back({turn_, ShutdownNode{id, "it was removed"}});
+  nodes_.at(id).is_closed = true;
   lose_node(id, "it was removed", out);
   reply(e.request, Done{"node " + e.name}, turn_, out);
 }

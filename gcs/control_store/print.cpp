@@ -28,6 +28,11 @@ struct PrintAnswer {
     return text;
   }
   std::string operator()(const ActorState& a) const { return print(a); }
+  std::string operator()(const JobsChanged& a) const {
+    std::string text = "jobs";
+    for (JobId id : a.jobs) text += " " + to_string(id);
+    return text;
+  }
   std::string operator()(const GangState& a) const {
     std::string text = "gang " + to_string(ActorId{a.gang.value}) + " " + to_string(a.phase);
     for (std::size_t i = 0; i < a.nodes.size(); ++i) text += (i == 0 ? " on " : ",") + a.nodes[i];
@@ -66,6 +71,16 @@ struct PrintAction {
   std::string operator()(const Notify& a) const {
     return "notify " + to_string(a.session) + " " + print(a.state);
   }
+  static std::string task(NodeId node, const TaskKey& key) {
+    return to_string(key.job) + "#" + std::to_string(key.attempt) + "." + std::to_string(key.rank) +
+           " node=" + to_string(node);
+  }
+  std::string operator()(const RunTask& a) const { return "run " + task(a.node, a.task); }
+  std::string operator()(const StopTask& a) const {
+    return "stop " + task(a.node, a.task) + " in=" + std::to_string(a.grace);
+  }
+  std::string operator()(const DropUpload& a) const { return "drop " + a.name; }
+  std::string operator()(const JobNews& a) const { return "news " + to_string(a.job) + " " + a.cause; }
   std::string operator()(const Reply& a) const {
     return "reply " + std::to_string(a.request) + " " + std::visit(PrintAnswer{}, a.answer);
   }

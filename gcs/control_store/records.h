@@ -9,6 +9,7 @@
 #include "gcs/autoscaler/instance.h"
 #include "gcs/control_store/restart_history.h"
 #include "gcs/control_store/types.h"
+#include "gcs/jobs/job_table.h"
 
 namespace troupe::gcs {
 
@@ -141,6 +142,7 @@ struct NodeRecord {
   NodeInfo info;
   NodePhase phase = NodePhase::alive;
   bool draining = false;
+  bool is_closed = false;  // It is shutting down or was removed, so its agent will not come back.
   Time joined = 0;
   Time deadline = 0;  // awaited: lost then
   Time leave_by = 0;  // draining: its actors are ended then; 0: they stay
@@ -218,6 +220,7 @@ struct Snapshot {
   std::vector<StoredGang> gangs;
   std::optional<QueueTree> queues;  // none were ever given
   std::vector<Instance> instances;
+  StoredJobs batch;
   std::uint64_t counters[kCounters] = {};  // first number that was never given out
   std::uint64_t margin = 0;                // numbers to skip, when a counter was unreadable
 };

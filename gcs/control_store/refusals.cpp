@@ -22,6 +22,7 @@ std::vector<NodeId> ControlStore::excluded_nodes(const ActorRecord& record) cons
 }
 
 std::vector<NodeId> ControlStore::excluded_nodes(const GangRecord& record) const {
+  if (GangId id = record.spec->demand.id; job_of_gang(id)) return excluded_for_job(id);
   const JobRecord* job = this->job(record.job);
   if (job == nullptr || job->refusing_nodes.empty()) return {};
   auto empty_nodes = placement_.empty_hosts();

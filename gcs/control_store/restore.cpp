@@ -65,7 +65,17 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
   queues_ = std::move(snapshot.queues);
   if (queues_) scheduler_.configure(*queues_, now_);
   // Before the actors, which hold what they have of them.
-  for (StoredGang& stored : snapshot.gangs) restore_gang(stored);
+  for (const Submission& stored : snapshot.batch.submissions)
+    next_[1] = limits_[1] = std::max(limits_[1], stored.id.value + stored.array_size + 1);
+  for (BatchJob& job : snapshot.batch.jobs) {
+    for (const StoredGang& stored : job.runner ? snapshot.gangs : std::vector<StoredGang>())
+      if (stored.spec->name == legacy_runner_name(job.id)) job.gang = stored.spec->demand.id;
+  }
+  batch_.restore(std::move(snapshot.batch), now + options_.grace, now);
+  for (StoredGang& stored : snapshot.gangs)
+    if (!job_of_gang(stored.spec->demand.id) || prepare_job_gang(stored, out)) restore_gang(stored);
+  end_jobs_without_gangs();
+  nodes_changed_ = true;
   Restored found;
   for (StoredActor& stored : snapshot.actors) restore_actor(stored, found, out);
   for (int i = 0; i < kCounters; ++i) next_[i] = limits_[i] += snapshot.margin;
@@ -76,7 +86,7 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
   give_names(snapshot, found, out);
   end_gangs_of_the_lost(out);
   doom_the_doomed(out);
-  settle(out);
+  settle_all(out);
   trim(out);
   return std::move(found.dangling);
 }
@@ -150,14 +160,18 @@ void ControlStore::restore_gang(StoredGang& stored) {
   record.infeasible = stored.parts.empty() || !placement_.claim_gang(demand.id, stored.parts);
   nodes_changed_ = true;
   record.removed = stored.removed;
-  if (!record.removed && !stored.spec->name.empty()) gang_names_[stored.spec->name] = demand.id;
+  if (!record.removed && !stored.spec->name.empty() && !job_of_gang(demand.id))
+    gang_names_[stored.spec->name] = demand.id;
   if (record.infeasible) return;  // until it is judged
   record.phase = GangPhase::placed;
   if (record.removed) return placement_.close_gang(demand.id);
   Demand asked = demand;
   asked.submitted = stored.submitted;
   scheduler_.submit(std::move(asked), now_);
-  scheduler_.started(demand.id, stored.parts, now_);
+  const BatchJob* job = batch_job_of(demand.id);
+  scheduler_.started(demand.id, stored.parts,
+                     job != nullptr ? std::min(job->history.back().started, now_) : now_,
+                     job != nullptr && job->backfilled);
 }
 
 void ControlStore::end_gangs_of_the_lost(Actions& out) {

@@ -24,8 +24,19 @@ using Turn = std::uint64_t;  // numbers the batches written to the store
 using Cause = std::shared_ptr<const Error>;
 
 enum class Isolation : std::uint8_t { process, light };
-enum class Table : std::uint8_t { nodes, jobs, actors, counters, gangs, instances };
-inline constexpr int kTables = 6;
+enum class Table : std::uint8_t {
+  nodes,
+  jobs,
+  actors,
+  counters,
+  gangs,
+  instances,
+  submissions,
+  batch_jobs,
+  job_outputs,
+  job_usage
+};
+inline constexpr int kTables = 10;
 enum class Counter : std::uint8_t { node, job, process };  // keys of Table::counters
 inline constexpr int kCounters = 3;
 
@@ -39,6 +50,8 @@ struct NodeInfo {
   Resources resources;
   std::string objects_path;  // of its object store; see wire::NodeInfo
   std::uint16_t objects_port = 0;
+  bool runs_jobs = false;
+  Time expires = 0;  // The time at which it must shut down, or 0.
 };
 
 struct JobInfo {

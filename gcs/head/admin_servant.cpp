@@ -64,10 +64,10 @@ kj::Promise<void> AdminServant::nodes(NodesContext context) {
 }
 
 kj::Promise<void> AdminServant::jobs(JobsContext context) {
-  const auto& jobs = head().core().jobs();
+  std::vector<JobId> jobs = listed_jobs(head().core());
   auto list = context.getResults().initJobs(static_cast<unsigned>(jobs.size()));
   unsigned i = 0;
-  for (const auto& [id, job] : jobs) view_job(head().core(), id, list[i++]);
+  for (JobId id : jobs) view_job(head().core(), id, list[i++], head().now());
   return kj::READY_NOW;
 }
 

@@ -49,7 +49,7 @@ void Fleet::turn() {
       scaler_.listed(one->engine, {}, head_.now(), out);
   }
   // Who was at work when the cluster ended must be there once, to take it up.
-  Sight sight = look_at(head_.core(), held_, !has_had_node_);
+  Sight sight = look_at(head_.core(), held_, !has_had_node_, head_.now());
   has_had_node_ |= !sight.nodes.empty();
   scaler_.decide(sight, head_.now(), out);
   carry_out(out);

@@ -8,6 +8,7 @@ namespace troupe::gcs {
 namespace {
 
 constexpr std::size_t kMostWishes = 10'000;  // in one look
+constexpr Time kPlacementMargin = 1'000;     // The scheduler stops using a node this long before it must.
 
 // What queues may still have: what waits beyond that needs no node.
 class QueueRoom {
@@ -24,6 +25,8 @@ class QueueRoom {
   std::uint64_t take(const std::string& name, const Resources& each, std::uint64_t count) {
     for (auto at = queues_.find(name); at != queues_.end(); at = queues_.find(at->second.queue->parent)) {
       for (const auto& [resource, units] : each.all()) {
+        const std::vector<std::string>& forbidden = at->second.queue->forbidden;
+        if (std::find(forbidden.begin(), forbidden.end(), resource) != forbidden.end()) return 0;
         std::int64_t most = limit(*at->second.queue, resource);
         if (most == 0) continue;
         std::int64_t left = std::max<std::int64_t>(0, most - at->second.used.units(resource));
@@ -52,8 +55,7 @@ class QueueRoom {
   std::map<std::string, Known> queues_;
 };
 
-// The head sees no calls. A program that runs may be making some to the sleepers of its own executable, as
-// `troupe job wait` does.
+// The head sees no calls. A program that runs may be making some to the sleepers of its own executable.
 bool has_company(const ControlStore& core, const NodeRecord& node, const std::set<std::string>& running) {
   return std::any_of(node.processes.begin(), node.processes.end(), [&](ProcessId id) {
     return core.process(id)->hosted.any([&](const ActorRecord& one) {
@@ -64,6 +66,7 @@ bool has_company(const ControlStore& core, const NodeRecord& node, const std::se
 
 std::string name_of(const GangRecord& gang) {
   const std::string& name = gang.spec->name;
+  if (job_of_gang(gang.spec->demand.id)) return name;
   return "gang " + (name.empty() ? to_string(ActorId{gang.spec->demand.id.value}) : name);
 }
 
@@ -74,7 +77,7 @@ void add_gangs(const ControlStore& core, QueueRoom& room, std::vector<Wish>& out
     Resources all;
     for (const Resources& bundle : demand.bundles) all.add(bundle);
     if (room.take(demand.queue, all, 1) == 0) continue;
-    out.push_back({demand.bundles, demand.strategy, 1, name_of(record)});
+    out.push_back({demand.bundles, demand.strategy, 1, name_of(record), core.required_lifetime(id)});
   }
 }
 
@@ -110,8 +113,10 @@ std::pair<std::int64_t, std::int64_t> size_of(const Wish& wish) {
 
 }  // namespace
 
-Sight look_at(const ControlStore& core, const std::map<std::string, std::uint64_t>& held, bool wakes) {
+Sight look_at(const ControlStore& core, const std::map<std::string, std::uint64_t>& held, bool wakes,
+              Time now) {
   Sight sight;
+  sight.missing = core.missing_nodes();
   std::set<std::string> running;
   for (const auto& [id, job] : core.jobs()) {
     if (!job.ended) running.insert(job.info.executable);
@@ -128,6 +133,7 @@ Sight look_at(const ControlStore& core, const std::map<std::string, std::uint64_
     seen.works = !is_free || awaited.count(node.info.name) != 0 || has_company(core, node, running);
     seen.is_empty = is_free && core.placement().live(id) == 0;
     if (auto at = held.find(node.info.name); at != held.end()) seen.held = at->second;
+    if (node.info.expires != 0) seen.time_left = node.info.expires - now - kPlacementMargin;
     sight.nodes.push_back(std::move(seen));
   }
   QueueRoom room(core);

@@ -65,8 +65,16 @@ QueueTree read_queues(capnp::List<wire::Queue>::Reader from, Time half_life) {
   QueueTree tree;
   tree.half_life = half_life;
   for (auto queue : from) {
-    tree.queues.push_back({text(queue.getName()), text(queue.getParent()), queue.getWeight(),
-                           read(queue.getQuota()), read(queue.getLimit()), queue.getBorrows()});
+    tree.queues.push_back({text(queue.getName()),
+                           text(queue.getParent()),
+                           queue.getWeight(),
+                           read(queue.getQuota()),
+                           read(queue.getLimit()),
+                           queue.getBorrows(),
+                           {},
+                           queue.getDefaultTimeLimitMs(),
+                           queue.getMaxTimeLimitMs()});
+    for (auto name : queue.getForbidden()) tree.queues.back().forbidden.push_back(text(name));
   }
   return tree;
 }
@@ -78,6 +86,10 @@ void write(wire::Queue::Builder to, const Queue& from) {
   write_amounts([&](unsigned n) { return to.initQuota(n); }, from.quota);
   write_amounts([&](unsigned n) { return to.initLimit(n); }, from.limit);
   to.setBorrows(from.borrows);
+  auto forbidden = to.initForbidden(static_cast<unsigned>(from.forbidden.size()));
+  for (unsigned i = 0; i < forbidden.size(); ++i) forbidden.set(i, text(from.forbidden[i]));
+  to.setDefaultTimeLimitMs(from.default_time_limit);
+  to.setMaxTimeLimitMs(from.max_time_limit);
 }
 
 void write(wire::GangState::Builder to, const GangState& from) {

@@ -6,8 +6,11 @@
 #include <random>
 
 #include "core/base/log.h"
+#include "core/blobs/blob_servant.h"
 #include "core/control/kj_error.h"
+#include "gcs/head/job_migration.h"
 #include "gcs/head/record_codec.h"
+#include "gcs/head/task_orders.h"
 #include "gcs/observer/observer.h"
 
 namespace troupe::gcs {
@@ -35,7 +38,7 @@ kj::Promise<void> HeadState::start() {
   store_.load([this, alive = weak_from_this(), done](Result<Tables> loaded) {
     if (!alive.expired() && !closed_) restore(std::move(loaded), **done);
   });
-  return kj::mv(pair.promise);
+  return pair.promise.then([this] { return migrate_jobs(*this); });
 }
 
 void HeadState::restore(Result<Tables> loaded, kj::PromiseFulfiller<void>& done) {
@@ -130,6 +133,15 @@ void HeadState::carry_out(Action action) {
       apply_later(Ready{warning->process});
   } else if (auto* notify = std::get_if<Notify>(&action.what)) {
     peers_.tell(notify->session, std::move(notify->state));
+  } else if (auto* run = std::get_if<RunTask>(&action.what)) {
+    send_order(*this, *run);
+  } else if (auto* stop = std::get_if<StopTask>(&action.what)) {
+    send_order(*this, *stop);
+  } else if (auto* upload = std::get_if<DropUpload>(&action.what)) {
+    wire::BlobStore::Client blobs = kj::heap<BlobServant>();
+    auto request = blobs.dropRequest();
+    request.setName(upload->name.c_str());
+    background(request.send().ignoreResult().attach(kj::mv(blobs)));
   } else if (auto* reply = std::get_if<Reply>(&action.what)) {
     asks_.answer(reply->request, std::move(reply->answer));
   }

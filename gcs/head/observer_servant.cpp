@@ -1,6 +1,7 @@
 // The servers' calls that go to the observer (core/protocol/telemetry.capnp).
 #include "core/control/kj_error.h"
 #include "core/telemetry/wire.h"
+#include "gcs/head/job_migration.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/views.h"
 #include "gcs/head/wire.h"
@@ -30,6 +31,7 @@ kj::Promise<void> MembershipServant::observe(ObserveContext context) {
 
 kj::Promise<void> SessionServant::observe(ObserveContext context) {
   auto news = telemetry::read_report(context.getParams().getReport());
+  take_legacy_endings(head(), news);
   context.getResults().setRecordMs(observer_of(head()).report(process_, std::move(news), head().now()));
   return kj::READY_NOW;
 }
@@ -57,13 +59,15 @@ kj::Promise<void> AdminServant::findActors(FindActorsContext context) {
 }
 
 kj::Promise<void> AdminServant::findJobs(FindJobsContext context) {
-  auto list = context.getResults().initJobs(head().core().jobs().size());
+  const ControlStore& core = head().core();
+  std::vector<JobId> jobs = listed_jobs(core);
+  auto list = context.getResults().initJobs(jobs.size());
   unsigned i = 0;
-  for (const auto& [id, job] : head().core().jobs()) {
+  for (JobId id : jobs) {
     auto to = list[i++];
-    view_job(head().core(), id, to.initView());
-    to.setUser(text(user_of(job.info)));
-    to.setCommand(text(command_of(job.info)));
+    view_job(core, id, to.initView(), head().now());
+    to.setUser(text(user_of(core, id)));
+    to.setCommand(text(command_of(core, id)));
     to.setCost(observer_of(head()).cost_of(id));
   }
   return kj::READY_NOW;

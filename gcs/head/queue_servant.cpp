@@ -7,6 +7,7 @@ namespace troupe::gcs {
 namespace {
 
 constexpr auto kLook = 50 * kj::MILLISECONDS;
+constexpr std::size_t kMaxWaitingJobsShown = 100;
 
 // When nothing runs there any more, or that time has come.
 kj::Promise<void> when_empty(const std::weak_ptr<HeadState>& weak, NodeId node, kj::TimePoint end) {
@@ -41,20 +42,35 @@ kj::Promise<void> MembershipServant::leave(LeaveContext context) {
 kj::Promise<void> AdminServant::queues(QueuesContext context) {
   const ControlStore& core = head().core();
   auto views = core.scheduler().queues();
+  std::vector<const GangRecord*> shown;
+  std::map<std::string, std::size_t> infeasible;  // The scheduler does not know these gangs.
+  std::size_t waiting_jobs = 0;
+  for (const auto& [id, record] : core.gangs()) {
+    bool waits = record.phase == GangPhase::waiting && !record.removed;
+    if (waits && record.infeasible) ++infeasible[record.spec->demand.queue];
+    if (!waits || !job_of_gang(id) || ++waiting_jobs <= kMaxWaitingJobsShown) shown.push_back(&record);
+  }
+  for (auto view = views.rbegin(); view != views.rend(); ++view) {
+    view->waiting += infeasible[view->name];
+    infeasible[view->parent] += infeasible[view->name];
+  }
   auto queues = context.getResults().initQueues(static_cast<unsigned>(views.size()));
   for (unsigned i = 0; i < queues.size(); ++i) {
     auto queue = queues[i].initQueue();
     queue.setName(text(views[i].name));
     queue.setParent(text(views[i].parent));
     queue.setWeight(views[i].weight);
+    for (const Queue& settings : core.queues() ? core.queues()->queues : std::vector<Queue>())
+      if (settings.name == views[i].name) write(queue, settings);
     queues[i].setWaiting(static_cast<std::uint32_t>(views[i].waiting));
     queues[i].setRunning(static_cast<std::uint32_t>(views[i].running));
     write_amounts([&](unsigned n) { return queues[i].initUsed(n); }, views[i].used);
     queues[i].setShare(views[i].share);
   }
-  auto gangs = context.getResults().initGangs(static_cast<unsigned>(core.gangs().size()));
+  auto gangs = context.getResults().initGangs(static_cast<unsigned>(shown.size()));
   unsigned at = 0;
-  for (const auto& [id, record] : core.gangs()) {
+  for (const GangRecord* one : shown) {
+    const GangRecord& record = *one;
     auto gang = gangs[at++];
     write(gang.initSpec(), *record.spec);
     write(gang.initState(), core.state_of(record));

@@ -6,9 +6,11 @@
 
 #include <algorithm>
 #include <charconv>
+#include <map>
 
 #include "core/control/kj_error.h"
 #include "core/protocol/store.capnp.h"
+#include "gcs/head/job_wire.h"
 #include "gcs/head/wire.h"
 
 namespace troupe::gcs {
@@ -205,6 +207,29 @@ Instance read_instance(std::uint64_t id, wire::InstanceRecord::Reader from) {
           text(from.getWhy())};
 }
 
+constexpr std::uint16_t kJobRecordVersion = 1;
+
+Submission read_submission(std::uint64_t id, wire::SubmissionRecord::Reader from) {
+  Submission submission = read(from.getSubmission());
+  require(from.getVersion() == kJobRecordVersion && submission.id.value == id && submission.spec.nodes > 0 &&
+          check_request(submission.spec.resources));
+  return submission;
+}
+
+std::optional<std::string> encode_job_record(const JobTable& jobs, Table table, JobId id) {
+  if (const Submission* found = table == Table::submissions ? jobs.submission(id) : nullptr)
+    return packed<wire::SubmissionRecord>(
+        [&](auto to) { write(to.initSubmission(), *found, Secrets::included); });
+  if (const BatchJob* found = table == Table::batch_jobs ? jobs.job(id) : nullptr)
+    return packed<wire::BatchJobRecord>([&](auto to) { write(to, *found); });
+  if (const auto* found = table == Table::job_outputs ? jobs.tails().find(id) : nullptr)
+    return packed<wire::JobOutputRecord>([&](auto to) { write(to, *found); });
+  if (auto found = jobs.stored_usage().find(id.value);
+      table == Table::job_usage && found != jobs.stored_usage().end())
+    return packed<wire::JobUsageRecord>([&](auto to) { write(to.initUsage(), found->second); });
+  return std::nullopt;
+}
+
 bool number(const std::string& from, std::uint64_t& to) {
   auto [end, bad] = std::from_chars(from.data(), from.data() + from.size(), to);
   return bad == std::errc{} && end == from.data() + from.size();
@@ -225,6 +250,33 @@ void read_all(StoreTable table, const Tables& tables, Read&& read_one, Out& out,
     });
     if (bad != nullptr) quarantine(table, entry, repairs);
   }
+}
+
+StoredJobs decode_batch_jobs(const Tables& tables, Batch& repairs) {
+  StoredJobs all;
+  read_all<wire::SubmissionRecord>(StoreTable::submissions, tables, read_submission, all.submissions,
+                                   repairs);
+  std::map<JobId, std::uint32_t> array_sizes;
+  for (const Submission& submission : all.submissions) array_sizes[submission.id] = submission.array_size;
+  auto read_batch_job = [&](std::uint64_t id, wire::BatchJobRecord::Reader from) {
+    BatchJob job = read(from);
+    auto size = array_sizes.find(job.submission);
+    require(from.getVersion() == kJobRecordVersion && job.id.value == id && size != array_sizes.end() &&
+            id - job.submission.value <= size->second);
+    return job;
+  };
+  read_all<wire::BatchJobRecord>(StoreTable::batch_jobs, tables, read_batch_job, all.jobs, repairs);
+  auto read_output = [](std::uint64_t id, wire::JobOutputRecord::Reader from) {
+    require(from.getVersion() == kJobRecordVersion);
+    return std::pair(JobId{id}, read(from));
+  };
+  read_all<wire::JobOutputRecord>(StoreTable::job_outputs, tables, read_output, all.outputs, repairs);
+  auto read_usage = [](std::uint64_t id, wire::JobUsageRecord::Reader from) {
+    require(from.getVersion() == kJobRecordVersion);
+    return std::pair(id, read(from.getUsage()));
+  };
+  read_all<wire::JobUsageRecord>(StoreTable::job_usage, tables, read_usage, all.usage, repairs);
+  return all;
 }
 
 }  // namespace
@@ -257,6 +309,12 @@ Write encode(const ControlStore& core, Table table, std::uint64_t id) {
       if (auto at = core.instances().find(id); at != core.instances().end())
         write.value = encode_instance(at->second);
       break;
+    case Table::submissions:
+    case Table::batch_jobs:
+    case Table::job_outputs:
+    case Table::job_usage:
+      write.value = encode_job_record(core.batch(), table, {id});
+      break;
   }
   return write;
 }
@@ -282,6 +340,15 @@ Batch encode_all(const ControlStore& core) {
   for (const auto& [id, gang] : core.gangs()) all.push_back(encode(core, Table::gangs, id.value));
   if (core.queues()) all.push_back(encode(core, Table::gangs, 0));
   for (const auto& [id, instance] : core.instances()) all.push_back(encode(core, Table::instances, id));
+  JobId submission;
+  for (const auto& [id, job] : core.batch().jobs()) {
+    if (std::exchange(submission, job.submission) != job.submission)
+      all.push_back(encode(core, Table::submissions, submission.value));
+    all.push_back(encode(core, Table::batch_jobs, id.value));
+    if (core.batch().tails().find(id) != nullptr) all.push_back(encode(core, Table::job_outputs, id.value));
+  }
+  for (const auto& [id, usage] : core.batch().stored_usage())
+    all.push_back(encode(core, Table::job_usage, id));
   return all;
 }
 
@@ -292,6 +359,7 @@ Snapshot decode(const Tables& tables, Batch& repairs) {
   read_all<wire::ActorRecord>(StoreTable::actors, tables, read_actor, all.actors, repairs);
   read_all<wire::GangRecord>(StoreTable::gangs, tables, read_gang, all.gangs, repairs);
   read_all<wire::InstanceRecord>(StoreTable::instances, tables, read_instance, all.instances, repairs);
+  all.batch = decode_batch_jobs(tables, repairs);
   std::erase_if(all.gangs, [&](StoredGang& one) {
     if (one.queues) all.queues = std::move(one.queues);
     return !one.spec;

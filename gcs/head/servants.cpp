@@ -7,6 +7,7 @@
 #include "core/blobs/blob_servant.h"
 #include "core/control/kj_error.h"
 #include "core/control/release_wire.h"
+#include "gcs/head/job_wire.h"
 #include "gcs/head/views.h"
 #include "gcs/head/wire.h"
 
@@ -78,13 +79,15 @@ kj::Promise<void> HeadServant::join(JoinContext context) {
   std::vector<JobId> jobs;
   for (auto job : params.getJobs()) jobs.push_back({job});
   NodeId was{params.getWas()};
+  std::vector<TaskKey> tasks;
+  for (auto task : params.getTasks()) tasks.push_back(read(task));
   auto agent = params.getAgent();
   context.releaseParams();
   // Registered with the answer itself: commands to the node may follow in the same turn.
   return head()
       .ask(
           [&](RequestId request) {
-            return NodeJoin{request, std::move(info), std::move(jobs), was};
+            return NodeJoin{request, std::move(info), std::move(jobs), was, std::move(tasks)};
           },
           [head = &head(), agent = kj::mv(agent)](const Answer& answer) mutable {
             head->add_node(std::get<NodeJoined>(answer).node, kj::mv(agent));

@@ -10,7 +10,7 @@
 #include <memory>
 
 #include "core/protocol/blobs.capnp.h"
-#include "core/protocol/telemetry.capnp.h"
+#include "core/protocol/jobs.capnp.h"
 #include "gcs/head/head_state.h"
 
 namespace troupe::gcs {
@@ -35,7 +35,7 @@ class HeadServant final : public wire::Door::Server, private Servant {
   kj::Promise<void> programFile(ProgramFileContext context) override;
 };
 
-class MembershipServant final : public wire::ObservedMembership::Server, private Servant {
+class MembershipServant final : public wire::TaskMembership::Server, private Servant {
  public:
   MembershipServant(std::weak_ptr<HeadState> head, NodeId node, const NodeOutbox* peer)
       : Servant(std::move(head)), node_(node), peer_(peer) {}
@@ -48,6 +48,8 @@ class MembershipServant final : public wire::ObservedMembership::Server, private
   kj::Promise<void> leave(LeaveContext context) override;
   // observer_servant.cpp
   kj::Promise<void> observe(ObserveContext context) override;
+  // job_servant.cpp
+  kj::Promise<void> reportTasks(ReportTasksContext context) override;
 
  private:
   void report_one(wire::NodeEvent::Reader event);
@@ -103,7 +105,7 @@ class SessionServant final : public wire::ObservedSession::Server, private Serva
   std::uint64_t generation_;
 };
 
-class AdminServant final : public wire::ObserverAdmin::Server, private Servant {
+class AdminServant final : public wire::JobsAdmin::Server, private Servant {
  public:
   explicit AdminServant(std::weak_ptr<HeadState> head) : Servant(std::move(head)) {}
   kj::Promise<void> status(StatusContext context) override;
@@ -126,6 +128,16 @@ class AdminServant final : public wire::ObserverAdmin::Server, private Servant {
   kj::Promise<void> metrics(MetricsContext context) override;
   kj::Promise<void> record(RecordContext context) override;
   kj::Promise<void> timeline(TimelineContext context) override;
+  // job_servant.cpp
+  kj::Promise<void> submitJob(SubmitJobContext context) override;
+  kj::Promise<void> listJobs(ListJobsContext context) override;
+  kj::Promise<void> awaitJobs(AwaitJobsContext context) override;
+  kj::Promise<void> stopJobs(StopJobsContext context) override;
+  kj::Promise<void> holdJobs(HoldJobsContext context) override;
+  kj::Promise<void> releaseJobs(ReleaseJobsContext context) override;
+  kj::Promise<void> jobUsage(JobUsageContext context) override;
+  kj::Promise<void> readJobLog(ReadJobLogContext context) override;
+  kj::Promise<void> execInJob(ExecInJobContext context) override;
   // queue_servant.cpp
   kj::Promise<void> drain(DrainContext context) override;
   kj::Promise<void> queues(QueuesContext context) override;

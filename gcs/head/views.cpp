@@ -84,7 +84,36 @@ void view_node(const ControlStore& core, NodeId id, wire::NodeView::Builder to) 
   }
 }
 
-void view_job(const ControlStore& core, JobId id, wire::JobView::Builder to) {
+std::vector<JobId> listed_jobs(const ControlStore& core) {
+  constexpr std::size_t kMaxWaiting = 1000, kMaxFinished = 200;
+  const JobTable& batch = core.batch();
+  std::set<JobId> ids = batch.running();
+  for (const auto& [id, job] : core.jobs()) ids.insert(id);
+  ids.insert(
+      batch.finished().end() - static_cast<std::ptrdiff_t>(std::min(kMaxFinished, batch.finished().size())),
+      batch.finished().end());
+  std::size_t waiting =
+      std::min(kMaxWaiting, batch.jobs().size() - batch.finished().size() - batch.running().size());
+  for (auto job = batch.jobs().begin(); waiting > 0; ++job) {
+    if (job->second.state != BatchState::waiting) continue;
+    ids.insert(job->first);
+    --waiting;
+  }
+  return {ids.begin(), ids.end()};
+}
+
+void view_job(const ControlStore& core, JobId id, wire::JobView::Builder to, Time now) {
+  if (const BatchJob* job = core.batch().job(id)) {
+    std::string reason = core.reason_of(*job, now);
+    if (job->is_finished()) reason = to_string(job->state) + (reason.empty() ? "" : ": " + reason);
+    to.setJob(id.value);
+    to.setName(text(core.batch().spec(*job).name));
+    to.setPhase(job->is_finished() ? "ended" : job->is_running() ? "running" : "waiting");
+    to.setStartedUnix(job->submitted / 1000);
+    to.setEndedUnix(job->ended / 1000);
+    to.setReason(text(reason));
+    return;
+  }
   const JobRecord& job = *core.job(id);
   to.setJob(id.value);
   to.setName(text(job.info.name));
@@ -144,7 +173,7 @@ void view_cluster(const HeadState& head, wire::ClusterView::Builder to) {
   to.setStoreState(text(head.store().state()));
   to.setStoreAwaySince(away_since(head));
   view_nodes(core, [&](unsigned n) { return to.initNodes(n); });
-  unsigned running = 0;
+  auto running = static_cast<unsigned>(core.batch().running().size());
   for (const auto& [id, job] : core.jobs()) running += !job.ended;
   to.setJobsRunning(running);
   auto count = [&](ActorPhase phase) { return static_cast<std::uint32_t>(core.count(phase)); };

@@ -10,7 +10,9 @@ namespace troupe::gcs {
 std::string describe_wait(const ControlStore& core, const ActorRecord& record);
 void view_cluster(const HeadState& head, wire::ClusterView::Builder to);
 void view_node(const ControlStore& core, NodeId id, wire::NodeView::Builder to);
-void view_job(const ControlStore& core, JobId id, wire::JobView::Builder to);
+// Returns the jobs of drivers, the running batch jobs, and a bounded number of waiting and finished ones.
+std::vector<JobId> listed_jobs(const ControlStore& core);
+void view_job(const ControlStore& core, JobId id, wire::JobView::Builder to, Time now);
 void view_actor(const ControlStore& core, const ActorRecord& record, wire::ActorView::Builder to);
 
 // All nodes, living ones first in the order they joined.

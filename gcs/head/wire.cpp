@@ -33,7 +33,7 @@ Resources read(capnp::List<wire::Amount>::Reader from) {
 NodeInfo read(wire::NodeInfo::Reader from) {
   return {text(from.getName()),    text(from.getHostId()),    from.getPid(),
           text(from.getAddress()), read(from.getResources()), text(from.getObjectsPath()),
-          from.getObjectsPort()};
+          from.getObjectsPort(),   from.getRunsJobs(),        from.getExpiresUnixMs()};
 }
 
 JobInfo read(wire::JobInfo::Reader from) {
@@ -84,6 +84,8 @@ void write(wire::NodeInfo::Builder to, const NodeInfo& from) {
   write_amounts([&](unsigned n) { return to.initResources(n); }, from.resources);
   if (!from.objects_path.empty()) to.setObjectsPath(text(from.objects_path));
   to.setObjectsPort(from.objects_port);
+  to.setRunsJobs(from.runs_jobs);
+  to.setExpiresUnixMs(from.expires);
 }
 
 void write(wire::JobInfo::Builder to, const JobInfo& from) {

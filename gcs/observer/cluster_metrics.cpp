@@ -8,6 +8,8 @@
 namespace troupe::gcs {
 namespace {
 
+constexpr Time kCostRetention = 3'600'000;  // After a batch job has finished.
+
 // Of the resource of which it takes most.
 double part_of(const Resources& wanted, const Resources& total) {
   double out = 0;
@@ -19,7 +21,11 @@ double part_of(const Resources& wanted, const Resources& total) {
 }  // namespace
 
 void Observer::add_costs(Time passed) {
-  std::erase_if(costs_, [&](const auto& one) { return core_.job(one.first) == nullptr; });
+  std::erase_if(costs_, [&](const auto& one) {
+    const BatchJob* batch = core_.batch().job(one.first);
+    bool is_recent = batch != nullptr && (!batch->is_finished() || ticked_ - batch->ended < kCostRetention);
+    return core_.job(one.first) == nullptr && !is_recent;
+  });
   std::map<std::string, std::pair<const Resources*, double>> priced;  // by name; what all of it has cost
   for (const auto& [id, seen] : nodes_) {
     const NodeRecord* node = core_.node(id);
@@ -68,7 +74,11 @@ std::string Observer::metrics(Time now, bool is_store_ready) const {
   for (ActorPhase phase : {ActorPhase::pending, ActorPhase::starting, ActorPhase::alive,
                            ActorPhase::restarting, ActorPhase::dead})
     add("troupe_actors", "Actors by state.", core_.count(phase), {{"state", to_string(phase)}});
-  add("troupe_jobs_running", "Jobs whose driver is connected.", running_.size());
+  const JobTable& batch = core_.batch();
+  add("troupe_jobs_running", "Running batch jobs, and jobs whose driver is connected.",
+      running_.size() + batch.running().size());
+  add("troupe_jobs_waiting", "Batch jobs that are waiting or held.",
+      batch.jobs().size() - batch.finished().size() - batch.running().size());
   add("troupe_store_ready", "Whether the head's store is responding (1) or not (0).", is_store_ready ? 1 : 0);
   add("troupe_store_writes_total", "Batches written to the store.", writes_);
   add("troupe_store_write_seconds_total", "Time spent writing batches to the store.",

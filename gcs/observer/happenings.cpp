@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "core/base/log.h"
+#include "gcs/jobs/command_text.h"
 #include "gcs/observer/observer.h"
 
 namespace troupe::gcs {
@@ -32,22 +33,27 @@ bool is_on_purpose(const std::string& reason) {
 
 }  // namespace
 
-std::string user_of(const JobInfo& job) {
-  std::string user = variable_of(job, "TROUPE_USER");
-  return user.empty() ? variable_of(job, "USER") : user;
+std::string user_of(const ControlStore& core, JobId id) {
+  if (const BatchJob* job = core.batch().job(id)) return core.batch().spec(*job).user;
+  const JobRecord* job = core.job(id);
+  if (job == nullptr) return {};
+  std::string user = variable_of(job->info, "TROUPE_USER");
+  return user.empty() ? variable_of(job->info, "USER") : user;
 }
 
-std::string command_of(const JobInfo& job) {
-  std::string out = job.name;
-  for (const std::string& word : job.arguments) out.append(" ").append(word);
-  return out.substr(0, kLongestWords);
+std::string command_of(const ControlStore& core, JobId id) {
+  if (const BatchJob* job = core.batch().job(id))
+    return "troupe job submit " + command_text(core.batch().spec(*job).command);
+  const JobRecord* job = core.job(id);
+  if (job == nullptr) return {};
+  std::vector<std::string> words = job->info.arguments;
+  words.insert(words.begin(), job->info.name);
+  return command_text(words);
 }
 
 void Observer::tell(Happening event) {
-  if (const JobRecord* job = core_.job({event.job})) {
-    event.user = user_of(job->info);
-    event.command = command_of(job->info);
-  }
+  event.user = user_of(core_, {event.job});
+  event.command = command_of(core_, {event.job});
   for (std::string& cause : event.causes) cause.resize(std::min(cause.size(), kLongestWords));
   std::string line = events_.add(event),
               why = event.causes.empty() ? "" : ": " + event.causes[0].substr(0, event.causes[0].find('\n'));
@@ -146,6 +152,20 @@ void Observer::applied(const Actions& actions, const std::vector<IncarnationOver
   each(Table::nodes, [&](std::uint64_t id) { look_at(NodeId{*due_[0].insert(id).first}, now); });
   each(Table::jobs, [&](std::uint64_t id) { look_at(JobId{*due_[1].insert(id).first}, now); });
   for (const IncarnationOver& one : over) ended(one, now);
+  for (const Action& action : actions) {
+    const auto* news = std::get_if<JobNews>(&action.what);
+    if (news == nullptr) continue;
+    if (news->failed) count("troupe_job_failures_total", "Attempts of batch jobs that failed.");
+    const char* what = news->restarts ? "restarts" : news->failed ? "has failed" : "has ended";
+    tell({now,
+          "job",
+          "job " + to_string(news->job),
+          what,
+          news->failed,
+          {news->cause},
+          news->node,
+          news->job.value});
+  }
   if (recorded_.empty() && now >= record_until_) return;
   each(Table::actors, [&](std::uint64_t id) {
     const ActorRecord* actor = core_.actor({id});

@@ -17,6 +17,12 @@ void Bundles::open(GangId id, const std::vector<Part>& parts) {
 
 void Bundles::close(GangId id) { gangs_.at(id).is_open = false; }
 
+void Bundles::move(GangId id, std::uint32_t bundle, NodeId node, bool opens) {
+  Gang& gang = gangs_.at(id);
+  gang.parts.at(bundle).node = node;
+  gang.is_open = opens;
+}
+
 std::vector<Part> Bundles::leave(GangId id) {
   Gang& gang = gangs_.at(id);
   gang.slots.clear();

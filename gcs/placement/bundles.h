@@ -36,6 +36,8 @@ class Bundles {
   void remove(GangId id) { gangs_.erase(id); }
   void open(GangId id, const std::vector<Part>& parts);  // its actors may come
   void close(GangId id);                                 // no others may
+  // Precondition: no actor is in that bundle.
+  void move(GangId id, std::uint32_t bundle, NodeId node, bool opens);
   // Forgets the parts, which the caller gives back to their nodes. Precondition: nobody is in it.
   std::vector<Part> leave(GangId id);
 

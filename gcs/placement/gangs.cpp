@@ -47,6 +47,16 @@ Grant Placement::grant(ActorId actor, NodeId id) {
   return grant;
 }
 
+bool Placement::move_part(GangId id, std::uint32_t bundle, NodeId node, bool reopens) {
+  const std::vector<Part>& parts = *bundles_.parts(id);
+  if (!claim(node, bundles_.wanted(id)->at(bundle), parts.at(bundle).gpus)) return false;
+  auto missing = std::count_if(parts.begin(), parts.end(),
+                               [&](const Part& part) { return !nodes_.contains(part.node); });
+  bundles_.move(id, bundle, node, reopens && missing == 1);
+  unblock_all();
+  return true;
+}
+
 void Placement::close_gang(GangId id) { bundles_.close(id); }
 
 void Placement::leave_gang(GangId id) {

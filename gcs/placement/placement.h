@@ -67,6 +67,9 @@ class Placement {
   const std::vector<Part>& place_gang(GangId id, const std::vector<NodeId>& nodes);  // as plan_gang() says
   // Exactly these, but for those on nodes that are gone; false: none of them.
   bool claim_gang(GangId id, const std::vector<Part>& parts);
+  // Claims a part whose node is gone on another node, with the same GPU slots. Returns false if it does not
+  // fit. With `reopens`, the gang takes actors again once it has all its nodes.
+  bool move_part(GangId id, std::uint32_t bundle, NodeId node, bool reopens);
   void close_gang(GangId id);   // takes nobody new
   void leave_gang(GangId id);   // gives back all it holds. Precondition: nobody is in it
   void remove_gang(GangId id);  // the same, and for ever

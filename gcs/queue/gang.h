@@ -63,9 +63,10 @@ struct Gang {
   int length = 0;  // what it has left takes from 2^(length - 1) to 2^length ms; 0: not known
   State state = State::waiting;
   std::vector<BundlePlace> places;
-  Time since = 0;                // it runs
-  Time ran = 0;                  // before that
-  Time leave_by = 0;             // of one that leaves
+  Time since = 0;     // it runs
+  Time ran = 0;       // before that
+  Time leave_by = 0;  // of one that leaves
+  bool backfilled = false;
   std::vector<NodeId> promised;  // others leave these for it
   Why why = Why::turn;
   std::uint64_t looked_at = 0;  // the round that said so
@@ -73,6 +74,7 @@ struct Gang {
   Time expected = 0;  // its start; 0 or kNever: not known
 
   Time ran_by(Time now) const { return ran + (state == State::waiting ? 0 : std::max<Time>(0, now - since)); }
+  bool may_be_overdue() const { return backfilled && demand.gives_way && state == State::running; }
   // When it is expected to give back its places. One that is past its estimate may end at any moment.
   Time ends(Time start) const {
     if (state == State::leaving) return leave_by;

@@ -109,7 +109,7 @@ class InOrder {
     state_.shares.add(gang.queue, gang.shape->need);
     queue::add_to(free_, gang.shape->need, -1);
     if (reservation_) reservation_->took(*gang.shape, nodes, beyond);
-    out_.start.push_back({gang.demand.id, nodes});
+    out_.start.push_back({gang.demand.id, nodes, reservation_.has_value() && !beyond});
   }
 
   // Those who left did it for this one: it goes before all others.
@@ -166,6 +166,14 @@ class InOrder {
       queue::add_to(gone, victim->shape->need);
       return false;
     });
+    // The first in line gets back what was lent to gangs that overtook it and have exceeded their estimates.
+    for (auto [due, id] : state_.estimates) {
+      if (reservation_ || due > now_) break;
+      Gang* overdue = state_.find(id);
+      if (overdue->since >= gang.demand.submitted &&
+          std::find(found.begin(), found.end(), overdue) == found.end())
+        found.push_back(overdue);
+    }
     return found;
   }
 

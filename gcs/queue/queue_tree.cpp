@@ -32,6 +32,14 @@ Result<void> check_queues(const QueueTree& tree) {
       if (!seen.insert(above).second) return wrong(queue.name, "it is its own ancestor");
     }
     if (queue.parent == kDefaultQueue) return wrong(queue.name, "the default queue cannot have child queues");
+    if (queue.default_time_limit < 0 || queue.max_time_limit < 0)
+      return wrong(queue.name, "its time limits must not be negative");
+    if (queue.max_time_limit > 0 && queue.default_time_limit > queue.max_time_limit)
+      return wrong(queue.name, "default_time_limit exceeds max_time_limit");
+    for (const std::string& name : queue.forbidden) {
+      if (queue.quota.units(name) > 0)
+        return wrong(queue.name, fmt::format("the quota of {} exceeds the limit", name));
+    }
     for (const auto& [name, most] : queue.limit.all()) {
       if (queue.quota.units(name) > most)
         return wrong(queue.name, fmt::format("the quota of {} exceeds the limit", name));

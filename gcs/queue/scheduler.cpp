@@ -71,6 +71,7 @@ void Scheduler::State::enter(Gang& gang) {
     running.emplace(end_of(gang), &gang);
     if (gang.demand.preemptible && gang.state == Gang::State::running)
       victims.insert({gang.demand.priority, gang.since, &gang});
+    if (gang.may_be_overdue()) estimates.emplace(gang.ends(gang.since), gang.demand.id);
   }
 }
 
@@ -80,18 +81,20 @@ void Scheduler::State::leave(Gang& gang) {
   } else {
     shares.remove(gang.queue, gang.shape->need);
     running.erase(end_of(gang));
+    estimates.erase({gang.ends(gang.since), gang.demand.id});
     victims.erase({gang.demand.priority, gang.since, &gang});
   }
 }
 
 void Scheduler::State::preempt(Gang& victim, GangId in_favour_of, Time now, Decisions& out) {
+  bool is_overdue = victim.may_be_overdue() && victim.ends(victim.since) <= now;
   leave(victim);
   victim.state = Gang::State::leaving;
   victim.leave_by = now + victim.demand.notice;
   victim.other = in_favour_of;
   enter(victim);
   leaving.insert(victim.demand.id);
-  out.preempt.push_back({victim.demand.id, in_favour_of, victim.leave_by});
+  out.preempt.push_back({victim.demand.id, in_favour_of, victim.leave_by, is_overdue});
 }
 
 bool Scheduler::State::impossible(Shape& shape, const std::vector<Host>& hosts) const {
@@ -141,13 +144,19 @@ void Scheduler::exclude(GangId id, std::vector<NodeId> nodes) {
   state_->enter(*gang);
 }
 
-void Scheduler::started(GangId id, std::vector<BundlePlace> places, Time now) {
+void Scheduler::moved(GangId id, std::vector<BundlePlace> places) {
+  if (Gang* gang = state_->find(id); gang != nullptr && gang->state != Gang::State::waiting)
+    gang->places = std::move(places);
+}
+
+void Scheduler::started(GangId id, std::vector<BundlePlace> places, Time now, bool backfilled) {
   Gang* gang = state_->find(id);
   if (gang == nullptr || gang->state != Gang::State::waiting) return;
   state_->leave(*gang);
   gang->state = Gang::State::running;
   gang->places = std::move(places);
   gang->since = now;
+  gang->backfilled = backfilled;
   gang->promised.clear();
   std::erase(state_->promised, id);
   state_->enter(*gang);
@@ -193,7 +202,12 @@ void Scheduler::decide(const std::vector<Host>& hosts, Time now, Decisions& out)
     state.decide_in_order(hosts, now, out);
 }
 
-std::optional<Time> Scheduler::wake_at() const { return state_->wake_at; }
+std::optional<Time> Scheduler::wake_at() const {
+  auto overdue = state_->estimates.lower_bound({state_->now + 1, {}});
+  if (overdue == state_->estimates.end()) return state_->wake_at;
+  return std::min(overdue->first, state_->wake_at.value_or(kNever));
+}
+
 std::optional<Expected> Scheduler::next_start() const { return state_->next_start; }
 const std::vector<Held>& Scheduler::held() const { return state_->held; }
 

@@ -33,12 +33,14 @@ using BundlePlace = Part;
 struct Start {
   GangId gang;
   std::vector<NodeId> nodes;  // for each bundle
+  bool backfilled = false;    // It starts ahead of a waiting gang because of its estimate.
 };
 
 struct Preempt {  // said once for each victim
   GangId victim;
   GangId in_favour_of;
   Time leave_by = 0;
+  bool is_overdue = false;  // It was backfilled and has exceeded its estimate.
 };
 
 struct Decisions {
@@ -84,7 +86,9 @@ class Scheduler {
   // Keeps the gang's next placements off these nodes. It has no effect on an unknown gang.
   void exclude(GangId gang, std::vector<NodeId> nodes);
   // It has taken these places, one for each bundle. At a restart `now` may lie in the past.
-  void started(GangId gang, std::vector<BundlePlace> places, Time now);
+  void started(GangId gang, std::vector<BundlePlace> places, Time now, bool backfilled = false);
+  // It keeps running, and its places are now these.
+  void moved(GangId gang, std::vector<BundlePlace> places);
   // It has given back its places for good, or was withdrawn while it waited. No effect on unknown ones.
   void ended(GangId gang, Time now);
   // It has given back its places with its work saved, and waits where it stood before.

@@ -37,8 +37,9 @@ struct Scheduler::State {
   std::unordered_multimap<std::size_t, std::shared_ptr<queue::Shape>> shapes;  // by a hash
   std::size_t most_shapes = 64;                                                // then unused ones are dropped
   queue::Endings::Running running;                                             // by their ends
-  std::set<queue::Victim> victims;  // that run and may be preempted, the cheapest first
-  std::vector<GangId> promised;     // those for whom others leave, in order
+  std::set<queue::Victim> victims;              // that run and may be preempted, the cheapest first
+  std::set<std::pair<Time, GangId>> estimates;  // When the backfilled gangs that give way become overdue.
+  std::vector<GangId> promised;                 // those for whom others leave, in order
   std::set<GangId> leaving;
   std::vector<Held> held;
   std::optional<Expected> next_start;

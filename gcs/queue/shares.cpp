@@ -24,7 +24,10 @@ void Shares::configure(QueueTree tree) {
   by_name_.clear();
   auto add = [&](const Queue& settings) {
     by_name_[settings.name] = nodes_.size();
-    nodes_.push_back({settings, 0, {}, amounts(settings.quota), amounts(settings.limit), {}, {}, 0});
+    nodes_.push_back({settings, 0, {}, amounts(settings.quota), amounts(settings.limit), {}, {}});
+    Resources forbidden;
+    for (const std::string& name : settings.forbidden) forbidden.set_units(name, Resources::kOne);
+    nodes_.back().forbidden = amounts(forbidden);
   };
   for (const Queue& settings : tree_.queues) add(settings);
   if (by_name_.count(kDefaultQueue) == 0) add({.name = kDefaultQueue});
@@ -114,6 +117,7 @@ bool Shares::beyond_limit(std::size_t queue, const Amounts& need, bool alone) co
     const Node& node = nodes_[queue];
     for (std::size_t i = 0; i < need.size(); ++i) {
       if (need[i] <= 0) continue;
+      if (at(node.forbidden, i) > 0) return true;
       double most = at(node.limit, i), quota = at(node.quota, i);
       if (!node.settings.borrows && quota > 0) most = most > 0 ? std::min(most, quota) : quota;
       if (most > 0 && (alone ? 0 : at(node.used, i)) + need[i] > most + kLittle) return true;

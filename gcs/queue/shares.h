@@ -55,7 +55,8 @@ class Shares {
     std::size_t parent = 0;
     std::vector<std::size_t> children;
     Amounts quota, limit, used, past;
-    double weighed = 0;  // share with the past, over weight
+    Amounts forbidden = {};  // It is 1 for each resource whose limit is 0.
+    double weighed = 0;      // share with the past, over weight
   };
   struct Choice {
     std::size_t queue;

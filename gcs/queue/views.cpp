@@ -50,8 +50,12 @@ Result<void> Scheduler::check_demand(const Demand& demand) const {
     return wrong(fmt::format("queue {} has child queues; specify one of them", demand.queue));
   queue::Amounts need;
   for (const Resources& bundle : demand.bundles) queue::add_to(need, state_->shares.amounts(bundle));
-  if (shares.beyond_limit(queue, need, true))
-    return wrong(fmt::format("the request exceeds the limit of queue {}", demand.queue));
+  if (shares.beyond_limit(queue, need, true)) {
+    Resources total;
+    for (const Resources& bundle : demand.bundles) total.add(bundle);
+    return wrong(fmt::format("the request for {} exceeds the limit of queue {}; see `troupe queue list`",
+                             total.describe(), demand.queue));
+  }
   return {};
 }
 

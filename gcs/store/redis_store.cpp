@@ -217,9 +217,8 @@ void RedisStore::write_anew() {
   for (Waiting& one : waiting_)
     std::erase_if(one.batch, [](const Write& write) { return write.table < StoreTable::quarantine; });
   std::vector<std::string> clear{"DEL"};
-  for (StoreTable table : {StoreTable::nodes, StoreTable::jobs, StoreTable::actors, StoreTable::counters,
-                           StoreTable::gangs, StoreTable::instances})
-    clear.push_back(key(to_string(table)));
+  for (int table = 0; table < static_cast<int>(StoreTable::quarantine); ++table)
+    clear.push_back(key(to_string(static_cast<StoreTable>(table))));
   auto ignore = [](const redisReply&) {};  // told by what follows
   std::uint64_t number = ++number_;
   connection_->command({"MULTI"}, ignore);

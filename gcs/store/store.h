@@ -25,10 +25,14 @@ enum class StoreTable : std::uint8_t {
   counters,
   gangs,
   instances,
+  submissions,
+  batch_jobs,
+  job_outputs,
+  job_usage,
   quarantine,
   journals
 };
-inline constexpr std::size_t kStoreTables = 7;
+inline constexpr std::size_t kStoreTables = 11;
 const char* to_string(StoreTable table);
 
 struct Write {
@@ -61,7 +65,7 @@ class Store {
   virtual std::optional<std::chrono::milliseconds> away() const { return std::nullopt; }
 
   // Asked when the store is found older than what it has acknowledged, as after a failover that lost the
-  // end: the whole contents of the tables from nodes to instances, which then replaces what lies there; and
+  // end: the whole contents of the tables before the quarantine, which then replaces what lies there; and
   // writes to journals, if need be. It covers all writes to those tables that still wait. None: not now.
   using Whole = std::function<std::optional<Batch>()>;
   virtual void on_older(Whole) {}

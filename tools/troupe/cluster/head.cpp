@@ -35,6 +35,7 @@
 #include "tools/troupe/dashboard/dashboard.h"
 #include "tools/troupe/fleet/engines.h"
 #include "tools/troupe/fleet/file.h"
+#include "tools/troupe/job/legacy_table.h"
 
 namespace troupe::tools {
 namespace {
@@ -52,6 +53,7 @@ struct Options {
   std::uint16_t port = 0;
   std::optional<std::chrono::milliseconds> grace;
   std::optional<std::chrono::milliseconds> heartbeat_timeout;
+  std::optional<std::chrono::milliseconds> job_node_timeout;
   std::string autoscale;  // a file
   bool standby = false;
   int lifeline = -1;
@@ -191,6 +193,8 @@ int head(const Options& options) {
   if (!options.redis.empty()) server_options.ownership_check = kOwnershipCheck;
   server_options.heartbeat_timeout = options.heartbeat_timeout.value_or(1s).count() * kj::MILLISECONDS;
   server_options.core.grace = options.grace.value_or(30s).count();
+  server_options.core.jobs.node_timeout = options.job_node_timeout.value_or(5min).count();
+  server_options.read_legacy_jobs = read_legacy_table;
   if (!options.autoscale.empty())
     server_options.fleet =
         make_fleet(fleet, {loop, token, folder, std::filesystem::absolute(state), bound.text()});
@@ -253,6 +257,10 @@ Run add_head(CLI::App& app) {
                 "in milliseconds",
                 "1s"},
                {.min = 100ms, .max = 1h, .plain_number_unit = 1ms});
+  add_duration(app, options->job_node_timeout,
+               {"--job-node-timeout", "DURATION",
+                "time for which a running job waits for the agent of a lost node to come back", "5min"},
+               {.min = 1s, .max = 1'000'000s});
   add_integer(app, options->dashboard_port,
               {"--dashboard-port", "PORT",
                "loopback port of the dashboard and /metrics; 0 selects a free port, and -1 disables both"},

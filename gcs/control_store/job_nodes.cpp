@@ -1,0 +1,183 @@
+// The nodes of batch jobs: which ones a job may use, and how it keeps its tasks when their agent comes back.
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "core/text/units.h"
+#include "gcs/control_store/control_store.h"
+
+namespace troupe::gcs {
+namespace {
+
+constexpr Time kExclusionInterval = 1'000;
+constexpr Time kStrayTaskGrace = 10'000;
+
+std::string time_text(Time time) { return text::format_duration(static_cast<double>(time) / 1000); }
+
+}  // namespace
+
+void ControlStore::on(TasksReported& e, Actions& out) {
+  for (const TaskStatus& status : e.tasks) batch_.report(status, now_);
+  if (auto node = nodes_.find(e.node);
+      e.closed && node != nodes_.end() && node->second.phase == NodePhase::alive) {
+    node->second.is_closed = true;
+    node->second.draining = true;
+    placement_.set_open(e.node, false);
+  }
+  reply(e.request, Done{}, turn_, out);
+}
+
+void ControlStore::note_lost_nodes(GangId id) {
+  const std::vector<Part> parts = *placement_.bundles().parts(id);
+  for (std::uint32_t bundle = 0; bundle < parts.size() && batch_job_of(id) != nullptr; ++bundle) {
+    if (placement_.node(parts[bundle].node) != nullptr) continue;
+    placement_.close_gang(id);
+    const NodeRecord* lost = node(parts[bundle].node);
+    batch_.node_lost(job_of_gang(id), bundle, lost != nullptr ? lost->reason : "it left the cluster",
+                     ending_ || (lost != nullptr && lost->is_closed), now_);
+  }
+}
+
+std::set<std::string> ControlStore::missing_nodes() const {
+  std::set<std::string> names;
+  for (JobId id : batch_.running()) {
+    const BatchJob& job = *batch_.job(id);
+    for (std::size_t rank = 0; rank < job.places.size(); ++rank)
+      if (job.places[rank].give_up_at != 0 && !job.places[rank].is_over())
+        names.insert(job.history.back().nodes[rank]);
+  }
+  return names;
+}
+
+// Returns the tasks that should be running on a node with this name.
+std::vector<TaskKey> ControlStore::tasks_on(const std::string& node) const {
+  std::vector<TaskKey> tasks;
+  for (JobId id : batch_.running()) {
+    const BatchJob& job = *batch_.job(id);
+    for (std::uint32_t rank = 0; rank < job.places.size() && !job.runner; ++rank)
+      if (job.history.back().nodes[rank] == node && !job.places[rank].is_over())
+        tasks.push_back(job.key(rank));
+  }
+  return tasks;
+}
+
+bool ControlStore::give_up_on_node(const std::string& name, const std::string& reason) {
+  std::vector<TaskKey> tasks = tasks_on(name);
+  std::erase_if(tasks,
+                [&](const TaskKey& task) { return batch_.job(task.job)->places[task.rank].give_up_at == 0; });
+  for (const TaskKey& task : tasks)
+    if (batch_.expects(task)) batch_.node_lost(task.job, task.rank, reason, true, now_);
+  return !tasks.empty();
+}
+
+// Moves the task's reservation to the node that now has it.
+bool ControlStore::adopt(const TaskKey& task, NodeId id, Actions& out) {
+  if (!batch_.expects(task)) return false;
+  NodeId before = batch_.job(task.job)->places[task.rank].node;
+  if (before != id) lose_node(before, "another agent took over its jobs", out);
+  if (!batch_.expects(task)) return false;
+  GangId gang = batch_.job(task.job)->gang;
+  if (before != id) {
+    if (!placement_.move_part(gang, task.rank, id, gangs_.at(gang).phase == GangPhase::placed)) {
+      batch_.node_lost(task.job, task.rank, "it came back without the job's resources", true, now_);
+      return false;
+    }
+    scheduler_.moved(gang, *placement_.bundles().parts(gang));
+    persist(Table::gangs, gang.value, out);
+  }
+  batch_.task_found(task, {id, nodes_.at(id).info.name});
+  return true;
+}
+
+// It runs before anything else is placed on the node.
+void ControlStore::reconcile_tasks(NodeId id, const std::vector<TaskKey>& tasks, Actions& out) {
+  for (const TaskKey& task : tasks) {
+    if (adopt(task, id, out)) continue;
+    // An attempt that was replaced must not write its checkpoint beside the new one.
+    const BatchJob* job = batch_.job(task.job);
+    bool is_replaced = job != nullptr && (!job->is_finished() || job->starts > task.attempt);
+    out.push_back({turn_, StopTask{id, task, is_replaced ? 0 : kStrayTaskGrace}});
+  }
+  std::set<TaskKey> present(tasks.begin(), tasks.end());
+  for (const TaskKey& task : tasks_on(nodes_.at(id).info.name)) {
+    if (present.contains(task) || !batch_.expects(task)) continue;
+    TaskPlace place = batch_.job(task.job)->places[task.rank];
+    if (place.state == TaskState::started) {
+      batch_.node_lost(task.job, task.rank, "it came back without the job's processes", true, now_);
+    } else if (place.node != id) {
+      batch_.report({task, AttemptCause::not_started}, now_);
+    } else if (place.state == TaskState::sent) {
+      batch_.task_undelivered(task, now_);
+    }
+  }
+}
+
+void ControlStore::list_limited_nodes() {
+  limited_nodes_.clear();
+  exclusions_due_ = now_ + kExclusionInterval;
+  for (const auto& [id, node] : nodes_) {
+    if (node.phase == NodePhase::dead) continue;
+    if (!node.info.runs_jobs) legacy_nodes_.insert(id);
+    if (node.info.expires != 0) limited_nodes_.emplace_back(id, node.info.expires);
+  }
+  std::erase_if(legacy_nodes_, [&](NodeId id) { return placement_.node(id) == nullptr; });
+}
+
+Time ControlStore::required_lifetime(GangId gang) const {
+  const BatchJob* job = batch_job_of(gang);
+  if (job == nullptr || batch_.spec(*job).preemptible) return 0;
+  return batch_.spec(*job).duration();
+}
+
+std::vector<NodeId> ControlStore::excluded_for_job(GangId gang) const {
+  std::vector<NodeId> excluded(legacy_nodes_.begin(), legacy_nodes_.end());
+  if (Time needed = required_lifetime(gang); needed > 0) {
+    for (auto [id, expires] : limited_nodes_)
+      if (expires < exclusions_due_ + needed) excluded.push_back(id);
+  }
+  return excluded;
+}
+
+// Returns why the job cannot use the nodes that are large enough for it, or an empty string.
+std::string ControlStore::explain_exclusions(const BatchJob& job) const {
+  const JobSpec& spec = batch_.spec(job);
+  Time needed = required_lifetime(job.gang);
+  std::vector<NodeId> excluded = excluded_for_job(job.gang);
+  if (excluded.empty() && (needed == 0 || options_.types.empty())) return {};
+  std::string reason;
+  for (const NodeType& type : options_.types) {
+    if (type.most == 0 || !NodeSlots(type.resources).could_hold(spec.resources)) continue;
+    if (type.lasts(needed)) return {};
+    reason = fmt::format(
+        "it needs {}, but the time limit of node type {} leaves {}; shorten it or use --preemptible",
+        time_text(needed), type.name, time_text(type.lifetime));
+  }
+  std::uint32_t usable = 0;
+  for (const auto& [id, node] : nodes_) {
+    const NodeSlots* slots = placement_.node(id);
+    if (slots == nullptr || !slots->could_hold(spec.resources)) continue;
+    if (std::find(excluded.begin(), excluded.end(), id) == excluded.end()) {
+      if (++usable >= spec.nodes || spec.launch == JobLaunch::once) return {};
+    } else if (!node.info.runs_jobs) {
+      reason =
+          fmt::format("node {} runs an older release, which cannot start jobs; restart it", node.info.name);
+    } else if (reason.empty()) {
+      reason = fmt::format("it needs {}, but node {} reaches its time limit in {}", time_text(needed),
+                           node.info.name, time_text(std::max<Time>(node.info.expires - now_, 0)));
+    }
+  }
+  return reason;
+}
+
+std::string ControlStore::reason_of(const BatchJob& job, Time now) const {
+  std::string reason = batch_.obstacle(job, now);
+  if (const GangRecord* record = gang(job.gang); record != nullptr && job.state == BatchState::waiting) {
+    reason = explain_exclusions(job);
+    if (reason.empty()) reason = state_of(*record).waiting;
+  } else if (job.state == BatchState::running && reason.empty()) {
+    reason = job.history.back().message;  // The attempt is ending.
+  }
+  return job.note.empty() || reason.empty() ? job.note + reason : job.note + "; " + reason;
+}
+
+}  // namespace troupe::gcs

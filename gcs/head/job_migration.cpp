@@ -1,0 +1,48 @@
+#include "gcs/head/job_migration.h"
+
+#include <fmt/core.h>
+
+#include <cstdlib>
+
+#include "core/base/log.h"
+#include "core/control/kj_error.h"
+#include "gcs/head/head_state.h"
+
+namespace troupe::gcs {
+
+kj::Promise<void> migrate_jobs(HeadState& head) {
+  const ActorRecord* record = head.core().actor(head.core().named(kLegacyKeeper));
+  if (record == nullptr || record->spec->class_name != "troupe::jobs::JobKeeper" ||
+      !head.options().read_legacy_jobs)
+    return kj::READY_NOW;
+  ActorId keeper = record->spec->actor;
+  auto pair = kj::newPromiseAndFulfiller<Result<std::vector<Entry>>>();
+  auto done = std::make_shared<decltype(pair.fulfiller)>(kj::mv(pair.fulfiller));
+  head.writable_store().read_journal(
+      std::to_string(keeper.value),
+      [done](Result<std::vector<Entry>> journal) { (*done)->fulfill(std::move(journal)); });
+  return pair.promise.then([&head, keeper](const Result<std::vector<Entry>>& journal) {
+    if (!journal) kj::throwFatalException(kj_exception(journal.error()));
+    auto jobs = head.options().read_legacy_jobs(*journal);
+    if (!jobs)
+      return log(Level::error,
+                 fmt::format("cannot migrate the earlier release's jobs, which stay in the journal of "
+                             "actor {}: {}",
+                             kLegacyKeeper, jobs.error().message));
+    log(Level::info, fmt::format("migrating {} jobs of the earlier release", jobs->size()));
+    head.apply(ImportJobs{keeper, std::move(*jobs)});
+  });
+}
+
+void take_legacy_endings(HeadState& head, telemetry::Report& report) {
+  constexpr std::string_view kPrefix = "the command of job ";
+  std::erase_if(report.endings, [&](const telemetry::Ending& ending) {
+    if (!ending.what.starts_with(kPrefix)) return false;
+    JobId job{std::strtoull(ending.what.c_str() + kPrefix.size(), nullptr, 10)};
+    if (!head.core().batch().followed().contains(job)) return false;
+    head.apply(LegacyCommandEnded{job, ending.why});
+    return true;
+  });
+}
+
+}  // namespace troupe::gcs

@@ -1,0 +1,20 @@
+// Takes over the batch jobs of release ff7d47d. Only the control thread may call these functions.
+#pragma once
+
+#include <kj/async.h>
+
+#include "core/telemetry/report.h"
+
+namespace troupe::gcs {
+
+class HeadState;
+
+// Imports the table of that release's job keeper, if the store has one. It must resolve before nodes can
+// join. A table that cannot be read stays in the store, with a warning. It is rejected if the store is
+// unavailable.
+kj::Promise<void> migrate_jobs(HeadState& head);
+// That release's runners report the end of their command as telemetry. This removes and applies those
+// reports.
+void take_legacy_endings(HeadState& head, telemetry::Report& report);
+
+}  // namespace troupe::gcs

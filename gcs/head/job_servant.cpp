@@ -1,0 +1,229 @@
+// The head's calls for batch jobs (core/protocol/jobs.capnp).
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <span>
+
+#include "core/control/kj_error.h"
+#include "gcs/head/cancellation.h"
+#include "gcs/head/job_wire.h"
+#include "gcs/head/servants.h"
+#include "gcs/head/task_orders.h"
+#include "gcs/head/wire.h"
+
+namespace troupe::gcs {
+namespace {
+
+constexpr std::size_t kMaxListedJobs = 20'000;
+constexpr std::size_t kMaxListedBytes = std::size_t{16} << 20;  // Of the commands in one reply.
+constexpr auto kFirstJobPoll = 2 * kj::MILLISECONDS, kSlowestJobPoll = 50 * kj::MILLISECONDS;
+constexpr auto kNodeLogTimeout = 10 * kj::SECONDS;
+
+[[noreturn]] void refuse_call(ErrorKind kind, std::string message) {
+  kj::throwFatalException(kj_exception(Error(kind, std::move(message))));
+}
+
+const BatchJob& find_batch_job(const JobTable& table, JobId id) {
+  if (const BatchJob* job = table.job(id)) return *job;
+  if (const Submission* array = table.submission(id))
+    refuse_call(ErrorKind::invalid_argument,
+                fmt::format("job {} is an array; choose one of its jobs, {} to {}", id.value, id.value + 1,
+                            id.value + array->array_size));
+  refuse_call(ErrorKind::not_found, fmt::format("job {} not found; see `troupe job list`", id.value));
+}
+
+kj::Promise<bool> when_finished(const std::weak_ptr<HeadState>& weak, std::vector<JobId> ids,
+                                kj::TimePoint deadline, kj::Duration pause) {
+  auto head = weak.lock();
+  if (!head) return false;
+  while (!ids.empty() && head->core().batch().is_finished(ids.back())) ids.pop_back();
+  if (ids.empty()) {
+    auto durable = head->ask([](RequestId request) { return Acknowledge{request}; });
+    return durable.then([](kj::Own<Answer>&&) { return true; });
+  }
+  if (head->timer().now() >= deadline) return false;
+  return head->timer().afterDelay(pause).then([weak, ids = std::move(ids), deadline, pause]() mutable {
+    return when_finished(weak, std::move(ids), deadline, std::min<kj::Duration>(2 * pause, kSlowestJobPoll));
+  });
+}
+
+template <class Context>
+kj::Promise<void> change_jobs(HeadState& head, Context context, ChangeJobs::Change change, std::string user) {
+  head.refuse_if_overloaded();
+  JobFilter filter = read(context.getParams().getFilter());
+  auto make = [&](RequestId request) {
+    return ChangeJobs{request, change, std::move(filter), std::move(user)};
+  };
+  return head.ask(make).then([context](kj::Own<Answer>&& answer) mutable {
+    const std::vector<JobId>& ids = std::get<JobsChanged>(*answer).jobs;
+    auto list = context.getResults().initJobs(ids.size());
+    for (unsigned i = 0; i < list.size(); ++i) list.set(i, ids[i].value);
+  });
+}
+
+void write_tail(wire::LogChunk::Builder to, const LogTail& tail, std::uint64_t position) {
+  std::uint64_t first = tail.size - tail.bytes.size();
+  std::uint64_t start = std::max(position, first);
+  to.setStart(start);
+  to.setSize(tail.size);
+  to.setIsFromHead(true);
+  if (start < tail.size)
+    to.initPieces(1)[0].setBytes(data_of(std::string_view(tail.bytes).substr(start - first)));
+}
+
+}  // namespace
+
+kj::Promise<void> AdminServant::submitJob(SubmitJobContext context) {
+  head().refuse_if_overloaded();
+  auto params = context.getParams();
+  SubmitJob event{0, read(params.getSpec()), {}, params.getHeld()};
+  for (std::uint32_t index : params.getArrayIndexes()) event.array_indexes.push_back(index);
+  bool is_array = !event.array_indexes.empty();
+  context.releaseParams();
+  auto make = [&](RequestId request) {
+    event.request = request;
+    return std::move(event);
+  };
+  return head().ask(make).then([this, context, is_array](kj::Own<Answer>&& answer) mutable {
+    JobId id = std::get<JobsChanged>(*answer).jobs.front();
+    context.getResults().setId(id.value);
+    const BatchJob* first = head().core().batch().job({id.value + (is_array ? 1 : 0)});
+    if (first != nullptr && first->state == BatchState::waiting && first->starts == 0)
+      context.getResults().setReason(text(head().core().reason_of(*first, head().now())));
+  });
+}
+
+kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
+  auto params = context.getParams();
+  const ControlStore& core = head().core();
+  auto selected = core.batch().select(read(params.getFilter()));
+  if (!selected) return kj_exception(selected.error());
+  std::erase_if(*selected,
+                [after = params.getAfterId()](const BatchJob* job) { return job->id.value <= after; });
+  if (params.getNewestFirst()) std::reverse(selected->begin(), selected->end());
+  auto page = std::span(*selected).subspan(std::min<std::size_t>(params.getSkip(), selected->size()));
+  std::size_t limit = std::min(page.size(), kMaxListedJobs);
+  if (params.getLimit() != 0) limit = std::min<std::size_t>(limit, params.getLimit());
+  std::vector<const Submission*> submissions;
+  std::size_t count = 0;
+  for (std::size_t bytes = 0; count < limit && bytes < kMaxListedBytes; ++count) {
+    if (!submissions.empty() && submissions.back()->id == page[count]->submission) continue;
+    submissions.push_back(core.batch().submission(page[count]->submission));
+    for (const std::string& word : submissions.back()->spec.command) bytes += word.size() + sizeof word;
+  }
+  auto results = context.getResults();
+  results.setTotal(selected->size());
+  Time now = head().now();
+  auto jobs = results.initJobs(count);
+  for (unsigned i = 0; i < count; ++i) {
+    write_view(jobs[i], *page[i], params.getDetails(), now);
+    jobs[i].setReason(text(core.reason_of(*page[i], now)));
+  }
+  auto specs = results.initSubmissions(submissions.size());
+  for (unsigned i = 0; i < specs.size(); ++i) write(specs[i], *submissions[i], Secrets::hidden);
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> AdminServant::awaitJobs(AwaitJobsContext context) {
+  std::vector<JobId> ids;
+  for (std::uint64_t id : context.getParams().getIds()) {
+    if (!head().core().batch().knows({id})) (void)find_batch_job(head().core().batch(), {id});
+    ids.push_back({id});
+  }
+  kj::TimePoint deadline = head().timer().now() + context.getParams().getTimeoutMs() * kj::MILLISECONDS;
+  allow_cancellation(context);
+  return when_finished(head_, std::move(ids), deadline, kFirstJobPoll).then([context](bool finished) mutable {
+    context.getResults().setFinished(finished);
+  });
+}
+
+kj::Promise<void> AdminServant::stopJobs(StopJobsContext context) {
+  return change_jobs(head(), context, ChangeJobs::Change::stop, text(context.getParams().getUser()));
+}
+
+kj::Promise<void> AdminServant::holdJobs(HoldJobsContext context) {
+  return change_jobs(head(), context, ChangeJobs::Change::hold, "");
+}
+
+kj::Promise<void> AdminServant::releaseJobs(ReleaseJobsContext context) {
+  return change_jobs(head(), context, ChangeJobs::Change::release, "");
+}
+
+kj::Promise<void> AdminServant::jobUsage(JobUsageContext context) {
+  std::vector<JobUsage> usage = head().core().batch().usage(head().now());
+  auto list = context.getResults().initUsage(usage.size());
+  for (unsigned i = 0; i < list.size(); ++i) write(list[i], usage[i]);
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> AdminServant::readJobLog(ReadJobLogContext context) {
+  auto params = context.getParams();
+  const ControlStore& core = head().core();
+  const BatchJob& job = find_batch_job(core.batch(), {params.getJob()});
+  auto attempt = std::find_if(job.history.begin(), job.history.end(),
+                              [&](const Attempt& one) { return one.number == params.getAttempt(); });
+  if (attempt == job.history.end() || params.getRank() >= attempt->tasks)
+    refuse_call(ErrorKind::not_found, fmt::format("job {} has no log of attempt {} on node rank {}",
+                                                  job.id.value, params.getAttempt(), params.getRank()));
+  TaskKey task{job.id, attempt->number, params.getRank(), attempt->started};
+  auto use_tail = [this, context, task, position = params.getPosition()]() mutable {
+    const LogTail* tail = head().core().batch().tails().find(task.job, task.attempt, task.rank);
+    write_tail(context.getResults().initChunk(), tail != nullptr ? *tail : LogTail(), position);
+  };
+  NodeOutbox* node = head().node(core.node_named(attempt->nodes[task.rank]));
+  if (node == nullptr) {
+    use_tail();
+    return kj::READY_NOW;
+  }
+  auto request = node->agent().castAs<wire::TaskAgent>().readTaskLogRequest();
+  write(request.initKey(), task);
+  request.setPosition(params.getPosition());
+  request.setLastLines(params.getLastLines());
+  allow_cancellation(context);
+  kj::Promise<capnp::Response<wire::TaskAgent::ReadTaskLogResults>> reply = request.send();
+  return head()
+      .timer()
+      .timeoutAfter(kNodeLogTimeout, kj::mv(reply))
+      .then([context](auto&& response) mutable { context.getResults().setChunk(response.getChunk()); },
+            [use_tail](kj::Exception&&) mutable { use_tail(); });
+}
+
+kj::Promise<void> AdminServant::execInJob(ExecInJobContext context) {
+  auto params = context.getParams();
+  const BatchJob& job = find_batch_job(head().core().batch(), {params.getJob()});
+  std::uint32_t rank = params.getRank();
+  if (!job.is_running() || job.runner)
+    refuse_call(ErrorKind::invalid_argument,
+                job.runner
+                    ? fmt::format("job {} was started by an earlier release", job.id.value)
+                    : fmt::format("job {} must be running, but is {}", job.id.value, to_string(job.state)));
+  if (rank >= job.places.size())
+    refuse_call(
+        ErrorKind::invalid_argument,
+        fmt::format("--rank must be less than {}, the number of nodes that run the job's command, got {}",
+                    job.places.size(), rank));
+  NodeOutbox* node = head().node(job.places[rank].node);
+  if (node == nullptr || job.places[rank].is_over())
+    refuse_call(ErrorKind::invalid_argument,
+                fmt::format("node {} {}", job.history.back().nodes[rank],
+                            node == nullptr ? "is unreachable" : "has finished its part of the job"));
+  auto request = node->agent().castAs<wire::TaskAgent>().execInTaskRequest();
+  write_task(request.initTask(), head().core(), job.key(rank));
+  request.setRequest(params.getRequest());
+  return request.send().then(
+      [context](auto&& response) mutable { context.getResults().setProcess(response.getProcess()); });
+}
+
+kj::Promise<void> MembershipServant::reportTasks(ReportTasksContext context) {
+  head().seen(node_);
+  TasksReported event{0, node_, {}, context.getParams().getClosed()};
+  for (auto status : context.getParams().getTasks()) event.tasks.push_back(read(status));
+  context.releaseParams();
+  auto make = [&](RequestId request) {
+    event.request = request;
+    return std::move(event);
+  };
+  return head().ask(make).ignoreResult();
+}
+
+}  // namespace troupe::gcs

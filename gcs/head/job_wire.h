@@ -1,0 +1,37 @@
+// Converts batch jobs between their wire types and the job table's records. Any thread may call these
+// functions. Reading throws if a value is out of range.
+#pragma once
+
+#include <vector>
+
+#include "core/protocol/jobs.capnp.h"
+#include "gcs/jobs/log_tails.h"
+#include "gcs/jobs/records.h"
+
+namespace troupe::gcs {
+
+enum class Secrets : std::uint8_t { hidden, included };
+
+TaskKey read(wire::TaskKey::Reader from);
+TaskStatus read(wire::TaskStatus::Reader from);
+JobSpec read(wire::JobSpec::Reader from);
+JobFilter read(wire::JobFilter::Reader from);
+JobUsage read(wire::JobUsage::Reader from);
+Submission read(wire::Submission::Reader from);
+BatchJob read(wire::BatchJobRecord::Reader from);
+std::vector<LogTail> read(wire::JobOutputRecord::Reader from);
+
+void write(wire::TaskKey::Builder to, const TaskKey& from);
+void write(wire::JobSpec::Builder to, const JobSpec& from, Secrets secrets);
+void write(wire::JobUsage::Builder to, const JobUsage& from);
+void write(wire::Submission::Builder to, const Submission& from, Secrets secrets);
+// Writes the job as users see it, except for its reason.
+void write_view(wire::BatchJob::Builder to, const BatchJob& from, bool has_details, Time now);
+void write(wire::BatchJobRecord::Builder to, const BatchJob& from);
+void write(wire::JobOutputRecord::Builder to, const std::vector<LogTail>& from);
+
+inline capnp::Data::Reader data_of(std::string_view from) {
+  return {reinterpret_cast<const capnp::byte*>(from.data()), from.size()};
+}
+
+}  // namespace troupe::gcs

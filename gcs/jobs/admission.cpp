@@ -1,0 +1,72 @@
+#include "gcs/jobs/admission.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "core/text/units.h"
+
+namespace troupe::gcs {
+namespace {
+
+constexpr std::uint32_t kMaxJobNodes = 20'000;
+constexpr std::size_t kMaxJobNameBytes = 256;
+constexpr std::size_t kMaxSpecBytes = std::size_t{2} << 20;  // This is also the usual limit of execve.
+constexpr std::size_t kMaxArrayBundles = 1'000'000;
+constexpr Time kMaxJobDuration = Time{100} * 365 * 24 * 3'600'000;
+
+Error refusal(std::string message) { return {ErrorKind::invalid_argument, std::move(message)}; }
+
+}  // namespace
+
+Result<void> check_submission(const JobSpec& spec, const std::vector<std::uint32_t>& array_indexes) {
+  if (spec.command.empty() && !spec.interactive) return refusal("the job has no command");
+  if (spec.name.size() > kMaxJobNameBytes)
+    return refusal(fmt::format("name must be at most {} bytes, got {}", kMaxJobNameBytes, spec.name.size()));
+  if (spec.nodes == 0 || spec.nodes > kMaxJobNodes)
+    return refusal(fmt::format("nodes must be between 1 and {}, got {}", kMaxJobNodes, spec.nodes));
+  if (array_indexes.size() > kMaxArraySize)
+    return refusal(
+        fmt::format("an array can have at most {} jobs, got {}", kMaxArraySize, array_indexes.size()));
+  if (std::size_t bundles = array_indexes.size() * spec.nodes; bundles > kMaxArrayBundles)
+    return refusal(fmt::format("the array's size times its nodes must be at most {}, got {}",
+                               kMaxArrayBundles, bundles));
+  for (Time time : {spec.estimate, spec.time_limit, spec.grace}) {
+    if (time < 0 || time > kMaxJobDuration)
+      return refusal(fmt::format("the job's durations must be between 0 and 100 years, got {}ms", time));
+  }
+  std::size_t bytes = 0;
+  for (const auto* words : {&spec.command, &spec.environment})
+    for (const std::string& word : *words) bytes += word.size() + 1;
+  if (bytes > kMaxSpecBytes)
+    return refusal(fmt::format("the command and the environment must be at most 2MiB together, got {}",
+                               text::format_size(static_cast<double>(bytes))));
+  return {};
+}
+
+Result<void> apply_time_limit(JobSpec& spec, const QueueTree& tree) {
+  auto find = [&](const std::string& name) {
+    return std::find_if(tree.queues.begin(), tree.queues.end(),
+                        [&](const Queue& queue) { return queue.name == name; });
+  };
+  Time usual = 0;
+  const Queue* strictest = nullptr;
+  for (auto queue = find(spec.queue); queue != tree.queues.end(); queue = find(queue->parent)) {
+    if (usual == 0) usual = queue->default_time_limit;
+    if (queue->max_time_limit > 0 &&
+        (strictest == nullptr || queue->max_time_limit < strictest->max_time_limit))
+      strictest = &*queue;
+  }
+  if (strictest == nullptr) {
+    if (spec.time_limit == 0) spec.time_limit = usual;
+    return {};
+  }
+  Time max = strictest->max_time_limit;
+  if (spec.time_limit == 0) spec.time_limit = usual == 0 ? max : std::min(usual, max);
+  if (spec.time_limit <= max) return {};
+  return refusal(fmt::format("the time limit must be at most {}, the maximum of queue {}, got {}",
+                             text::format_duration(static_cast<double>(max) / 1000), strictest->name,
+                             text::format_duration(static_cast<double>(spec.time_limit) / 1000)));
+}
+
+}  // namespace troupe::gcs

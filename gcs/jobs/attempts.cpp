@@ -1,0 +1,270 @@
+// The life of a batch job's running attempt: its tasks, its nodes, and what follows from its end.
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "gcs/jobs/job_table.h"
+
+namespace troupe::gcs {
+namespace {
+
+constexpr std::size_t kMaxHistory = 50;
+constexpr Time kReportDelay = 2'000;  // After the grace period, a node needs time to report the end.
+constexpr Time kSteadyRun = 600'000;  // The failure of an attempt that ran this long resets the backoff.
+constexpr std::uint32_t kMaxDoublings = 20;
+
+// Returns whether the job was not at fault, and so keeps its retries.
+bool is_eviction(AttemptCause cause) {
+  return cause == AttemptCause::preempted || cause == AttemptCause::drained ||
+         cause == AttemptCause::overran || cause == AttemptCause::not_started;
+}
+
+std::string describe_attempt_end(const Attempt& attempt) {
+  bool names_node =
+      attempt.tasks > 1 && !attempt.failed_node.empty() && attempt.cause != AttemptCause::node_lost;
+  return names_node ? fmt::format("{} on node {}", attempt.message, attempt.failed_node) : attempt.message;
+}
+
+}  // namespace
+
+void JobTable::begin_attempt(BatchJob& job, const std::vector<PlacedOn>& nodes, Time now) {
+  if (job.history.size() >= kMaxHistory) job.history.erase(job.history.begin());
+  Attempt& attempt = job.history.emplace_back();
+  attempt.number = ++job.starts;
+  attempt.started = now;
+  attempt.tasks = spec(job).launch == JobLaunch::once ? 1 : static_cast<std::uint32_t>(nodes.size());
+  for (const PlacedOn& node : nodes) attempt.nodes.push_back(node.name);
+  for (std::uint32_t rank = 0; rank < attempt.tasks; ++rank) job.places.push_back({nodes[rank].id});
+  ++job.attempts;
+  job.state = BatchState::running;
+  job.note.clear();
+  job.port = 0;
+  if (job.began == 0) job.began = now;
+  running_.insert(job.id);
+  save(JobRecordKind::job, job.id);
+}
+
+void JobTable::placed(JobId id, const std::vector<PlacedOn>& nodes, bool backfilled, Time now) {
+  BatchJob& job = jobs_.at(id);
+  begin_attempt(job, nodes, now);
+  job.backfilled = backfilled;
+  send(job, 0);
+}
+
+void JobTable::refuse_placement(JobId id, const std::string& message, Time now) {
+  finish(jobs_.at(id), BatchState::failed, message, now);
+  resolve_dependencies(now);
+}
+
+void JobTable::send(BatchJob& job, std::uint32_t rank) {
+  job.places[rank].state = TaskState::sent;
+  effects_.emplace_back(RunTask{job.places[rank].node, job.key(rank)});
+}
+
+void JobTable::report(const TaskStatus& status, Time now) {
+  if (!expects(status.key)) return;
+  BatchJob& job = jobs_.at(status.key.job);
+  Attempt& attempt = job.history.back();
+  TaskPlace& place = job.places[status.key.rank];
+  tails_.append(status.key, status.log_size, status.log_tail);
+  bool has_ended = status.cause != AttemptCause::none;
+  bool has_succeeded = status.cause == AttemptCause::exited && status.status == 0;
+  if (has_ended || place.state != TaskState::started) save(JobRecordKind::job, job.id);
+  place.state = !has_ended ? TaskState::started : has_succeeded ? TaskState::succeeded : TaskState::ended;
+  if (status.key.rank == 0 && job.port == 0 && (!has_ended || has_succeeded)) {
+    job.port = status.port;
+    for (std::uint32_t rank = 1; rank < job.places.size(); ++rank)
+      if (job.places[rank].state == TaskState::unsent) send(job, rank);
+  }
+  if (!has_ended) return;
+  const std::string& node = attempt.nodes[status.key.rank];
+  if (!has_succeeded && attempt.cause == AttemptCause::none) {
+    attempt.cause = status.cause;
+    attempt.message = status.cause == AttemptCause::node_lost
+                          ? fmt::format("node {} was lost: {}", node, status.message)
+                          : status.message;
+    if (status.cause == AttemptCause::not_started)
+      attempt.message = fmt::format("node {} shut down before the command started", node);
+    attempt.failed_node = node;
+    attempt.last_lines = status.last_lines;
+    if (status.cause != AttemptCause::node_lost) attempt.status = status.status;
+    stop_tasks(job, spec(job).grace, now);
+  } else if (!has_succeeded && attempt.failed_node.empty() && attempt.status == kNoStatus) {
+    attempt.status = status.status;
+    if (attempt.message.empty()) attempt.message = status.message;
+  }
+  // The report comes late if the head or the agent was away.
+  bool knows_end = attempt.tasks == 1 && status.duration > 0;
+  conclude_if_over(job, knows_end ? std::min(now, attempt.started + status.duration) : now, now);
+  resolve_dependencies(now);
+}
+
+void JobTable::end_attempt(JobId id, AttemptCause cause, const std::string& message, Time grace, Time now) {
+  BatchJob& job = jobs_.at(id);
+  if (!job.is_running()) return;
+  Attempt& attempt = job.history.back();
+  if (attempt.cause == AttemptCause::none) {
+    attempt.cause = cause;
+    attempt.message = message;
+  } else {
+    grace = std::min(grace, job.grace);
+  }
+  stop_tasks(job, grace, now);
+  conclude_if_over(job, now, now);
+  resolve_dependencies(now);
+}
+
+void JobTable::stop_tasks(BatchJob& job, Time grace, Time now) {
+  job.grace = grace;
+  save(JobRecordKind::job, job.id);
+  for (std::uint32_t rank = 0; rank < job.places.size(); ++rank) {
+    TaskPlace& place = job.places[rank];
+    if (place.state == TaskState::unsent) place.state = TaskState::ended;
+    if (place.is_over()) continue;
+    effects_.emplace_back(StopTask{place.node, job.key(rank), grace});
+    if (place.give_up_at != 0)
+      wait_for_node(job, place, std::min(place.give_up_at, now + grace + kReportDelay));
+  }
+}
+
+void JobTable::wait_for_node(BatchJob& job, TaskPlace& place, Time until) {
+  place.give_up_at = until;
+  wakes_.emplace(until, job.id);
+}
+
+void JobTable::node_lost(JobId id, std::uint32_t bundle, const std::string& reason, bool is_final, Time now) {
+  BatchJob& job = jobs_.at(id);
+  if (!job.is_running()) return;
+  Attempt& attempt = job.history.back();
+  if (bundle >= job.places.size()) {
+    // Only actors ran there, and they are gone.
+    if (attempt.cause != AttemptCause::none) return;
+    attempt.failed_node = attempt.nodes[bundle];
+    return end_attempt(id, AttemptCause::node_lost,
+                       fmt::format("node {} was lost: {}", attempt.failed_node, reason), spec(job).grace,
+                       now);
+  }
+  TaskPlace& place = job.places[bundle];
+  if (place.is_over()) return;
+  if (is_final) {
+    give_up_on(job, bundle, reason, now);
+    return resolve_dependencies(now);
+  }
+  if (place.give_up_at != 0) return;
+  // After the timeout, a supervisor without an agent stops the command by itself.
+  Time wait = attempt.cause == AttemptCause::none ? options_.node_timeout + spec(job).grace : job.grace;
+  wait_for_node(job, place, now + wait + kReportDelay);
+  save(JobRecordKind::job, id);
+}
+
+void JobTable::give_up_on(BatchJob& job, std::uint32_t rank, const std::string& message, Time now) {
+  Attempt& attempt = job.history.back();
+  job.places[rank].state = TaskState::ended;
+  // The processes on the other nodes usually fail as soon as they lose this one.
+  if (attempt.cause == AttemptCause::none || attempt.cause == AttemptCause::exited) {
+    std::string loss = fmt::format("node {} was lost: {}", attempt.nodes[rank], message);
+    if (attempt.cause == AttemptCause::exited) loss += "; the command " + describe_attempt_end(attempt);
+    attempt.cause = AttemptCause::node_lost;
+    attempt.message = std::move(loss);
+    attempt.failed_node = attempt.nodes[rank];
+    attempt.status = kNoStatus;
+    attempt.last_lines.clear();
+    stop_tasks(job, spec(job).grace, now);
+  } else if (job.state == BatchState::stopping && attempt.message.empty()) {
+    attempt.message =
+        fmt::format("may still be running on node {}, which is unreachable", attempt.nodes[rank]);
+  }
+  save(JobRecordKind::job, job.id);
+  conclude_if_over(job, now, now);
+}
+
+void JobTable::task_found(const TaskKey& task, const PlacedOn& node) {
+  BatchJob& job = jobs_.at(task.job);
+  Attempt& attempt = job.history.back();
+  job.places[task.rank] = {node.id, TaskState::started, 0};
+  attempt.nodes[task.rank] = node.name;
+  save(JobRecordKind::job, job.id);
+  if (attempt.cause != AttemptCause::none) effects_.emplace_back(StopTask{node.id, task, job.grace});
+}
+
+void JobTable::task_undelivered(const TaskKey& task, Time now) {
+  BatchJob& job = jobs_.at(task.job);
+  if (job.history.back().cause == AttemptCause::none) return send(job, task.rank);
+  report({task, AttemptCause::not_started}, now);
+}
+
+void JobTable::conclude_if_over(BatchJob& job, Time ended, Time now) {
+  if (!std::all_of(job.places.begin(), job.places.end(),
+                   [](const TaskPlace& place) { return place.is_over(); }))
+    return;
+  Attempt& attempt = job.history.back();
+  // The command may have finished just before it was asked to stop.
+  if (std::all_of(job.places.begin(), job.places.end(),
+                  [](const TaskPlace& place) { return place.state == TaskState::succeeded; })) {
+    attempt.cause = AttemptCause::exited;
+    attempt.status = 0;
+    attempt.message = "exited with status 0";
+  }
+  attempt.ended = std::max(ended, attempt.started);
+  job.ran += attempt.ended - attempt.started;
+  account(spec(job), attempt.ended - attempt.started);
+  job.places.clear();
+  job.runner = {};
+  running_.erase(job.id);
+  followed_.erase(job.id);
+  if (tails_.find(job.id) != nullptr) save(JobRecordKind::output, job.id);
+  retry_or_finish(job, now);
+}
+
+void JobTable::retry_or_finish(BatchJob& job, Time now) {
+  const Attempt& attempt = job.history.back();
+  std::string how = describe_attempt_end(attempt);
+  auto conclude = [&](BatchState state, const std::string& note) {
+    job.status = attempt.status;
+    finish(job, state, note, attempt.ended);
+  };
+  if (attempt.cause == AttemptCause::exited && attempt.status == 0)
+    return conclude(BatchState::succeeded, "");
+  if (job.state == BatchState::stopping) {
+    bool is_own_end = attempt.cause == AttemptCause::stopped || attempt.cause == AttemptCause::killed;
+    std::string note = job.note + (how.empty() ? "" : is_own_end ? "; the command " : "; ") + how;
+    return conclude(job.was_killed ? BatchState::failed : BatchState::stopped, note);
+  }
+  if (is_eviction(attempt.cause)) {
+    --job.attempts;
+    job.overran = job.overran || attempt.cause == AttemptCause::overran;
+    job.retry_at = attempt.cause == AttemptCause::not_started ? now + options_.first_backoff : 0;
+  } else if (attempt.cause == AttemptCause::time_limit || job.attempts > spec(job).retries) {
+    return conclude(BatchState::failed, how);
+  } else {
+    if (attempt.ended - attempt.started >= kSteadyRun) job.failures = 0;
+    std::uint32_t doublings = std::min(job.failures++, kMaxDoublings);
+    job.retry_at = now + std::min(options_.first_backoff << doublings, options_.max_backoff);
+  }
+  withdraw(job);
+  job.state = BatchState::waiting;
+  job.note = fmt::format("attempt {}: {}", attempt.number, how);
+  save(JobRecordKind::job, job.id);
+  effects_.emplace_back(JobNews{job.id, true, !is_eviction(attempt.cause), job.note,
+                                attempt.failed_node.empty() ? attempt.nodes.front() : attempt.failed_node});
+  make_ready(job, now);
+  admit(submissions_.at(job.submission));
+}
+
+void JobTable::add_usage(JobUsage& usage, const JobSpec& spec, Time duration) {
+  double seconds = static_cast<double>(duration) / 1000 * spec.nodes;
+  usage.user = spec.user;
+  usage.queue = spec.queue;
+  ++usage.attempts;
+  usage.cpu_seconds += seconds * spec.resources.amount("cpu");
+  usage.gpu_seconds += seconds * spec.resources.amount("gpu");
+}
+
+void JobTable::account(const JobSpec& spec, Time duration) {
+  std::uint64_t next = usage_.empty() ? 1 : usage_.rbegin()->first + 1;
+  std::uint64_t id = usage_ids_.try_emplace({spec.user, spec.queue}, next).first->second;
+  add_usage(usage_[id], spec, duration);
+  save(JobRecordKind::usage, {id});
+}
+
+}  // namespace troupe::gcs

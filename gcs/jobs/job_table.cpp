@@ -1,0 +1,301 @@
+// The life of batch jobs while they are not running: submission, dependencies, arrays and history.
+#include "gcs/jobs/job_table.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+namespace troupe::gcs {
+
+JobTable::Group& JobTable::add(BatchJob job) {
+  Group& group = submissions_.at(job.submission);
+  ++group.kept;
+  if (job.is_finished()) {
+    group.has_failure = group.has_failure || job.state != BatchState::succeeded;
+    finished_.push_back(job.id);
+    last_finish_order_ = std::max(last_finish_order_, job.finish_order);
+  } else {
+    ++group.unfinished;
+  }
+  if (job.is_running()) {
+    if (job.runner) followed_.insert(job.id);
+    if (!job.runner) job.gang = gang_of_attempt(job.id, job.starts);
+    running_.insert(job.id);
+    ++group.admitted;
+  }
+  JobId id = job.id;
+  jobs_.emplace(id, std::move(job));
+  return group;
+}
+
+// Lets the waiting jobs of these submissions queue, once all the jobs that they may depend on are known.
+void JobTable::activate(const std::vector<JobId>& groups, Time now) {
+  for (JobId id : groups) {
+    Group& group = submissions_.at(id);
+    if (group.unfinished == 0) continue;
+    for (JobId dependency : group.record.spec.after) {
+      // A dependency that was forgotten has succeeded, or these jobs would have failed with it.
+      if (!knows(dependency) || has_succeeded(dependency) == true) continue;
+      if (group.dependencies.insert(dependency).second) dependents_.emplace(dependency, id);
+      if (is_finished(dependency)) unresolved_.push_back(dependency);
+    }
+    JobId last{id.value + group.record.array_size};
+    for (auto job = jobs_.lower_bound(id); job != jobs_.end() && job->first <= last; ++job)
+      if (job->second.state == BatchState::waiting) make_ready(job->second, now);
+  }
+  resolve_dependencies(now);
+}
+
+void JobTable::restore(StoredJobs stored, Time reconnect_by, Time now) {
+  for (Submission& record : stored.submissions) {
+    JobId id = record.id;
+    submissions_[id].record = std::move(record);
+  }
+  for (auto& [id, usage] : stored.usage) {
+    usage_ids_[{usage.user, usage.queue}] = id;
+    usage_[id] = std::move(usage);
+  }
+  std::sort(stored.jobs.begin(), stored.jobs.end(),
+            [](const BatchJob& a, const BatchJob& b) { return a.finish_order < b.finish_order; });
+  for (BatchJob& job : stored.jobs) {
+    // A clock that went back must not stretch a backoff.
+    job.retry_at = std::min(job.retry_at, now + options_.max_backoff);
+    for (TaskPlace& place : job.places)
+      if (place.give_up_at != 0) wait_for_node(job, place, std::max(place.give_up_at, reconnect_by));
+    add(std::move(job));
+  }
+  for (auto& [id, tails] : stored.outputs)
+    if (jobs_.contains(id)) tails_.restore(id, std::move(tails));
+  for (JobId id : finished_) (void)tails_.finish(id);
+  std::erase_if(submissions_, [](const auto& group) { return group.second.kept == 0; });
+  std::vector<JobId> groups;
+  groups.reserve(submissions_.size());
+  for (const auto& [id, group] : submissions_) groups.push_back(id);
+  activate(groups, now);
+}
+
+Result<void> JobTable::check_room(const JobSpec& spec, std::size_t count) const {
+  for (JobId dependency : spec.after) {
+    if (!knows(dependency))
+      return Error(ErrorKind::not_found,
+                   fmt::format("after: job {} not found; see `troupe job list`", dependency.value));
+  }
+  std::size_t unfinished = jobs_.size() - finished_.size();
+  if (unfinished + count <= options_.max_unfinished) return {};
+  return Error(ErrorKind::resource_exhausted,
+               fmt::format("the cluster can have at most {} unfinished jobs, and has {}",
+                           options_.max_unfinished, unfinished));
+}
+
+void JobTable::submit(JobId id, JobSpec spec, const std::vector<std::uint32_t>& array_indexes, bool held,
+                      Time now) {
+  submissions_[id].record = {id, std::move(spec), static_cast<std::uint32_t>(array_indexes.size())};
+  save(JobRecordKind::submission, id);
+  BatchJob job;
+  job.id = id;
+  job.submission = id;
+  job.held = held;
+  job.submitted = now;
+  for (std::size_t i = 0; i < std::max<std::size_t>(array_indexes.size(), 1); ++i) {
+    if (!array_indexes.empty()) {
+      job.id = {id.value + 1 + i};
+      job.array_index = array_indexes[i];
+    }
+    add(job);
+    save(JobRecordKind::job, job.id);
+  }
+  activate({id}, now);
+}
+
+void JobTable::import(std::vector<LegacyJob> jobs, Time now) {
+  std::stable_sort(jobs.begin(), jobs.end(),
+                   [](const LegacyJob& a, const LegacyJob& b) { return a.job.ended < b.job.ended; });
+  std::vector<JobId> groups;
+  for (LegacyJob& legacy : jobs) {
+    JobId id = legacy.job.id;
+    if (knows(id)) continue;
+    bool is_finished = legacy.job.is_finished();
+    if (is_finished) {
+      legacy.job.finish_order = ++last_finish_order_;
+      legacy.spec.environment.clear();
+    }
+    if (legacy.job.ran > 0) account(legacy.spec, legacy.job.ran);
+    tails_.append({id, legacy.job.starts, 0, 0}, legacy.output.size(), legacy.output);
+    submissions_[id].record = {id, std::move(legacy.spec), 0};
+    add(std::move(legacy.job));
+    for (JobRecordKind kind : {JobRecordKind::submission, JobRecordKind::job, JobRecordKind::output})
+      save(kind, id);
+    for (JobId shortened : is_finished ? tails_.finish(id) : std::vector<JobId>())
+      save(JobRecordKind::output, shortened);
+    groups.push_back(id);
+  }
+  activate(groups, now);
+}
+
+void JobTable::make_ready(BatchJob& job, Time now) {
+  if (job.held || job.gang) return;
+  if (job.retry_at > now) {
+    wakes_.emplace(job.retry_at, job.id);
+    return;
+  }
+  Group& group = submissions_.at(job.submission);
+  group.ready.insert(job.id);
+  admit(group);
+}
+
+void JobTable::admit(Group& group) {
+  std::uint32_t limit = group.record.spec.array_limit;
+  while (group.dependencies.empty() && !group.ready.empty() && (limit == 0 || group.admitted < limit)) {
+    BatchJob& job = jobs_.at(group.ready.extract(group.ready.begin()).value());
+    job.gang = gang_of_attempt(job.id, job.starts + 1);
+    ++group.admitted;
+    effects_.emplace_back(ReserveGang{job.gang});
+  }
+}
+
+// The caller lets another job of the array take its turn.
+void JobTable::withdraw(BatchJob& job) {
+  Group& group = submissions_.at(job.submission);
+  group.ready.erase(job.id);
+  if (!job.gang && !job.is_running()) return;
+  if (job.gang) effects_.emplace_back(ReleaseGang{std::exchange(job.gang, {})});
+  --group.admitted;
+}
+
+bool JobTable::set_held(JobId id, bool held, Time now) {
+  BatchJob& job = jobs_.at(id);
+  if (job.state != BatchState::waiting || job.held == held) return false;
+  job.held = held;
+  save(JobRecordKind::job, id);
+  if (held) {
+    withdraw(job);
+    admit(submissions_.at(job.submission));
+  } else {
+    if (job.starts == 0) job.note.clear();
+    make_ready(job, now);
+  }
+  return true;
+}
+
+bool JobTable::stop(JobId id, const std::string& user, Time now) {
+  return cancel(id, user.empty() ? "on request" : "by " + user, false, now);
+}
+
+bool JobTable::kill(JobId id, Time now) { return cancel(id, "it was killed", true, now); }
+
+bool JobTable::cancel(JobId id, const std::string& note, bool kills, Time now) {
+  auto found = jobs_.find(id);
+  if (found == jobs_.end() || found->second.is_finished()) return false;
+  BatchJob& job = found->second;
+  if (job.state == BatchState::waiting) {
+    const char* when = job.starts == 0 ? " before it started" : " while waiting to restart";
+    finish(job, kills ? BatchState::failed : BatchState::stopped, note + when, now);
+    resolve_dependencies(now);
+  } else if (job.state == BatchState::running) {
+    job.state = BatchState::stopping;
+    job.was_killed = kills;
+    job.note = note;
+    end_attempt(id, kills ? AttemptCause::killed : AttemptCause::stopped, "", spec(job).grace, now);
+  }
+  return true;
+}
+
+void JobTable::finish(BatchJob& job, BatchState state, std::string note, Time now) {
+  withdraw(job);
+  job.state = state;
+  job.held = false;
+  job.note = std::move(note);
+  job.ended = now;
+  job.finish_order = ++last_finish_order_;
+  finished_.push_back(job.id);
+  save(JobRecordKind::job, job.id);
+  for (JobId shortened : tails_.finish(job.id)) save(JobRecordKind::output, shortened);
+  JobNews news{job.id, false, state == BatchState::failed && !job.was_killed, to_string(state), ""};
+  if (!job.note.empty()) news.cause += ": " + job.note;
+  if (!job.history.empty()) {
+    const Attempt& attempt = job.history.back();
+    news.node = attempt.failed_node.empty() ? attempt.nodes.front() : attempt.failed_node;
+  }
+  effects_.emplace_back(std::move(news));
+  unresolved_.push_back(job.id);
+  Group& group = submissions_.at(job.submission);
+  group.has_failure = group.has_failure || state != BatchState::succeeded;
+  if (--group.unfinished > 0) return admit(group);
+  JobSpec& spec = group.record.spec;
+  spec.environment = {};
+  save(JobRecordKind::submission, job.submission);
+  if (!spec.upload_name.empty()) effects_.emplace_back(DropUpload{spec.upload_name});
+  if (job.submission != job.id) unresolved_.push_back(job.submission);
+}
+
+// This is a loop rather than a recursion, because a failure may run down a long chain of jobs. It is the last
+// step of each change, since it may forget jobs.
+void JobTable::resolve_dependencies(Time now) {
+  for (; !unresolved_.empty(); unresolved_.pop_front()) {
+    JobId dependency = unresolved_.front();
+    while (auto entry = dependents_.extract(dependency)) {
+      auto group = submissions_.find(entry.mapped());
+      if (group == submissions_.end()) continue;
+      if (has_succeeded(dependency) == true) {
+        group->second.dependencies.erase(dependency);
+        admit(group->second);
+        continue;
+      }
+      JobId last{group->first.value + group->second.record.array_size};
+      std::string note = fmt::format("job {}, which it depends on, did not succeed", dependency.value);
+      for (auto job = jobs_.lower_bound(group->first); job != jobs_.end() && job->first <= last; ++job)
+        if (job->second.state == BatchState::waiting) finish(job->second, BatchState::failed, note, now);
+    }
+  }
+  while (finished_.size() > options_.max_finished) forget_oldest();
+}
+
+void JobTable::forget_oldest() {
+  JobId id = finished_.front();
+  finished_.pop_front();
+  JobId submission = jobs_.at(id).submission;
+  jobs_.erase(id);
+  save(JobRecordKind::job, id);
+  if (tails_.forget(id)) save(JobRecordKind::output, id);
+  if (--submissions_.at(submission).kept > 0) return;
+  submissions_.erase(submission);
+  save(JobRecordKind::submission, submission);
+}
+
+void JobTable::clear() {
+  for (auto& [id, job] : jobs_) {
+    withdraw(job);
+    save(JobRecordKind::job, id);
+    if (tails_.find(id) != nullptr) save(JobRecordKind::output, id);
+  }
+  for (const auto& [id, group] : submissions_) {
+    save(JobRecordKind::submission, id);
+    const std::string& upload = group.record.spec.upload_name;
+    if (group.unfinished > 0 && !upload.empty()) effects_.emplace_back(DropUpload{upload});
+  }
+  for (const auto& [id, usage] : usage_) save(JobRecordKind::usage, {id});
+  std::vector<JobEffect> effects = take_effects();
+  *this = JobTable(options_);
+  effects_ = std::move(effects);
+}
+
+std::optional<Time> JobTable::wake_at() const {
+  return wakes_.empty() ? std::nullopt : std::optional(wakes_.begin()->first);
+}
+
+void JobTable::tick(Time now) {
+  while (!wakes_.empty() && wakes_.begin()->first <= now) {
+    auto found = jobs_.find(wakes_.extract(wakes_.begin()).value().second);
+    if (found == jobs_.end()) continue;
+    BatchJob& job = found->second;
+    if (job.state == BatchState::waiting) make_ready(job, now);
+    for (std::uint32_t rank = 0; rank < job.places.size(); ++rank) {
+      const TaskPlace& place = job.places[rank];
+      if (!place.is_over() && place.give_up_at != 0 && place.give_up_at <= now)
+        give_up_on(job, rank, "its agent did not come back", now);
+    }
+  }
+  resolve_dependencies(now);
+}
+
+}  // namespace troupe::gcs
