@@ -5,6 +5,8 @@ else()
   list(FILTER sources EXCLUDE REGEX "(group|device)/cuda/(nccl|cuda)_[a-z]*\\.cpp$")
 endif()
 troupe_library(troupe_runtime SOURCES ${sources} DEPENDS troupe_core PRIVATE dw dl gloo)
+# Otherwise each forked worker would look up the same symbols again.
+target_link_options(troupe_runtime INTERFACE LINKER:-z,now)
 # Loops over elements are worth it.
 if(NOT TROUPE_SANITIZE)  # g++ 12 fails on these loops when they are instrumented
   set_source_files_properties(group/reduce_op.cpp PROPERTIES COMPILE_OPTIONS "-O3")

@@ -13,6 +13,7 @@
 #include "core/base/log.h"
 #include "runtime/call/route.h"
 #include "runtime/process/process.h"
+#include "troupe/detail/keep_resources.h"
 
 namespace troupe::detail {
 namespace {
@@ -330,12 +331,14 @@ void FunctionWorker::check_orphaned(std::uint32_t turns) {
 // ---- lending.h ----
 
 void function_waits(const ActorCell& cell, bool begins, bool has_timeout) {
+  if (KeepResources::is_active()) return;
   if (FunctionWorker* worker = FunctionWorker::of(&cell)) worker->on_wait(begins, has_timeout);
 }
 
 bool is_in_function() { return FunctionWorker::of(current().cell) != nullptr; }
 
 bool wait_outside_actors(CallState& state, std::int64_t limit) {
+  if (KeepResources::is_active()) return state.lane().wait(state, limit);
   ActorId worker = process_worker.load(std::memory_order_relaxed);
   if (!worker)
     return in_process_workers > 0 ? wait_with_extra_cpu(state, limit) : state.lane().wait(state, limit);

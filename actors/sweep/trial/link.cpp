@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "troupe/detail/keep_resources.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {
@@ -13,6 +14,7 @@ constexpr std::size_t kMostTold = 1000, kMaxNotices = 16;
 }  // namespace
 
 Answer Link::send() {
+  troupe::detail::KeepResources keep;
   Message message = std::exchange(message_, {});
   message_.worker = message.worker;
   message_.trial = message.trial;

@@ -8,6 +8,7 @@
 #include "actors/support/folders/tree.h"
 #include "actors/sweep/folder.h"
 #include "troupe/context.h"
+#include "troupe/detail/keep_resources.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {
@@ -25,6 +26,7 @@ ProgramCopy::ProgramCopy(const Handle<Conductor>& conductor, Plan& plan) {
   Blobs blobs;
   blobs.collect();
   try {
+    troupe::detail::KeepResources keep;
     folders::unpack(blobs, conductor.call<&Conductor::lend_program>().get(), copy);
   } catch (const ActorError& refusal) {
     throw_failure(Error(ErrorKind::invalid_argument,

@@ -12,6 +12,7 @@
 #include "actors/sweep/trial/program_copy.h"
 #include "actors/sweep/trial/program_trial.h"
 #include "troupe/context.h"
+#include "troupe/detail/keep_resources.h"
 #include "troupe/errors.h"
 #include "troupe/metrics.h"
 
@@ -30,8 +31,11 @@ class Copies {
 
   void run(const Plan& plan, const Assignment& trial, Link& link, const RunTrial& run) {
     std::string own = folder_of(program_.sweep_directory(), trial.trial);
+    std::optional<troupe::detail::KeepResources> keep(std::in_place);
     parcels_.receive_trial(trial.trial, conductor_.call<&Conductor::lend_trial>(worker_).get(), own);
+    keep.reset();  // The trial's function may wait for functions of its own.
     run(plan, program_.sweep_directory(), trial, link);
+    keep.emplace();
     // This is the only copy: it outlasts a restart of head or conductor, and the wait that an interruption
     // cuts off.
     for (int tries = 1;; ++tries, std::this_thread::sleep_for(std::chrono::seconds(1))) {
@@ -63,6 +67,7 @@ class Copies {
 
 void wait_for_earlier_attempts(const Plan& plan, const Handle<Conductor>& conductor,
                                const Assignment& trial) {
+  troupe::detail::KeepResources keep;
   auto end = std::chrono::steady_clock::now() + plan.finish_timeout + plan.grace_period + kCopyTimeout;
   while (trial.attempt > 1 && std::chrono::steady_clock::now() < end &&
          conductor.call<&Conductor::is_still_run>(trial.trial, trial.attempt).get())
@@ -98,6 +103,7 @@ void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const 
 
 void run_programs(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
                   const std::string& folder) {
+  troupe::detail::KeepResources keep;
   ProgramRunner runner;
   run_trials(conductor, worker, source, folder, std::bind_front(&ProgramRunner::run, &runner));
 }
