@@ -1,37 +1,12 @@
 #include "troupe/network.h"
 
-#include <fmt/core.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
-#include <chrono>
-#include <cstddef>
-
-#include "core/os/fd.h"
+#include "core/os/port.h"
 #include "runtime/process/process.h"
 #include "troupe/errors.h"
 
 namespace troupe {
-namespace {
-
-constexpr unsigned kFirstPort = 20'000, kPortCount = 9'000;
-
-// An abstract socket is a lock that has the same scope as a port, the network namespace, and ends with its
-// process.
-UniqueFd claim_port(unsigned port) {
-  UniqueFd socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  std::size_t size =
-      fmt::format("troupe-port-{}", port).copy(address.sun_path + 1, sizeof address.sun_path - 1);
-  auto length = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + 1 + size);
-  if (socket && ::bind(socket.get(), reinterpret_cast<sockaddr*>(&address), length) != 0) socket.reset();
-  return socket;
-}
-
-}  // namespace
 
 std::string node_address() {
   const std::string& host = Process::get().tcp_host();
@@ -39,26 +14,14 @@ std::string node_address() {
 }
 
 ReservedPort::ReservedPort() {
-  auto start = static_cast<std::uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count());
-  for (unsigned i = 0; i < kPortCount; ++i) {
-    number_ = static_cast<std::uint16_t>(kFirstPort + (start + i) % kPortCount);
-    UniqueFd claim = claim_port(number_);
-    if (!claim || !is_free()) continue;
-    claim_ = claim.release();
-    return;
-  }
-  throw_failure(Error(ErrorKind::unavailable, fmt::format("no TCP port from {} to {} is free", kFirstPort,
-                                                          kFirstPort + kPortCount - 1)));
+  auto claim = claim_free_port();
+  if (!claim) throw_failure(claim.error());
+  number_ = claim->number;
+  claim_ = claim->lock.release();
 }
 
 ReservedPort::~ReservedPort() { ::close(claim_); }
 
-bool ReservedPort::is_free() const {
-  UniqueFd socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(number_);
-  return socket && ::bind(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0;
-}
+bool ReservedPort::is_free() const { return is_port_free(number_); }
 
 }  // namespace troupe

@@ -13,6 +13,7 @@
 #include "core/os/process.h"
 #include "runtime/agent/line_reader.h"
 #include "runtime/agent/servants.h"
+#include "runtime/agent/tasks/task_host.h"
 
 namespace troupe {
 namespace {
@@ -82,7 +83,14 @@ bool AgentState::drop_chosen_name() {
   return true;
 }
 
+void AgentState::set_tasks(std::unique_ptr<node_tasks::TaskHost> tasks) { tasks_ = std::move(tasks); }
+
+std::vector<pid_t> AgentState::surviving_processes() const {
+  return tasks_ ? tasks_->surviving_processes() : std::vector<pid_t>();
+}
+
 void AgentState::joined(wire::Membership::Client membership) {
+  if (tasks_) tasks_->reporter().connect(membership);
   membership_ = membership;
   journals_.watch(membership);
   events_.connect(kj::mv(membership));
@@ -114,6 +122,7 @@ kj::Promise<void> AgentState::in_order(std::uint64_t heads_lost, kj::Function<kj
 }
 
 void AgentState::head_lost() {
+  if (tasks_) tasks_->reporter().disconnect();
   events_.disconnect();
   membership_ = nullptr;
   is_named_ = false;
@@ -287,7 +296,7 @@ kj::Promise<void> AgentState::end_all(const std::string& reason) {
       self->jobs_.clear();
       self->workers_.clear();
     });
-    if (self->options_.reaps_orphans) kill_children_except({});
+    if (self->options_.reaps_orphans) kill_children_except(self->surviving_processes());
   });
 }
 

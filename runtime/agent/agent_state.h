@@ -27,6 +27,10 @@
 
 namespace troupe {
 
+namespace node_tasks {
+class TaskHost;
+}
+
 class AgentState : public std::enable_shared_from_this<AgentState> {
  public:
   AgentState(Executor& loop, NodeAgent::Options options);
@@ -74,6 +78,10 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   const std::string& name() const { return name_; }
   const auto& workers() const { return workers_; }  // by process
   bool drop_chosen_name();
+
+  void set_tasks(std::unique_ptr<node_tasks::TaskHost> tasks);
+  node_tasks::TaskHost* tasks() const { return tasks_.get(); }  // Null if the node runs no batch jobs.
+  std::vector<pid_t> surviving_processes() const;               // The children that outlive the agent.
 
  private:
   struct ActorPlace {
@@ -128,6 +136,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   MemoryMonitor memory_;
   WorkerWatch watch_;
   ProgramStager stager_;
+  std::unique_ptr<node_tasks::TaskHost> tasks_;
   kj::Maybe<wire::Membership::Client> membership_;
   struct Command {
     kj::Function<kj::Promise<void>()> run;

@@ -5,6 +5,8 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include <algorithm>
+
 #include "core/base/fault_point.h"
 #include "core/base/log.h"
 #include "core/config/host_id.h"
@@ -15,6 +17,7 @@
 #include "runtime/agent/agent_state.h"
 #include "runtime/agent/node_reports.h"
 #include "runtime/agent/servants.h"
+#include "runtime/agent/tasks/task_host.h"
 #include "runtime/agent/zygote_starter.h"
 #include "runtime/objects/object_service.h"
 #include "runtime/objects/transfer/transfer.h"
@@ -34,6 +37,7 @@ void write_info(wire::NodeInfo::Builder to, const NodeAgent::Options& options, c
   to.setPid(options.pid);
   write_current_release(to.initRelease());
   to.setAddress(options.tcp_host.c_str());
+  to.setExpiresUnixMs(options.expires_unix_ms);
   const auto& amounts = options.resources.all();
   auto list = to.initResources(static_cast<unsigned>(amounts.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
@@ -43,8 +47,10 @@ void write_info(wire::NodeInfo::Builder to, const NodeAgent::Options& options, c
 }
 
 // Without waiting for any of it: something hangs.
-void kill_what_is_left() {
-  for (pid_t pid : children_of_this_process()) ::kill(pid, SIGKILL);
+void kill_what_is_left(const std::vector<pid_t>& keep) {
+  for (pid_t pid : children_of_this_process()) {
+    if (std::find(keep.begin(), keep.end(), pid) == keep.end()) ::kill(pid, SIGKILL);
+  }
 }
 
 NodeAgent::Options completed(ControlLoop& loop, NodeAgent::Options options) {
@@ -75,6 +81,7 @@ NodeAgent::NodeAgent(Executor& loop, Options options)
 
 NodeAgent::~NodeAgent() noexcept(false) {
   alive_ = nullptr;
+  state_->set_tasks(nullptr);
   reports_ = nullptr;
   objects_ = nullptr;
   membership_ = nullptr;
@@ -103,9 +110,25 @@ Result<void> NodeAgent::start_objects() {
   return {};
 }
 
+Result<void> NodeAgent::start_tasks() {
+  using node_tasks::DirectoryUse;
+  const Options& options = state_->options();
+  if (control_ == nullptr || options.tasks.empty() || state_->tasks() != nullptr) return {};
+  DirectoryUse shared = options.name.empty() ? DirectoryUse::unnamed : DirectoryUse::named;
+  auto store = node_tasks::TaskStore::open(options.tasks,
+                                           options.tasks_have_siblings ? shared : DirectoryUse::exclusive);
+  if (!store) return store.error();
+  node_tasks::TaskHost::Options host{options.tcp_host, options.token.hex(),
+                                     options.resources.units("gpu") > 0, [this] { return name(); },
+                                     options.head};
+  state_->set_tasks(std::make_unique<node_tasks::TaskHost>(*control_, std::move(*store), std::move(host)));
+  return {};
+}
+
 kj::Promise<void> NodeAgent::join(kj::Own<RpcConnection> connection) {
   if (auto ready = state_->prepare(); !ready) return kj_exception(ready.error());
   if (auto ready = start_objects(); !ready) return kj_exception(ready.error());
+  if (auto ready = start_tasks(); !ready) return kj_exception(ready.error());
   if (state_->options().reaps_orphans) ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   return enter(kj::mv(connection)).then([this] {
     loop_.spawn("heartbeat", beat());
@@ -146,9 +169,17 @@ kj::Promise<void> NodeAgent::enter(kj::Own<RpcConnection> connection) {
   auto jobs = state_->job_ids();
   auto list = request.initJobs(static_cast<unsigned>(jobs.size()));
   for (unsigned i = 0; i < list.size(); ++i) list.set(i, jobs[i]);
+  if (auto* tasks = state_->tasks()) {
+    request.getInfo().setRunsJobs(true);
+    auto ids = tasks->reporter().tasks();
+    auto keys = request.initTasks(static_cast<unsigned>(ids.size()));
+    for (unsigned i = 0; i < keys.size(); ++i) ids[i].write(keys[i]);
+  }
   request.setAgent(
       kj::heap<AgentServant>(state_, state_->heads_lost(), [this, alive](const std::string& reason) {
-        if (!alive.expired()) stop(reason);
+        if (alive.expired()) return;
+        give_up_head();
+        stop(reason);
       }));
   joining_ = bootstrap;
   auto over = [this, alive, number] {
@@ -233,9 +264,14 @@ void NodeAgent::move_to(kj::Own<RpcConnection> head) {
 }
 
 void NodeAgent::head_lost(const Error& why, bool fenced) {
-  if (finishing_) return;
+  if (is_ending_) return;
   leave_head();
-  if (!state_->options().reconnect) return finish(kj_exception(why), "the head is unreachable");
+  if (finishing_ || !state_->options().reconnect) {
+    // Their actors run elsewhere by now, so the workers cannot wait for the tasks' grace periods.
+    if (fenced && state_->tasks() != nullptr)
+      loop_.spawn("stopping the workers of a lost node", state_->end_workers(why.message));
+    return finish(kj_exception(why), "the head is unreachable");
+  }
   log(Level::warning, fmt::format("{}; trying to reconnect", why.message));
   auto until = loop_.timer().now() + state_->options().head_patience;
   if (!fenced) return look_for_head(why, until);
@@ -290,7 +326,7 @@ void NodeAgent::look_for_head(const Error& why, kj::TimePoint until) {
 kj::Promise<void> NodeAgent::beat() {
   std::weak_ptr<int> alive = alive_;
   return loop_.timer().afterDelay(kHeartbeat).then([this, alive]() -> kj::Promise<void> {
-    if (alive.expired() || finishing_) return kj::READY_NOW;
+    if (alive.expired() || is_ending_) return kj::READY_NOW;
     state_->tell_of_dropped_lines();
     // It may hang before it has answered the join.
     KJ_IF_MAYBE (head, joining_) watch_.ask(*head);
@@ -326,6 +362,23 @@ kj::Promise<void> NodeAgent::beat() {
 
 void NodeAgent::stop(const std::string& reason) { finish(nullptr, reason); }
 
+void NodeAgent::kill_tasks() {
+  if (auto* tasks = state_->tasks()) tasks->kill_all();
+}
+
+void NodeAgent::stop_without_tasks(const std::string& reason) {
+  is_stopping_ = true;
+  if (auto* tasks = state_->tasks()) tasks->detach();
+  end_processes(nullptr, reason);
+}
+
+kj::Promise<void> NodeAgent::stop_adopted_tasks() {
+  if (std::exchange(is_stopping_, true) || !start_tasks() || state_->tasks() == nullptr) return kj::READY_NOW;
+  give_up_head();
+  leave_head();
+  return state_->tasks()->shut_down(state_->options().max_shutdown_grace);
+}
+
 void NodeAgent::leave(std::chrono::milliseconds notice, const std::string& reason) {
   KJ_IF_MAYBE (membership, membership_) {
     auto request = membership->leaveRequest();
@@ -340,15 +393,33 @@ void NodeAgent::leave(std::chrono::milliseconds notice, const std::string& reaso
 }
 
 void NodeAgent::finish(kj::Maybe<kj::Exception> failure, const std::string& reason) {
-  if (finishing_) return;
+  if (failure != nullptr) give_up_head();
+  if (std::exchange(is_stopping_, true)) return;
+  auto* tasks = state_->tasks();
+  if (tasks == nullptr) return end_processes(kj::mv(failure), reason);
+  auto stopped = tasks->shut_down(state_->options().max_shutdown_grace).catch_([](kj::Exception&&) {});
+  loop_.spawn("stopping the node's jobs", stopped.then([this, failure = kj::mv(failure), reason,
+                                                        alive = std::weak_ptr<int>(alive_)]() mutable {
+    if (!alive.expired()) end_processes(kj::mv(failure), reason);
+  }));
+}
+
+// The results of tasks then stay on disk, and the next agent reports them.
+void NodeAgent::give_up_head() {
   finishing_ = true;
+  if (auto* tasks = state_->tasks()) tasks->reporter().disconnect();
+}
+
+void NodeAgent::end_processes(kj::Maybe<kj::Exception> failure, const std::string& reason) {
+  if (std::exchange(is_ending_, true)) return;
+  give_up_head();
   auto state = state_;
   auto told = reports_ && failure == nullptr ? reports_->say_goodbye() : kj::Promise<void>(kj::READY_NOW);
   auto ended = in_time(state->end_all(reason).then([told = kj::mv(told)]() mutable { return kj::mv(told); }));
   loop_.spawn("shutting down the node", ended.then([this, failure = kj::mv(failure),
                                                     alive = std::weak_ptr<int>(alive_)](bool all) mutable {
     if (alive.expired()) return;
-    if (!all && state_->options().reaps_orphans) kill_what_is_left();
+    if (!all && state_->options().reaps_orphans) kill_what_is_left(state_->surviving_processes());
     // A turn later: this may run on behalf of the connection that is dropped here.
     loop_.post([this, alive] {
       if (alive.expired()) return;

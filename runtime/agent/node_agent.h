@@ -6,8 +6,11 @@
 // ended at once, since their actors may run elsewhere, and it joins as a new node. Without a head for longer
 // than its patience it ends itself and its workers. A head that hangs is left when another has taken over.
 //
+// The tasks of batch jobs (tasks/task_host.h) keep running when the node is declared lost, and when this
+// object is destroyed. An orderly stop gives them their grace periods first.
+//
 // Owner: the node command. Thread: the control thread. Lifetime: after the loop, before it is destroyed;
-// dropping it ends every process it started, without waiting. Errors reach join() and ended().
+// dropping it ends every worker it started, without waiting. Errors reach join() and ended().
 #pragma once
 
 #include <chrono>
@@ -59,6 +62,13 @@ class NodeAgent {
     bool reports = false;  // what its machine uses (node_reports.h); one agent of a process at most
     double price = 0;      // for an hour
     std::chrono::milliseconds gpu_idle = std::chrono::minutes(5);  // until a reserved one raises an alarm
+    // The absolute directory for the tasks of batch jobs. Without it or a ControlLoop, the node runs none.
+    // The process's executable must implement `troupe supervise`.
+    std::string tasks;
+    bool tasks_have_siblings =
+        false;  // The parent of `tasks` holds only the task directories of other nodes.
+    std::chrono::milliseconds max_shutdown_grace = std::chrono::milliseconds::max();  // Of tasks.
+    std::int64_t expires_unix_ms = 0;  // The time at which the node will be shut down, or 0.
   };
   static constexpr auto kHeartbeat = 150 * kj::MILLISECONDS;
   static constexpr auto kRetry = 100 * kj::MILLISECONDS;
@@ -74,8 +84,15 @@ class NodeAgent {
   // Before it has joined, after its name was refused: true when it had chosen that itself, and now has none.
   bool drop_chosen_name();
 
-  // Kills every process of the node, then ended() resolves. May be called again.
+  // Stops the tasks, then kills every process of the node, then ended() resolves. May be called again.
   void stop(const std::string& reason);
+  // Ends the grace periods of the tasks that stop() is waiting for.
+  void kill_tasks();
+  // Like stop(), but leaves the tasks running for the next agent.
+  void stop_without_tasks(const std::string& reason);
+  // For a node that gives up before it has joined: stops the tasks that an earlier agent has left running. Do
+  // not call anything but kill_tasks() afterward.
+  kj::Promise<void> stop_adopted_tasks();
 
   // The same, once its actors have left, or after that time: they are told, and go on elsewhere if they may.
   void leave(std::chrono::milliseconds notice, const std::string& reason);
@@ -97,6 +114,9 @@ class NodeAgent {
   kj::Promise<bool> in_time(kj::Promise<void> ending);  // false: it has taken too long, and is given up
   kj::Promise<void> end_what_was_lost(const std::string& reason);  // or the node itself
   void finish(kj::Maybe<kj::Exception> failure, const std::string& reason);
+  void give_up_head();
+  void end_processes(kj::Maybe<kj::Exception> failure, const std::string& reason);
+  Result<void> start_tasks();
   kj::Promise<void> beat();
   Result<void> start_objects();
   void start_reports();
@@ -116,7 +136,9 @@ class NodeAgent {
   bool has_joined_ = false;                // once
   std::uint64_t search_ = 0;               // number of the newest attempt to find the head
   int beats_ = 0;                          // not yet answered
-  bool finishing_ = false;
+  bool is_stopping_ = false;               // The node is stopping its tasks, or has done so.
+  bool finishing_ = false;                 // It joins no more heads.
+  bool is_ending_ = false;                 // It is killing its workers.
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for tasks on the loop
 };
 

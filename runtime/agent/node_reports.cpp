@@ -5,6 +5,7 @@
 #include <ctime>
 
 #include "runtime/agent/agent_state.h"
+#include "runtime/agent/tasks/task_host.h"
 #include "runtime/objects/object_service.h"
 
 namespace troupe {
@@ -40,6 +41,10 @@ NodeUse::Facts NodeReports::facts() const {
   NodeUse::Facts out{state_.name(), state_.options().state};
   out.gpu_idle = state_.options().gpu_idle;
   out.holders.resize(static_cast<std::size_t>(state_.options().resources.amount("gpu")));
+  if (const auto* tasks = state_.tasks()) {
+    for (const auto& [slot, job] : tasks->gpu_holders())
+      if (slot < out.holders.size()) out.holders[slot] = "job " + std::to_string(job);
+  }
   for (const auto& [process, worker] : state_.workers()) {
     if (worker->pid() > 0) out.workers[process] = worker->pid();
     for (unsigned slot : worker->gpus)

@@ -3,6 +3,8 @@
 #include "core/control/kj_error.h"
 #include "core/programs/manifest_wire.h"
 #include "runtime/agent/agent_state.h"
+#include "runtime/agent/tasks/cancellation.h"
+#include "runtime/agent/tasks/task_host.h"
 
 namespace troupe {
 namespace {
@@ -17,6 +19,25 @@ std::shared_ptr<AgentState> locked(const std::weak_ptr<AgentState>& weak) {
 }
 
 std::string string_of(capnp::Text::Reader from) { return std::string(from.cStr(), from.size()); }
+
+// The reference is valid until the control thread's next turn.
+node_tasks::TaskHost& tasks_of(const std::weak_ptr<AgentState>& weak) {
+  auto* tasks = locked(weak)->tasks();
+  if (tasks == nullptr)
+    kj::throwFatalException(kj_exception(Error(ErrorKind::unavailable, "this node does not run batch jobs")));
+  return *tasks;
+}
+
+void write_log_chunk(wire::LogChunk::Builder to, const node_tasks::LogChunk& from) {
+  to.setStart(from.start);
+  to.setSize(from.size);
+  auto pieces = to.initPieces(static_cast<unsigned>(from.pieces.size()));
+  for (unsigned i = 0; i < pieces.size(); ++i) {
+    const std::string& bytes = from.pieces[i].bytes;
+    pieces[i].setIsError(from.pieces[i].is_error);
+    pieces[i].setBytes({reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()});
+  }
+}
 
 }  // namespace
 
@@ -74,6 +95,47 @@ kj::Promise<void> AgentServant::logs(LogsContext context) {
 
 kj::Promise<void> AgentServant::flushOutput(FlushOutputContext context) {
   return locked(state_)->flush_output(context.getParams().getJob());
+}
+
+kj::Promise<void> AgentServant::runTask(RunTaskContext context) {
+  return locked(state_)->in_order(head_, [this, context]() mutable {
+    tasks_of(state_).run(context.getParams().getTask());
+    return kj::Promise<void>(kj::READY_NOW);
+  });
+}
+
+kj::Promise<void> AgentServant::stopTask(StopTaskContext context) {
+  return locked(state_)->in_order(head_, [this, context]() mutable {
+    auto params = context.getParams();
+    tasks_of(state_).stop(node_tasks::TaskId::read(params.getKey()), params.getGraceMs());
+    return kj::Promise<void>(kj::READY_NOW);
+  });
+}
+
+kj::Promise<void> AgentServant::readTaskLog(ReadTaskLogContext context) {
+  node_tasks::allow_cancellation(context);
+  // A queued command outlives a canceled call, so it must not use the context.
+  auto in_turn = locked(state_)->in_order(head_, [] { return kj::Promise<void>(kj::READY_NOW); });
+  auto read = in_turn.then([this, context]() mutable {
+    auto params = context.getParams();
+    return tasks_of(state_).read_log(node_tasks::TaskId::read(params.getKey()), params.getPosition(),
+                                     params.getLastLines());
+  });
+  return read.then([context](Result<node_tasks::LogChunk>&& chunk) mutable -> kj::Promise<void> {
+    if (!chunk) return kj_exception(chunk.error());
+    write_log_chunk(context.getResults().initChunk(), *chunk);
+    return kj::READY_NOW;
+  });
+}
+
+kj::Promise<void> AgentServant::execInTask(ExecInTaskContext context) {
+  return locked(state_)->in_order(head_, [this, context]() mutable -> kj::Promise<void> {
+    auto params = context.getParams();
+    auto process = tasks_of(state_).exec(params.getTask(), params.getRequest());
+    if (!process) return kj_exception(process.error());
+    context.getResults().setProcess(kj::mv(*process));
+    return kj::READY_NOW;
+  });
 }
 
 kj::Promise<void> WorkersAgentServant::register_(RegisterContext context) {

@@ -1,5 +1,5 @@
-// The agent's servers: wire::Agent for the head, wire::WorkersAgent for each worker. Both look at the agent's
-// state through a weak pointer and fail their calls when it is gone.
+// The agent's servers: wire::TaskAgent for the head, wire::WorkersAgent for each worker. Both look at the
+// agent's state through a weak pointer and fail their calls when it is gone.
 //
 // Owner: the peer that holds the capability. Thread: the control thread.
 #pragma once
@@ -8,13 +8,13 @@
 #include <memory>
 #include <string>
 
-#include "core/protocol/cluster.capnp.h"
+#include "core/protocol/jobs.capnp.h"
 
 namespace troupe {
 
 class AgentState;
 
-class AgentServant final : public wire::Agent::Server {
+class AgentServant final : public wire::TaskAgent::Server {
  public:
   using Shutdown = std::function<void(const std::string& reason)>;
   // For the head whose number is `head`: how many were lost before it.
@@ -27,6 +27,10 @@ class AgentServant final : public wire::Agent::Server {
   kj::Promise<void> shutdown(ShutdownContext context) override;
   kj::Promise<void> logs(LogsContext context) override;
   kj::Promise<void> flushOutput(FlushOutputContext context) override;
+  kj::Promise<void> runTask(RunTaskContext context) override;
+  kj::Promise<void> stopTask(StopTaskContext context) override;
+  kj::Promise<void> readTaskLog(ReadTaskLogContext context) override;
+  kj::Promise<void> execInTask(ExecInTaskContext context) override;
 
  private:
   std::weak_ptr<AgentState> state_;

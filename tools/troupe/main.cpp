@@ -12,11 +12,13 @@
 #include "actors/support/settings/section.h"
 #include "core/base/version.h"
 #include "core/os/open_files.h"
+#include "runtime/agent/tasks/launch.h"
 #include "runtime/process/workers_folder.h"
 #include "runtime/worker/worker_start.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/observe/commands.h"
+#include "tools/troupe/supervisor/supervise.h"
 #include "troupe/runtime.h"
 
 namespace troupe::tools {
@@ -224,11 +226,13 @@ std::string similar_option(const CLI::App& app, const std::string& wrong) {
 }  // namespace troupe::tools
 
 int main(int argc, char** argv) {
+  std::string_view command = argc > 1 ? argv[1] : "";
+  if (command == troupe::node_tasks::kSuperviseArgument)
+    return troupe::node_tasks::serve_supervisor_requests();
   troupe::tools::program_arguments() = {argc, argv};
   // Sweeps and serving are programs of the cluster, and their workers are this executable too.
   bool is_worker =
       std::getenv(troupe::kRoleVariable) != nullptr && std::getenv(troupe::kLauncherVariable) == nullptr;
-  std::string_view command = argc > 1 ? argv[1] : "";
   if (is_worker && (command == "sweep" || command == "serve" || command == "job"))
     troupe::Runtime(argc, argv);
   // The node agent starts workers of programs that cannot be forked through this executable.

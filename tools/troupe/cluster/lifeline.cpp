@@ -21,6 +21,7 @@ void EndRequests::wait_for_signal() {
   // A signal that has arrived is told even after this is gone.
   signals_.async_wait([this, alive = std::weak_ptr(alive_)](const std::error_code& bad, int number) {
     if (bad || alive.expired()) return;
+    ++signal_count_;
     on_request_(number == SIGINT ? "interrupted" : "received SIGTERM");
     wait_for_signal();
   });

@@ -19,10 +19,14 @@ class EndRequests {
   // `lifeline` is the number of the pipe's read end, or -1.
   EndRequests(ControlLoop& loop, int lifeline, std::function<void(const std::string& why)> on_request);
 
+  // Returns how many signals have arrived, including one that the callback is handling.
+  int signal_count() const { return signal_count_; }
+
  private:
   void wait_for_signal();
 
   std::function<void(const std::string&)> on_request_;
+  int signal_count_ = 0;
   asio::signal_set signals_;
   asio::posix::stream_descriptor lifeline_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for handlers that are queued

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <asio/signal_set.hpp>
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
@@ -36,6 +37,7 @@ using namespace std::chrono_literals;
 constexpr auto kPatience = 60 * kj::SECONDS;
 constexpr auto kFirstRetry = 50 * kj::MILLISECONDS;
 constexpr auto kSlowestRetry = 1 * kj::SECONDS;
+constexpr auto kTemporaryClusterGrace = 2s;  // The parent command kills the node after 10 s.
 constexpr std::size_t kOldStates = 8;
 constexpr std::uint64_t kDefaultObjectDisk = std::uint64_t{64} << 30;
 
@@ -49,6 +51,7 @@ struct Options {
   std::optional<std::string> head;
   std::string name, host = "127.0.0.1", state;
   std::optional<std::chrono::milliseconds> notice;
+  std::optional<std::chrono::milliseconds> lifetime;
   ResourceOptions resources;
   std::vector<std::string> labels;
   std::optional<std::chrono::milliseconds> head_patience;
@@ -113,6 +116,27 @@ std::string default_state(const std::string& name) {
   return all + "/" + (name.empty() ? "node" : name) + "." + std::to_string(::getpid());
 }
 
+// The path does not depend on the process, so a restarted agent finds its tasks.
+std::string default_task_directory(const std::string& name) {
+  char host[256] = "";
+  ::gethostname(host, sizeof host - 1);
+  auto file_name = [](const std::string& text) {
+    if (text.empty()) return std::string("unnamed");
+    return text == "." || text == ".." ? "_" + text : text;
+  };
+  return fmt::format("{}/tasks/{}/{}", *home(), file_name(host), file_name(name));
+}
+
+void set_task_options(const Options& options, NodeAgent::Options& to) {
+  to.tasks_have_siblings = options.state.empty();
+  to.tasks = options.state.empty() ? default_task_directory(options.name) : to.state + "/tasks";
+  if (options.lifeline >= 0) to.max_shutdown_grace = kTemporaryClusterGrace;
+  if (!options.lifetime) return;
+  auto now = std::chrono::system_clock::now().time_since_epoch();
+  to.expires_unix_ms =
+      (std::chrono::duration_cast<std::chrono::milliseconds>(now) + *options.lifetime).count();
+}
+
 std::uint64_t bytes_of(const char* option, const std::optional<std::string>& text, std::uint64_t otherwise) {
   return text ? static_cast<std::uint64_t>(parse_size_option(option, *text)) : otherwise;
 }
@@ -150,6 +174,7 @@ int node(const Options& options) {
   agent_options.state =
       std::filesystem::absolute(options.state.empty() ? default_state(options.name) : options.state);
   if (options.state.empty()) agent_options.journals = *home() + "/journals";
+  set_task_options(options, agent_options);
   agent_options.head = [head = options.head] {
     auto now = find_cluster(head);
     return now ? now->text() : "";
@@ -184,6 +209,8 @@ int node(const Options& options) {
   bool leaves = false;
   auto notice = options.notice.value_or(0ms);
   EndRequests requests(loop, options.lifeline, [&](const std::string& why) {
+    // It comes first, so that it affects only a stop that has already begun.
+    if (requests.signal_count() > 1) agent.kill_tasks();
     if (joined && notice.count() > 0 && !std::exchange(leaves, true))
       agent.leave(notice, why);
     else if (joined)
@@ -191,10 +218,24 @@ int node(const Options& options) {
     else
       stopped.fulfiller->fulfill(false);
   });
+  bool keeps_jobs = false;
+  asio::signal_set restart(loop.io(), SIGUSR1);
+  auto is_running = std::make_shared<int>();  // A signal that has arrived is delivered even after the return.
+  restart.async_wait([&, alive = std::weak_ptr(is_running)](const std::error_code& error, int) {
+    if (error || alive.expired()) return;
+    keeps_jobs = true;
+    if (joined)
+      agent.stop_without_tasks("received SIGUSR1; batch jobs keep running");
+    else
+      stopped.fulfiller->fulfill(false);
+  });
   try {
     auto deadline = loop.timer().now() + kPatience;
     auto taken_in = join_patiently(loop, *cluster, agent, deadline, kFirstRetry).then([] { return true; });
-    if (!taken_in.exclusiveJoin(kj::mv(stopped.promise)).wait(loop.scope())) return kOk;
+    if (!taken_in.exclusiveJoin(kj::mv(stopped.promise)).wait(loop.scope())) {
+      if (!keeps_jobs) agent.stop_adopted_tasks().wait(loop.scope());
+      return kOk;
+    }
     joined = true;
     std::printf("node: joined %s as %s\n", cluster->text().c_str(), agent.name().c_str());
     std::fflush(stdout);
@@ -238,13 +279,22 @@ Run add_node(CLI::App& app) {
       app, options->notice,
       {"--grace-period,--notice", "DURATION",
        "time for actors to save their state and exit when the node receives SIGTERM or SIGINT", "0s"});
+  add_duration(
+      app, options->lifetime,
+      {"--lifetime", "DURATION",
+       "time until something else shuts down the node; jobs that would run longer are not placed on it",
+       "unlimited"},
+      {.min = 1ms, .max = 1'000'000'000s});
   add_integer(app, options->lines_per_second,
               {"--lines-per-second", "N",
                "rate limit for the output that a worker forwards to its driver; the log keeps every line"},
               1, 1'000'000);
   app.add_option("--lifeline", options->lifeline, "descriptor of a pipe; the node exits when it closes")
       ->group("");
-  set_help(app, {.examples = {"troupe node", "troupe node --head 10.0.0.1:7000 --host auto --label zone=a"}});
+  set_help(app,
+           {.notes = {"SIGTERM or SIGINT stops batch jobs with their grace periods. Another one kills them.",
+                      "SIGUSR1 makes the node exit and leave its batch jobs running for a restarted node."},
+            .examples = {"troupe node", "troupe node --head 10.0.0.1:7000 --host auto --label zone=a"}});
   return [options] { return node(*options); };
 }
 

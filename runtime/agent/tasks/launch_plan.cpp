@@ -1,0 +1,84 @@
+#include "runtime/agent/tasks/launch_plan.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+namespace troupe::node_tasks {
+
+std::string output_file_name(std::string_view pattern, const OutputNameFields& fields) {
+  if (pattern.empty() || pattern == "/dev/null") return std::string(pattern);
+  std::string name;
+  bool has_rank = false;
+  for (std::size_t i = 0; i < pattern.size(); ++i) {
+    if (pattern[i] != '%' || i + 1 == pattern.size()) {
+      name += pattern[i];
+      continue;
+    }
+    switch (pattern[++i]) {
+      case 'j':
+        name += std::to_string(fields.job);
+        break;
+      case 'A':
+        name += std::to_string(fields.array_index >= 0 ? fields.array_job : fields.job);
+        break;
+      case 'a':
+        name += std::to_string(std::max<std::int64_t>(fields.array_index, 0));
+        break;
+      case 'n':
+        name += std::to_string(fields.node_rank);
+        has_rank = true;
+        break;
+      case '%':
+        name += '%';
+        break;
+      default:
+        name += pattern.substr(i - 1, 2);
+    }
+  }
+  return has_rank || fields.node_rank == 0 ? name : fmt::format("{}.{}", name, fields.node_rank);
+}
+
+Launch plan_task(wire::Task::Reader task, const NodeSettings& node, const std::string& directory) {
+  auto spec = task.getSpec();
+  auto key = task.getKey();
+  Launch launch{.directory = directory, .node_name = node.name, .head = node.head, .token = node.token};
+  for (auto argument : spec.getCommand()) launch.command.push_back(bytes_of(argument));
+  TaskEnvironment environment = task_environment(task, node);
+  launch.environment = std::move(environment.shared);
+  launch.processes = std::move(environment.processes);
+  if (spec.getLaunch() == wire::JobLaunch::GPU)
+    launch.first_rank = std::ssize(launch.processes) * key.getRank();
+  launch.keeps_last_lines = spec.getLaunch() != wire::JobLaunch::ONCE;
+  launch.workdir = bytes_of(spec.getWorkdir());
+  launch.tree = spec.getTree().cStr();
+  OutputNameFields fields{key.getJob(), task.getArrayJob(), task.getArrayIndex(), key.getRank()};
+  launch.output_file = output_file_name(bytes_of(spec.getOutput()), fields);
+  launch.error_file = output_file_name(bytes_of(spec.getError()), fields);
+  launch.appends = key.getAttempt() > 1;
+  launch.grace_ms = spec.getGraceMs();
+  launch.time_limit_ms = spec.getTimeLimitMs();
+  launch.agent_timeout_ms = task.getAgentTimeoutMs();
+  launch.memory_limit = bundle_resources(spec).units("memory") / Resources::kOne;
+  launch.is_interactive = spec.getInteractive();
+  return launch;
+}
+
+Launch plan_attached_command(wire::Task::Reader task, wire::ExecRequest::Reader request,
+                             const NodeSettings& node, const std::string& directory) {
+  Launch launch = plan_task(task, node, directory);
+  launch.is_attached = true;
+  launch.has_terminal = request.getTerminal();
+  launch.processes.resize(1);
+  launch.command.clear();
+  for (auto argument : request.getCommand()) launch.command.push_back(bytes_of(argument));
+  if (launch.command.empty())
+    launch.command = {find_variable(launch.environment, "SHELL").value_or("/bin/sh")};
+  if (request.getTerm().size() > 0) {
+    erase_variable(launch.environment, "TERM");
+    launch.environment.push_back(fmt::format("TERM={}", request.getTerm().cStr()));
+  }
+  return launch;
+}
+
+}  // namespace troupe::node_tasks

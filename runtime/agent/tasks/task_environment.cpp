@@ -1,0 +1,125 @@
+#include "runtime/agent/tasks/task_environment.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+
+#include "core/base/ids.h"
+#include "runtime/agent/tasks/task_id.h"
+
+namespace troupe::node_tasks {
+namespace {
+
+using Variables = std::map<std::string, std::string>;
+
+bool is_entry_of(std::string_view entry, std::string_view name) {
+  return entry.size() > name.size() && entry[name.size()] == '=' && entry.starts_with(name);
+}
+
+void add_job_variables(wire::Task::Reader task, const NodeSettings& node, Variables& to) {
+  auto spec = task.getSpec();
+  TaskId id = TaskId::read(task.getKey());
+  to[kTaskVariable] = id.name();
+  to["TROUPE_JOB"] = std::to_string(id.job);
+  to["TROUPE_ATTEMPT"] = std::to_string(id.attempt);
+  to["TROUPE_NOTICE_MS"] = std::to_string(spec.getGraceMs());
+  if (task.getGang() != 0) {
+    Resources bundle = bundle_resources(spec);
+    std::string places = std::to_string(spec.getNodes());
+    for (const auto& [name, units] : bundle.all()) places += fmt::format(" {} {}", name, units);
+    to["TROUPE_GANG"] = to_string(ActorId{task.getGang()});
+    to["TROUPE_GANG_PLACES"] = places;
+  }
+  if (task.getArrayIndex() >= 0) {
+    to["TROUPE_ARRAY_JOB"] = std::to_string(task.getArrayJob());
+    to["TROUPE_ARRAY_INDEX"] = std::to_string(task.getArrayIndex());
+  }
+  if (!node.head.empty()) {
+    to["TROUPE_HEAD"] = node.head;
+    to["TROUPE_TOKEN"] = node.token;
+  }
+  if (node.devices) to["CUDA_VISIBLE_DEVICES"] = *node.devices;
+}
+
+void add_launch_variables(wire::Task::Reader task, const NodeSettings& node, std::int64_t per_node,
+                          Variables& to) {
+  std::int64_t nodes = task.getSpec().getNodes();
+  to["NODE_RANK"] = std::to_string(task.getKey().getRank());
+  to["MASTER_ADDR"] = task.getMasterAddress().cStr();
+  to["MASTER_PORT"] = std::to_string(node.master_port);
+  if (task.getSpec().getLaunch() == wire::JobLaunch::GPU) {
+    to["WORLD_SIZE"] = std::to_string(nodes * per_node);
+    to["LOCAL_WORLD_SIZE"] = std::to_string(per_node);
+    to["GROUP_RANK"] = to["NODE_RANK"];
+    return;
+  }
+  to["NNODES"] = std::to_string(nodes);
+  to["PET_NPROC_PER_NODE"] = std::to_string(per_node);
+  for (const char* name : {"NNODES", "NODE_RANK", "MASTER_ADDR", "MASTER_PORT"})
+    to[fmt::format("PET_{}", name)] = to[name];
+}
+
+}  // namespace
+
+TaskEnvironment task_environment(wire::Task::Reader task, const NodeSettings& node) {
+  auto spec = task.getSpec();
+  Resources bundle = bundle_resources(spec);
+  bool is_launched = spec.getLaunch() != wire::JobLaunch::ONCE;
+  bool has_ranks = spec.getLaunch() == wire::JobLaunch::GPU;
+  std::int64_t per_node = is_launched ? std::max<std::int64_t>(1, bundle.units("gpu") / Resources::kOne) : 1;
+
+  TaskEnvironment out;
+  for (auto entry : spec.getEnvironment()) out.shared.push_back(bytes_of(entry));
+  Variables own;
+  add_job_variables(task, node, own);
+  if (is_launched) add_launch_variables(task, node, per_node, own);
+  auto set_default = [&](const char* name, const std::string& value) {
+    if (!find_variable(out.shared, name)) own[name] = value;
+  };
+  // With --launch node, the launcher starts one process for each GPU, and they share the CPUs too.
+  if (std::int64_t cpus = bundle.units("cpu") / Resources::kOne; cpus >= 1)
+    set_default("OMP_NUM_THREADS", std::to_string(std::max<std::int64_t>(1, cpus / per_node)));
+  if (is_launched && !node.network_interface.empty()) {
+    set_default("GLOO_SOCKET_IFNAME", node.network_interface);
+    set_default("NCCL_SOCKET_IFNAME", "=" + node.network_interface);
+  }
+
+  std::string names = "TROUPE_JOB_VARIABLES";
+  for (const auto& [name, value] : own) names += "," + name;
+  if (has_ranks) {
+    names += ",RANK,LOCAL_RANK";
+    erase_variable(out.shared, "RANK");
+    erase_variable(out.shared, "LOCAL_RANK");
+    std::int64_t first = per_node * task.getKey().getRank();
+    for (std::int64_t local = 0; local < per_node; ++local)
+      out.processes.push_back({fmt::format("RANK={}", first + local), fmt::format("LOCAL_RANK={}", local)});
+  } else {
+    out.processes.emplace_back();
+  }
+  own["TROUPE_JOB_VARIABLES"] = names;
+  for (const auto& [name, value] : own) {
+    erase_variable(out.shared, name);
+    out.shared.push_back(fmt::format("{}={}", name, value));
+  }
+  return out;
+}
+
+Resources bundle_resources(wire::JobSpec::Reader spec) {
+  Resources bundle;
+  for (auto amount : spec.getResources()) bundle.set_units(amount.getName().cStr(), amount.getUnits());
+  return bundle;
+}
+
+std::optional<std::string> find_variable(const std::vector<std::string>& environment, std::string_view name) {
+  for (const std::string& entry : environment) {
+    if (is_entry_of(entry, name)) return entry.substr(name.size() + 1);
+  }
+  return std::nullopt;
+}
+
+void erase_variable(std::vector<std::string>& environment, std::string_view name) {
+  std::erase_if(environment, [name](const std::string& entry) { return is_entry_of(entry, name); });
+}
+
+}  // namespace troupe::node_tasks

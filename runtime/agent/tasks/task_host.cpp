@@ -1,0 +1,249 @@
+#include "runtime/agent/tasks/task_host.h"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <csignal>
+#include <cstdlib>
+
+#include "core/base/clock.h"
+#include "core/base/log.h"
+#include "core/os/port.h"
+#include "runtime/agent/machine.h"
+#include "runtime/agent/tasks/attached_process.h"
+#include "runtime/agent/tasks/launch_plan.h"
+#include "runtime/agent/tasks/lost_task.h"
+#include "runtime/agent/tasks/network_interface.h"
+
+namespace troupe::node_tasks {
+namespace {
+
+// A process that hangs in a driver or a file system survives SIGKILL.
+constexpr auto kUnkillableTimeout = 30 * kj::SECONDS;
+
+std::vector<unsigned> gpu_slots(wire::Task::Reader task) {
+  std::vector<unsigned> slots;
+  for (unsigned slot : task.getGpus()) slots.push_back(slot);
+  return slots;
+}
+
+}  // namespace
+
+TaskHost::TaskHost(ControlLoop& loop, std::unique_ptr<TaskStore> store, Options options)
+    : loop_(loop),
+      options_(std::move(options)),
+      network_interface_(interface_of_host(options_.host)),
+      store_(std::move(store)),
+      reporter_(loop, background_, [this](const TaskId& id) { store_->retire(id); }),
+      starter_(loop.io()) {
+  std::signal(SIGPIPE, SIG_IGN);  // Writes to a pipe have no MSG_NOSIGNAL.
+  for (const TaskId& id : store_->recover()) adopt(id);
+  ticking_ = tick().eagerlyEvaluate(nullptr);
+}
+
+kj::Promise<void> TaskHost::tick() {
+  return loop_.timer().afterDelay(1 * kj::SECONDS).then([this] {
+    reporter_.tick();
+    starter_.reap_orphans();
+    check_shutdown();
+    return tick();
+  });
+}
+
+NodeSettings TaskHost::settings_for(wire::Task::Reader task, std::uint16_t reserved_port) const {
+  NodeSettings node{options_.node_name(), options_.head ? options_.head() : "", options_.token,
+                    network_interface_};
+  if (options_.has_gpus) node.devices = devices_of(gpu_slots(task), std::getenv("CUDA_VISIBLE_DEVICES"));
+  node.master_port = reserved_port != 0 ? reserved_port : task.getMasterPort();
+  return node;
+}
+
+void TaskHost::run(wire::Task::Reader task) {
+  TaskId id = TaskId::read(task.getKey());
+  if (reporter_.has(id)) return;
+  std::string directory = store_->directory_of(id);
+  // The task has run before, and this head does not know its result.
+  if (::access(directory.c_str(), F_OK) == 0) return adopt(id);
+  TaskDescription description{.id = id, .grace_ms = task.getSpec().getGraceMs(), .gpus = gpu_slots(task)};
+  TaskResult result{wire::AttemptCause::NOT_STARTED, -1, "the node was shutting down"};
+  if (!is_closed_) {
+    auto started = start(task, description);
+    if (started) return;
+    result = {
+        wire::AttemptCause::EXITED, kCannotRunStatus,
+        fmt::format("could not be started on node {}: {}", options_.node_name(), started.error().message)};
+    log(Level::warning, fmt::format("job {} {}", id.job, result.message));
+    (void)write_result(directory, result);
+  }
+  reporter_.add(id, directory, 0);
+  reporter_.ended(id, std::move(result));
+}
+
+Result<void> TaskHost::start(wire::Task::Reader task, TaskDescription& description) {
+  std::string directory = store_->directory_of(description.id);
+  if (::mkdir(directory.c_str(), 0700) != 0)
+    return system_error(errno, "cannot create directory " + directory);
+  UniqueFd port_lock;
+  if (task.getSpec().getLaunch() != wire::JobLaunch::ONCE && task.getMasterPort() == 0) {
+    auto claim = claim_free_port();
+    if (!claim) return claim.error();
+    description.port = claim->number;
+    port_lock = std::move(claim->lock);
+  }
+  if (auto written = write_description(directory, description); !written) return written;
+  std::string fifo = directory + kControlFile;
+  if (::mkfifo(fifo.c_str(), 0600) != 0) return system_error(errno, "cannot create the FIFO " + fifo);
+  std::vector<UniqueFd> descriptors;
+  descriptors.emplace_back(::open(fifo.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC));
+  if (!descriptors.back()) return system_error(errno, "cannot open " + fifo);
+  UniqueFd control = open_control(directory);
+  if (!control) return system_error(errno, "cannot open " + fifo);
+  if (port_lock) descriptors.push_back(std::move(port_lock));
+  Launch launch = plan_task(task, settings_for(task, description.port), directory);
+  if (auto started = starter_.start(launch, std::move(descriptors)); !started) return started;
+  watch(std::move(description), std::move(control));
+  return {};
+}
+
+void TaskHost::adopt(const TaskId& id) {
+  std::string directory = store_->directory_of(id);
+  TaskDescription description = read_description(directory).value_or(TaskDescription());
+  description.id = id;
+  UniqueFd control = open_control(directory);
+  if (control) log(Level::info, fmt::format("adopted the running job {}", id.job));
+  watch(std::move(description), std::move(control));
+}
+
+void TaskHost::watch(TaskDescription description, UniqueFd control) {
+  TaskId id = description.id;
+  reporter_.add(id, store_->directory_of(id), description.port);
+  auto added =
+      running_.emplace(id, Running{std::move(description), asio::posix::stream_descriptor(loop_.io())});
+  if (!control) return supervisor_exited(id);
+  added.first->second.control.assign(control.release());
+  await_supervisor(id);
+}
+
+void TaskHost::await_supervisor(const TaskId& id) {
+  auto on_event = [this, id, alive = std::weak_ptr(alive_)](const std::error_code& error) {
+    if (error || alive.expired()) return;
+    // Asio can deliver an event of a descriptor that was closed in the meantime.
+    if (is_hung_up(running_.at(id).control.native_handle()))
+      supervisor_exited(id);
+    else
+      await_supervisor(id);
+  };
+  running_.at(id).control.async_wait(asio::posix::descriptor_base::wait_error, std::move(on_event));
+}
+
+void TaskHost::supervisor_exited(const TaskId& id) {
+  running_.at(id).control.close();
+  std::string directory = store_->directory_of(id);
+  auto stored = read_result(directory);
+  if (stored) return ended(id, std::move(*stored));
+  TaskResult result{
+      wire::AttemptCause::NODE_LOST, -1,
+      stored.error().kind == ErrorKind::not_found
+          ? "its supervisor process left no result: it was killed, the machine was restarted, or "
+            "the disk is full"
+          : stored.error().message};
+  log(Level::warning, fmt::format("job {} was lost: {}", id.job, result.message));
+  auto cleaned = background_.run<TaskResult>([id, directory, result] {
+    clean_up_lost_task(id, directory, result);
+    return result;
+  });
+  loop_.spawn("cleaning up a lost job",
+              cleaned.then([this, id, alive = std::weak_ptr(alive_)](TaskResult lost) {
+                if (!alive.expired()) ended(id, std::move(lost));
+              }));
+}
+
+void TaskHost::ended(const TaskId& id, TaskResult result) {
+  running_.erase(id);
+  reporter_.ended(id, std::move(result));
+  check_shutdown();
+}
+
+void TaskHost::stop(const TaskId& id, std::int64_t grace_ms) {
+  auto task = running_.find(id);
+  if (task == running_.end() || !task->second.control.is_open()) return;
+  send_request(task->second.control.native_handle(), kStopRequest, grace_ms);
+}
+
+kj::Promise<Result<LogChunk>> TaskHost::read_log(const TaskId& id, std::uint64_t position,
+                                                 std::uint32_t last_lines) {
+  return background_.run<Result<LogChunk>>([directory = store_->directory_of(id), position, last_lines] {
+    return node_tasks::read_log(directory, position, last_lines);
+  });
+}
+
+Result<wire::AttachedProcess::Client> TaskHost::exec(wire::Task::Reader task,
+                                                     wire::ExecRequest::Reader request) {
+  TaskId id = TaskId::read(task.getKey());
+  auto found = running_.find(id);
+  if (found == running_.end() || !found->second.control.is_open())
+    return Error(ErrorKind::not_found,
+                 fmt::format("job {} is not running on node {}", id.job, options_.node_name()));
+  NodeSettings node = settings_for(task, found->second.description.port);
+  Launch launch = plan_attached_command(task, request, node, store_->directory_of(id));
+  return start_attached_process(loop_.io(), starter_, launch, request);
+}
+
+std::map<unsigned, std::uint64_t> TaskHost::gpu_holders() const {
+  std::map<unsigned, std::uint64_t> holders;
+  for (const auto& [id, task] : running_) {
+    for (unsigned slot : task.description.gpus) holders[slot] = id.job;
+  }
+  return holders;
+}
+
+kj::Promise<void> TaskHost::shut_down(std::chrono::milliseconds max_grace) {
+  is_closed_ = true;
+  reporter_.close();
+  auto all_ended = kj::newPromiseAndFulfiller<void>();
+  all_ended_ = kj::mv(all_ended.fulfiller);
+  request_shutdown(max_grace);
+  check_shutdown();
+  return shutdown_canceler_.wrap(all_ended.promise.then([this] { return reporter_.drain(); }));
+}
+
+void TaskHost::kill_all() {
+  if (all_ended_.get() != nullptr) request_shutdown(std::chrono::milliseconds(0));
+}
+
+void TaskHost::request_shutdown(std::chrono::milliseconds max_grace) {
+  std::int64_t limit_ms = std::min<std::chrono::milliseconds>(max_grace, kEver).count();
+  std::int64_t longest_ms = 0;
+  for (auto& [id, task] : running_) {
+    if (task.control.is_open()) send_request(task.control.native_handle(), kShutdownRequest, limit_ms);
+    longest_ms = std::max(longest_ms, std::min(task.description.grace_ms, limit_ms));
+  }
+  shutdown_deadline_ = loop_.timer().now() + longest_ms * kj::MILLISECONDS + kUnkillableTimeout;
+  if (running_.empty() || longest_ms == 0) return;
+  log(Level::info,
+      fmt::format("stopping {} job(s) with a grace period of up to {:g} s; a repeated SIGTERM or "
+                  "SIGINT kills them now",
+                  running_.size(), static_cast<double>(longest_ms) / 1000));
+}
+
+void TaskHost::check_shutdown() {
+  if (all_ended_.get() == nullptr || (!running_.empty() && loop_.timer().now() < shutdown_deadline_)) return;
+  for (const auto& [id, task] : running_)
+    log(Level::error, fmt::format("job {} did not exit after SIGKILL and may still hold its GPUs", id.job));
+  all_ended_->fulfill();
+  all_ended_ = nullptr;
+}
+
+void TaskHost::detach() {
+  is_detached_ = true;
+  reporter_.disconnect();
+}
+
+std::vector<pid_t> TaskHost::surviving_processes() const {
+  return is_detached_ ? starter_.processes() : std::vector<pid_t>();
+}
+
+}  // namespace troupe::node_tasks

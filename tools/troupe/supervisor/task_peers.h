@@ -1,0 +1,54 @@
+// What a task's supervisor knows about the processes that it works with: the node agent, and the supervisors
+// of attached commands (runtime/agent/tasks/task_files.h).
+//
+// Owner: TaskSupervisor. Thread: the supervisor's only thread.
+#pragma once
+
+#include <sys/types.h>
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "runtime/agent/tasks/launch.h"
+
+namespace troupe::node_tasks {
+
+class TaskPeers {
+ public:
+  struct StopRequest {
+    bool is_shutdown;
+    std::int64_t grace_ms;
+  };
+
+  TaskPeers(const Launch& launch, int control)
+      : directory_(launch.directory), agent_timeout_(launch.agent_timeout_ms), control_(control) {}
+
+  int descriptor() const { return control_; }  // It is readable when there are requests.
+  std::vector<StopRequest> read_requests();
+
+  // Returns the reason if the task must stop because it has no agent. It checks at most once a second.
+  std::optional<std::string> check_agent();
+
+  bool was_attached() const { return static_cast<bool>(attached_file_); }
+  // Returns the supervisors of the commands that are attached now.
+  const std::vector<pid_t>& attached();
+  // Terminates the attached commands, and waits a few seconds for them.
+  void end_attached();
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  std::string directory_;
+  std::chrono::milliseconds agent_timeout_;
+  int control_;
+  std::string unread_;
+  Clock::time_point agent_checked_ = Clock::now();
+  Clock::time_point agent_seen_ = Clock::now();
+  UniqueFd attached_file_;
+  std::vector<pid_t> attached_;
+};
+
+}  // namespace troupe::node_tasks
