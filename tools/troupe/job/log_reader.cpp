@@ -12,8 +12,6 @@ namespace {
 // A longer line is passed on in parts, between which the lines of other nodes can appear.
 constexpr std::size_t kMaxPartialLine = std::size_t{16} << 20;
 
-std::uint32_t task_count(const JobAttempt& attempt) { return std::max(attempt.tasks, 1U); }
-
 }  // namespace
 
 bool JobLogReader::read(HeadClient& client, const BatchJob& job, bool nodes_may_return) {
@@ -48,7 +46,7 @@ bool JobLogReader::is_done(const BatchJob& job) const {
 
 std::vector<std::uint32_t> JobLogReader::ranks_of(const JobAttempt& attempt) const {
   std::vector<std::uint32_t> ranks;
-  for (std::uint32_t rank = 0; rank < task_count(attempt); ++rank)
+  for (std::uint32_t rank = 0; rank < attempt.tasks; ++rank)
     if (selection_.rank.value_or(rank) == rank) ranks.push_back(rank);
   return ranks;
 }
@@ -91,6 +89,7 @@ bool JobLogReader::read_attempt(HeadClient& client, const BatchJob& job, const J
                   .node = rank < attempt.nodes.size() ? one_line(attempt.nodes[rank]) : "(unknown)",
                   .has_peers = ranks.size() > 1,
                   .has_ended = has_ended,
+                  .has_exited = has_ended && attempt.status >= 0,
                   .can_wait = selection_.follows && (!has_ended || (nodes_may_return && !was_lost))};
     is_complete &= read_task(client, source);
   }
@@ -122,6 +121,9 @@ bool JobLogReader::read_task(HeadClient& client, const Source& source) {
   if (chunk.is_from_head && size > 0 && !source.has_ended && !selection_.follows)
     sink_.note(fmt::format("node {} is unavailable, so the latest output of job {} may be missing",
                            source.node, source.task.job));
+  if (chunk.is_from_head && size == 0 && source.has_exited)
+    sink_.note(fmt::format("attempt {} of job {} produced no output, or node {} no longer has its log",
+                           source.task.attempt, source.task.job, source.node));
   return true;
 }
 

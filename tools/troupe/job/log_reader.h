@@ -51,7 +51,8 @@ class JobLogReader {
     std::string node;
     bool has_peers = false;  // Other nodes write to the same sink.
     bool has_ended = false;
-    bool can_wait = false;  // A later read may get output that is missing now.
+    bool has_exited = false;  // The attempt has an exit status, so its command did run.
+    bool can_wait = false;    // A later read may get output that is missing now.
   };
   using Key = std::pair<std::uint32_t, std::uint32_t>;  // An attempt and a rank.
 
