@@ -1,5 +1,6 @@
 """The dashboard in Chromium. If $TROUPE_PICTURES names a directory, screenshots of the views are saved there."""
 
+import json
 import os
 import time
 import unittest
@@ -41,23 +42,38 @@ class Browser(InBrowser):
         self.shows(": done")
 
     def jobs_are_followed_and_stopped(self) -> None:
-        self.go("actors")
+        self.go("jobs")
         Path("train").write_text("echo '<b>first</b>'; until [ -e on ]; do sleep 0.1; done; echo second; sleep 1000")
-        troupe("job", "submit", "--gpus", "2", "--", "sh", "train")
-        number = listed("list", "jobs")[-1]["job"]
-        self.shows(f"troupe.job/{number}")  # without a page reload
-        self.browser.find_element("id", "search").send_keys(f"job/{number}")
+        number = json.loads(troupe("job", "submit", "--json", "--name", "training", "--gpus", "2", "--", "sh", "train"))["job"]
+        self.shows("training\trunning")  # without a page reload
+        self.browser.find_element("id", "search").send_keys("training")
         self.shows("1 result\n")
         self.click('td a[href*="log="]')
         self.shows("<b>first</b>")
         Path("on").touch()
         self.shows("second")
         troupe("job", "submit", "--gpus", "1", "--", "true")
-        for name, words in (("nodes", "85 %"), ("queues", "default"), ("gangs", "2 results"), ("jobs", "true\twaiting")):
+        for name, words in (("nodes", "85 %"), ("queues", "default"), ("gangs", "1 result\n"), ("jobs", "true\twaiting")):
             self.go(name)
             self.view(name, words)
         self.confirm(f"Stop {number}")
         self.soon(lambda: "stopped" in troupe("job", "list"))
+
+    def a_job_has_a_page(self) -> None:
+        script = r"printf '\033[31m<i>red</i>\033[0m alert\n'; echo line $((6 * 7)); exit 3"
+        number = json.loads(troupe("job", "submit", "--json", "--name", "<b>broken</b>", "--hold", "--", "sh", "-c", script))["job"]
+        self.go("jobs?q=broken")
+        self.click(f'td a[href="#job?id={number}"]')
+        self.shows(f"Job {number}: <b>broken</b>")
+        self.confirm(f"Release {number}")
+        self.shows("\texited\t3\t")
+        self.view("job", "<i>red</i> alert\nline 42")
+        self.browser.find_element("id", "job-search").send_keys("LINE 4")
+        self.shows("1 of 2 lines")
+        self.assertEqual(self.browser.find_element("css selector", "#job pre").text, "line 42")
+        self.go("jobs?phase=failed")
+        self.shows("<b>broken</b>\tfailed")
+        self.assertTrue(self.browser.find_elements("css selector", "#list td.state.failed"))
 
     def failures_are_explained(self) -> None:
         self.start("watched", "loop", "3")
@@ -119,8 +135,10 @@ class Browser(InBrowser):
 
     def test_a_cluster_at_work(self) -> None:
         self.shows("1 node,")
-        self.node("gpus", "--cpus", "4", "--gpus", "2", **WITH_GPUS)
+        self.node("gpus", "--cpus", "4", "--gpus", "2", "--label", "zone=a", **WITH_GPUS)
+        self.shows("\tzone=a\t")
         self.jobs_are_followed_and_stopped()
+        self.a_job_has_a_page()
         self.sweeps_have_their_curves()
         self.deployments_have_their_requests()
         self.failures_are_explained()

@@ -47,17 +47,54 @@ class Dashboard(unittest.TestCase):
 
     def test_lists_are_searched_sorted_and_ended(self) -> None:
         visitor = Visitor()
-        number = submit("--cpus", "0.1", "--", "sh", "-c", "echo hello; sleep 1000")
-        name = f"troupe.job/{number}"
-        self.assertTrue(eventually(lambda: any(row["phase"] == "alive" for row in visitor.rows(f"actors?q={name.upper()}"))))
-        self.assertEqual(visitor.rows(f"actors?phase=dead&q={name}"), [])
-        names = [row["name"] for row in visitor.rows("actors?sort=-name")]
-        self.assertEqual(names, sorted(names, key=str, reverse=True))
-        self.assertTrue(eventually(lambda: "hello" in visitor.ask(f"/api/logs?target={name}")[1]))
+        number = submit("--name", "greeter", "--cpus", "0.1", "--", "sh", "-c", "echo hello; sleep 1000")
+        self.assertTrue(eventually(lambda: any(row["phase"] == "running" for row in visitor.rows("jobs?q=GREETER"))))
+        self.assertEqual(visitor.rows("jobs?phase=ended&q=greeter"), [])
+        troupe("job", "wait", submit("--cpus", "0.1", "--", "hello"))
+        for view in ("actors", "jobs"):
+            names = [row["name"] for row in visitor.rows(f"{view}?sort=-name")]
+            self.assertEqual(names, sorted(names, key=str, reverse=True))
+        self.assertTrue(eventually(lambda: "hello" in visitor.ask(f"/api/logs?target=job:{number}")[1]))
         self.assertEqual(visitor.ask("/api/kill", {"target": f"job:{number}"}, **{"Content-Type": "text/plain"})[0], 400)
         self.assertEqual(visitor.ask("/api/kill", {"target": f"job:{number}"})[0], 200)
         self.assertTrue(eventually(lambda: job(number)["state"] == "failed"))
         self.assertIn("nobody", visitor.ask("/api/kill", {"target": "nobody"})[1])
+
+    def test_a_job_has_its_attempts_and_its_log(self) -> None:
+        visitor = Visitor()
+        number = submit("--cpus", "0.1", "--env", "KEY=made-up-secret", "--", "sh", "-c", "seq 20000; exit 3")
+        troupe("job", "wait", number, status=3)
+        text = visitor.ask(f"/api/job?id={number}")[1]
+        self.assertNotIn("made-up-secret", text)
+        self.assertEqual([(one["cause"], one["status"]) for one in json.loads(text)["history"]], [("exited", 3)])
+        (row,) = visitor.rows(f"jobs?phase=failed&job={number}")
+        self.assertEqual((row["phase"], row["state"], row["queue"]), ("ended", "failed", "default"))
+        log = visitor.ask(f"/api/logs?target=job:{number}")[1].splitlines()
+        self.assertIn("left out", log[0])
+        self.assertEqual(log[-1], "20000")
+        self.assertEqual(len(visitor.ask(f"/api/logs?target=job:{number}&all=1")[1].splitlines()), 20000)
+        self.assertIn("not found", visitor.ask("/api/job?id=999999")[1])
+
+    def test_a_job_is_held_and_released(self) -> None:
+        visitor = Visitor()
+        number = submit("--cpus", "1000", "--", "true")
+        for action, held in (("hold", True), ("release", False)):
+            self.assertEqual(visitor.ask(f"/api/{action}/job", {"target": number})[0], 200)
+            self.assertEqual(job(number)["held"], held)
+        self.assertEqual(visitor.ask("/api/stop/job", {"target": number})[0], 200)
+        self.assertIn("waiting", visitor.ask("/api/hold/job", {"target": number})[1])
+
+    def test_the_pages_of_a_long_list_have_every_job_once(self) -> None:
+        visitor = Visitor()
+        troupe("run", "hello")
+        array = submit("--hold", "--array", "1-2500", "--", "true")
+        self.addCleanup(troupe, "job", "stop", array)
+        troupe("run", "hello")
+        first = json.loads(visitor.ask("/api/jobs?sort=-job")[1])
+        numbers = [row["job"] for page in range(first["pages"]) for row in visitor.rows(f"jobs?sort=-job&page={page + 1}")]
+        self.assertEqual(numbers, sorted(set(numbers), reverse=True))
+        self.assertEqual(len(numbers), first["total"])
+        self.assertGreaterEqual(len(numbers), 2502)
 
     def test_changes_are_told(self) -> None:
         visitor = Visitor()

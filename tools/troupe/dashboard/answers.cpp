@@ -1,7 +1,12 @@
 #include "tools/troupe/dashboard/answers.h"
 
+#include <fmt/core.h>
+
 #include "tools/troupe/client/views.h"
+#include "tools/troupe/dashboard/job_page.h"
+#include "tools/troupe/dashboard/job_rows.h"
 #include "tools/troupe/dashboard/rows.h"
+#include "tools/troupe/job/queries.h"
 #include "tools/troupe/observe/questions.h"
 
 namespace troupe::tools {
@@ -12,7 +17,7 @@ using Fields = std::map<std::string, std::string>;
 
 json queues_of(const wire::Admin::QueuesResults::Reader& answer) {
   json out = json::array();
-  for (auto view : answer.getQueues())
+  for (auto view : answer.getQueues()) {
     out.push_back({{"queue", view.getQueue().getName().cStr()},
                    {"parent", view.getQueue().getParent().cStr()},
                    {"weight", view.getQueue().getWeight()},
@@ -20,13 +25,15 @@ json queues_of(const wire::Admin::QueuesResults::Reader& answer) {
                    {"running", view.getRunning()},
                    {"waiting", view.getWaiting()},
                    {"used", to_json(view.getUsed())}});
+    out.back().update(queue_bounds(view.getQueue()));
+  }
   return out;
 }
 
 json gangs_of(const wire::Admin::QueuesResults::Reader& answer) {
   json out = json::array();
   for (auto gang : answer.getGangs()) {
-    if (gang.getRemoved()) continue;
+    if (gang.getRemoved() || gang.getState().getPhase() != wire::GangPhase::WAITING) continue;
     out.push_back({{"gang", gang.getSpec().getName().cStr()},
                    {"queue", gang.getSpec().getQueue().cStr()},
                    {"priority", gang.getSpec().getPriority()},
@@ -75,14 +82,19 @@ json summary(HeadClient& client) {
 
 std::optional<std::string> answer_page(HeadClient& client, const std::string& name, Fields query) {
   if (name == "notes") return ask_notes(client, query["board"], number_in(query["since"]));
+  if (name == "job") return answer_job(client, query["id"]);
   json out;
   if (name == "cluster") out = summary(client);
   if (name == "actors" || name == "ends") out = searched(client, name == "actors", query);
   if (name == "nodes") out = Rows(ask_nodes(client)).select(query);
-  if (name == "jobs") out = Rows(ask_jobs(client)).select(query);
+  if (name == "jobs") out = select_job_rows(client, query);
   if (name == "queues")
     out = Rows(queues_of(client.wait(client.admin().queuesRequest().send()))).select(query);
   if (name == "gangs") out = Rows(gangs_of(client.wait(client.admin().queuesRequest().send()))).select(query);
+  if (name == "gangs") {
+    if (std::size_t waiting = count_waiting_jobs(client); waiting > Rows::kOnAPage)
+      out["note"] = fmt::format("only some of the {} waiting jobs are listed here; see Jobs", waiting);
+  }
   if (out.is_null()) return {};
   return out.dump(-1, ' ', false, json::error_handler_t::replace);
 }

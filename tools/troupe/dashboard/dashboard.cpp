@@ -4,6 +4,7 @@
 
 #include "core/telemetry/scrape.h"
 #include "tools/troupe/dashboard/answers.h"
+#include "tools/troupe/dashboard/job_page.h"
 #include "tools/troupe/dashboard/rows.h"
 #include "tools/troupe/observe/questions.h"
 
@@ -108,7 +109,11 @@ void Dashboard::answer_known(const HttpRequest& request, HttpReply reply) {
   auto out = later(std::move(reply));
   if (path == "/api/logs") {
     return watcher_.act(
-        [out, target = query["target"]](HeadClient& client) {
+        [out, target = query["target"], is_download = query.contains("all")](HeadClient& client) {
+          if (std::optional<std::string> log = read_batch_log(client, target, is_download)) {
+            out->send(200, *log, kText, {kNoStore, {"X-Content-Type-Options", "nosniff"}});
+            return;
+          }
           auto asked = client.admin().logsRequest();
           asked.setTarget(target);
           asked.setLines(kLines);
@@ -140,6 +145,10 @@ void Dashboard::act(const HttpRequest& request, HttpReply reply) {
     return errand_.start(
         {"troupe", path.substr(path.rfind('/') + 1), "stop", target},
         [=](bool is_good, const std::string& said) { is_good ? done(said) : refusal(out)(said); });
+  if (path == "/api/hold/job" || path == "/api/release/job")
+    return watcher_.act(
+        [=](HeadClient& client) { done(set_job_held(client, target, path == "/api/hold/job")); },
+        refusal(out));
   if (path == "/api/kill")
     return watcher_.act(
         [=](HeadClient& client) {

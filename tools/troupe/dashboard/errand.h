@@ -1,4 +1,4 @@
-// Runs the command `troupe` for a button whose matter the head knows nothing of: submitted jobs, sweeps.
+// Runs the command `troupe` for a button that has to wait: those that stop a job or a sweep.
 //
 // Owner: the dashboard. Thread: its server's starts one; it waits on one of its own, a minute at most.
 #pragma once

@@ -50,18 +50,15 @@ Rows::Rows(const json& list) : rows_(list.begin(), list.end()) {
   for (const json& row : rows_) words_.push_back(words_of(row));
 }
 
-json Rows::select(const std::map<std::string, std::string>& query) const {
+std::vector<const json*> Rows::matching(const std::map<std::string, std::string>& query) const {
   std::string wanted, sort;
-  std::size_t page = 1;
   std::vector<std::pair<std::string, std::string>> values;
   for (const auto& [name, value] : query) {
     if (name == "q")
       wanted = in_small_letters(value);
     else if (name == "sort")
       sort = value;
-    else if (name == "page")
-      page = std::strtoul(value.c_str(), nullptr, 10);
-    else if (!value.empty())
+    else if (name != "page" && !value.empty())
       values.emplace_back(name, value);
   }
   std::vector<const json*> found;
@@ -71,6 +68,12 @@ json Rows::select(const std::map<std::string, std::string>& query) const {
       found.push_back(&rows_[i]);
   }
   sort_by(found, sort);
+  return found;
+}
+
+json Rows::select(const std::map<std::string, std::string>& query) const {
+  std::vector<const json*> found = matching(query);
+  std::size_t page = query.contains("page") ? std::strtoul(query.at("page").c_str(), nullptr, 10) : 1;
   std::size_t pages = std::max<std::size_t>((found.size() + kOnAPage - 1) / kOnAPage, 1);
   page = std::clamp<std::size_t>(page, 1, pages);
   json rows = json::array();

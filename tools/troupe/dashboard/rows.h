@@ -18,6 +18,8 @@ class Rows {
   // a value, "-age" from the greatest on; "page" counts from 1; all others are values that a row has.
   // {"total": 1234, "pages": 13, "page": 1, "rows": […]}
   nlohmann::json select(const std::map<std::string, std::string>& query) const;
+  // Returns the matching rows of all pages, in order. They point into this object.
+  std::vector<const nlohmann::json*> matching(const std::map<std::string, std::string>& query) const;
 
   static constexpr std::size_t kOnAPage = 100;
 

@@ -2,6 +2,7 @@
 import { updateCharts } from "/charts.js";
 import { make, setText, update, updateRows } from "/elements.js";
 import { ask, select } from "/head.js";
+import { drawJob, leaveJob, plainText } from "/job.js";
 import { lists } from "/lists.js";
 
 const find = (selector) => document.querySelector(selector);
@@ -10,7 +11,7 @@ const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
 const view = () => {
   const [name, query] = location.hash.slice(1).split("?");
-  return { name: Object.hasOwn(lists, name) ? name : "nodes", query: new URLSearchParams(query) };
+  return { name: name === "job" || Object.hasOwn(lists, name) ? name : "nodes", query: new URLSearchParams(query) };
 };
 
 const address = (name, query) => `#${name}${query.size ? `?${query}` : ""}`;
@@ -32,8 +33,9 @@ const act = async (what, words, target) => {
   if (dialog.returnValue !== "yes") return;
   const body = JSON.stringify({ target });
   const done = ask(`/api/${what}`, { method: "POST", headers: { "Content-Type": "application/json" }, body });
-  find("#outcome").textContent = `${words} ${target}: …`;
-  find("#outcome").textContent = `${words} ${target}: ${await done.then(() => "done", (error) => error.message)}`;
+  const outcome = find(view().name === "job" ? "#job output" : "#outcome");
+  outcome.textContent = `${words} ${target}: …`;
+  outcome.textContent = `${words} ${target}: ${await done.then(() => "done", (error) => error.message)}`;
   show();
 };
 
@@ -42,10 +44,21 @@ const complain = (error) => {
   find("#summary").classList.add("bad");
 };
 
-const drawFrame = ({ name, query }) => {
-  const list = lists[name];
+const drawViews = (current) => {
   const views = Object.entries(lists).filter(([, { title }]) => title);
-  update(find("#views"), views.map(([key, { title }]) => make("a", title, { href: `#${key}`, ariaCurrent: key === (list.below ?? name) ? "page" : null })));
+  update(find("#views"), views.map(([key, { title }]) => make("a", title, { href: `#${key}`, ariaCurrent: key === current ? "page" : null })));
+};
+
+const drawFrame = ({ name, query }) => {
+  find("#list").hidden = name === "job";
+  find("#job").hidden = name !== "job";
+  leaveJob();
+  if (name === "job") {
+    find("tbody").replaceChildren();
+    return drawViews("jobs");
+  }
+  const list = lists[name];
+  drawViews(list.below ?? name);
   find("#outcome").textContent = "";
   if (find("#search").value !== query.get("q")) find("#search").value = query.get("q") ?? "";
   const choices = Object.entries(list.choices ?? {}).map(([key, values]) => {
@@ -89,7 +102,7 @@ const drawLog = async (target) => {
   const text = await ask(`/api/logs?${new URLSearchParams({ target })}`).catch((error) => error.message);
   const lines = log.querySelector("pre");
   const follows = lines.scrollTop + lines.clientHeight >= lines.scrollHeight - 4;
-  setText(lines, text);
+  setText(lines, plainText(text));
   if (follows) lines.scrollTop = lines.scrollHeight;
 };
 
@@ -106,6 +119,10 @@ let asked = 0;
 const show = async () => {
   const mine = ++asked;
   const { name, query } = view();
+  if (name === "job") {
+    drawLog(null);
+    return Promise.all([ask("/api/cluster").then(drawSummary), drawJob(query.get("id"), act)]).catch(complain);
+  }
   const wanted = new URLSearchParams(query);
   const [list, start] = [lists[name], performance.now()];
   wanted.delete("log");
@@ -116,7 +133,7 @@ const show = async () => {
     updateCharts(find("#charts"), list.charts?.(found.all) ?? []);
     drawSummary(cluster);
     updateRows(find("tbody"), found.rows.map((row) => cellsOf(list, row)));
-    setText(find("#count"), counted(found.total, "result"));
+    setText(find("#count"), counted(found.total, "result") + (found.note ? ` (${found.note})` : ""));
     drawPages(found);
     requestAnimationFrame(() => setTimeout(() => performance.clearMeasures(performance.measure("shown", { start }).name))); // for whoever observes
   } catch (error) {
@@ -141,4 +158,9 @@ const events = new EventSource("/api/events");
 events.onmessage = () => document.hidden || show();
 events.onerror = () => complain(new Error("The head is not responding. Reconnecting…"));
 document.addEventListener("visibilitychange", () => document.hidden || show());
-setInterval(() => document.hidden || (view().query.get("log") && drawLog(view().query.get("log"))), 1000);
+setInterval(() => {
+  const { name, query } = view();
+  if (document.hidden) return;
+  if (name === "job") drawJob(query.get("id"), act);
+  else if (query.get("log")) drawLog(query.get("log"));
+}, 1000);

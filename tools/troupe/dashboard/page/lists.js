@@ -1,24 +1,16 @@
 // What each list shows: [value, title, how it is written]. Values come from the head as they are; they are text, never
 // markup.
+import { age, duration, isLabel, resources, size } from "/amounts.js";
 import { work } from "/work.js";
 
-const age = (seconds) => {
-  if (!seconds) return "";
-  const passed = Math.max(0, Date.now() / 1000 - seconds);
-  for (const [unit, name] of [[86400, "d"], [3600, "h"], [60, "min"]]) if (passed >= unit) return `${Math.floor(passed / unit)} ${name}`;
-  return `${Math.floor(passed)} s`;
-};
-
-const size = (name, amount) => (name === "memory" ? `${(amount / 2 ** 30).toFixed(1)} GiB` : Math.round(amount * 100) / 100);
-
-const resources = (all) => Object.entries(all ?? {}).map(([name, amount]) => `${name} ${size(name, amount)}`).join(", ");
-
 const inUse = (total, row) =>
-  Object.entries(total ?? {}).map(([name, amount]) => `${name} ${size(name, amount - (row.free?.[name] ?? 0))} of ${size(name, amount)}`).join(", ");
+  Object.entries(total ?? {}).filter(([name]) => !isLabel(name)).map(([name, amount]) => `${name} ${size(name, amount - (row.free?.[name] ?? 0))} of ${size(name, amount)}`).join(", ");
 
 const percent = (part) => (part === undefined ? "" : `${Math.round(100 * part)} %`);
 
 const bytes = (amount) => (!amount ? "" : amount < 2 ** 30 ? `${Math.ceil(amount / 2 ** 20)} MiB` : size("memory", amount));
+
+const nodeNames = (names) => (names.length > 3 ? `${names[0]} and ${names.length - 1} more` : names.join(", "));
 
 const ends = [["time", "Time", (time) => new Date(time).toLocaleString("sv")], ["who", "Source", (who, row) => (row.others ? `${who} and ${row.others} more` : who)],
   ["phase", "Event", (_, row) => (row.what.endsWith("detached") ? "continues detached" : row.what)], ["node", "Node"], ["causes", "Cause", (causes) => causes.join("\n↳ caused by ")], ["user", "User"], ["command", "Command"]];
@@ -29,7 +21,9 @@ export const lists = {
     title: "Nodes",
     columns: [["name", "Name"], ["alive", "State", (alive) => (alive ? "alive" : "gone")], ["actors", "Actors"], ["cpu", "CPU", percent], ["memory", "Memory", bytes],
       ["gpus", "GPUs", (gpus) => gpus?.map((gpu) => `${percent(gpu.busy)}, ${size("memory", gpu.used)} of ${bytes(gpu.total)}`).join("\n")],
-      ["total", "Reserved", (total, row) => (row.alive ? inUse(total, row) : "")], ["joined", "Uptime", (joined, row) => age(row.alive && joined)], ["address", "Address"], ["reason", "Details"]],
+      ["total", "Reserved", (total, row) => (row.alive ? inUse(total, row) : "")], ["labels", "Labels", (_, row) => Object.keys(row.total ?? {}).filter(isLabel).join(", ")],
+      ["joined", "Uptime", (joined, row) => age(row.alive && joined)], ["address", "Address"], ["reason", "Details"]],
+    unsorted: ["labels"],
     choices: { alive: [["true", "alive"], ["false", "gone"]] },
     links: (row) => [["Actors", "actors", { node: row.name }], ["Events", "ends", { node: row.name }]],
     actions: (row) => (row.alive ? [["drain", "Drain", row.name], ["kill", "Kill", `node:${row.name}`]] : []),
@@ -48,10 +42,12 @@ export const lists = {
   jobs: {
     title: "Jobs",
     sort: "-job",
-    columns: [["job", "Job"], ["name", "Name"], ["phase", "State"], ["user", "User"], ["command", "Command"], ["actors", "Actors"], ["started", "Age", age], ["cost", "Cost", (cost) => (cost ? cost.toFixed(2) : "")], ["reason", "Details"]],
-    choices: { phase: ["waiting", "running", "detached", "ended"] },
+    columns: [["job", "Job"], ["name", "Name", (name, row) => (row.array ? `${name}[${row.array_index}]` : name)], ["phase", "State", (phase, row) => row.state ?? phase], ["user", "User"], ["queue", "Queue"],
+      ["gpus", "GPUs", (gpus) => gpus || ""], ["node", "Node", (_, row) => nodeNames(row.nodes ?? [])], ["run_time", "Run time", duration], ["command", "Command"], ["actors", "Actors"], ["started", "Age", age],
+      ["cost", "Cost", (cost) => (cost ? cost.toFixed(2) : "")], ["reason", "Details", (reason, row) => row.note ?? reason]],
+    choices: { phase: ["waiting", "running", "detached", "ended", "succeeded", "failed", "stopped"] },
     log: (row) => `job:${row.job}`,
-    links: (row) => [["Actors", "actors", { job: row.job }], ["Events", "ends", { job: row.job }]],
+    links: (row) => [row.batch ? ["Open", "job", { id: row.job }] : ["Actors", "actors", { job: row.job }], ["Events", "ends", { job: row.job }]],
     actions: (row) => (row.phase === "ended" ? [] : [row.submitted ? ["stop/job", "Stop", `${row.job}`] : ["kill", "Kill", `job:${row.job}`]]),
   },
   ...work,
@@ -59,7 +55,8 @@ export const lists = {
   queues: {
     title: "Queues",
     columns: [["queue", "Queue"], ["parent", "Parent"], ["weight", "Weight"], ["share", "Share", (share) => `${Math.round(share * 100)} %`],
-      ["running", "Running"], ["waiting", "Waiting"], ["used", "In use", resources]],
+      ["running", "Running"], ["waiting", "Waiting"], ["used", "In use", resources], ["quota", "Quota", resources], ["limit", "Limit", resources],
+      ["default_time_limit", "Default time limit", duration], ["max_time_limit", "Maximum time limit", duration]],
   },
   gangs: {
     title: "Pending gangs",

@@ -1,0 +1,19 @@
+// The dashboard's list of jobs: the jobs of drivers and the batch jobs together.
+//
+// Thread: the client's. Errors: Failed.
+#pragma once
+
+#include <map>
+#include <nlohmann/json.hpp>
+#include <string>
+
+#include "tools/troupe/client/head_client.h"
+
+namespace troupe::tools {
+
+// The query and the result are those of Rows::select. "phase" also accepts the states of batch jobs. With
+// many batch jobs, the head filters and pages them, and the result has a "note" if that restricts the search
+// or the order.
+nlohmann::json select_job_rows(HeadClient& client, std::map<std::string, std::string> query);
+
+}  // namespace troupe::tools
