@@ -78,7 +78,10 @@ bool ControlStore::adopt(const TaskKey& task, NodeId id, Actions& out) {
   if (!batch_.expects(task)) return false;
   GangId gang = batch_.job(task.job)->gang;
   if (before != id) {
-    if (!placement_.move_part(gang, task.rank, id, gangs_.at(gang).phase == GangPhase::placed)) {
+    const std::vector<Part> parts = *placement_.bundles().parts(gang);
+    bool is_open = gangs_.at(gang).phase == GangPhase::placed;
+    for (std::uint32_t bundle = 0; bundle < parts.size(); ++bundle) {
+      if (parts[bundle].node != before || placement_.move_part(gang, bundle, id, is_open)) continue;
       batch_.node_lost(task.job, task.rank, "it came back without the job's resources", true, now_);
       return false;
     }

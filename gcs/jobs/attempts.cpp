@@ -9,6 +9,7 @@ namespace troupe::gcs {
 namespace {
 
 constexpr std::size_t kMaxHistory = 50;
+constexpr std::size_t kMaxLastLinesBytes = 8192;
 constexpr Time kReportDelay = 2'000;  // After the grace period, a node needs time to report the end.
 constexpr Time kSteadyRun = 600'000;  // The failure of an attempt that ran this long resets the backoff.
 constexpr std::uint32_t kMaxDoublings = 20;
@@ -92,6 +93,12 @@ void JobTable::report(const TaskStatus& status, Time now) {
   } else if (!has_succeeded && attempt.failed_node.empty() && attempt.status == kNoStatus) {
     attempt.status = status.status;
     if (attempt.message.empty()) attempt.message = status.message;
+  } else if (!has_succeeded && status.cause == AttemptCause::exited && !attempt.failed_node.empty() &&
+             attempt.last_lines.size() < kMaxLastLinesBytes) {
+    // A node reports only after all its processes have exited, so this failure may have been the first.
+    if (!attempt.last_lines.empty() && attempt.last_lines.back() != '\n') attempt.last_lines += '\n';
+    attempt.last_lines += fmt::format("Node {} also failed before it was asked to stop: {}\n{}", node,
+                                      status.message, status.last_lines);
   }
   // The report comes late if the head or the agent was away.
   bool knows_end = attempt.tasks == 1 && status.duration > 0;
@@ -137,8 +144,8 @@ void JobTable::node_lost(JobId id, std::uint32_t bundle, const std::string& reas
   if (!job.is_running()) return;
   Attempt& attempt = job.history.back();
   if (bundle >= job.places.size()) {
-    // Only actors ran there, and they are gone.
-    if (attempt.cause != AttemptCause::none) return;
+    // Only actors ran there, and they are gone. On the command's own node, the bundle returns with the task.
+    if (attempt.cause != AttemptCause::none || attempt.nodes[bundle] == attempt.nodes.front()) return;
     attempt.failed_node = attempt.nodes[bundle];
     return end_attempt(id, AttemptCause::node_lost,
                        fmt::format("node {} was lost: {}", attempt.failed_node, reason), spec(job).grace,
@@ -147,6 +154,9 @@ void JobTable::node_lost(JobId id, std::uint32_t bundle, const std::string& reas
   TaskPlace& place = job.places[bundle];
   if (place.is_over()) return;
   if (is_final) {
+    // If the machine still runs, the command is only now beginning its grace period.
+    if (attempt.cause == AttemptCause::none && place.state == TaskState::started)
+      job.retry_at = now + std::min(spec(job).grace + kReportDelay, options_.max_backoff);
     give_up_on(job, bundle, reason, now);
     return resolve_dependencies(now);
   }
@@ -182,7 +192,8 @@ void JobTable::task_found(const TaskKey& task, const PlacedOn& node) {
   BatchJob& job = jobs_.at(task.job);
   Attempt& attempt = job.history.back();
   job.places[task.rank] = {node.id, TaskState::started, 0};
-  attempt.nodes[task.rank] = node.name;
+  const std::string old_name = std::exchange(attempt.nodes[task.rank], node.name);
+  std::replace(attempt.nodes.begin() + attempt.tasks, attempt.nodes.end(), old_name, node.name);
   save(JobRecordKind::job, job.id);
   if (attempt.cause != AttemptCause::none) effects_.emplace_back(StopTask{node.id, task, job.grace});
 }
@@ -239,7 +250,8 @@ void JobTable::retry_or_finish(BatchJob& job, Time now) {
   } else {
     if (attempt.ended - attempt.started >= kSteadyRun) job.failures = 0;
     std::uint32_t doublings = std::min(job.failures++, kMaxDoublings);
-    job.retry_at = now + std::min(options_.first_backoff << doublings, options_.max_backoff);
+    Time backoff = std::min(options_.first_backoff << doublings, options_.max_backoff);
+    job.retry_at = std::max(job.retry_at, now + backoff);
   }
   withdraw(job);
   job.state = BatchState::waiting;

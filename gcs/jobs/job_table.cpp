@@ -247,15 +247,29 @@ void JobTable::resolve_dependencies(Time now) {
         if (job->second.state == BatchState::waiting) finish(job->second, BatchState::failed, note, now);
     }
   }
-  while (finished_.size() > options_.max_finished) forget_oldest();
+  for (std::size_t count = finished_.size(); count > options_.max_finished; --count) forget_oldest();
 }
 
 void JobTable::forget_oldest() {
   JobId id = finished_.front();
   finished_.pop_front();
-  JobId submission = jobs_.at(id).submission;
-  jobs_.erase(id);
   save(JobRecordKind::job, id);
+  BatchJob& job = jobs_.at(id);
+  JobId submission = job.submission;
+  auto has_failed = [](const auto& one) {
+    return one.second.is_finished() && one.second.state != BatchState::succeeded;
+  };
+  // An array's last failed job stays as long as the others, or the array would appear to have succeeded.
+  if (const Group& group = submissions_.at(submission);
+      job.state != BatchState::succeeded && group.kept > 1) {
+    auto end = jobs_.upper_bound({submission.value + group.record.array_size});
+    if (std::none_of(jobs_.upper_bound(id), end, has_failed) &&
+        std::none_of(jobs_.lower_bound(submission), jobs_.find(id), has_failed)) {
+      job.finish_order = ++last_finish_order_;
+      return finished_.push_back(id);
+    }
+  }
+  jobs_.erase(id);
   if (tails_.forget(id)) save(JobRecordKind::output, id);
   if (--submissions_.at(submission).kept > 0) return;
   submissions_.erase(submission);

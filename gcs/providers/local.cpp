@@ -30,6 +30,9 @@ bool is_locked(const std::string& folder) {
   return lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0;
 }
 
+// No agent will return to this directory. Its jobs' supervisors stop their commands when the file is missing.
+void abandon_tasks(const std::string& directory) { ::unlink((directory + "/tasks/lock").c_str()); }
+
 // What it said of its end: a hint may follow.
 std::string last_words(const std::string& path) {
   constexpr std::streamoff kTail = 4096;
@@ -132,7 +135,10 @@ void LocalProvider::find_children() {
   for (fs::directory_iterator at(options_.folder, bad), end; !bad && at != end; at.increment(bad)) {
     pid_t pid = 0;
     std::ifstream(at->path().string() + kPid) >> pid;
-    if (pid > 0 && is_locked(at->path())) children_[at->path().filename()] = {pid, false, ""};
+    if (pid > 0 && is_locked(at->path()))
+      children_[at->path().filename()] = {pid, false, ""};
+    else if (pid > 0)
+      abandon_tasks(at->path());
   }
 }
 
@@ -146,6 +152,7 @@ void LocalProvider::reap(const std::string& name, Child& child) {
   else if (ended < 0 && !is_locked(path(name)))
     child.ending = "it exited";
   if (child.ending.empty()) return;
+  abandon_tasks(path(name));
   if (std::string last = last_words(path(name) + kLog); !last.empty()) child.ending += ": " + last;
 }
 

@@ -34,12 +34,12 @@ struct Demand {
 };
 
 struct Queue {
-  std::string name;     // unique in the tree
-  std::string parent;   // empty: at the top
-  double weight = 1;    // beside its siblings
-  Resources quota;      // its own: served before those who borrow, and got back from them
-  Resources limit;      // of all that runs in it and below it; what is not named has none
-  bool borrows = true;  // uses more than its quota while others leave it free
+  std::string name;                         // unique in the tree
+  std::string parent;                       // empty: at the top
+  double weight = 1;                        // beside its siblings
+  Resources quota;                          // its own: served before those who borrow, and got back from them
+  Resources limit;                          // of all that runs in it and below it; what is not named has none
+  bool borrows = true;                      // uses more than its quota while others leave it free
   std::vector<std::string> forbidden = {};  // The resources whose limit is 0.
   // These apply to batch jobs. With 0, the parent's value applies.
   Time default_time_limit = 0;

@@ -93,7 +93,7 @@ class Environment(SharedClusterCase):
         shutil.rmtree(temporary)
         self.cluster.run("job", "release", number)
         self.cluster.run("job", "wait", number)
-        self.assertEqual(self.cluster.logs(number), b"hello\n")
+        self.assertRegex(self.cluster.logs(number), b"(?s)TMPDIR.*\nhello\n$")
 
 
 @unittest.skipUnless(os.geteuid() == 0, "only root can start processes as other users")

@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import subprocess
+import time
 import unittest
 
 from sweeping import SweepTest
@@ -28,6 +29,24 @@ RENDEZVOUS = """
 
 
 class Launch(SweepTest):
+    def test_a_stalled_controller_does_not_oversubscribe_the_node(self):
+        script = 'Path(f"running.{os.getpid()}").touch()\nwait_for("go")\nprint("loss: 1")'
+        self.write(script, {"x": list(range(8))}, {"concurrency": 8})
+        with self.start("troupe", "sweep", "run", "sweep.json", "--out", "out") as sweep:
+            self.wait_until(lambda: len(list(self.directory.glob("running.*"))) == 4)
+
+            def actors():
+                return json.loads(self.command("troupe", "list", "actors", "--json"))
+
+            controller = next(actor for actor in actors() if "Conductor" in actor["class"] and actor["phase"] == "alive")
+            os.kill(controller["pid"], signal.SIGSTOP)
+            time.sleep(1.5)  # Each worker asks the controller twice a second.
+            workers = [actor for actor in actors() if actor["phase"] == "alive" and actor["resources"].get("cpu")]
+            os.kill(controller["pid"], signal.SIGCONT)
+            (self.directory / "go").touch()
+            sweep.communicate()
+        self.assertEqual((len(workers), sweep.returncode), (4, 0))
+
     def test_concurrent_trials_have_their_own_ports(self):
         script = """
             import socket

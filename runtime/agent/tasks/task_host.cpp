@@ -63,7 +63,7 @@ NodeSettings TaskHost::settings_for(wire::Task::Reader task, std::uint16_t reser
 
 void TaskHost::run(wire::Task::Reader task) {
   TaskId id = TaskId::read(task.getKey());
-  if (reporter_.has(id)) return;
+  if (reporter_.has(id) || is_detached_) return;
   std::string directory = store_->directory_of(id);
   // The task has run before, and this head does not know its result.
   if (::access(directory.c_str(), F_OK) == 0) return adopt(id);
@@ -102,7 +102,13 @@ Result<void> TaskHost::start(wire::Task::Reader task, TaskDescription& descripti
   UniqueFd control = open_control(directory);
   if (!control) return system_error(errno, "cannot open " + fifo);
   if (port_lock) descriptors.push_back(std::move(port_lock));
-  Launch launch = plan_task(task, settings_for(task, description.port), directory);
+  NodeSettings node = settings_for(task, description.port);
+  if (description.gpus.size() > 1 && node.devices.value_or("").find("MIG-") != std::string::npos)
+    log(Level::warning,
+        fmt::format("job {} holds several GPUs including a MIG instance, and CUDA may expose only "
+                    "that instance to each process; request one GPU per job",
+                    description.id.job));
+  Launch launch = plan_task(task, node, directory);
   if (auto started = starter_.start(launch, std::move(descriptors)); !started) return started;
   watch(std::move(description), std::move(control));
   return {};
@@ -240,6 +246,7 @@ void TaskHost::check_shutdown() {
 void TaskHost::detach() {
   is_detached_ = true;
   reporter_.disconnect();
+  store_->unlock();  // A successor may start while this agent still waits for its workers.
 }
 
 std::vector<pid_t> TaskHost::surviving_processes() const {

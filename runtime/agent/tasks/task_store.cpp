@@ -62,7 +62,7 @@ void remove_unused_siblings(const std::string& root) {
 }
 
 Result<std::unique_ptr<TaskStore>> claim_store(const std::string& path, DirectoryUse use) {
-  if (use == DirectoryUse::unnamed) {
+  if (use != DirectoryUse::exclusive) {
     for (const auto& sibling : directory_entries(std::filesystem::path(path).parent_path())) {
       if (!sibling.string().starts_with(path + ".") && sibling != path) continue;
       UniqueFd file(::open((sibling.string() + kLockFile).c_str(), O_RDONLY | O_CLOEXEC));

@@ -16,8 +16,10 @@ namespace troupe::node_tasks {
 
 enum class DirectoryUse {
   exclusive,  // The directory belongs to this node.
-  named,      // Its siblings belong to other nodes. If it is in use, the node takes PATH.1, PATH.2 and so on.
-  unnamed,    // The same, but the node prefers any of these directories that has running tasks.
+  // Its siblings belong to other nodes. If it is in use, the node takes PATH.1, PATH.2 and so on, and it
+  // prefers any of these directories that has running tasks.
+  named,
+  unnamed,  // The same, but the node does not wait for PATH to become free.
 };
 
 class TaskStore {
@@ -33,6 +35,8 @@ class TaskStore {
   // Records that a head has the task's result. The directory is deleted now if the log is empty, or else
   // later.
   void retire(const TaskId& id);
+  // Lets another agent open the directory. The caller must start no more tasks.
+  void unlock() { lock_.reset(); }
 
  private:
   struct KeptLog {

@@ -128,8 +128,9 @@ std::string default_task_directory(const std::string& name) {
 }
 
 void set_task_options(const Options& options, NodeAgent::Options& to) {
-  to.tasks_have_siblings = options.state.empty();
-  to.tasks = options.state.empty() ? default_task_directory(options.name) : to.state + "/tasks";
+  // The node of a temporary cluster must not adopt the tasks of a permanent node with the same name.
+  to.tasks_have_siblings = options.state.empty() && options.lifeline < 0;
+  to.tasks = to.tasks_have_siblings ? default_task_directory(options.name) : to.state + "/tasks";
   if (options.lifeline >= 0) to.max_shutdown_grace = kTemporaryClusterGrace;
   if (!options.lifetime) return;
   auto now = std::chrono::system_clock::now().time_since_epoch();

@@ -11,7 +11,8 @@
 
 namespace troupe::tools {
 
-// `journal` has the fields of the actor's journal in the store. Fails if they are damaged or of a later format.
+// `journal` has the fields of the actor's journal in the store. Fails if they are damaged or of a later
+// format.
 Result<std::vector<gcs::LegacyJob>> read_legacy_table(const std::vector<gcs::Entry>& journal);
 
 }  // namespace troupe::tools

@@ -113,6 +113,10 @@ bool JobLogReader::read_task(HeadClient& client, const Source& source) {
       skip_to(source, cursor, is_empty && chunk.start > cursor.position ? chunk.start : available,
               chunk.is_from_head);
     }
+    if (chunk.is_from_head && !is_empty && selection_.is_verbatim)
+      sink_.note(
+          fmt::format("node {} is unavailable, so the next output of job {} combines stdout and stderr",
+                      source.node, source.task.job));
     for (const LogChunk::Piece& piece : chunk.pieces) add_piece(source, cursor, piece);
     if (cursor.position >= size) break;
     chunk = read_log_chunk(client, source.task, cursor.position);
@@ -121,7 +125,7 @@ bool JobLogReader::read_task(HeadClient& client, const Source& source) {
   if (chunk.is_from_head && size > 0 && !source.has_ended && !selection_.follows)
     sink_.note(fmt::format("node {} is unavailable, so the latest output of job {} may be missing",
                            source.node, source.task.job));
-  if (chunk.is_from_head && size == 0 && source.has_exited)
+  if (chunk.is_from_head && size == 0 && source.has_exited && !selection_.is_verbatim)
     sink_.note(fmt::format("attempt {} of job {} produced no output, or node {} no longer has its log",
                            source.task.attempt, source.task.job, source.node));
   return true;

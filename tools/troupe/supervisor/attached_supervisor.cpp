@@ -69,10 +69,11 @@ class AttachedSupervisor {
   void wait_for_events() {
     pollfd waits[] = {{watcher_.descriptor(), POLLIN, 0},
                       {is_abandoned_ ? -1 : agent_, POLLIN, 0},
-                      {has_task_ended_ ? -1 : control_.get(), 0, 0}};
+                      {has_grace_expired_ ? -1 : control_.get(), 0, 0}};
     ::poll(waits, std::size(waits), kAttachedCheckMs);
     if (waits[1].revents != 0) is_abandoned_ = true;
-    if (waits[2].revents != 0 || ::access((launch_.directory + kAttachedFile).c_str(), F_OK) != 0)
+    if (waits[2].revents != 0) has_grace_expired_ = true;
+    if (has_grace_expired_ || ::access((launch_.directory + kAttachedFile).c_str(), F_OK) != 0)
       has_task_ended_ = true;
   }
 
@@ -86,11 +87,11 @@ class AttachedSupervisor {
     if (!has_children_) return;
     auto now = std::chrono::steady_clock::now();
     if (kill_time_) {
-      if (now >= *kill_time_) signal_descendants({SIGKILL});
+      if (now >= *kill_time_ || has_grace_expired_) signal_descendants({SIGKILL});
     } else if (status_ || events.is_terminated || has_task_ended_ || is_abandoned_) {
       if (has_task_ended_) note("the job has ended");
       signal_descendants({SIGHUP, SIGTERM, SIGCONT});  // An interactive shell ignores SIGTERM.
-      kill_time_ = now + kAttachedGrace;
+      kill_time_ = has_task_ended_ ? std::chrono::steady_clock::time_point::max() : now + kAttachedGrace;
     }
   }
 
@@ -102,6 +103,7 @@ class AttachedSupervisor {
   pid_t pid_ = 0;
   bool has_children_ = false;
   bool has_task_ended_ = false;
+  bool has_grace_expired_ = false;  // The task's supervisor exits at the end of the grace period.
   bool is_abandoned_ = false;
   std::optional<int> status_;
   std::optional<std::chrono::steady_clock::time_point> kill_time_;

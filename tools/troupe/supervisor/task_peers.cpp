@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 #include <sstream>
@@ -60,13 +61,17 @@ const std::vector<pid_t>& TaskPeers::attached() {
   return attached_;
 }
 
-void TaskPeers::end_attached() {
+void TaskPeers::end_attached(Clock::time_point deadline) {
   read_requests();
   if (!attached_file_) return;
   ::unlink((directory_ + kAttachedFile).c_str());
-  auto deadline = Clock::now() + kAttachedExitTimeout;
-  while (is_locked(attached_file_.get()) && Clock::now() < deadline)
+  deadline = std::max(deadline, Clock::now() + kAttachedExitTimeout);
+  while (is_locked(attached_file_.get()) && Clock::now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    for (const StopRequest& request : read_requests()) {
+      if (request.grace_ms == 0) return;
+    }
+  }
 }
 
 }  // namespace troupe::node_tasks

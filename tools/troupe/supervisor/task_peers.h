@@ -35,8 +35,8 @@ class TaskPeers {
   bool was_attached() const { return static_cast<bool>(attached_file_); }
   // Returns the supervisors of the commands that are attached now.
   const std::vector<pid_t>& attached();
-  // Terminates the attached commands, and waits a few seconds for them.
-  void end_attached();
+  // Terminates the attached commands, and waits for them until the deadline, or for a few seconds.
+  void end_attached(std::chrono::steady_clock::time_point deadline);
 
  private:
   using Clock = std::chrono::steady_clock;

@@ -201,7 +201,7 @@ void TaskSupervisor::stop_processes(std::int64_t grace_ms) {
 
 void TaskSupervisor::finish() {
   output_.drain();
-  peers_.end_attached();
+  peers_.end_attached(kill_time_.value_or(Clock::now()));
   if (exit_) {
     bool has_failed = exit_->wait_status != 0;
     if (result_.status < 0) result_.status = shell_status(exit_->wait_status);

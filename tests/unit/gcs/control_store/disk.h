@@ -83,7 +83,7 @@ class Disk {
               r->removed, {}};
         }
         break;
-      case Table::instances:  // nobody here has any
+      default:  // These tests have no instances and no batch jobs.
         break;
     }
   }
