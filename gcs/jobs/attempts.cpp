@@ -155,7 +155,7 @@ void JobTable::node_lost(JobId id, std::uint32_t bundle, const std::string& reas
   if (place.is_over()) return;
   if (is_final) {
     // If the machine still runs, the command is only now beginning its grace period.
-    if (attempt.cause == AttemptCause::none && place.state == TaskState::started)
+    if (attempt.cause == AttemptCause::none && place.state != TaskState::unsent)
       job.retry_at = now + std::min(spec(job).grace + kReportDelay, options_.max_backoff);
     give_up_on(job, bundle, reason, now);
     return resolve_dependencies(now);

@@ -55,6 +55,31 @@ class Adoption(JobsCase):
         own_gpu, last_line = cluster.logs(number).splitlines()
         self.assertEqual(({own_gpu, other_gpu.strip()}, last_line), ({b"0", b"1"}, b"done"))
 
+    def test_a_job_with_several_bundles_on_its_node_survives_an_agent_restart(self):
+        cluster = self.new_cluster()
+        cluster.start_node("worker1", *NODE)
+        number = cluster.submit_script(f"{WRITE_PID}; {UNTIL_GO}", "--nodes", "2", "--gpus", "1")
+        cluster.wait_for_pid()
+        cluster.signal_agent("worker1", signal.SIGKILL)
+        self.wait_until_missing(cluster, number)
+        cluster.start_node("worker1", *NODE)
+        (node,) = [node for node in cluster.listed("nodes") if node["alive"]]
+        self.assertEqual(node["free"].get("gpu", 0), 0)
+        cluster.go()
+        cluster.run("job", "wait", number)
+        self.assert_fields(cluster.job(number), attempts=1, restarts=0)
+
+    def test_a_retry_waits_for_the_grace_period_on_a_killed_node(self):
+        cluster = self.new_cluster()
+        cluster.start_node("worker1", *NODE)
+        saves_slowly = f"[ $TROUPE_ATTEMPT = 1 ] || exec test -e state; trap 'sleep 2; touch state; exit 1' TERM; {WRITE_PID}; {UNTIL_GO}"
+        number = cluster.submit_script(saves_slowly, "--retries", "1", "--grace-period", "6s")
+        cluster.wait_for_pid()
+        cluster.start_node("worker2", *NODE)
+        cluster.run("kill", "node:worker1")
+        cluster.run("job", "wait", number)
+        self.assertEqual(cluster.causes(number), ["node_lost", "exited"])
+
     def test_the_successor_of_a_killed_agent_adopts_its_job(self):
         self.check_adoption(signal.SIGKILL)
 

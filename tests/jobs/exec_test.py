@@ -81,6 +81,15 @@ class Exec(SharedClusterCase):
         self.assertNotEqual(client.wait(TIMEOUT_SECONDS), 0)
         wait_until(lambda: not is_running(second), "the command of a finished job to end")
 
+    def test_a_command_gets_the_grace_period_of_its_stopped_job(self):
+        number = self.start_job()
+        saves_slowly = f"trap '' HUP; trap 'sleep 4; touch saved; exit' TERM; {WRITE_PID}; {UNTIL_GO}"
+        client = self.cluster.start("job", "exec", number, "--", "sh", "-c", saves_slowly)
+        self.cluster.wait_for_pid()
+        self.cluster.run("job", "stop", number)
+        client.wait(TIMEOUT_SECONDS)
+        self.assertTrue((self.cluster.work / "saved").exists())
+
     def test_a_terminal_has_the_clients_size_and_gets_its_keys(self):
         script = "trap 'exit 4' INT; echo $TERM $(stty size); read line; echo got $line; while :; do sleep 0.05; done"
         terminal = Terminal(self, "job", "exec", self.start_job(), "-t", "--", "sh", "-c", script)

@@ -95,7 +95,7 @@ class Lifetime(JobsCase):
             cluster.run("job", "submit", "--wait", *options, "--", "true")
         for job in cluster.jobs(*too_long):
             self.assertEqual(job["state"], "waiting")
-            self.assertRegex(job["note"], "expire|lifetime|shut")
+            self.assertIn("node brief reaches its time limit", job["note"])
         cluster.start_node("lasting", "--cpus", "4")
         cluster.run("job", "wait", *too_long)
         self.assertEqual({job["node"] for job in cluster.jobs(*too_long)}, {"lasting"})

@@ -141,6 +141,20 @@ TEST(BatchJobs, JobsAreForgottenInTheOrderInWhichTheyEnded) {
   EXPECT_TRUE(cluster.core().batch().knows({array.value + 1}));
 }
 
+TEST(BatchJobs, AnArrayKeepsItsFailureWhenItsOldJobsAreForgotten) {
+  JobCluster cluster({.jobs = {.max_finished = 2}});
+  cluster.add_node("a", 8);
+  JobId array = cluster.submit(spec_of(1), {0, 1, 2, 3, 4});
+  for (std::uint64_t offset = 1; offset <= 5; ++offset)
+    cluster.exit("a", {array.value + offset}, offset == 1 ? 3 : 0);
+  EXPECT_FALSE(cluster.core().batch().knows({array.value + 2}));
+  cluster.restart_head();
+  cluster.join("a");
+  JobSpec dependent = spec_of(1);
+  dependent.after = {array};
+  EXPECT_EQ(cluster.job(cluster.submit(dependent)).state, BatchState::failed);
+}
+
 TEST(BatchJobs, TheHeadBoundsTheOutputThatItKeeps) {
   LogTails tails;
   tails.append({{1}, 1, 0, 0}, 3, "abc");
