@@ -176,7 +176,13 @@ std::string ControlStore::reason_of(const BatchJob& job, Time now) const {
   std::string reason = batch_.obstacle(job, now);
   if (const GangRecord* record = gang(job.gang); record != nullptr && job.state == BatchState::waiting) {
     reason = explain_exclusions(job);
-    if (reason.empty()) reason = state_of(*record).waiting;
+    if (reason.empty()) {
+      auto state = state_of(*record);
+      reason = state.waiting;
+      if (const JobSpec& spec = batch_.spec(job);
+          state.failure && spec.launch != JobLaunch::once && spec.nodes > 1)
+        reason += fmt::format("; --launch needs {} separate nodes", spec.nodes);
+    }
   } else if (job.state == BatchState::running && reason.empty()) {
     reason = job.history.back().message;  // The attempt is ending.
   }

@@ -1,5 +1,6 @@
 #include "gcs/jobs/command_text.h"
 
+#include <algorithm>
 #include <string_view>
 
 namespace troupe::gcs {
@@ -28,6 +29,7 @@ std::string command_text(const std::vector<std::string>& command) {
     text.append(word, 0, kMaxLength);
     if (text.size() >= kMaxLength) break;
   }
+  std::replace(text.begin(), text.end(), '\n', ' ');  // It is part of log lines.
   return text.substr(0, kMaxLength);
 }
 

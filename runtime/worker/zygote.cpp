@@ -23,7 +23,6 @@
 #include "core/base/fault_point.h"
 #include "core/os/fd.h"
 #include "core/os/process.h"
-#include "runtime/process/fingerprint.h"
 #include "runtime/worker/entropy.h"
 #include "runtime/worker/thread_libraries.h"
 
@@ -58,7 +57,6 @@ class Zygote {
     if (program_.empty()) {
       bool drew_entropy = entropy::was_drawn();  // before OpenSSL may draw some
       prepare_proofs();
-      (void)fingerprint();  // Forked workers inherit the result.
       if (int threads = threads_of_this_process(); threads > 1 || drew_entropy) {
         Notice notice;
         notice.what = Notice::threads;

@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 from browser import InBrowser
-from watching import PICTURE, WITH_GPUS, listed, support, troupe
+from watching import PICTURE, WITH_GPUS, support, troupe
 
 PICTURES = os.environ.get("TROUPE_PICTURES", "") and Path(os.environ["TROUPE_PICTURES"]).resolve()
 # For each chart, whether the line of the best trial is there: the only green.

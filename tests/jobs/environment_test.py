@@ -79,6 +79,23 @@ class Environment(SharedClusterCase):
         for word in (b"#SBATCH", b"--time-limit", b"--gpus"):
             self.assertIn(word, done.stderr)
 
+    def test_sbatch_notes_say_where_troupe_differs(self):
+        script = self.write("array.sh", "#SBATCH -o %x.out\n#SBATCH --dependency=afterany:1\necho $SLURM_ARRAY_TASK_ID\n")
+        text = self.cluster.text("job", "submit", "--wait", script)
+        for words in ("use --output FILE", "only for success", "does not copy", "TROUPE_ARRAY_INDEX"):
+            self.assertIn(words, text)
+
+    def test_a_shell_script_saved_on_windows_is_refused(self):
+        cases = ((b"#!/bin/bash\r\nset -e\r\n", "CRLF"), (b"echo > out\r\n", "CRLF"), (b"\xef\xbb\xbf#!/usr/bin/env sh\n", "byte order mark"))
+        for content, cause in cases:
+            (self.cluster.work / "script").write_bytes(content)
+            self.assertIn(cause, self.cluster.text("job", "submit", "./script", status=1))
+
+    def test_a_python_script_saved_on_windows_runs(self):
+        (self.cluster.work / "script").write_bytes(b"\xef\xbb\xbf#!/usr/bin/env python3\r\nprint(6 * 7)\r\n")
+        (self.cluster.work / "script").chmod(0o755)
+        self.assertEqual(self.output("./script"), b"42\n")
+
     def test_arguments_and_variables_need_not_be_utf8(self):
         latin1 = b"r\xe9sultat.txt"
         self.assertEqual(self.output("--env", b"NAME=" + latin1, "--", "sh", "-c", 'echo "$0" "$NAME"', latin1), latin1 + b" " + latin1 + b"\n")

@@ -108,6 +108,9 @@ class Exec(SharedClusterCase):
         terminal.process.send_signal(signal.SIGWINCH)
         self.assertEqual(terminal.process.wait(TIMEOUT_SECONDS), 0)
 
+    def test_a_shell_reads_a_script_from_a_pipe(self):
+        self.assertEqual(self.cluster.run("job", "exec", self.start_job(), stdin=b"echo $LR\n").stdout, b"0.1\n")
+
     def test_without_a_command_exec_starts_a_shell(self):
         terminal = Terminal(self, "job", "exec", self.start_job())
         terminal.expect(PROMPT)

@@ -1,9 +1,10 @@
 """The output of a job is complete and unchanged, or a note says what is missing."""
 
+import subprocess
 import sys
 import unittest
 
-from private_cluster import JobsCase, SharedClusterCase
+from private_cluster import TIMEOUT_SECONDS, JobsCase, SharedClusterCase, wait_until
 
 MIB = 1 << 20
 # It has every byte value, a progress bar, a line of 100 KB, and no final newline.
@@ -62,6 +63,25 @@ class Output(SharedClusterCase):
         self.assert_same_bytes(done.stdout[:MIB], written[:MIB])
         self.assert_same_bytes(done.stdout[-55 * MIB :], written[-55 * MIB :])
         self.assertRegex(done.stderr, rb"\d")
+
+    def test_wait_fails_if_the_job_outran_its_log(self):
+        command = ("job", "submit", "--wait", "--", "sh", "-c", "head -c 80000000 /dev/zero; touch written")
+        client = self.cluster.start(*command, stdout=subprocess.PIPE)
+        wait_until((self.cluster.work / "written").exists, "the command to write its output")
+        received = len(client.communicate(timeout=TIMEOUT_SECONDS)[0])
+        self.assertEqual(client.returncode, 1)
+        self.assertIn(f"{80_000_000 - received} bytes of its output could not be printed", client.output().replace(",", ""))
+
+    def test_a_background_writer_may_finish(self):
+        self.finished("(sleep 0.3; echo compressed > result) &")
+        self.assertEqual(self.cluster.lines("result"), ["compressed"])
+
+    def test_a_silent_job_prints_no_note(self):
+        self.assertNotIn("note", self.cluster.text("job", "submit", "--wait", "--", "true"))
+
+    def test_one_file_has_both_streams_in_order(self):
+        self.finished("for i in 1 2 3; do echo out$i; echo err$i >&2; done", "--output", "both")
+        self.assertEqual(self.cluster.lines("both"), ["out1", "err1", "out2", "err2", "out3", "err3"])
 
     def test_output_and_error_files(self):
         number = self.finished(BOTH_STREAMS, "--output", "both-%j-100%%")

@@ -99,7 +99,7 @@ class StreamRelay {
 }  // namespace
 
 int run_attached(HeadClient& client, const AttachRequest& request, const Interruption& interruption) {
-  bool has_terminal = request.terminal || request.command.empty();
+  bool has_terminal = request.terminal || (request.command.empty() && ::isatty(STDIN_FILENO) != 0);
   TerminalSize size = terminal_size();
   StreamRelay relay(client.loop(), start_attached(client, request, has_terminal, size));
   std::optional<RawTerminal> raw;

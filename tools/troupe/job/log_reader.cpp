@@ -174,6 +174,7 @@ void JobLogReader::skip_to(const Source& source, Cursor& cursor, std::uint64_t p
       source.node,
       is_from_head ? "is unavailable or has deleted the log, and the head keeps only its end"
                    : "keeps only the beginning and the end of a long log; --output FILE keeps everything"));
+  missing_bytes_ += position - cursor.position;
   cursor.position = position;
 }
 

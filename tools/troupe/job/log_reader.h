@@ -40,6 +40,8 @@ class JobLogReader {
   bool read(HeadClient& client, const BatchJob& job, bool nodes_may_return = false);
   // Returns whether all selected output of a job in this state has been read.
   bool is_done(const BatchJob& job) const;
+  // Returns how much of the selected output was no longer available.
+  std::uint64_t missing_bytes() const { return missing_bytes_; }
 
  private:
   struct Cursor {
@@ -71,6 +73,7 @@ class JobLogReader {
   LogSelection selection_;
   LogSink sink_;
   std::map<Key, Cursor> cursors_;
+  std::uint64_t missing_bytes_ = 0;
   bool has_started_ = false;
   bool has_new_output_ = false;
   std::uint32_t next_attempt_ = 1;  // All earlier attempts have been read.

@@ -70,7 +70,15 @@ BatchJob stream_job_log(JobSession& session, std::uint64_t id, const LogSelectio
   }
   for (auto interval = kMinPollInterval;; interval = std::min(interval * 2, kMaxPollInterval)) {
     if (session.retry(read_once)) interval = kMinPollInterval;
-    if (reader.is_done(job)) return job;
+    if (reader.is_done(job)) {
+      // A verbatim stream stands for the command's own output, so a gap in it must not look like success.
+      if (selection.is_verbatim && job.state == JobState::SUCCEEDED && reader.missing_bytes() > 0)
+        throw Failed(fmt::format(
+            "job {} succeeded, but {} of its output could not be printed; submit with --output FILE, and "
+            "read that file",
+            id, count_of(reader.missing_bytes(), "byte", "bytes")));
+      return job;
+    }
     if (job.has_finished()) {
       std::this_thread::sleep_for(interval);
     } else {

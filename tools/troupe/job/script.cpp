@@ -3,18 +3,22 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <optional>
 #include <sstream>
+#include <string_view>
 
 #include "core/os/process.h"
+#include "tools/troupe/command.h"
 #include "tools/troupe/job/slurm_hints.h"
 
 namespace troupe::tools {
 namespace {
 
 constexpr std::streamsize kScriptBytesToRead = 65'536;
+constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
 // Returns the beginning of a regular file, which has NUL bytes if the file is binary.
 std::optional<std::string> read_beginning(const std::filesystem::path& path) {
@@ -26,6 +30,21 @@ std::optional<std::string> read_beginning(const std::filesystem::path& path) {
   file.read(bytes.data(), kScriptBytesToRead);
   bytes.resize(static_cast<std::size_t>(file.gcount()));
   return bytes;
+}
+
+bool is_shell(const std::string& program) {
+  std::string name = std::filesystem::path(program).filename().string();
+  return name == "bash" || name == "sh" || name == "dash" || name == "zsh";
+}
+
+// Returns why a shell or the kernel would misread the script, or an empty string.
+std::string describe_windows_format(const std::string& script, const std::string& file) {
+  if (script.starts_with(kByteOrderMark))
+    return fmt::format("{} starts with a byte order mark, which a shell cannot read; remove it with dos2unix",
+                       file);
+  std::size_t end = script.find('\n');
+  if (end == std::string::npos || end == 0 || script[end - 1] != '\r') return "";
+  return fmt::format("{} has CRLF line endings, but a shell needs LF; convert it with dos2unix", file);
 }
 
 // Like the kernel, this treats the rest of the #! line as one argument.
@@ -60,9 +79,11 @@ std::vector<std::string> shell_command(const std::string& script) {
 std::vector<std::string> resolve_script(std::vector<std::string> command, const std::string& workdir) {
   const std::filesystem::path directory(workdir);
   const std::string program = command.front();
-  std::string name = std::filesystem::path(program).filename().string();
-  if (command.size() > 1 && (name == "bash" || name == "sh" || name == "zsh")) {
-    std::fputs(sbatch_note(read_beginning(directory / command[1]).value_or(""), command[1]).c_str(), stderr);
+  if (command.size() > 1 && is_shell(program)) {
+    std::string script = read_beginning(directory / command[1]).value_or("");
+    if (std::string problem = describe_windows_format(script, command[1]); !problem.empty())
+      fmt::print(stderr, "warning: {}\n", problem);
+    std::fputs(sbatch_note(script, command[1]).c_str(), stderr);
     return command;
   }
   bool has_directory = program.find('/') != std::string::npos;
@@ -73,8 +94,11 @@ std::vector<std::string> resolve_script(std::vector<std::string> command, const 
   if (!has_directory) command.front() = "./" + program;
   if (script->find('\0') != std::string::npos) return command;
   std::fputs(sbatch_note(*script, program).c_str(), stderr);
-  if (script->starts_with("#!") && ::access(file.c_str(), X_OK) == 0) return command;
+  std::string problem = describe_windows_format(*script, program);
+  if (problem.empty() && script->starts_with("#!") && ::access(file.c_str(), X_OK) == 0) return command;
+  if (script->starts_with(kByteOrderMark)) script->erase(0, kByteOrderMark.size());
   std::vector<std::string> interpreter = interpreter_of(*script, program);
+  if (!problem.empty() && std::ranges::any_of(interpreter, is_shell)) throw Failed(problem);
   command.insert(command.begin(), interpreter.begin(), interpreter.end());
   return command;
 }

@@ -13,7 +13,8 @@ namespace troupe::tools {
 std::vector<std::string> shell_command(const std::string& script);
 
 // If the program is a file in `workdir` and not in PATH, returns a command that runs that file, with an
-// interpreter if it needs one. Prints a note if the script has #SBATCH lines.
+// interpreter if it needs one. Prints a note if the script has #SBATCH lines. Throws Failed for a shell
+// script with CRLF line endings or a byte order mark.
 std::vector<std::string> resolve_script(std::vector<std::string> command, const std::string& workdir);
 
 }  // namespace troupe::tools

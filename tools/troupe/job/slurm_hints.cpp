@@ -65,6 +65,12 @@ std::string translate_value(std::string_view option, const std::string& value) {
     std::string count = value.substr(value.rfind(':') + 1);
     return is_digits(count) ? count : "";
   }
+  if (option == "--output" || option == "--error") {
+    for (std::size_t at = value.find('%'); at != std::string::npos; at = value.find('%', at + 2)) {
+      if (value.find_first_of("jAan%", at + 1) != at + 1)
+        return "FILE, in which only %j, %A, %a and %n are expanded";
+    }
+  }
   if (option == "--dependency") {
     constexpr std::string_view kPrefix = "afterok:";
     std::string job = value.starts_with(kPrefix) ? value.substr(kPrefix.size()) : "";
@@ -104,6 +110,8 @@ std::string slurm_equivalent(const std::string& option, const std::string& value
       kSlurmOptions, [&](const SlurmOption& one) { return option == one.name || option == one.letter; });
   if (found == std::end(kSlurmOptions)) return "";
   if (found->name == "--gres" && !value.empty() && !value.starts_with("gpu")) return "--resource NAME=AMOUNT";
+  if (found->name == "--dependency" && !value.empty() && !value.starts_with("afterok:"))
+    return "--after JOB, which waits only for success, like afterok";
   if (found->placeholder.empty()) return std::string(found->equivalent);
   std::string translated = translate_value(found->name, value);
   return fmt::format("{} {}", found->equivalent, translated.empty() ? found->placeholder : translated);
@@ -118,10 +126,19 @@ std::string sbatch_note(const std::string& script, const std::string& file) {
     entries += describe_directive(
         {std::next(std::istream_iterator<std::string>(words)), std::istream_iterator<std::string>()});
   }
-  if (entries.empty()) return "";
-  return fmt::format(
-      "note: the #SBATCH lines in {} are ignored; pass these options to `troupe job submit` instead:\n{}",
-      file, entries);
+  std::string note;
+  if (!entries.empty())
+    note = fmt::format(
+        "note: the #SBATCH lines in {0} are ignored; pass these options to `troupe job submit` instead:\n{1}"
+        "note: unlike sbatch, Troupe does not copy {0}, so the job runs the file as it is when the job "
+        "starts\n",
+        file, entries);
+  if (script.find("$SLURM_") != std::string::npos || script.find("${SLURM_") != std::string::npos)
+    note += fmt::format(
+        "warning: {} reads SLURM_ variables, which Troupe does not set; use TROUPE_JOB for SLURM_JOB_ID, and "
+        "TROUPE_ARRAY_INDEX for SLURM_ARRAY_TASK_ID\n",
+        file);
+  return note;
 }
 
 }  // namespace troupe::tools

@@ -38,9 +38,15 @@ Result<void> TaskOutput::open_files(const Launch& launch) {
   return {};
 }
 
+bool TaskOutput::shares_file() const {
+  if (output_file_.path.empty() || output_file_.path == "/dev/null") return false;
+  return error_file_.path.empty() || error_file_.path == output_file_.path;
+}
+
 Result<TaskOutput::WriteEnds> TaskOutput::add_process() {
   WriteEnds writers;
   for (bool is_error : {false, true}) {
+    if (is_error && shares_file()) break;
     int ends[2];
     if (::pipe2(ends, O_CLOEXEC) != 0)
       return system_error(errno, "cannot create a pipe for the job's output");
@@ -114,7 +120,7 @@ void TaskOutput::release(Stream& stream, std::size_t count) {
 
 void TaskOutput::write(bool is_error, std::string_view bytes) {
   log_.append(is_error, bytes);
-  if (is_error) is_mid_line_ = bytes.back() != '\n';
+  if (is_error || shares_file()) is_mid_line_ = bytes.back() != '\n';
   File& file = is_error && !error_file_.path.empty() ? error_file_ : output_file_;
   if (file.descriptor && !write_fully(file.descriptor.get(), bytes)) fail(file);
 }

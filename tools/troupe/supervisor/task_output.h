@@ -20,7 +20,7 @@ class TaskOutput {
  public:
   struct WriteEnds {
     UniqueFd output;
-    UniqueFd error;
+    UniqueFd error;  // It is empty if the process must use `output` for both streams.
   };
 
   explicit TaskOutput(const Launch& launch)
@@ -59,6 +59,8 @@ class TaskOutput {
     UniqueFd descriptor;
   };
 
+  // Streams that go to the same file share a pipe, which keeps their order.
+  bool shares_file() const;
   bool read_from(Stream& stream);  // Returns whether there was output.
   void release(Stream& stream, std::size_t count);
   void write(bool is_error, std::string_view bytes);

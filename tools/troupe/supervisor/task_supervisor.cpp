@@ -18,8 +18,8 @@ using Milliseconds = std::chrono::milliseconds;
 
 constexpr Milliseconds kCheckInterval(100);
 constexpr Milliseconds kIdleInterval(1000);
-// Helpers such as the `tee` of a process substitution exit by themselves just after the command.
-constexpr Milliseconds kLeftoverDelay(100);
+// Helpers such as the `gzip` of a process substitution finish their work after the command has exited.
+constexpr Milliseconds kMaxLeftoverDelay(3000);
 constexpr std::chrono::seconds kAttachTimeout(60);
 constexpr std::chrono::seconds kUnkillableDelay(10);
 
@@ -65,8 +65,9 @@ void TaskSupervisor::start_command() {
   for (std::size_t index = 0; index < launch_.processes.size(); ++index) {
     auto pipes = output_.add_process();
     if (!pipes) return fail(pipes.error().message, kCannotRunStatus);
-    auto pid =
-        start_job_process(launch_, *program, index, {{pipes->output.get(), 1}, {pipes->error.get(), 2}});
+    auto pid = start_job_process(
+        launch_, *program, index,
+        {{pipes->output.get(), 1}, {pipes->error ? pipes->error.get() : pipes->output.get(), 2}});
     if (!pid) return fail(pid.error().message, kCannotRunStatus);
     running_[*pid] = index;
     has_children_ = true;
@@ -108,7 +109,8 @@ void TaskSupervisor::handle_exit(const ChildExit& exit) {
   if (is_decided() || (!has_failed && !running_.empty())) return;
   decide(Cause::EXITED);
   if (running_.empty())
-    leftover_deadline_ = Clock::now() + kLeftoverDelay;
+    leftover_deadline_ =
+        Clock::now() + std::clamp(bounded_ms(launch_.grace_ms), kCheckInterval, kMaxLeftoverDelay);
   else
     stop_processes(launch_.grace_ms);
 }
