@@ -69,6 +69,19 @@ class Adoption(JobsCase):
         cluster.run("job", "wait", number)
         self.assert_fields(cluster.job(number), attempts=1, restarts=0)
 
+    def test_a_task_that_never_reached_a_supervisor_costs_no_retry(self):
+        cluster = self.new_cluster()
+        cluster.start_node("worker1", *NODE)
+        number = cluster.submit_script(FIRST_ATTEMPT_HANGS)
+        cluster.wait_for_pid()
+        cluster.crash_node("worker1")
+        # This leaves the directory of an agent that was killed while it prepared the task.
+        (reservation,) = cluster.root.glob("**/result.new")
+        reservation.unlink()
+        cluster.start_node("worker1", *NODE)
+        cluster.run("job", "wait", number)
+        self.assertEqual(cluster.causes(number), ["not_started", "exited"])
+
     def test_a_retry_waits_for_the_grace_period_on_a_killed_node(self):
         cluster = self.new_cluster()
         cluster.start_node("worker1", *NODE)

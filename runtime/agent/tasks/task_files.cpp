@@ -66,6 +66,11 @@ void reserve_result(const std::string& directory) {
   (void)overwrite_file(directory + "/result.new", std::string(kReservedResultBytes, '\n'));
 }
 
+bool has_reserved_result(const std::string& directory) {
+  return ::access((directory + "/result.new").c_str(), F_OK) == 0 ||
+         ::access((directory + "/result").c_str(), F_OK) == 0;
+}
+
 Result<void> write_result(const std::string& directory, const TaskResult& result) {
   std::string message = short_utf8(result.message);
   std::string content = fmt::format("{}\n{} {} {} {} {}\n{}{}", kResultFormat,

@@ -55,6 +55,8 @@ struct TaskResult {
 
 // Allocates the space for the result, so that write_result succeeds even if the disk fills up.
 void reserve_result(const std::string& directory);
+// A supervisor reserves the result before it starts the command.
+bool has_reserved_result(const std::string& directory);
 // Shortens the message if necessary and makes it valid UTF-8.
 Result<void> write_result(const std::string& directory, const TaskResult& result);
 // Fails with not_found if there is no result, and with mismatch if it has an unknown format.

@@ -119,7 +119,12 @@ void TaskHost::adopt(const TaskId& id) {
   TaskDescription description = read_description(directory).value_or(TaskDescription());
   description.id = id;
   UniqueFd control = open_control(directory);
-  if (control) log(Level::info, fmt::format("adopted the running job {}", id.job));
+  if (control) {
+    log(Level::info, fmt::format("adopted the running job {}", id.job));
+  } else if (!has_reserved_result(directory)) {
+    (void)write_result(directory,
+                       {wire::AttemptCause::NOT_STARTED, -1, "its agent exited before starting it"});
+  }
   watch(std::move(description), std::move(control));
 }
 

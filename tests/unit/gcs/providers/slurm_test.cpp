@@ -18,6 +18,7 @@ namespace {
 
 class SlurmProviderTest : public testing::Test {
  protected:
+  ~SlurmProviderTest() noexcept override {}
   void SetUp() override {
     directory_ = testing::TempDir() + "troupe-slurm-XXXXXX";
     ASSERT_NE(::mkdtemp(directory_.data()), nullptr);
