@@ -110,7 +110,7 @@ void ControlStore::settle_gangs(Actions& out) {
     std::string why =
         job ? fmt::format("preempted by job {}", job.value)
             : fmt::format("preempted by gang {}", to_string(ActorId{preempt.in_favour_of.value}));
-    if (preempt.is_overdue) why = "exceeded the estimate on which it was backfilled, and was " + why;
+    if (preempt.is_overdue) why.insert(0, "exceeded the estimate on which it was backfilled, and was ");
     evict_batch_job(preempt.victim, preempt.is_overdue ? AttemptCause::overran : AttemptCause::preempted, why,
                     0);
     warn_gang(victim, victim.spec->demand.notice, why, out);

@@ -16,6 +16,7 @@ namespace {
 
 constexpr std::size_t kMaxListedJobs = 20'000;
 constexpr std::size_t kMaxListedBytes = std::size_t{16} << 20;  // Of the commands in one reply.
+constexpr std::size_t kBytesPerWord = 16;  // The pointer and padding of a word in a message.
 constexpr auto kFirstJobPoll = 2 * kj::MILLISECONDS, kSlowestJobPoll = 50 * kj::MILLISECONDS;
 constexpr auto kNodeLogTimeout = 10 * kj::SECONDS;
 
@@ -109,7 +110,7 @@ kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
   for (std::size_t bytes = 0; count < limit && bytes < kMaxListedBytes; ++count) {
     if (!submissions.empty() && submissions.back()->id == page[count]->submission) continue;
     submissions.push_back(core.batch().submission(page[count]->submission));
-    for (const std::string& word : submissions.back()->spec.command) bytes += word.size() + sizeof word;
+    for (const std::string& word : submissions.back()->spec.command) bytes += word.size() + kBytesPerWord;
   }
   auto results = context.getResults();
   results.setTotal(selected->size());

@@ -70,7 +70,7 @@ struct TaskKey {
   JobId job;
   std::uint32_t attempt = 0, rank = 0;
   Time started = 0;
-  auto operator<=>(const TaskKey&) const = default;
+  auto operator<=>(const TaskKey&) const = default;  // NOLINT(modernize-use-nullptr): a false positive
 };
 
 struct TaskStatus {

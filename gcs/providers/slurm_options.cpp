@@ -8,6 +8,7 @@
 #include <initializer_list>
 #include <optional>
 #include <string_view>
+#include <array>
 
 namespace troupe::gcs {
 namespace {
@@ -52,7 +53,7 @@ std::vector<std::string> split_at(const std::string& text, char separator) {
 
 // The forms are M, M:S, H:M:S, D-H, D-H:M and D-H:M:S.
 std::optional<std::int64_t> seconds_of_slurm_time(std::string text) {
-  constexpr std::int64_t kUnits[] = {86'400, 3'600, 60, 1};
+  constexpr std::array<std::int64_t, 4> kUnits = {86'400, 3'600, 60, 1};
   std::size_t dash = text.find('-');
   bool has_days = dash != std::string::npos;
   if (has_days && text.find(':') < dash) return std::nullopt;
@@ -67,7 +68,7 @@ std::optional<std::int64_t> seconds_of_slurm_time(std::string text) {
     const char* end = part.data() + part.size();
     std::from_chars_result parsed = std::from_chars(part.data(), end, number);
     if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
-    seconds += kUnits[unit++] * number;
+    seconds += kUnits.at(unit++) * number;
   }
   return seconds;
 }

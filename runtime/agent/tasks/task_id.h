@@ -23,7 +23,7 @@ struct TaskId {
   std::string name() const;
   static std::optional<TaskId> parse(const std::string& name);
 
-  auto operator<=>(const TaskId&) const = default;
+  auto operator<=>(const TaskId&) const = default;  // NOLINT(modernize-use-nullptr): a false positive
 };
 
 }  // namespace troupe::node_tasks
