@@ -4,11 +4,11 @@
 #include <strings.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <initializer_list>
 #include <optional>
 #include <string_view>
-#include <array>
 
 namespace troupe::gcs {
 namespace {
