@@ -74,7 +74,8 @@ TEST(SharesTest, LimitsHoldAndQuotasAreLent) {
   EXPECT_EQ(running(cluster.scheduler), (Count{{"a", 4}, {"b", 2}, {"c", 2}}));
   auto too_much = cluster.scheduler.check_demand(cluster.demand({6, amounts(0, 1)}, "b"));
   ASSERT_FALSE(too_much);
-  EXPECT_EQ(too_much.error().message, "the request exceeds the limit of queue b");
+  EXPECT_EQ(too_much.error().message,
+            "the request for gpu 6 exceeds the limit of queue b; see `troupe queue list`");
 }
 
 TEST(SharesTest, ThePastCountsAndFades) {
