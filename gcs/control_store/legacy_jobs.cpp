@@ -88,6 +88,11 @@ void ControlStore::follow_legacy_runners() {
                (record->why.starts_with("preempted") || record->why.ends_with("drained"))) {
       status.cause = AttemptCause::preempted;
       status.message = record->why;
+    } else if (job.runner_incarnation != kAllIncarnations &&
+               (runner == nullptr || runner->phase == ActorPhase::dead)) {
+      // A runner ends itself after its command, and the node's next report brings the exit status.
+      batch_.node_lost(id, 0, status.message, false, now_);
+      continue;
     }
     batch_.report(status, now_);
   }
