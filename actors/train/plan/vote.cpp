@@ -17,6 +17,7 @@ std::optional<std::uint32_t> choose(const std::vector<Vote>& votes) {
   const Vote* best = nullptr;
   for (const Vote& one : votes)
     if (counts(one) && (best == nullptr || agreeing(one) > agreeing(*best))) best = &one;
+  if (best == nullptr) return std::nullopt;
   if (*furthest == 0)
     return static_cast<std::uint32_t>(std::find_if(votes.begin(), votes.end(), counts) - votes.begin());
   for (const Vote& one : votes)
