@@ -159,7 +159,8 @@ bool run_asked(const Launch& launch) {
 }  // namespace detail
 
 Sweep& Sweep::parameter(const std::string& name, const std::string& yaml) {
-  return parameters_.emplace_back(name, yaml), *this;
+  parameters_.emplace_back(name, yaml);
+  return *this;
 }
 Sweep& Sweep::uniform(const std::string& name, double min, double max) {
   return parameter(name, "{\"distribution\": \"uniform\", \"min\": " + show_number(min) +
@@ -191,7 +192,10 @@ Sweep& Sweep::maximize(const std::string& metric) {
 Sweep& Sweep::searcher(const std::string& name) { return set("troupe.searcher", quote_json(name)); }
 Sweep& Sweep::trials(std::uint32_t most) { return set("run_cap", std::to_string(most)); }
 Sweep& Sweep::set(const std::string& key, const std::string& value) {
-  return keys_.emplace_back(key, value), *this;
+  constexpr std::string_view kParameterPrefix = "parameters.";
+  if (key.starts_with(kParameterPrefix)) return parameter(key.substr(kParameterPrefix.size()), value);
+  keys_.emplace_back(key, value);
+  return *this;
 }
 
 std::string Sweep::text() const {

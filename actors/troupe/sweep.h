@@ -128,6 +128,7 @@ class Sweep {
   Sweep& searcher(const std::string& name);  // random (default), grid, sobol, tpe, bayes, cma-es
   Sweep& trials(std::uint32_t max);
   // Sets any other key of a sweep file to a YAML value: set("troupe.stopping", "{type: asha, max: 81}").
+  // The key "parameters.NAME" adds a parameter, such as a conditional one.
   Sweep& set(const std::string& key, const std::string& value);
   // Sets the directory for the sweep's state (default: sweeps/PROGRAM).
   Sweep& directory(std::string path) {

@@ -161,6 +161,7 @@ struct Task {
   masterAddress @6 :Text;      # Of rank 0.
   masterPort @7 :UInt16;       # If it is 0 and the launch is not `once`, the node reserves a port and reports it.
   agentTimeoutMs @8 :Int64;    # The supervisor stops the command after this time without a node agent.
+  appendsOutput @9 :Bool;      # An earlier attempt has started this rank, so its output files are not truncated.
 }
 
 struct TaskStatus {

@@ -21,6 +21,7 @@ void write_task(wire::Task::Builder to, const ControlStore& core, const TaskKey&
     to.setMasterAddress(text(first->info.address));
   to.setMasterPort(job.port);
   to.setAgentTimeoutMs(core.batch().options().node_timeout);
+  to.setAppendsOutput(job.has_started_before(task.rank));
 }
 
 void send_order(HeadState& head, const RunTask& order) {

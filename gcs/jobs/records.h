@@ -3,6 +3,7 @@
 // These are plain data, which any thread may use.
 #pragma once
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
 #include <memory>
@@ -92,6 +93,12 @@ struct Attempt {
   AttemptCause cause = AttemptCause::none;  // It is set as soon as the attempt begins to end.
   std::int32_t status = kNoStatus;
   std::string message, failed_node, last_lines;
+
+  // The other ranks are sent only after rank 0 has started.
+  bool never_started(std::uint32_t rank) const {
+    return cause == AttemptCause::not_started &&
+           (failed_node == nodes.front() || failed_node == nodes.at(rank));
+  }
 };
 
 // The store has these numbers.
@@ -142,6 +149,11 @@ struct BatchJob {
   bool is_running() const { return state == BatchState::running || state == BatchState::stopping; }
   bool is_finished() const { return state >= BatchState::succeeded; }
   TaskKey key(std::uint32_t rank) const { return {id, starts, rank, history.back().started}; }
+  // Returns whether an attempt before the latest may have run this rank.
+  bool has_started_before(std::uint32_t rank) const {
+    auto never_started = [&](const Attempt& attempt) { return attempt.never_started(rank); };
+    return starts > history.size() || !std::all_of(history.begin(), history.end() - 1, never_started);
+  }
 };
 
 struct JobUsage {

@@ -101,6 +101,17 @@ class Environment(SharedClusterCase):
         self.assertEqual(self.output("--env", b"NAME=" + latin1, "--", "sh", "-c", 'echo "$0" "$NAME"', latin1), latin1 + b" " + latin1 + b"\n")
         self.assertEqual(self.cluster.jobs()[-1]["state"], "succeeded")
 
+    def test_an_upload_names_links_that_leave_the_directory(self):
+        code = self.cluster.work / "code"
+        (code / "inner").mkdir(parents=True)
+        (code / "inner/relative").symlink_to("../file")
+        (code / "absolute").symlink_to(code / "inner")
+        submit = ("job", "submit", "--upload-workdir", "--workdir", "code", "--", "true")
+        self.assertNotIn("warning", self.cluster.text(*submit))
+        (code / "data").symlink_to("../data")
+        (code / "inner/models").symlink_to(self.cluster.work)
+        self.assertRegex(self.cluster.text(*submit), "2 symbolic links to outside .* such as (data|inner/models)")
+
     def test_an_upload_does_not_need_the_submitters_temporary_directory(self):
         (self.cluster.work / "code").mkdir()
         self.write("code/file", "hello\n")

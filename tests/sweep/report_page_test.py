@@ -141,6 +141,12 @@ class ReportPage(unittest.TestCase):
         self.assertIn(MARKUP, self.find("tr.selected").text)
         self.assertEqual(self.count("b"), 0)
 
+    def test_several_metrics_have_a_front_and_no_overall_best(self) -> None:
+        metrics = [{"name": "loss"}, {"name": "speed", "goal": "maximize"}]
+        self.open_report('echo "loss=${1#x=} speed=${1#x=}"', metrics=metrics, parameters={"x": {"values": [1, 2]}})
+        self.assertIn("Best loss: trial 1 with loss 1, speed 1", self.find("#best").text)
+        self.assertIn("The Pareto front has 2 trials", self.find("body").text)
+
     def test_one_trial(self) -> None:
         self.open_report("echo loss=0.5", metric={"name": "loss"}, parameters={"x": {"value": 1}})
         self.assertIn("trial 1 with loss 0.5", self.find("#best").text)

@@ -72,6 +72,10 @@ class Search(SweepTest):
         self.assertEqual(self.column("pareto"), [True, True, False, True])
         self.assertEqual([bool(self.saved(trial)) for trial in (1, 2, 3, 4)], [True, True, False, True])
 
+    def test_a_function_has_conditional_parameters_and_a_pareto_front(self):
+        front = [line for line in self.command("pareto_functions", "out").splitlines() if line.startswith("front: ")]
+        self.assertEqual(front, ["front: loss 0, speed 1", "front: loss 1, speed 5"])
+
     def test_a_warm_start_names_the_results_that_it_cannot_pass_on(self):
         script = 'print("loss: %s, speed: %s" % (given["x"], given["x"]))'
         metrics = [{"name": "loss"}, {"name": "speed", "goal": "maximize"}]

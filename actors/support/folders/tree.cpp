@@ -101,6 +101,8 @@ Tree pack_files(Blobs& blobs, const std::string& folder, const std::vector<std::
     if (fs::is_symlink(file)) {
       fs::path target = fs::read_symlink(file);
       if (target.string().starts_with(folder + "/")) target = target.lexically_relative(file.parent_path());
+      fs::path from_top = (fs::path(path).parent_path() / target).lexically_normal();
+      if (from_top.is_absolute() || *from_top.begin() == "..") out.outside_links.push_back(path);
       list += "l " + to_word(target.string()) + " " + to_word(path) + "\n";
       continue;
     }

@@ -21,6 +21,7 @@ struct Tree {
   std::string blob;                // the list
   std::vector<std::string> blobs;  // all of it, the list first
   std::uint64_t bytes = 0;
+  std::vector<std::string> outside_links;  // The paths of the symbolic links whose targets are outside.
 };
 
 inline constexpr std::uint64_t kMostBytes = std::uint64_t{2} << 30;

@@ -55,7 +55,7 @@ Launch plan_task(wire::Task::Reader task, const NodeSettings& node, const std::s
   OutputNameFields fields{key.getJob(), task.getArrayJob(), task.getArrayIndex(), key.getRank()};
   launch.output_file = output_file_name(bytes_of(spec.getOutput()), fields);
   launch.error_file = output_file_name(bytes_of(spec.getError()), fields);
-  launch.appends = key.getAttempt() > 1;
+  launch.appends = task.getAppendsOutput();
   launch.grace_ms = spec.getGraceMs();
   launch.time_limit_ms = spec.getTimeLimitMs();
   launch.agent_timeout_ms = task.getAgentTimeoutMs();

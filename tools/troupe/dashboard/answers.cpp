@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include "tools/troupe/client/views.h"
-#include "tools/troupe/dashboard/job_page.h"
 #include "tools/troupe/dashboard/job_rows.h"
 #include "tools/troupe/dashboard/rows.h"
 #include "tools/troupe/job/queries.h"
@@ -82,7 +81,6 @@ json summary(HeadClient& client) {
 
 std::optional<std::string> answer_page(HeadClient& client, const std::string& name, Fields query) {
   if (name == "notes") return ask_notes(client, query["board"], number_in(query["since"]));
-  if (name == "job") return answer_job(client, query["id"]);
   json out;
   if (name == "cluster") out = summary(client);
   if (name == "actors" || name == "ends") out = searched(client, name == "actors", query);

@@ -38,6 +38,16 @@ std::function<void(const std::string&)> refusal(const Later& reply) {
   return [reply](const std::string& why) { reply->send(503, to_text({{"error", why}})); };
 }
 
+void send_job(HeadClient& client, const std::string& id, HttpReply& reply) {
+  try {
+    reply.send(200, answer_job(client, id), "application/json", {kNoStore});
+  } catch (const std::runtime_error& failure) {
+    const auto* from_head = dynamic_cast<const HeadFailed*>(&failure);
+    if (from_head != nullptr && from_head->kind != ErrorKind::not_found) throw;
+    reply.send(404, to_text({{"error", failure.what()}}), "application/json", {kNoStore});
+  }
+}
+
 }  // namespace
 
 Dashboard::Dashboard(const Token& token, const std::string& head)
@@ -107,6 +117,9 @@ void Dashboard::answer_known(const HttpRequest& request, HttpReply reply) {
   }
   auto query = parse_query(request.query());
   auto out = later(std::move(reply));
+  if (path == "/api/job")
+    return watcher_.act([out, id = query["id"]](HeadClient& client) { send_job(client, id, *out); },
+                        refusal(out));
   if (path == "/api/logs") {
     return watcher_.act(
         [out, target = query["target"], is_download = query.contains("all")](HeadClient& client) {

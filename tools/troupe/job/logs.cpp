@@ -57,7 +57,7 @@ int run_logs(const CLI::App& app, const LogsOptions& options) {
 
 }  // namespace
 
-BatchJob stream_job_log(JobSession& session, std::uint64_t id, const LogSelection& selection) {
+StreamedLog stream_job_log(JobSession& session, std::uint64_t id, const LogSelection& selection) {
   JobLogReader reader(selection, standard_streams(id));
   BatchJob job;
   auto read_once = [&](HeadClient& client) {
@@ -66,19 +66,11 @@ BatchJob stream_job_log(JobSession& session, std::uint64_t id, const LogSelectio
   };
   if (!selection.follows) {
     read_once(session.client());
-    return job;
+    return {job, reader.missing_bytes()};
   }
   for (auto interval = kMinPollInterval;; interval = std::min(interval * 2, kMaxPollInterval)) {
     if (session.retry(read_once)) interval = kMinPollInterval;
-    if (reader.is_done(job)) {
-      // A verbatim stream stands for the command's own output, so a gap in it must not look like success.
-      if (selection.is_verbatim && job.state == JobState::SUCCEEDED && reader.missing_bytes() > 0)
-        throw Failed(fmt::format(
-            "job {} succeeded, but {} of its output could not be printed; submit with --output FILE, and "
-            "read that file",
-            id, count_of(reader.missing_bytes(), "byte", "bytes")));
-      return job;
-    }
+    if (reader.is_done(job)) return {job, reader.missing_bytes()};
     if (job.has_finished()) {
       std::this_thread::sleep_for(interval);
     } else {
@@ -89,7 +81,7 @@ BatchJob stream_job_log(JobSession& session, std::uint64_t id, const LogSelectio
 }
 
 void print_job_log(JobSession& session, std::uint64_t id, const LogSelection& selection) {
-  print_unless_succeeded(stream_job_log(session, id, selection));
+  print_unless_succeeded(stream_job_log(session, id, selection).job);
 }
 
 Run add_job_logs(CLI::App& app) {

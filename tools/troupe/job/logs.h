@@ -8,9 +8,12 @@
 
 namespace troupe::tools {
 
-// Returns the job as it was before the last read. Throws Failed if a verbatim stream of a job that has
-// succeeded has a gap.
-BatchJob stream_job_log(JobSession& session, std::uint64_t id, const LogSelection& selection);
+struct StreamedLog {
+  BatchJob job;  // As it was before the last read.
+  std::uint64_t missing_bytes = 0;
+};
+
+StreamedLog stream_job_log(JobSession& session, std::uint64_t id, const LogSelection& selection);
 // Also prints why the job is waiting or did not succeed.
 void print_job_log(JobSession& session, std::uint64_t id, const LogSelection& selection);
 

@@ -7,6 +7,7 @@
 
 #include "actors/support/folders/tree.h"
 #include "core/auth/random.h"
+#include "tools/troupe/cli/table.h"
 #include "troupe/errors.h"
 
 namespace troupe::tools {
@@ -36,6 +37,13 @@ void upload_workdir(JobSpec& spec, const std::optional<std::string>& head) {
   if (head) ::setenv("TROUPE_HEAD", head->c_str(), 1);
   Blobs blobs;
   folders::Tree tree = folders::pack(blobs, spec.workdir);
+  if (!tree.outside_links.empty())
+    fmt::print(
+        stderr,
+        "warning: the upload has {} to outside the working directory, such as {}; their targets are not "
+        "uploaded\n",
+        count_of(tree.outside_links.size(), "symbolic link", "symbolic links"),
+        one_line(tree.outside_links.front()));
   spec.tree = tree.blob;
   spec.upload_name = new_upload_name();
   try {

@@ -61,6 +61,17 @@ void announce(std::FILE* stream, const Submitted& submitted, const JobSpec& spec
   }
 }
 
+// The stream stands for the command's own output, so a gap in it must not look like success.
+int relay_output(JobSession& session, std::uint64_t id) {
+  StreamedLog log = stream_job_log(session, id, {.follows = true, .is_verbatim = true});
+  if (log.job.state == JobState::SUCCEEDED && log.missing_bytes > 0)
+    throw Failed(fmt::format(
+        "job {} succeeded, but {} of its output could not be printed; submit with --output FILE, and "
+        "read that file",
+        id, count_of(log.missing_bytes, "byte", "bytes")));
+  return report_job_end(log.job);
+}
+
 int run_submit(const CLI::App& app, const SubmitOptions& options) {
   JobPlan plan = plan_to_submit(app, options);
   JobSpec spec = make_job_spec(plan);
@@ -91,7 +102,7 @@ int run_submit(const CLI::App& app, const SubmitOptions& options) {
   }
   if (!options.waits) return kOk;
   if (!mode.array_indexes.empty()) return wait_for_jobs(session, {submitted.id});
-  return report_job_end(stream_job_log(session, submitted.id, {.follows = true, .is_verbatim = true}));
+  return relay_output(session, submitted.id);
 }
 
 }  // namespace

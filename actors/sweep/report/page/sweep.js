@@ -42,7 +42,8 @@ export const describeBest = () => {
   if (!sweep.total) return "This sweep has no trials yet.";
   if (!sweep.metrics.length) return "This sweep has no metric, so it has no best trial.";
   if (!bestTrial) return `There is no best trial: no trial has a valid value of ${sweep.metrics[0].name}.`;
-  return `Best: trial ${bestTrial.number} with ${describeMetrics(bestTrial)}${bestTrial.text ? ` (${bestTrial.text})` : ""}`;
+  const title = sweep.metrics.length > 1 ? `Best ${sweep.metrics[0].name}` : "Best";
+  return `${title}: trial ${bestTrial.number} with ${describeMetrics(bestTrial)}${bestTrial.text ? ` (${bestTrial.text})` : ""}`;
 };
 
 export const describeCounts = () => {

@@ -63,6 +63,44 @@ TEST(BatchJobs, TheFirstFailureStopsTheOtherNodes) {
   EXPECT_EQ(cluster.reason(id), "exited with status 3 on node " + nodes[1]);
 }
 
+TEST(BatchJobs, ASecondFailureIsReportedAfterTheFirst) {
+  JobCluster cluster;
+  cluster.add_node("a", 4);
+  cluster.add_node("b", 4);
+  JobSpec spec = spec_of(1);
+  spec.nodes = 2;
+  spec.launch = JobLaunch::node;
+  JobId id = cluster.submit(spec);
+  std::vector<std::string> nodes = cluster.job(id).history.back().nodes;
+  cluster.report(nodes[0]);
+  cluster.exit(nodes[1], id, 3);
+  cluster.agents[nodes[0]].tasks.begin()->second.was_asked_to_stop = false;
+  cluster.exit(nodes[0], id, 4);
+  EXPECT_EQ(cluster.job(id).status, 3);
+  EXPECT_EQ(cluster.job(id).history.back().last_lines,
+            "Node " + nodes[0] + " also failed before it was asked to stop: exited with status 4\n");
+}
+
+TEST(BatchJobs, AnAttemptThatNeverStartedHasNoOutputToKeep) {
+  JobCluster cluster;
+  cluster.add_node("a", 1);
+  JobSpec spec = spec_of(1);
+  spec.retries = 1;
+  JobId id = cluster.submit(spec);
+  EXPECT_FALSE(cluster.job(id).has_started_before(0));
+  cluster.agents["a"].tasks.begin()->second.cause = AttemptCause::not_started;
+  cluster.report("a");
+  cluster.advance(1'000);
+  cluster.restart_head();
+  cluster.join("a");
+  ASSERT_EQ(cluster.job(id).starts, 2U);
+  EXPECT_FALSE(cluster.job(id).has_started_before(0));
+  cluster.exit("a", id, 1);
+  cluster.advance(1'000);
+  ASSERT_EQ(cluster.job(id).starts, 3U);
+  EXPECT_TRUE(cluster.job(id).has_started_before(0));
+}
+
 TEST(BatchJobs, RetriesBackOff) {
   JobCluster cluster;
   cluster.add_node("a", 1);
