@@ -68,11 +68,7 @@ struct Child {
       ::prctl(PR_SET_PDEATHSIG, death_signal);
       if (::getppid() != parent) ::_exit(127);
     }
-    // A signal for the parent's process group must not run the parent's handler here. In a new group, only
-    // one that is already pending can arrive, which spares 31 system calls.
-    sigset_t pending;
-    sigemptyset(&pending);
-    if (!new_group || ::sigpending(&pending) != 0 || !sigisemptyset(&pending)) reset_handlers();
+    reset_handlers();  // The parent's handlers must not run on the memory that this child shares with it.
     ::signal(SIGPIPE, SIG_DFL);  // Other ignored signals stay ignored.
     sigset_t none;
     sigemptyset(&none);

@@ -90,6 +90,9 @@ bool Lane::wait_handing_off(CallState& state, std::int64_t limit) {
       std::this_thread::yield();
       tasks_.run_all();
       receive();
+      // A method that makes one quick call after another never lets the lane take a turn.
+      if (!deadlines_.empty()) fire_deadlines();
+      if (closing_ || cpu_ticks() - watched_ > kLongTurn) look_after();
       flush();
     } while (!state.done() && is_alone() && steady_ns() < end);
     polling_.polled(state.done());

@@ -75,6 +75,7 @@ class Dashboard(unittest.TestCase):
         self.assertEqual(len(visitor.ask(f"/api/logs?target=job:{number}&all=1")[1].splitlines()), 20000)
         self.assertIn("not found", visitor.ask("/api/job?id=999999")[1])
         self.assertEqual([visitor.ask(f"/api/job?id={word}")[0] for word in ("999999", "x", f"{number}_1")], [404] * 3)
+        self.assertEqual(visitor.ask(f"/api/logs?target=job:{number}_1&all=1")[0], 503)
 
     def test_a_job_is_held_and_released(self) -> None:
         visitor = Visitor()

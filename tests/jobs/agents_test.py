@@ -4,7 +4,7 @@ import os
 import signal
 import unittest
 
-from private_cluster import UNTIL_GO, WRITE_PID, JobsCase, is_running, send, wait_until
+from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, JobsCase, is_running, send, wait_until
 
 NODE = ("--cpus", "4", "--gpus", "2")
 # The first attempt runs until it is ended. A later one succeeds only if the first one's command no longer exists.
@@ -98,6 +98,26 @@ class Adoption(JobsCase):
 
     def test_an_agent_leaves_its_job_to_a_successor_on_sigusr1(self):
         self.check_adoption(signal.SIGUSR1)
+
+    def test_wait_keeps_the_streams_apart_while_the_agent_restarts(self):
+        cluster = self.new_cluster()
+        cluster.start_node("worker1", *NODE)
+        script = f"{WRITE_PID}; until [ -e write ]; do sleep 0.05; done; echo out; echo err >&2; {UNTIL_GO}"
+        with open(cluster.root / "stdout", "wb") as stdout:
+            client = cluster.start("job", "submit", "--wait", "--", "sh", "-c", script, stdout=stdout)
+        cluster.wait_for_pid()
+        wait_until(client.output, "the client to announce the job")
+        client.send_signal(signal.SIGSTOP)
+        (cluster.work / "write").touch()
+        number = cluster.jobs()[0]["job"]
+        wait_until(lambda: b"err" in cluster.logs(number), "the output")
+        cluster.signal_agent("worker1", signal.SIGUSR1)
+        self.wait_until_missing(cluster, number)
+        client.send_signal(signal.SIGCONT)
+        cluster.start_node("worker1", *NODE)
+        cluster.go()
+        self.assertEqual(client.wait(TIMEOUT_SECONDS), 0, client.output())
+        self.assertEqual((cluster.root / "stdout").read_text(), "out\n")
 
     def test_a_job_that_ends_without_an_agent_keeps_its_status(self):
         cluster = self.new_cluster()

@@ -97,6 +97,13 @@ class Output(SharedClusterCase):
         self.assertEqual(self.cluster.logs(number), b"attempt 1\nattempt 2\n")
         self.assertEqual(self.cluster.logs(number, "--attempt", "1"), b"attempt 1\n")
 
+    def test_following_an_attempt_that_never_starts_fails(self):
+        number = self.cluster.submit("--hold", "--", "true")
+        follower = self.cluster.start("job", "logs", "--follow", "--attempt", "2", number)
+        self.cluster.run("job", "release", number)
+        self.assertEqual(follower.wait(TIMEOUT_SECONDS), 1)
+        self.assertIn("has had 1 attempt, got 2", follower.output())
+
     def test_an_array_needs_a_file_for_each_job(self):
         done = self.cluster.run("job", "submit", "--array", "0-1", "--output", "shared", "--", "true", status=None)
         self.assertNotEqual(done.returncode, 0)

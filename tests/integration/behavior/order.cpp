@@ -42,6 +42,16 @@ class Planner {
     log.tell<&Log::add>(2);
     await_gate("reported");
   }
+  // Returns whether a call's deadline expires while this method makes quick blocking calls.
+  bool expires_between_calls(const troupe::Handle<Log>& log, const troupe::Handle<Log>& stalled) {
+    troupe::Promise<int> never;
+    log.call<&Log::values>().get();
+    auto late = stalled.with(troupe::CallOptions().deadline(1ms)).call<&Log::add>(never.future());
+    auto due = std::chrono::steady_clock::now() + 1ms;
+    while (std::chrono::steady_clock::now() < due) log.call<&Log::values>().get();
+    for (int i = 0; i < 100 && !late.ready(); ++i) log.call<&Log::values>().get();
+    return late.ready();
+  }
   int chain(int steps) {
     auto last = submit<&zero_after>("chain");
     for (int i = 0; i < steps; ++i) last = submit<&successor>(std::move(last));
@@ -57,7 +67,7 @@ template <>
 inline constexpr auto troupe::actor<behavior::Planner> =
     troupe::describe<behavior::Planner>("behavior.Planner")
         .methods<&behavior::Planner::check_order, &behavior::Planner::chain,
-                 &behavior::Planner::report_while_busy>();
+                 &behavior::Planner::report_while_busy, &behavior::Planner::expires_between_calls>();
 
 namespace behavior {
 namespace {
@@ -116,6 +126,14 @@ void busy_caller() {
   busy.get();
 }
 
+void deadline_between_calls() {
+  auto planner = troupe::spawn<Planner>(troupe::ActorOptions().light());
+  auto log = troupe::spawn<Log>();
+  auto stalled = troupe::spawn<Log>();
+  for (int round = 0; round < 20; ++round)
+    check(planner.call<&Planner::expires_between_calls>(log, stalled).get(), "the deadline expires");
+}
+
 void long_chain() {
   check(troupe::spawn<Planner>().call<&Planner::chain>(150'000).get() == 150'000, "a long chain in an actor");
 }
@@ -126,6 +144,7 @@ Cases order_cases() {
   return {{"order", order_of_every_caller},
           {"held_calls", held_calls},
           {"busy_caller", busy_caller},
+          {"deadline_between_calls", deadline_between_calls},
           {"long_chain", long_chain}};
 }
 

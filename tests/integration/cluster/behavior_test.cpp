@@ -28,8 +28,9 @@ TEST_P(BehaviorOnCluster, Holds) {
   output_on_cluster({"--cpus", "2", "--gpus", "1", bin("behavior"), GetParam()});
 }
 INSTANTIATE_TEST_SUITE_P(Cases, BehaviorOnCluster,
-                         testing::Values("order", "held_calls", "long_chain", "busy_caller", "siblings",
-                                         "racing_twins", "broadcast_order", "resubmission", "killed_neighbor",
+                         testing::Values("order", "held_calls", "long_chain", "busy_caller",
+                                         "deadline_between_calls", "siblings", "racing_twins",
+                                         "broadcast_order", "resubmission", "killed_neighbor",
                                          "slow_broadcast", "lending", "recursion", "effects_outlive",
                                          "messages_outlive", "cancellation", "timer_between_methods",
                                          "timer_not_starved", "timer_durable", "windows", "resizing",

@@ -48,10 +48,26 @@ void send_job(HeadClient& client, const std::string& id, HttpReply& reply) {
   }
 }
 
+void send_log(HeadClient& client, const std::string& target, bool is_download, HttpReply& reply) {
+  std::optional<std::string> log = read_batch_log(client, target, is_download);
+  if (!log) {
+    auto request = client.admin().logsRequest();
+    request.setTarget(target);
+    request.setLines(kLines);
+    try {
+      log = client.wait(request.send()).getText().cStr();
+    } catch (const HeadFailed& failure) {
+      if (failure.is_unreachable() || is_download) throw;
+      log = std::string(failure.what()) + "\n";  // For example, the actor no longer exists.
+    }
+  }
+  reply.send(200, *log, kText, {kNoStore, {"X-Content-Type-Options", "nosniff"}});
+}
+
 }  // namespace
 
 Dashboard::Dashboard(const Token& token, const std::string& head)
-    : token_(token), visitors_(token), watcher_(head), errand_(head, token) {}
+    : token_(token), visitors_(token), watcher_(head), log_watcher_(head), errand_(head, token) {}
 
 Result<std::unique_ptr<Dashboard>> Dashboard::start(std::uint16_t port, const Token& token,
                                                     const std::string& head) {
@@ -120,21 +136,10 @@ void Dashboard::answer_known(const HttpRequest& request, HttpReply reply) {
   if (path == "/api/job")
     return watcher_.act([out, id = query["id"]](HeadClient& client) { send_job(client, id, *out); },
                         refusal(out));
-  if (path == "/api/logs") {
-    return watcher_.act(
-        [out, target = query["target"], is_download = query.contains("all")](HeadClient& client) {
-          if (std::optional<std::string> log = read_batch_log(client, target, is_download)) {
-            out->send(200, *log, kText, {kNoStore, {"X-Content-Type-Options", "nosniff"}});
-            return;
-          }
-          auto asked = client.admin().logsRequest();
-          asked.setTarget(target);
-          asked.setLines(kLines);
-          out->send(200, client.wait(asked.send()).getText().cStr(), kText, {kNoStore});
-        },
-        // Of an actor that has gone, say: whoever looks reads why there is nothing.
-        [out](const std::string& why) { out->send(200, why + "\n", kText, {kNoStore}); });
-  }
+  if (path == "/api/logs")
+    return log_watcher_.act([out, target = query["target"], is_download = query.contains("all")](
+                                HeadClient& client) { send_log(client, target, is_download, *out); },
+                            refusal(out));
   watcher_.act(
       [out, name = path.substr(5), query](HeadClient& client) {
         auto found = answer_page(client, name, query);

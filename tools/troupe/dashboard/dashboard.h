@@ -33,6 +33,7 @@ class Dashboard {
   std::string cookie_;
   Visitors visitors_;
   Watcher watcher_;
+  Watcher log_watcher_;  // A node that is slow to read a log must not delay the other requests.
   Errand errand_;
   std::unique_ptr<HttpServer> server_;
 };

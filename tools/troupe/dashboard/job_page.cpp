@@ -14,6 +14,8 @@ constexpr std::uint32_t kShownLogLines = 5000;
 // These bound the head's memory for one request.
 constexpr std::uint64_t kShownLogBytes = std::uint64_t{1} << 20;
 constexpr std::uint64_t kDownloadedLogBytes = std::uint64_t{64} << 20;
+constexpr std::chrono::seconds kShowTimeout{15};
+constexpr std::chrono::seconds kDownloadTimeout{60};
 
 std::uint64_t job_id_of(HeadClient& client, const std::string& job) {
   return resolve_job(client, parse_job_names({job}, "job").front());
@@ -34,6 +36,7 @@ std::optional<std::string> read_batch_log(HeadClient& client, const std::string&
   BatchJob job = get_batch_job(client, resolve_job(client, *name));
   std::uint32_t tasks = job.history.empty() ? 1 : std::max(job.history.back().tasks, 1U);
   LogSelection selection{.bytes = (is_download ? kDownloadedLogBytes : kShownLogBytes) / tasks};
+  selection.deadline = std::chrono::steady_clock::now() + (is_download ? kDownloadTimeout : kShowTimeout);
   if (!is_download) selection.lines = kShownLogLines;
   std::string log;
   auto add_line = [&](const std::string& line) {

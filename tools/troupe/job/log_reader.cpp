@@ -15,8 +15,8 @@ constexpr std::size_t kMaxPartialLine = std::size_t{16} << 20;
 }  // namespace
 
 bool JobLogReader::read(HeadClient& client, const BatchJob& job, bool nodes_may_return) {
+  check_selection(job);
   if (!has_started_) {
-    check_selection(job);
     find_starts(client, job);
     next_attempt_ = selection_.attempt.value_or(1);
     has_started_ = true;
@@ -62,6 +62,11 @@ void JobLogReader::check_selection(const BatchJob& job) const {
                              count_of(job.starts, "attempt", "attempts"), *selection_.attempt));
 }
 
+void JobLogReader::check_deadline(std::uint64_t job) const {
+  if (selection_.deadline && std::chrono::steady_clock::now() > *selection_.deadline)
+    throw Failed(fmt::format("timed out while reading the log of job {0}; run `troupe job logs {0}`", job));
+}
+
 void JobLogReader::find_starts(HeadClient& client, const BatchJob& job) {
   std::map<std::uint32_t, LogBudget> budgets;
   bool leaves_out = false;
@@ -70,6 +75,7 @@ void JobLogReader::find_starts(HeadClient& client, const BatchJob& job) {
     for (std::uint32_t rank : ranks_of(*attempt)) {
       LogBudget& budget =
           budgets.try_emplace(rank, LogBudget{selection_.lines, selection_.bytes}).first->second;
+      check_deadline(job.id);
       std::uint64_t start = find_log_start(client, {job.id, attempt->number, rank}, budget);
       cursors_[{attempt->number, rank}].position = start;
       leaves_out |= start > 0;
@@ -85,6 +91,7 @@ bool JobLogReader::read_attempt(HeadClient& client, const BatchJob& job, const J
   std::vector<std::uint32_t> ranks = ranks_of(attempt);
   bool is_complete = has_ended;
   for (std::uint32_t rank : ranks) {
+    check_deadline(job.id);
     Source source{.task = {job.id, attempt.number, rank},
                   .node = rank < attempt.nodes.size() ? one_line(attempt.nodes[rank]) : "(unknown)",
                   .has_peers = ranks.size() > 1,
@@ -107,6 +114,8 @@ bool JobLogReader::read_task(HeadClient& client, const Source& source) {
   for (;;) {
     bool is_empty = chunk.end == chunk.start;
     std::uint64_t available = is_empty ? std::max(chunk.start, size) : chunk.start;
+    // The head's copy does not keep standard error apart.
+    if (source.can_wait && selection_.is_verbatim && chunk.is_from_head) return false;
     if (available > cursor.position) {
       if (source.can_wait && (chunk.is_from_head || (is_empty && chunk.start == cursor.position)))
         return false;

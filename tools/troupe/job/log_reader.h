@@ -1,10 +1,11 @@
 // Reads the output of a batch job, attempt by attempt, and reports every part that is missing or left out.
 //
 // Owner: the command or request. Thread: the client's. Errors: HeadFailed, after which read() can be repeated
-// without duplicating output, and Failed for an attempt or rank that does not exist.
+// without duplicating output, and Failed for an attempt or rank that does not exist, or after the deadline.
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <functional>
 #include <map>
 
@@ -21,6 +22,7 @@ struct LogSelection {
   bool follows = false;
   // Keeps standard error apart from standard output, and adds no headers for nodes.
   bool is_verbatim = false;
+  std::optional<std::chrono::steady_clock::time_point> deadline;  // It is checked before each node is read.
 };
 
 struct LogSink {
@@ -60,6 +62,7 @@ class JobLogReader {
 
   std::vector<std::uint32_t> ranks_of(const JobAttempt& attempt) const;
   void check_selection(const BatchJob& job) const;
+  void check_deadline(std::uint64_t job) const;
   void find_starts(HeadClient& client, const BatchJob& job);
   bool read_attempt(HeadClient& client, const BatchJob& job, const JobAttempt& attempt,
                     bool nodes_may_return);

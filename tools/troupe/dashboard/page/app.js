@@ -94,12 +94,15 @@ const drawPages = ({ page, pages }) => {
   update(find("#pages"), pages > 1 ? [link(page - 1, "Previous"), make("span", ` Page ${page} of ${pages} `), link(page + 1, "Next")] : []);
 };
 
+const loadingLogs = new Set();
 const drawLog = async (target) => {
   const log = find("#log");
   log.hidden = !target;
-  if (!target) return;
+  if (!target || loadingLogs.has(target)) return;
+  loadingLogs.add(target);
   log.querySelector("h2").textContent = `Logs of ${target}`;
   const text = await ask(`/api/logs?${new URLSearchParams({ target })}`).catch((error) => error.message);
+  loadingLogs.delete(target);
   const lines = log.querySelector("pre");
   const follows = lines.scrollTop + lines.clientHeight >= lines.scrollHeight - 4;
   setText(lines, plainText(text));
