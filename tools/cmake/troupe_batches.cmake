@@ -1,7 +1,7 @@
 # Files are short, and most of their time goes into the headers and templates that their neighbours use too. So the files
 # of one folder are compiled a few at a time. Not by UNITY_BUILD: it writes the clone's path into its files, so that no
 # other clone finds them in ccache, and it knows nothing of files that use the same private name.
-option(TROUPE_BATCHES "compile the files of a directory a few at a time" ${PROJECT_IS_TOP_LEVEL})
+option(TROUPE_BATCHES "compile the files of a directory a few at a time" ON)
 
 # What a file declares in its unnamed namespaces, as far as the beginnings of its formatted lines tell.
 function(troupe_private_names source result)
