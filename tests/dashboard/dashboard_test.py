@@ -77,6 +77,9 @@ class Dashboard(unittest.TestCase):
         self.assertEqual([visitor.ask(f"/api/job?id={word}")[0] for word in ("999999", "x", f"{number}_1")], [404] * 3)
         self.assertEqual(visitor.ask(f"/api/logs?target=job:{number}_1&all=1")[0], 503)
 
+    def test_the_default_icon_is_not_an_error(self) -> None:
+        self.assertEqual(Visitor().ask("/favicon.ico")[0], 200)
+
     def test_a_job_is_held_and_released(self) -> None:
         visitor = Visitor()
         number = submit("--cpus", "1000", "--", "true")

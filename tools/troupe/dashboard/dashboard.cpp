@@ -97,6 +97,8 @@ void Dashboard::answer(const HttpRequest& request, HttpReply reply) {
         },
         refusal(out));
   }
+  // A browser asks for this on pages that name no icon, such as the login redirect, and logs any error.
+  if (path == "/favicon.ico") return reply.send(200, "", "image/x-icon");
   if (path == "/open") return admit(request, std::move(reply));
   if (!visitors_.knows(request.header("Cookie"), cookie_, now()))
     return reply.send(401, "Login required. Run `troupe dashboard` to get a login link.\n", kText,
