@@ -19,6 +19,7 @@
 #include <unordered_map>
 
 #include "core/os/fd.h"
+#include "core/os/vfork.h"
 
 extern char** environ;
 
@@ -46,11 +47,14 @@ struct Child {
   bool new_group;
   int death_signal;
   pid_t parent;
-  int report;
+  int report = -1;           // It is a pipe for `failure`, where the memory may not be shared after all.
+  int failure[2] = {-1, 0};  // These are the step that failed and its errno.
 
-  [[noreturn]] void fail(int step) const {
-    int message[2] = {step, errno};
-    [[maybe_unused]] auto n = ::write(report, message, sizeof message);
+  [[noreturn]] void fail(int step) {
+    failure[0] = step;
+    failure[1] = errno;
+    if (report >= 0) [[maybe_unused]]
+      auto n = ::write(report, failure, sizeof failure);
     ::_exit(127);
   }
 
@@ -62,13 +66,12 @@ struct Child {
     }
   }
 
-  [[noreturn]] void run() const {
+  [[noreturn]] void run() {
     if (new_group) ::setpgid(0, 0);
     if (death_signal != 0) {
       ::prctl(PR_SET_PDEATHSIG, death_signal);
       if (::getppid() != parent) ::_exit(127);
     }
-    reset_handlers();  // The parent's handlers must not run on the memory that this child shares with it.
     ::signal(SIGPIPE, SIG_DFL);  // Other ignored signals stay ignored.
     sigset_t none;
     sigemptyset(&none);
@@ -88,6 +91,27 @@ struct Child {
   }
 };
 
+// Sanitizers and emulators turn vfork() into fork(), so the child reports a failure through a pipe.
+pid_t start_with_vfork(Child& child) {
+  int report[2];
+  if (::pipe2(report, O_CLOEXEC) != 0) return -1;
+  UniqueFd reads(report[0]), writes(report[1]);
+  // The child's own descriptors must not replace the pipe.
+  if (writes.get() < child.first_free) writes.reset(::fcntl(writes.get(), F_DUPFD_CLOEXEC, child.first_free));
+  if (!writes) return -1;
+  child.report = writes.get();
+  pid_t pid = ::vfork();
+  if (pid == 0) {
+    Child::reset_handlers();
+    child.run();
+  }
+  if (pid < 0) return pid;
+  writes.reset();
+  while (::read(reads.get(), child.failure, sizeof child.failure) < 0 && errno == EINTR) {
+  }
+  return pid;
+}
+
 // A number in /proc/PROCESS/status, 0 without it.
 int status_field(const std::string& process, const std::string& name) {
   std::ifstream in("/proc/" + process + "/status");
@@ -103,9 +127,6 @@ Result<pid_t> spawn_process(const SpawnOptions& options) {
   auto arguments = pointers(options.arguments);
   auto environment = pointers(options.environment);
   std::vector<int> copies(options.fds.size());
-  int report[2];
-  if (::pipe2(report, O_CLOEXEC) != 0) return system_error(errno, "cannot start " + options.executable);
-  UniqueFd reads(report[0]), writes(report[1]);
   Child child{options.executable.c_str(),
               arguments.data(),
               environment.data(),
@@ -116,24 +137,20 @@ Result<pid_t> spawn_process(const SpawnOptions& options) {
               3,
               options.new_group,
               options.death_signal,
-              ::getpid(),
-              writes.get()};
+              ::getpid()};
   for (auto [from, to] : options.fds) child.first_free = std::max(child.first_free, to + 1);
   // Signals would run this process's handlers in the child, on memory that both share.
   sigset_t all, before;
   sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, &before);
-  pid_t pid = ::vfork();
-  if (pid == 0) child.run();
+  std::optional<pid_t> started =
+      vfork_without_handlers([](void* self) { static_cast<Child*>(self)->run(); }, &child);
+  pid_t pid = started ? *started : start_with_vfork(child);
   int number = errno;
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
   if (pid < 0) return fork_error(number, "cannot start a process for " + options.executable);
-  writes.reset();
-  int message[2];
-  ssize_t n;
-  do n = ::read(reads.get(), message, sizeof message);
-  while (n < 0 && errno == EINTR);
-  if (n != sizeof message) return pid;
+  const int* message = child.failure;
+  if (message[0] < 0) return pid;
   ::waitpid(pid, nullptr, 0);
   const char* what[] = {"cannot pass file descriptors to ", "cannot enter the working directory of ",
                         "cannot execute "};
