@@ -67,9 +67,7 @@ std::string Board::json_of(const TrialState& trial) {
 
 void Board::show(const View& view) {
   auto now = std::chrono::steady_clock::now();
-  // The driver of an interrupted sweep asks for no view after the first without a busy worker.
-  bool may_be_last = view.over || (view.busy_workers == 0 && !changed_.empty());
-  if (now < next_update_ && !may_be_last) return;
+  if (now < next_update_ && !view.over) return;
   next_update_ = now + kUpdateInterval;
   last_shown_ = view.begun;
   for (std::uint32_t number : std::exchange(changed_, {}))

@@ -19,8 +19,9 @@ class Board {
 
   Board(const std::string& folder, const Plan& plan, const SweepState& state);
   void take(const Record& record);
-  void refresh(std::uint32_t trial);  // The trial changed without a record of its own.
-  void show(const View& view);        // what has changed
+  void refresh(std::uint32_t trial);      // The trial changed without a record of its own.
+  void expedite() { next_update_ = {}; }  // The next call of show() does not wait for the update interval.
+  void show(const View& view);            // what has changed
 
  private:
   struct Curve {

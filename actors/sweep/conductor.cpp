@@ -282,6 +282,12 @@ Outcome Conductor::outcome() const {
   return out;
 }
 
+void Conductor::publish() {
+  board_->expedite();
+  results_->expedite();
+  (void)view();
+}
+
 View Conductor::view() {
   std::vector<std::uint32_t> overdue;
   if (plan_->command.empty()) overdue = end_overdue_functions();

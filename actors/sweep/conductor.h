@@ -37,6 +37,8 @@ class Conductor {
   void lost(std::uint32_t worker, const std::string& why, bool at_fault);
   // For whoever shows it, a few times a second. Writes the results that are due.
   View view();
+  // Updates the dashboard and the result files now. The driver of an interrupted sweep calls it last.
+  void publish();
   Outcome outcome() const;
   void close(const std::string& why);
   // Assigns no more trials and interrupts the running ones, except those that are saving their files. The
@@ -101,4 +103,5 @@ inline constexpr auto troupe::actor<troupe::sweep::Conductor> =
                  &troupe::sweep::Conductor::view, &troupe::sweep::Conductor::close,
                  &troupe::sweep::Conductor::is_still_run, &troupe::sweep::Conductor::lend_program,
                  &troupe::sweep::Conductor::lend_trial, &troupe::sweep::Conductor::take_back,
-                 &troupe::sweep::Conductor::interrupt, &troupe::sweep::Conductor::outcome>();
+                 &troupe::sweep::Conductor::interrupt, &troupe::sweep::Conductor::outcome,
+                 &troupe::sweep::Conductor::publish>();

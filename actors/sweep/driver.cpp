@@ -220,6 +220,7 @@ void Driver::interrupt() {
     if (view.busy_workers == 0 || Clock::now() - began >= limit + (view.has_lent ? 120s : 0s)) break;
   }
   for (Worker& worker : workers_) worker.end.cancel();
+  conductor_.call<&Conductor::publish>().get();
 }
 
 }  // namespace troupe::sweep

@@ -16,6 +16,7 @@ class Results {
   Results(std::string folder, const Plan& plan) : folder_(std::move(folder)), plan_(plan) {}
   // When it is due: the longer the tables take to write, the less often. Throws Failure when it cannot.
   void write(const SweepState& state, bool at_once);
+  void expedite() { due_ = {}; }  // Makes the next write due.
 
  private:
   std::string column(const std::string& parameter, const SweepState& state) const;

@@ -126,6 +126,14 @@ class Limits(SweepTest):
         self.command("limited_functions", "out", "troupe.time", "5s")
         self.assertEqual(self.column("state"), ["complete", "stopped", "stopped"])
 
+    def test_the_table_of_an_interrupted_sweep_is_current(self):
+        self.write('print("loss=1")\nwait_for("never")', {"x": [1]})
+        with self.start("troupe", "sweep", "run", "sweep.json", "--out", "out") as running:
+            self.wait_until(lambda: self.journal_has('"report"'))
+            self.sweep("stop", "out")
+            running.communicate()
+        self.assertEqual((self.column("state"), self.column("best")), (["waiting"], [1]))
+
     def test_an_interrupted_trial_gets_its_grace_period(self):
         script = """
             import signal
