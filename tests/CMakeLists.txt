@@ -11,7 +11,12 @@ if(TROUPE_SANITIZE)
 endif()
 
 # Tests take longer to compile than to run.
-if(CMAKE_BUILD_TYPE MATCHES "Rel")
+if(TROUPE_SANITIZE)
+  add_compile_options(-Og)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    add_compile_options(--param=asan-instrumentation-with-call-threshold=0)  # The same checks become function calls.
+  endif()
+elseif(CMAKE_BUILD_TYPE MATCHES "Rel")
   add_compile_options(-O1)
 endif()
 
