@@ -4,7 +4,7 @@ import os
 import signal
 import unittest
 
-from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, JobsCase, is_running, send, wait_until
+from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, JobsCase, is_running, send, wait_for_polls, wait_until
 
 NODE = ("--cpus", "4", "--gpus", "2")
 # The first attempt runs until it is ended. A later one succeeds only if the first one's command no longer exists.
@@ -114,6 +114,7 @@ class Adoption(JobsCase):
         cluster.signal_agent("worker1", signal.SIGUSR1)
         self.wait_until_missing(cluster, number)
         client.send_signal(signal.SIGCONT)
+        wait_for_polls(client)
         cluster.start_node("worker1", *NODE)
         cluster.go()
         self.assertEqual(client.wait(TIMEOUT_SECONDS), 0, client.output())

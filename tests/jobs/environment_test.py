@@ -110,7 +110,7 @@ class Environment(SharedClusterCase):
         self.assertNotIn("warning", self.cluster.text(*submit))
         (code / "data").symlink_to("../data")
         (code / "inner/models").symlink_to(self.cluster.work)
-        self.assertRegex(self.cluster.text(*submit), "2 symbolic links to outside .* such as (data|inner/models)")
+        self.assertRegex(self.cluster.text(*submit), "2 symbolic links pointing outside .* such as (data|inner/models)")
 
     def test_an_upload_does_not_need_the_submitters_temporary_directory(self):
         (self.cluster.work / "code").mkdir()

@@ -4,7 +4,7 @@ import subprocess
 import sys
 import unittest
 
-from private_cluster import TIMEOUT_SECONDS, JobsCase, SharedClusterCase, wait_until
+from private_cluster import TIMEOUT_SECONDS, JobsCase, SharedClusterCase, wait_for_polls, wait_until
 
 MIB = 1 << 20
 # It has every byte value, a progress bar, a line of 100 KB, and no final newline.
@@ -100,6 +100,7 @@ class Output(SharedClusterCase):
     def test_following_an_attempt_that_never_starts_fails(self):
         number = self.cluster.submit("--hold", "--", "true")
         follower = self.cluster.start("job", "logs", "--follow", "--attempt", "2", number)
+        wait_for_polls(follower)
         self.cluster.run("job", "release", number)
         self.assertEqual(follower.wait(TIMEOUT_SECONDS), 1)
         self.assertIn("has had 1 attempt, got 2", follower.output())

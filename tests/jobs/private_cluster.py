@@ -31,6 +31,17 @@ def wait_until(condition, describe):
     return value
 
 
+def wait_for_polls(client):
+    """Waits until a silent client has polled the head several times. It blocks a few times in each poll."""
+
+    def times_blocked():
+        status = Path(f"/proc/{client.pid}/status").read_text()
+        return int(status.split("\nvoluntary_ctxt_switches:")[1].split()[0])
+
+    first = times_blocked()
+    wait_until(lambda: client.poll() is not None or times_blocked() > first + 30, "the client to poll")
+
+
 def read_process_file(pid, name):
     try:
         return Path(f"/proc/{pid}/{name}").read_bytes()

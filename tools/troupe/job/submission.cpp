@@ -38,12 +38,12 @@ void upload_workdir(JobSpec& spec, const std::optional<std::string>& head) {
   Blobs blobs;
   folders::Tree tree = folders::pack(blobs, spec.workdir);
   if (!tree.outside_links.empty())
-    fmt::print(
-        stderr,
-        "warning: the upload has {} to outside the working directory, such as {}; their targets are not "
-        "uploaded\n",
-        count_of(tree.outside_links.size(), "symbolic link", "symbolic links"),
-        one_line(tree.outside_links.front()));
+    fmt::print(stderr,
+               "warning: the upload has {} pointing outside the working directory, such as {}; their targets "
+               "are not "
+               "uploaded\n",
+               count_of(tree.outside_links.size(), "symbolic link", "symbolic links"),
+               one_line(tree.outside_links.front()));
   spec.tree = tree.blob;
   spec.upload_name = new_upload_name();
   try {
