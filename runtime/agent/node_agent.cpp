@@ -12,6 +12,7 @@
 #include "core/config/host_id.h"
 #include "core/control/kj_error.h"
 #include "core/control/release_wire.h"
+#include "core/os/memory_meter.h"
 #include "core/os/memory_use.h"
 #include "core/os/process.h"
 #include "runtime/agent/agent_state.h"
@@ -57,7 +58,11 @@ NodeAgent::Options completed(ControlLoop& loop, NodeAgent::Options options) {
   if (options.host_id.empty()) options.host_id = host_id();
   if (options.pid == 0) options.pid = ::getpid();
   if (!options.starter) options.starter = zygotes(loop);
-  if (!options.memory.machine) options.memory = {machine_memory, private_memory};
+  if (!options.memory.machine) {
+    options.memory = {machine_memory, [meter = MemoryMeter()](pid_t pid) mutable {
+                        return meter.measure(process_tree(pid));
+                      }};
+  }
   return options;
 }
 
