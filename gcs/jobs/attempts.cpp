@@ -78,6 +78,10 @@ void JobTable::report(const TaskStatus& status, Time now) {
       if (job.places[rank].state == TaskState::unsent) send(job, rank);
   }
   if (!has_ended) return;
+  if (status.cause == AttemptCause::node_lost && attempt.cause == AttemptCause::exited) {
+    give_up_on(job, status.key.rank, status.message, now);
+    return resolve_dependencies(now);
+  }
   const std::string& node = attempt.nodes[status.key.rank];
   if (!has_succeeded && attempt.cause == AttemptCause::none) {
     attempt.cause = status.cause;

@@ -120,6 +120,19 @@ class Adoption(JobsCase):
         self.assertEqual(client.wait(TIMEOUT_SECONDS), 0, client.output())
         self.assertEqual((cluster.root / "stdout").read_text(), "out\n")
 
+    def test_a_node_that_crashed_and_returned_is_the_cause_of_the_failure(self):
+        cluster = self.new_cluster()
+        for name in ("worker1", "worker2"):
+            cluster.start_node(name, *NODE)
+        number = cluster.submit_script(f"{WRITE_PID}; {UNTIL_GO}; exit 3", "--nodes", "2", "--launch", "node")
+        cluster.wait_for_lines("pids", 2)
+        cluster.crash_node("worker2")
+        cluster.go()
+        cluster.wait_for_job(number, lambda job: job["history"][0]["status"] == 3)
+        cluster.start_node("worker2", *NODE)
+        self.assertIn("node worker2 was lost", cluster.wait_for_state(number, "failed")["note"])
+        self.assertEqual(cluster.causes(number), ["node_lost"])
+
     def test_a_job_that_ends_without_an_agent_keeps_its_status(self):
         cluster = self.new_cluster()
         cluster.start_node("worker1", *NODE)

@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+import resource
 import unittest
 
 from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, Cluster, JobsCase, SharedClusterCase, read_process_file, wait_until
@@ -54,10 +55,41 @@ class Environment(SharedClusterCase):
         self.write("activate", "export INSIDE=yes\n")
         self.assertEqual(self.output(self.write("job.yaml", "command: |\n  source ./activate\n  echo $INSIDE\n")), b"yes\n")
 
-    def test_a_job_file_warns_about_numbers_without_units(self):
-        for line in ("time: 30", "memory: 16"):
-            file = self.write("job.yaml", f"command: 'true'\nhold: true\n{line}\n")
-            self.assertRegex(self.cluster.run("job", "submit", file).stderr.decode(), f"warning: .*{line.split()[1]}")
+    def test_numbers_without_units_are_refused(self):
+        for key, number in (("time", "30"), ("time_limit", "30"), ("memory", "16")):
+            file = self.write("job.yaml", f"command: 'true'\n{key}: {number}\n")
+            self.assertRegex(self.cluster.text("job", "submit", file, status=1), f"{key}: .*unit.* {number}")
+            option = "--" + key.replace("_", "-")
+            self.assertRegex(self.cluster.text("job", "submit", option, number, "--", "true", status=2), f"unit.* {number}")
+
+    def test_a_job_has_the_submitters_umask(self):
+        self.addCleanup(os.umask, os.umask(0o027))
+        self.assertEqual(self.output("--output", "private", "--", "sh", "-c", "umask; env | grep SUBMITTE; :"), b"0027\n")
+        self.assertEqual((self.cluster.work / "private").stat().st_mode & 0o777, 0o640)
+
+    def test_a_job_has_at_least_the_submitters_limits(self):
+        soft, hard = resource.getrlimit(resource.RLIMIT_STACK)
+        if hard != resource.RLIM_INFINITY or soft == hard:
+            self.skipTest("the stack limit cannot be raised")
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_STACK, (soft, hard))
+        for submitted, expected in ((2 * soft, 2 * soft), (soft // 2, soft)):
+            resource.setrlimit(resource.RLIMIT_STACK, (submitted, hard))
+            self.assertEqual(int(self.output("--", "sh", "-c", "ulimit -s")), expected // 1024)
+
+    def test_the_log_says_that_a_script_has_changed_since_its_submission(self):
+        numbers = [self.cluster.submit("--hold", self.write("edited.sh", f"echo {rate}\n")) for rate in (1, 2)]
+        self.cluster.run("job", "release", *numbers)
+        self.cluster.run("job", "wait", *numbers)
+        self.assertIn(b"edited.sh has changed", self.cluster.logs(numbers[0]))
+        self.assertEqual(self.cluster.logs(numbers[1]), b"2\n")
+
+    def test_a_script_is_found_beside_another_working_directory(self):
+        (self.cluster.work / "run").mkdir()
+        self.assertRegex(self.output("--chdir", "run", self.write("where.sh", "pwd\n")), b"/run\n$")
+
+    def test_submit_says_when_it_may_run_another_program_than_intended(self):
+        self.assertIn("typo.sh was not found", self.cluster.text("job", "submit", "--hold", "typo.sh"))
+        self.assertIn("write ./test", self.cluster.text("job", "submit", "--hold", self.write("test", "echo mine\n")))
 
     def test_a_job_file_has_keys_for_all_options(self):
         first = self.cluster.submit("--", "true")
@@ -80,7 +112,7 @@ class Environment(SharedClusterCase):
             self.assertIn(word, done.stderr)
 
     def test_sbatch_notes_say_where_troupe_differs(self):
-        script = self.write("array.sh", "#SBATCH -o %x.out\n#SBATCH --dependency=afterany:1\necho $SLURM_ARRAY_TASK_ID\n")
+        script = self.write("array.sh", "#SBATCH -o %t.out\n#SBATCH --dependency=afterany:1\necho $SLURM_ARRAY_TASK_ID\n")
         text = self.cluster.text("job", "submit", "--wait", script)
         for words in ("use --output FILE", "only for success", "does not copy", "TROUPE_ARRAY_INDEX"):
             self.assertIn(words, text)

@@ -62,6 +62,25 @@ class Launch(SharedClusterCase):
         self.assertEqual(self.cluster.lines("ran"), ["none"])
         self.assertIn(b"--launch", done.stderr)
 
+    def test_torchrun_is_given_the_grace_period(self):
+        for grace_period, timeout in (("2m", "120"), ("10s", None)):
+            _, (env,) = self.environments("--grace-period", grace_period)
+            self.assertEqual(env.get("TORCH_ELASTIC_SHUTDOWN_TIMEOUT"), timeout)
+
+    def test_launchers_that_would_train_separately_get_a_warning(self):
+        cases = {
+            ("node", "accelerate launch train.py"): True,
+            ("node", "accelerate launch --machine_rank $NODE_RANK train.py"): False,
+            ("node", "torchrun --standalone train.py"): True,
+            ("node", "# torchrun --standalone train.py\ntorchrun train.py"): False,
+            ("gpu", "torchrun train.py"): True,
+            ("gpu", "python3 train.py"): False,
+        }
+        for (launch, script), warns in cases.items():
+            (self.cluster.work / "job.sh").write_text(script)
+            text = self.cluster.text("job", "submit", "--hold", "--nodes", "2", "--launch", launch, "job.sh")
+            self.assertEqual("trains separately" in text, warns, (launch, script, text))
+
     def test_concurrent_jobs_have_different_ports(self):
         for _ in range(2):
             self.cluster.submit_script(f"echo $MASTER_PORT >> ports; {UNTIL_GO}", "--node", "first", "--launch", "node")

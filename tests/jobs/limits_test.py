@@ -1,11 +1,39 @@
 """Time limits, estimates, limits of queues, retries, and the time that a job gets to save."""
 
+import sys
 import unittest
 
-from private_cluster import UNTIL_GO, WRITE_PID, JobsCase, SharedClusterCase, is_running
+from private_cluster import UNTIL_GO, WRITE_PID, JobsCase, SharedClusterCase, is_running, wait_until
+
+# The parent has 100 MB. It and its four children exit when the file `go` exists.
+FORKS = """
+import os, sys, time
+data = bytearray(b"x") * 100_000_000
+children = []
+while len(children) < 4 and (child := os.fork()):
+    children.append(child)
+if child == 0 and sys.argv[1] == "write":
+    data[::4096] = bytes(len(data[::4096]))
+open(f"forked.{os.getpid()}", "w").close()
+while not os.path.exists("go"):
+    time.sleep(0.05)
+"""
 
 
 class Limits(SharedClusterCase):
+    def test_memory_that_forked_processes_share_counts_once(self):
+        sharing = self.cluster.submit("--memory", "250MiB", "--", sys.executable, "-c", FORKS, "read")
+        wait_until(lambda: len(list(self.cluster.work.glob("forked.*"))) == 5 or self.cluster.causes(sharing) == ["out_of_memory"], "forks")
+        writing = self.cluster.submit("--memory", "250MiB", "--", sys.executable, "-c", FORKS, "write")
+        self.assertIn("out of memory", self.cluster.wait_for_state(writing, "failed")["note"])
+        self.cluster.go()
+        self.cluster.run("job", "wait", sharing)
+
+    def test_a_range_of_an_array_can_be_stopped(self):
+        array = self.cluster.submit("--hold", "--array", "1-4", "--", "true")
+        self.cluster.run("job", "stop", f"{array}_[2-3]")
+        self.assertEqual([job["state"] for job in self.cluster.jobs(array)], ["waiting", "stopped", "stopped", "waiting"])
+
     def test_a_time_limit_fails_the_job_without_a_retry(self):
         number = self.cluster.submit("--time-limit", "500ms", "--retries", "3", "--", "sleep", "1000")
         job = self.cluster.wait_for_state(number, "failed")

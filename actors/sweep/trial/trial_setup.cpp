@@ -67,6 +67,10 @@ ProgramOptions TrialSetup::prepare(const Plan& plan, const std::string& director
       "TROUPE_WANDB_CONFIG=" + wandb_json,
       "PYTHONPATH=" + python_path_,
       "PYTHONUNBUFFERED=1"};
+  // Otherwise torchrun kills its workers 30 seconds after SIGTERM.
+  if (auto grace = std::chrono::ceil<std::chrono::seconds>(out.grace).count();
+      grace > 30 && std::getenv("TORCH_ELASTIC_SHUTDOWN_TIMEOUT") == nullptr)
+    out.environment.push_back("TORCH_ELASTIC_SHUTDOWN_TIMEOUT=" + std::to_string(grace));
   add_rendezvous(plan, rendezvous, out.environment);
   return out;
 }

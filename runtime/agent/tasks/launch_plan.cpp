@@ -15,25 +15,33 @@ std::string output_file_name(std::string_view pattern, const OutputNameFields& f
       name += pattern[i];
       continue;
     }
-    switch (pattern[++i]) {
+    std::size_t start = i++;
+    bool is_padded = pattern[i] >= '0' && pattern[i] <= '9' && i + 1 < pattern.size();
+    int width = is_padded ? pattern[i++] - '0' : 0;
+    auto append = [&](auto number) { name += fmt::format("{:0{}}", number, width); };
+    switch (pattern[i]) {
       case 'j':
-        name += std::to_string(fields.job);
+        append(fields.job);
         break;
       case 'A':
-        name += std::to_string(fields.array_index >= 0 ? fields.array_job : fields.job);
+        append(fields.array_index >= 0 ? fields.array_job : fields.job);
         break;
       case 'a':
-        name += std::to_string(std::max<std::int64_t>(fields.array_index, 0));
+        append(std::max<std::int64_t>(fields.array_index, 0));
         break;
       case 'n':
-        name += std::to_string(fields.node_rank);
+        append(fields.node_rank);
+        has_rank = true;
+        break;
+      case 'N':
+        name += fields.node_name;
         has_rank = true;
         break;
       case '%':
         name += '%';
         break;
       default:
-        name += pattern.substr(i - 1, 2);
+        name += pattern.substr(start, i + 1 - start);
     }
   }
   return has_rank || fields.node_rank == 0 ? name : fmt::format("{}.{}", name, fields.node_rank);
@@ -52,7 +60,7 @@ Launch plan_task(wire::Task::Reader task, const NodeSettings& node, const std::s
   launch.keeps_last_lines = spec.getLaunch() != wire::JobLaunch::ONCE;
   launch.workdir = bytes_of(spec.getWorkdir());
   launch.tree = spec.getTree().cStr();
-  OutputNameFields fields{key.getJob(), task.getArrayJob(), task.getArrayIndex(), key.getRank()};
+  OutputNameFields fields{key.getJob(), task.getArrayJob(), task.getArrayIndex(), key.getRank(), node.name};
   launch.output_file = output_file_name(bytes_of(spec.getOutput()), fields);
   launch.error_file = output_file_name(bytes_of(spec.getError()), fields);
   launch.appends = task.getAppendsOutput();

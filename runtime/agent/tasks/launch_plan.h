@@ -15,9 +15,11 @@ struct OutputNameFields {
   std::uint64_t array_job = 0;
   std::int64_t array_index = -1;  // Outside an array, %A is the job and %a is 0.
   std::uint32_t node_rank = 0;
+  std::string node_name = {};
 };
 
-// Expands %j, %A, %a, %n and %%. Without %n, a node rank R above 0 appends ".R", except to /dev/null.
+// Expands %j, %A, %a, %n, %N and %%. One digit after the % pads a number with zeros to that width. Without %n
+// or %N, a node rank R above 0 appends ".R", except to /dev/null.
 std::string output_file_name(std::string_view pattern, const OutputNameFields& fields);
 
 Launch plan_task(wire::Task::Reader task, const NodeSettings& node, const std::string& directory);

@@ -115,6 +115,14 @@ class Ddp(support.Case):
         self.assertEqual(len(self.check_result(self.submit(*LAUNCH_NODE))), 1)
 
     @support.slow
+    def test_a_failure_under_torchrun_shows_the_workers_error(self):
+        script = SCRIPT.read_text().replace("torch.manual_seed(0)", "assert rank != 1, 'the true ' + 'cause'")
+        (self.work / "train.py").write_text(script)
+        number = re.search(r'"job": ?(\d+)', self.job_command("submit", "--json", "--gpus", "2", *LAUNCH_NODE))[1]
+        self.wait_until(lambda: self.status(number)["state"] == "failed", "the job to fail")
+        self.assertIn("AssertionError: the true cause", self.status(number)["history"][0]["last_lines"])
+
+    @support.slow
     def test_launch_gpu_runs_python(self):
         self.assertEqual(len(self.check_result(self.submit(*LAUNCH_GPU))), 1)
 

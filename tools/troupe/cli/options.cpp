@@ -104,13 +104,11 @@ std::int64_t parse_size_option(const char* option, const std::string& value) {
   return *bytes;
 }
 
-void warn_if_unitless(const std::string& field, const std::string& duration) {
+std::string describe_missing_time_unit(const std::string& field, const std::string& duration) {
   bool is_plain = duration.find_first_not_of("0123456789.") == std::string::npos;
-  if (!is_plain || duration.find_first_not_of("0.") == std::string::npos) return;
-  fmt::print(
-      stderr,
-      "warning: {0}: {1} has no unit, so it means {1} seconds (in Slurm, minutes); write {1}s or {1}min\n",
-      field, duration);
+  if (!is_plain || duration.find_first_not_of("0.") == std::string::npos) return "";
+  return fmt::format("{0}: expected a duration with a unit, such as {1}s or {1}min, got \"{1}\"", field,
+                     duration);
 }
 
 std::string list_choices(const std::vector<std::string>& choices) {

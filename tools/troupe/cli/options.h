@@ -64,8 +64,8 @@ CLI::Option* limit_to(CLI::Option* option, const std::vector<std::string>& choic
 
 // Returns bytes. Throws UsageError, which names the option.
 std::int64_t parse_size_option(const char* option, const std::string& value);
-// Prints a warning if the duration is a plain number other than 0, which Slurm would read as minutes.
-void warn_if_unitless(const std::string& field, const std::string& duration);
+// Returns an error message if the duration is a plain number other than 0, which Slurm would read as minutes.
+std::string describe_missing_time_unit(const std::string& field, const std::string& duration);
 // Returns "a, b or c".
 std::string list_choices(const std::vector<std::string>& choices);
 

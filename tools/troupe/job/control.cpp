@@ -6,6 +6,7 @@
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
+#include "tools/troupe/job/array_spec.h"
 #include "tools/troupe/job/commands.h"
 #include "tools/troupe/job/presentation.h"
 #include "tools/troupe/job/queries.h"
@@ -13,6 +14,23 @@
 
 namespace troupe::tools {
 namespace {
+
+// Replaces 17_[2-3] with 17_2 and 17_3.
+std::vector<std::string> expand_index_ranges(const std::vector<std::string>& words) {
+  std::vector<std::string> expanded;
+  for (const std::string& word : words) {
+    std::size_t open = word.find("_[");
+    if (open == std::string::npos || !word.ends_with(']')) {
+      expanded.push_back(word);
+      continue;
+    }
+    Result<ArraySpec> array = parse_array_spec(word.substr(open + 2, word.size() - open - 3));
+    if (!array) throw UsageError("JOB: " + array.error().message);
+    for (std::uint32_t index : array->indexes)
+      expanded.push_back(fmt::format("{}_{}", word.substr(0, open), index));
+  }
+  return expanded;
+}
 
 struct ControlOptions {
   std::optional<std::string> head;
@@ -100,7 +118,7 @@ Run add_control(CLI::App& app, int (*action)(JobSession&, const JobFilter&, bool
   return [options, action] {
     if (options->jobs.empty() && !options->has_filter() && !options->all)
       throw UsageError("JOB is required, unless --name, --user, --queue or --all selects the jobs");
-    std::vector<JobName> names = parse_job_names(options->jobs);
+    std::vector<JobName> names = parse_job_names(expand_index_ranges(options->jobs));
     JobSession session(options->head);
     JobFilter filter = options->filter;
     filter.ids = session.retry([&](HeadClient& client) { return resolve_jobs(client, names); });

@@ -76,23 +76,39 @@ void reserve_all(JobSpec& spec, const JobPlan& plan) {
   require_label(spec, name_label(plan.node));
 }
 
-std::string output_pattern(const char* option, const std::string& path, const std::string& workdir,
-                           bool is_array) {
-  if (path.empty()) return path;
+std::string escape_percent(const std::string& text) {
+  std::string escaped;
+  for (char c : text) escaped.append(c == '%' ? 2 : 1, c);
+  return escaped;
+}
+
+// Expands %x and %u, and leaves the other patterns to the node.
+std::string output_pattern(const char* option, const std::string& path, const JobSpec& spec, bool is_array) {
+  if (path.empty() || path == "/dev/null") return path;
+  std::string pattern;
   bool differs_by_job = false;
-  for (std::size_t at = path.find('%'); at != std::string::npos; at = path.find('%', at + 2)) {
-    char letter = path[at + 1];
-    if (std::string_view("jAan%").find(letter) == std::string_view::npos)
-      throw UsageError(
-          fmt::format("{}: expected only the patterns %j, %A, %a, %n and %%, got \"{}\"", option, path));
+  for (std::size_t at = 0; at < path.size(); ++at) {
+    if (path[at] != '%') {
+      pattern += path[at];
+      continue;
+    }
+    std::size_t start = at++;
+    bool is_padded = path[at] >= '0' && path[at] <= '9';
+    char letter = path[is_padded ? ++at : at];
+    if (std::string_view(is_padded ? "jAan" : "jAanNxu%").find(letter) == std::string_view::npos)
+      throw UsageError(fmt::format(
+          "{}: expected only the patterns %j, %A, %a, %n, %N, %x, %u and %%, got \"{}\"", option, path));
     differs_by_job |= letter == 'j' || letter == 'a';
+    if (letter == 'x' || letter == 'u') {
+      pattern += escape_percent(letter == 'x' ? spec.name : spec.user.substr(0, spec.user.find('@')));
+    } else {
+      pattern += path.substr(start, at + 1 - start);
+    }
   }
   if (is_array && !differs_by_job)
     throw UsageError(
         fmt::format("{}: the file name of an array must contain %j or %a, got \"{}\"", option, path));
-  std::string escaped;
-  for (char c : workdir) escaped.append(c == '%' ? 2 : 1, c);
-  return (std::filesystem::path(escaped) / path).string();
+  return (std::filesystem::path(escape_percent(spec.workdir)) / pattern).string();
 }
 
 wire::JobLaunch launch_mode(const std::string& name) {
@@ -118,8 +134,8 @@ JobSpec make_job_spec(const JobPlan& plan) {
   if (plan.grace_period) spec.grace_ms = plan.grace_period->count();
   inherit_environment(spec, explicit_variables(plan.environment));
   reserve_all(spec, plan);
-  spec.output = output_pattern("--output", plan.output, spec.workdir, !plan.array.empty());
-  spec.error = output_pattern("--error", plan.error, spec.workdir, !plan.array.empty());
+  spec.output = output_pattern("--output", plan.output, spec, !plan.array.empty());
+  spec.error = output_pattern("--error", plan.error, spec, !plan.array.empty());
   if (std::error_code ignored; plan.uploads && !fs::is_directory(spec.workdir, ignored))
     throw Failed(fmt::format("cannot upload the working directory {}: no such directory", spec.workdir));
   return spec;

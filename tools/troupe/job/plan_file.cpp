@@ -142,6 +142,8 @@ JobPlan read_plan(const Section& all, const fs::path& path) {
   plan.cpus = read_amount(all, "cpus", plan.cpus);
   plan.gpus = read_amount(all, "gpus", plan.gpus);
   plan.memory = all.bytes("memory");
+  if (memory_lacks_unit(plan.memory))
+    all.fail(describe_missing_unit("memory", plan.memory), all.node("memory"));
   plan.resources = read_custom_resources(all);
   plan.nodes = static_cast<std::uint32_t>(all.integer("nodes", plan.nodes, 1, UINT32_MAX));
   if (all.has("launch")) plan.launch = all.choice("launch", {"node", "gpu"});

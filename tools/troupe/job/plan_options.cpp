@@ -131,7 +131,11 @@ JobPlan parsed_plan(const CLI::App& app, const PlanOptions& options) {
     plan.memory = static_cast<double>(parse_size_option("--memory", options.memory));
     if (memory_lacks_unit(plan.memory)) throw UsageError(describe_missing_unit("--memory", plan.memory));
   }
-  if (plan.time_limit) warn_if_unitless("--time-limit", app.get_option("--time-limit")->results().back());
+  for (const char* option : {"--time-limit", "--estimate"}) {
+    if (app.count(option) == 0) continue;
+    std::string problem = describe_missing_time_unit(option, app.get_option(option)->results().back());
+    if (!problem.empty()) throw UsageError(problem);
+  }
   if (plan.estimate && !plan.time_limit && has_time_spelling(plan.command.size()))
     std::fputs("note: --time is an estimate and does not stop the job; to set a limit, use --time-limit\n",
                stderr);
@@ -144,12 +148,6 @@ void merge_job_file(const CLI::App& app, JobPlan& plan) {
     throw UsageError(fmt::format("options must come before the job file {}, got \"{}\" after it", path,
                                  without_value(plan.command[1])));
   JobPlan file = read_job_file(path);
-  // This is only a warning, because earlier releases accepted such files.
-  if (app.count("--memory") == 0 && memory_lacks_unit(file.memory)) {
-    fmt::print(stderr, "warning: {}: {}; the job runs without a memory reservation or limit\n", path,
-               describe_missing_unit("memory", file.memory));
-    file.memory = 0;
-  }
   auto take = [&](const char* option, auto JobPlan::*field) {
     if (app.count(option) == 0) plan.*field = file.*field;
   };

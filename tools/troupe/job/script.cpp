@@ -76,31 +76,47 @@ std::vector<std::string> shell_command(const std::string& script) {
   return {"sh", "-c", script};
 }
 
-std::vector<std::string> resolve_script(std::vector<std::string> command, const std::string& workdir) {
+ResolvedCommand resolve_script(std::vector<std::string> command, const std::string& workdir) {
   const std::filesystem::path directory(workdir);
   const std::string program = command.front();
   if (command.size() > 1 && is_shell(program)) {
-    std::string script = read_beginning(directory / command[1]).value_or("");
-    if (std::string problem = describe_windows_format(script, command[1]); !problem.empty())
+    std::filesystem::path file = directory / command[1];
+    std::optional<std::string> script = read_beginning(file);
+    if (!script) return {command};
+    if (std::string problem = describe_windows_format(*script, command[1]); !problem.empty())
       fmt::print(stderr, "warning: {}\n", problem);
-    std::fputs(sbatch_note(script, command[1]).c_str(), stderr);
-    return command;
+    std::fputs(sbatch_note(*script, command[1]).c_str(), stderr);
+    return {command, file, *script};
   }
   bool has_directory = program.find('/') != std::string::npos;
-  if (!has_directory && find_program(program)) return command;
   std::filesystem::path file = directory / program;
   std::optional<std::string> script = read_beginning(file);
-  if (!script) return command;
-  if (!has_directory) command.front() = "./" + program;
-  if (script->find('\0') != std::string::npos) return command;
+  if (Result<std::string> found = find_program(program); !has_directory && found) {
+    if (std::error_code ignored; script && !std::filesystem::equivalent(file, *found, ignored))
+      fmt::print(stderr, "note: the job runs {0}; to run the file in the working directory, write ./{1}\n",
+                 *found, program);
+    return {command};
+  }
+  if (script && !has_directory) command.front() = "./" + program;
+  // Like sbatch, this accepts a script in the current directory together with another working directory.
+  if (std::error_code ignored; !script && std::filesystem::is_directory(directory, ignored)) {
+    file = std::filesystem::absolute(program).lexically_normal();
+    script = read_beginning(file);
+    if (script) command.front() = file;
+    if (!script && !std::filesystem::exists(directory / program, ignored))
+      fmt::print(stderr, "warning: {} was not found on this machine; the job fails unless its node has it\n",
+                 program);
+  }
+  if (!script || script->find('\0') != std::string::npos) return {command};
   std::fputs(sbatch_note(*script, program).c_str(), stderr);
   std::string problem = describe_windows_format(*script, program);
-  if (problem.empty() && script->starts_with("#!") && ::access(file.c_str(), X_OK) == 0) return command;
+  if (problem.empty() && script->starts_with("#!") && ::access(file.c_str(), X_OK) == 0)
+    return {command, file, *script};
   if (script->starts_with(kByteOrderMark)) script->erase(0, kByteOrderMark.size());
   std::vector<std::string> interpreter = interpreter_of(*script, program);
   if (!problem.empty() && std::ranges::any_of(interpreter, is_shell)) throw Failed(problem);
   command.insert(command.begin(), interpreter.begin(), interpreter.end());
-  return command;
+  return {command, file, *script};
 }
 
 }  // namespace troupe::tools

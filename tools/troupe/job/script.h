@@ -12,9 +12,16 @@ namespace troupe::tools {
 // Returns a command that runs the text with bash, or with sh if this machine has no bash.
 std::vector<std::string> shell_command(const std::string& script);
 
-// If the program is a file in `workdir` and not in PATH, returns a command that runs that file, with an
-// interpreter if it needs one. Prints a note if the script has #SBATCH lines. Throws Failed for a shell
-// script with CRLF line endings or a byte order mark.
-std::vector<std::string> resolve_script(std::vector<std::string> command, const std::string& workdir);
+struct ResolvedCommand {
+  std::vector<std::string> words;
+  std::string script_path = {};  // It is empty unless the command runs a script that sbatch would copy.
+  std::string script = {};       // The beginning of that file.
+};
+
+// If the program is not in PATH but is a file in `workdir`, or else in the current directory, the result runs
+// that file, with an interpreter if it needs one. Prints a note if the script has #SBATCH lines, and a
+// warning if the program is not found. Throws Failed for a shell script with CRLF line endings or a byte
+// order mark.
+ResolvedCommand resolve_script(std::vector<std::string> command, const std::string& workdir);
 
 }  // namespace troupe::tools

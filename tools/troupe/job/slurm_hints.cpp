@@ -21,11 +21,11 @@ struct SlurmOption {
 };
 
 constexpr SlurmOption kSlurmOptions[] = {
-    {"--account", "-A", "--queue", "NAME"},
+    {"--account", "-A", "--queue NAME; a job has one queue instead of a partition, an account and a QOS", ""},
     {"--array", "-a", "--array", "INDEXES"},
     {"--chdir", "-D", "--workdir", "DIR"},
     {"--constraint", "-C", "--label KEY=VALUE", ""},
-    {"--cpus-per-task", "-c", "--cpus", "N"},
+    {"--cpus-per-task", "-c", "--cpus N, which is the total of all tasks on a node", ""},
     {"--dependency", "-d", "--after", "JOB"},
     {"--error", "-e", "--error", "FILE"},
     {"--export", "", "--env NAME=VALUE", ""},
@@ -45,9 +45,9 @@ constexpr SlurmOption kSlurmOptions[] = {
     {"--ntasks-per-node", "", "--launch node or --launch gpu", ""},
     {"--output", "-o", "--output", "FILE"},
     {"--partition", "-p", "--queue", "NAME"},
-    {"--qos", "-q", "--queue", "NAME"},
+    {"--qos", "-q", "--queue NAME; a job has one queue instead of a partition, an account and a QOS", ""},
     {"--requeue", "", "--retries N or --preemptible", ""},
-    {"--signal", "", "--grace-period DURATION", ""},
+    {"--signal", "", "--grace-period DURATION and a handler for SIGTERM; no other signal is sent", ""},
     {"--time", "-t", "--time-limit", "DURATION"},
     {"--wait", "-W", "--wait", ""},
     {"--wrap", "", "-- sh -c COMMAND", ""},
@@ -61,14 +61,16 @@ bool is_digits(const std::string& word) {
 std::string translate_value(std::string_view option, const std::string& value) {
   if (option == "--time" && is_digits(value)) return value + "min";
   if (option == "--mem" && is_digits(value)) return value + "MiB";
+  if (option == "--nodelist" && value.find_first_of(",[") != std::string::npos)
+    return "NAME for a single node, or --label KEY=VALUE for several";
   if (option == "--gres" || option == "--gpus-per-node") {
     std::string count = value.substr(value.rfind(':') + 1);
     return is_digits(count) ? count : "";
   }
   if (option == "--output" || option == "--error") {
     for (std::size_t at = value.find('%'); at != std::string::npos; at = value.find('%', at + 2)) {
-      if (value.find_first_of("jAan%", at + 1) != at + 1)
-        return "FILE, in which only %j, %A, %a and %n are expanded";
+      if (value.find_first_of("jAanNxu%", at + 1) != value.find_first_not_of("0123456789", at + 1))
+        return "FILE, in which only %j, %A, %a, %n, %N, %x and %u are expanded";
     }
   }
   if (option == "--dependency") {

@@ -8,6 +8,7 @@
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/job/array_spec.h"
 #include "tools/troupe/job/commands.h"
+#include "tools/troupe/job/launcher_hints.h"
 #include "tools/troupe/job/logs.h"
 #include "tools/troupe/job/plan_file.h"
 #include "tools/troupe/job/plan_options.h"
@@ -15,6 +16,7 @@
 #include "tools/troupe/job/script.h"
 #include "tools/troupe/job/submission.h"
 #include "tools/troupe/job/wait.h"
+#include "tools/troupe/supervisor/submitter.h"
 
 namespace troupe::tools {
 namespace {
@@ -33,6 +35,16 @@ JobPlan plan_to_submit(const CLI::App& app, const SubmitOptions& options) {
   if (is_job_file(plan.command.front())) merge_job_file(app, plan);
   if (plan.name.empty()) plan.name = std::filesystem::path(plan.command.front()).filename().string();
   return plan;
+}
+
+void prepare_command(const JobPlan& plan, JobSpec& spec) {
+  ResolvedCommand command = resolve_script(spec.command, spec.workdir);
+  spec.command = command.words;
+  std::string text = CLI::detail::join(command.words, " ") + "\n";
+  if (!command.script_path.ends_with(".py")) text += command.script;
+  std::fputs(launcher_warning(text, plan).c_str(), stderr);
+  if (command.script_path.empty() || plan.uploads) return;
+  if (auto entry = node_tasks::script_entry(command.script_path)) spec.environment.push_back(*entry);
 }
 
 void announce_as_json(std::uint64_t id, const JobSpec& spec, const SubmitMode& mode) {
@@ -76,7 +88,7 @@ int run_submit(const CLI::App& app, const SubmitOptions& options) {
   JobPlan plan = plan_to_submit(app, options);
   JobSpec spec = make_job_spec(plan);
   std::vector<JobName> dependencies = parse_job_names(plan.after, "--after");
-  spec.command = resolve_script(spec.command, spec.workdir);
+  prepare_command(plan, spec);
   SubmitMode mode{.held = plan.hold};
   if (!plan.array.empty()) {
     Result<ArraySpec> array = parse_array_spec(plan.array);
@@ -114,8 +126,8 @@ Run add_job_submit(CLI::App& app) {
            {.arguments = "COMMAND...",
             .notes = {"COMMAND is a program or a script with its arguments, or a job file (.yaml or .yml).",
                       "Options must come before COMMAND. They override the values in a job file.",
-                      "In FILE, %j is the job, %A the array, %a the array index, %n the node's rank, and %% "
-                      "a percent sign.",
+                      "In FILE, %j is the job, %x its name, %u its user, %A the array, %a the array index, "
+                      "%n the node's rank, %N the node's name, and %% a percent sign.",
                       "Each job of an array finds its index in TROUPE_ARRAY_INDEX."},
             .examples = {"troupe job submit --gpus 1 --memory 8GiB -- python3 train.py --epochs 10",
                          "troupe job submit --nodes 2 --gpus 8 --launch node -- torchrun train.py",

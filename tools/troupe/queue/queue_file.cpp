@@ -42,7 +42,8 @@ Resources read_amounts(const Section& section) {
 
 std::int64_t read_time_limit(const Section& section, const char* key) {
   std::int64_t milliseconds = std::llround(section.seconds(key) * 1000);
-  warn_if_unitless(fmt::format("{}: {}", section.file(), key), section.text(key));
+  if (std::string problem = describe_missing_time_unit(key, section.text(key)); !problem.empty())
+    section.fail(problem, section.node(key));
   return milliseconds;
 }
 

@@ -33,7 +33,7 @@ ClusterPlan read_cluster(const std::string& path);
 std::string read_text(const std::string& path);            // UTF-8, whatever it was saved in
 Resources read_amounts(const settings::Section& section);  // its cpus, gpus, memory and resources
 std::vector<std::string> read_labels(const settings::Section& section);  // as KEY=VALUE
-// Returns milliseconds, or 0 if the key is absent. Prints a warning if the value has no unit.
+// Returns milliseconds, or 0 if the key is absent. Throws Failure if the value has no unit.
 std::int64_t read_time_limit(const settings::Section& section, const char* key);
 
 }  // namespace troupe::tools

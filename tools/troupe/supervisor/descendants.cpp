@@ -98,17 +98,9 @@ void signal_descendants(std::initializer_list<int> signals) {
   }
 }
 
-std::uint64_t memory_of_descendants(const std::vector<pid_t>& roots) {
+std::vector<pid_t> list_descendants(const std::vector<pid_t>& roots) {
   static const bool has_lists = ::access("/proc/thread-self/children", R_OK) == 0;
-  std::uint64_t pages = 0;
-  for (pid_t pid : find_descendants(roots, !has_lists)) {
-    std::uint64_t size = 0;
-    std::uint64_t resident = 0;
-    std::uint64_t shared = 0;
-    std::istringstream numbers = read_proc_file(fmt::format("/proc/{}/statm", pid));
-    if (numbers >> size >> resident >> shared && resident > shared) pages += resident - shared;
-  }
-  return pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+  return find_descendants(roots, !has_lists);
 }
 
 int shell_status(int wait_status) {

@@ -4,7 +4,6 @@
 
 #include <sys/types.h>
 
-#include <cstdint>
 #include <initializer_list>
 #include <vector>
 
@@ -37,8 +36,8 @@ class ProcessWatcher {
 // Sends the signals to every descendant, in any process group or session. Parents come before their children.
 void signal_descendants(std::initializer_list<int> signals);
 
-// Returns the resident bytes of the processes' descendants, without files and shared memory.
-std::uint64_t memory_of_descendants(const std::vector<pid_t>& roots);
+// The list may miss a process while another one exits.
+std::vector<pid_t> list_descendants(const std::vector<pid_t>& roots);
 
 // Returns the status as a shell reports it.
 int shell_status(int wait_status);

@@ -14,6 +14,7 @@
 #include "runtime/agent/tasks/launch.h"
 #include "runtime/agent/tasks/task_files.h"
 #include "tools/troupe/supervisor/attached_supervisor.h"
+#include "tools/troupe/supervisor/submitter.h"
 #include "tools/troupe/supervisor/task_supervisor.h"
 
 namespace troupe::node_tasks {
@@ -52,6 +53,7 @@ std::optional<std::vector<UniqueFd>> receive_request() {
   auto launch = load_launch(descriptors[0].get());
   descriptors[0].reset();
   if (!launch) ::_exit(1);
+  adopt_process_settings(launch->environment);
   if (launch->is_attached) {
     for (int stream = 0; stream < 3; ++stream) {
       UniqueFd given = std::move(descriptors.at(2 + static_cast<std::size_t>(stream)));

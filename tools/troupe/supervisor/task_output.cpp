@@ -7,14 +7,15 @@
 #include <cerrno>
 
 #include "runtime/agent/tasks/task_files.h"
+#include "tools/troupe/supervisor/failure_excerpt.h"
 
 namespace troupe::node_tasks {
 namespace {
 
 constexpr auto kMaxLineDelay = std::chrono::milliseconds(200);
 constexpr std::size_t kMaxHeldBytes = std::size_t{64} << 10;
-constexpr std::size_t kLastLinesBytes = 1024;
-constexpr int kLastLinesCount = 10;
+// A launcher's report and the tracebacks of eight workers fit into it.
+constexpr std::size_t kTailBytes = std::size_t{128} << 10;
 // This is more than a pipe holds. A process outside the task, such as an SSH master, can keep writing to it.
 constexpr int kMaxFinalReads = 64;
 
@@ -98,8 +99,8 @@ bool TaskOutput::read_from(Stream& stream) {
   if (count <= 0) return false;
   std::string_view bytes(buffer, static_cast<std::size_t>(count));
   std::string& tail = tails_[stream.process];
-  tail += bytes.substr(bytes.size() - std::min(bytes.size(), kLastLinesBytes));
-  tail.erase(0, tail.size() - std::min(tail.size(), kLastLinesBytes));
+  tail += bytes;
+  if (tail.size() > 2 * kTailBytes) tail.erase(0, tail.size() - kTailBytes);
   if (!merges_lines_) {
     write(stream.is_error, bytes);
     return true;
@@ -136,13 +137,6 @@ void TaskOutput::note(const std::string& text) {
   write(true, fmt::format("{}troupe: {}\n", is_mid_line_ ? "\n" : "", text));
 }
 
-std::string TaskOutput::last_lines(std::size_t process) const {
-  const std::string& tail = tails_.at(process);
-  int lines = 0;
-  for (std::size_t start = tail.empty() ? 0 : tail.size() - 1; start > 0; --start) {
-    if (tail[start - 1] == '\n' && ++lines == kLastLinesCount) return tail.substr(start);
-  }
-  return tail;
-}
+std::string TaskOutput::last_lines(std::size_t process) const { return failure_excerpt(tails_.at(process)); }
 
 }  // namespace troupe::node_tasks

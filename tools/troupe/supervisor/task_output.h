@@ -43,7 +43,7 @@ class TaskOutput {
 
   // Returns the reason why an output file is incomplete.
   const std::optional<std::string>& failure() const { return failure_; }
-  // Returns at most 10 lines and 1 KiB.
+  // Returns the failure_excerpt() of the process.
   std::string last_lines(std::size_t process) const;
 
  private:

@@ -9,6 +9,7 @@
 #include "core/os/process.h"
 #include "core/text/units.h"
 #include "tools/troupe/supervisor/job_command.h"
+#include "tools/troupe/supervisor/submitter.h"
 
 namespace troupe::node_tasks {
 namespace {
@@ -49,6 +50,7 @@ void TaskSupervisor::run() {
 void TaskSupervisor::prepare() {
   if (auto opened = output_.open_files(launch_); !opened) return fail(opened.error().message, 1);
   if (auto note = drop_missing_tmpdir(launch_)) output_.note(*note);
+  if (auto note = check_script(launch_.environment)) output_.note(*note);
   if (launch_.tree.empty()) return start_command();
   if (auto started = fetch_.start(launch_); !started) return fail(started.error().message, kCannotRunStatus);
   has_children_ = true;
@@ -133,8 +135,9 @@ void TaskSupervisor::check_limits() {
     memory_checked_ = now;
     std::vector<pid_t> roots = peers_.attached();
     roots.push_back(::getpid());
-    std::uint64_t used = has_started_ ? memory_of_descendants(roots) : 0;
-    if (used > static_cast<std::uint64_t>(launch_.memory_limit)) {
+    auto limit = static_cast<std::uint64_t>(launch_.memory_limit);
+    std::uint64_t used = has_started_ ? memory_.measure(list_descendants(roots), limit) : 0;
+    if (used > limit) {
       std::string message =
           fmt::format("ran out of memory: used {} but requested {}; submit the job with a larger --memory",
                       text::format_size(static_cast<double>(used)),

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "core/os/memory_meter.h"
 #include "runtime/agent/tasks/launch.h"
 #include "runtime/agent/tasks/task_files.h"
 #include "tools/troupe/supervisor/descendants.h"
@@ -53,6 +54,7 @@ class TaskSupervisor {
 
   Launch launch_;
   ProcessWatcher watcher_;
+  MemoryMeter memory_;
   TaskPeers peers_;
   TaskOutput output_;
   WorkdirFetch fetch_;

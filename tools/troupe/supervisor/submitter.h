@@ -1,0 +1,25 @@
+// Carries facts about the submitting process to a job's supervisor. They travel as entries of the job's
+// environment, which the supervisor removes.
+//
+// Thread: the process's only thread, because the umask and the resource limits belong to the whole process.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace troupe::node_tasks {
+
+// Returns the entry for the umask and the soft resource limits of this process.
+std::string process_settings_entry();
+// Raises the limits of this process to the submitter's, as far as the hard limits allow. It takes the
+// submitter's umask only if both are the same user, because the submitter could otherwise not read the job's
+// files.
+void adopt_process_settings(std::vector<std::string>& environment);
+
+// Returns the entry for the current contents of a script, or nothing if the file cannot be read.
+std::optional<std::string> script_entry(const std::string& path);
+// Returns a note if the script has changed since script_entry().
+std::optional<std::string> check_script(std::vector<std::string>& environment);
+
+}  // namespace troupe::node_tasks
