@@ -220,7 +220,12 @@ void Driver::interrupt() {
     if (view.busy_workers == 0 || Clock::now() - began >= limit + (view.has_lent ? 120s : 0s)) break;
   }
   for (Worker& worker : workers_) worker.end.cancel();
-  conductor_.call<&Conductor::publish>().get();
+  try {
+    conductor_.call<&Conductor::publish>().get();
+  } catch (const Failure& failure) {
+    // The journal has everything, and the caller has yet to report why the sweep stopped.
+    fmt::print(stderr, "warning: the result tables are out of date: {}\n", failure.error().message);
+  }
 }
 
 }  // namespace troupe::sweep

@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <future>
 #include <map>
 #include <vector>
 
@@ -16,17 +17,27 @@ class MemoryMeter {
  public:
   // Returns resident bytes, without files and shared memory. The first process identifies the group.
   //
-  // An exact measurement walks all page tables, so a meter spends at most 5% of its time on them. In between,
-  // it returns the last measurement or the size of the largest process. If the sizes of the processes add up
-  // to at most `limit`, it returns that sum, which is an upper bound.
+  // An exact measurement walks all page tables and can take seconds, so it runs on a detached thread, for at
+  // most 5% of the time. The result is a lower bound that is based on the last finished measurement. If the
+  // sizes of the processes add up to at most `limit`, the result is that sum, and no measurement starts.
   std::uint64_t measure(const std::vector<pid_t>& processes, std::uint64_t limit = 0);
 
  private:
+  using Clock = std::chrono::steady_clock;
   struct Measurement {
     std::uint64_t bytes = 0;
-    std::chrono::steady_clock::time_point expires;
+    std::uint64_t sum = 0;  // This is the sum of the sizes of the processes at that time.
+    Clock::duration duration = {};
   };
-  std::map<pid_t, Measurement> measurements_;
+  struct Group {
+    Measurement last;
+    std::future<Measurement> pending;
+    Clock::time_point next_start;
+    Clock::time_point last_use;
+  };
+  static std::future<Measurement> start(const std::vector<pid_t>& processes, std::uint64_t sum);
+
+  std::map<pid_t, Group> groups_;
 };
 
 }  // namespace troupe

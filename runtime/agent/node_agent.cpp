@@ -59,9 +59,8 @@ NodeAgent::Options completed(ControlLoop& loop, NodeAgent::Options options) {
   if (options.pid == 0) options.pid = ::getpid();
   if (!options.starter) options.starter = zygotes(loop);
   if (!options.memory.machine) {
-    options.memory = {machine_memory, [meter = MemoryMeter()](pid_t pid) mutable {
-                        return meter.measure(process_tree(pid));
-                      }};
+    auto meter = std::make_shared<MemoryMeter>();
+    options.memory = {machine_memory, [meter](pid_t pid) { return meter->measure(process_tree(pid)); }};
   }
   return options;
 }

@@ -6,7 +6,7 @@ import shutil
 import resource
 import unittest
 
-from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, Cluster, JobsCase, SharedClusterCase, read_process_file, wait_until
+from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, Cluster, JobsCase, SharedClusterCase, read_process_file, wait_until
 
 
 class Environment(SharedClusterCase):
@@ -83,9 +83,16 @@ class Environment(SharedClusterCase):
         self.assertIn(b"edited.sh has changed", self.cluster.logs(numbers[0]))
         self.assertEqual(self.cluster.logs(numbers[1]), b"2\n")
 
+    def test_a_command_in_the_allocation_gets_no_internal_variable(self):
+        number = self.cluster.submit(self.write("long.sh", f"{WRITE_PID}; {UNTIL_GO}\n"))
+        self.addCleanup(self.cluster.run, "job", "stop", number)
+        self.cluster.wait_for_pid()
+        self.assertNotIn("TROUPE_SUBMITTE", self.cluster.text("job", "exec", number, "--", "env"))
+
     def test_a_script_is_found_beside_another_working_directory(self):
         (self.cluster.work / "run").mkdir()
         self.assertRegex(self.output("--chdir", "run", self.write("where.sh", "pwd\n")), b"/run\n$")
+        self.assertIn("not be uploaded", self.cluster.text("job", "submit", "--chdir", "run", "--upload-workdir", "where.sh", status=1))
 
     def test_submit_says_when_it_may_run_another_program_than_intended(self):
         self.assertIn("typo.sh was not found", self.cluster.text("job", "submit", "--hold", "typo.sh"))

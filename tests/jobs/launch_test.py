@@ -74,7 +74,7 @@ class Launch(SharedClusterCase):
             ("node", "torchrun --standalone train.py"): True,
             ("node", "# torchrun --standalone train.py\ntorchrun train.py"): False,
             ("gpu", "torchrun train.py"): True,
-            ("gpu", "python3 train.py"): False,
+            ("gpu", "python3 train.py --name no_torchrun --fast"): False,
         }
         for (launch, script), warns in cases.items():
             (self.cluster.work / "job.sh").write_text(script)
@@ -119,6 +119,13 @@ class Launch(SharedClusterCase):
         report = self.cluster.text("job", "wait", number, status=3)
         self.assertIn(self.cluster.job(number)["nodes"][1], report)
         self.assertIn("error 42", self.cluster.text("job", "status", number))
+
+    def test_an_earlier_report_of_torchrun_does_not_hide_a_later_failure(self):
+        report = "old error\nfailed (exitcode: 1)\nRoot Cause (first observed failure):\n  rank : 0 (local_rank: 0)\n=======\n"
+        (self.cluster.work / "report").write_text(report)
+        for script, cause in (("cat report; seq 20; echo disk full", "disk full"), ("cat report", "old error\ntorchrun: a worker failed")):
+            number = self.cluster.submit_script(f"{script}; exit 7", "--launch", "node")
+            self.assertIn(cause, self.cluster.wait_for_state(number, "failed")["history"][0]["last_lines"])
 
     def test_a_process_that_succeeds_does_not_stop_the_others(self):
         script = "if [ $NODE_RANK = 0 ]; then touch go; else " + UNTIL_GO + "; sleep 0.3; echo late; fi"

@@ -113,8 +113,8 @@ class Output(SharedClusterCase):
         self.assertEqual((self.cluster.lines(f"{array}_3"), self.cluster.lines(f"{array}_5")), (["3"], ["5"]))
 
     def test_file_name_patterns_of_slurm(self):
-        array = self.finished("echo done", "--name", "50%j", "--array", "7", "--output", "%x-%N-%3a", "--error", "/dev/null")
-        self.assertEqual(self.cluster.lines(f"50%j-{self.cluster.jobs(array)[0]['node']}-007"), ["done"])
+        array = self.finished("echo done", "--name", "/50%j", "--array", "7", "--output", "%x-%N-%3a", "--error", "/dev/null")
+        self.assertEqual(self.cluster.lines(f"_50%j-{self.cluster.jobs(array)[0]['node']}-007"), ["done"])
 
     def test_a_file_that_cannot_be_written_fails_the_job(self):
         for path, reason in (("missing/out", "No such file"), ("/dev/full", "No space left")):

@@ -38,6 +38,11 @@ def wait_for_polls(client):
         status = Path(f"/proc/{client.pid}/status").read_text()
         return int(status.split("\nvoluntary_ctxt_switches:")[1].split()[0])
 
+    def is_connected():
+        with contextlib.suppress(OSError):
+            return any(os.readlink(link).startswith("socket:") for link in Path(f"/proc/{client.pid}/fd").iterdir())
+
+    wait_until(lambda: client.poll() is not None or is_connected(), "the client to connect")
     first = times_blocked()
     wait_until(lambda: client.poll() is not None or times_blocked() > first + 30, "the client to poll")
 

@@ -105,8 +105,8 @@ std::int64_t parse_size_option(const char* option, const std::string& value) {
 }
 
 std::string describe_missing_time_unit(const std::string& field, const std::string& duration) {
-  bool is_plain = duration.find_first_not_of("0123456789.") == std::string::npos;
-  if (!is_plain || duration.find_first_not_of("0.") == std::string::npos) return "";
+  double number = 0;
+  if (!CLI::detail::lexical_cast(CLI::detail::trim_copy(duration), number) || number == 0) return "";
   return fmt::format("{0}: expected a duration with a unit, such as {1}s or {1}min, got \"{1}\"", field,
                      duration);
 }

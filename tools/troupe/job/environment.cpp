@@ -45,6 +45,7 @@ void inherit_environment(JobSpec& spec, const std::vector<std::string>& override
   std::istringstream set_by_node(variables["TROUPE_JOB_VARIABLES"]);
   for (std::string name; std::getline(set_by_node, name, ',');) variables.erase(name);
   for (const char* name : kNotInherited) variables.erase(name);
+  variables.erase(node_tasks::kScriptVariable);
   set_variable(variables, node_tasks::process_settings_entry());
   for (const std::string& entry : overrides) set_variable(variables, entry);
   std::string& user = variables["TROUPE_USER"];

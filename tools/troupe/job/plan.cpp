@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <charconv>
 #include <cstdlib>
 #include <filesystem>
@@ -9,6 +10,7 @@
 #include "core/base/labels.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/job/environment.h"
+#include "tools/troupe/job/slurm_hints.h"
 
 namespace troupe::tools {
 namespace {
@@ -92,17 +94,20 @@ std::string output_pattern(const char* option, const std::string& path, const Jo
       pattern += path[at];
       continue;
     }
-    std::size_t start = at++;
-    bool is_padded = path[at] >= '0' && path[at] <= '9';
-    char letter = path[is_padded ? ++at : at];
-    if (std::string_view(is_padded ? "jAan" : "jAanNxu%").find(letter) == std::string_view::npos)
+    std::size_t start = at;
+    std::size_t length = output_pattern_length(std::string_view(path).substr(start));
+    if (length == 0)
       throw UsageError(fmt::format(
           "{}: expected only the patterns %j, %A, %a, %n, %N, %x, %u and %%, got \"{}\"", option, path));
+    at += length - 1;
+    char letter = path[at];
     differs_by_job |= letter == 'j' || letter == 'a';
     if (letter == 'x' || letter == 'u') {
-      pattern += escape_percent(letter == 'x' ? spec.name : spec.user.substr(0, spec.user.find('@')));
+      std::string name = letter == 'x' ? spec.name : spec.user.substr(0, spec.user.find('@'));
+      std::ranges::replace(name, '/', '_');
+      pattern += escape_percent(name);
     } else {
-      pattern += path.substr(start, at + 1 - start);
+      pattern += path.substr(start, length);
     }
   }
   if (is_array && !differs_by_job)

@@ -76,7 +76,8 @@ std::vector<std::string> shell_command(const std::string& script) {
   return {"sh", "-c", script};
 }
 
-ResolvedCommand resolve_script(std::vector<std::string> command, const std::string& workdir) {
+ResolvedCommand resolve_script(const JobPlan& plan, const std::string& workdir) {
+  std::vector<std::string> command = plan.command;
   const std::filesystem::path directory(workdir);
   const std::string program = command.front();
   if (command.size() > 1 && is_shell(program)) {
@@ -102,8 +103,13 @@ ResolvedCommand resolve_script(std::vector<std::string> command, const std::stri
   if (std::error_code ignored; !script && std::filesystem::is_directory(directory, ignored)) {
     file = std::filesystem::absolute(program).lexically_normal();
     script = read_beginning(file);
+    if (script && plan.uploads)
+      throw Failed(fmt::format("{} is not in the working directory {}, so it would not be uploaded", program,
+                               workdir));
     if (script) command.front() = file;
-    if (!script && !std::filesystem::exists(directory / program, ignored))
+    bool sets_path = std::ranges::any_of(plan.environment,
+                                         [](const std::string& entry) { return entry.starts_with("PATH="); });
+    if (!script && (has_directory || !sets_path) && !std::filesystem::exists(directory / program, ignored))
       fmt::print(stderr, "warning: {} was not found on this machine; the job fails unless its node has it\n",
                  program);
   }

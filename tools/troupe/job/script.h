@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "tools/troupe/job/plan.h"
+
 namespace troupe::tools {
 
 // Returns a command that runs the text with bash, or with sh if this machine has no bash.
@@ -21,7 +23,7 @@ struct ResolvedCommand {
 // If the program is not in PATH but is a file in `workdir`, or else in the current directory, the result runs
 // that file, with an interpreter if it needs one. Prints a note if the script has #SBATCH lines, and a
 // warning if the program is not found. Throws Failed for a shell script with CRLF line endings or a byte
-// order mark.
-ResolvedCommand resolve_script(std::vector<std::string> command, const std::string& workdir);
+// order mark, and for a script that an upload would leave out.
+ResolvedCommand resolve_script(const JobPlan& plan, const std::string& workdir);
 
 }  // namespace troupe::tools

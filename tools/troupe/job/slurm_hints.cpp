@@ -69,8 +69,8 @@ std::string translate_value(std::string_view option, const std::string& value) {
   }
   if (option == "--output" || option == "--error") {
     for (std::size_t at = value.find('%'); at != std::string::npos; at = value.find('%', at + 2)) {
-      if (value.find_first_of("jAanNxu%", at + 1) != value.find_first_not_of("0123456789", at + 1))
-        return "FILE, in which only %j, %A, %a, %n, %N, %x and %u are expanded";
+      if (output_pattern_length(std::string_view(value).substr(at)) == 0)
+        return "FILE, in which only %j, %A, %a, %n, %N, %x, %u and padding such as %4a are expanded";
     }
   }
   if (option == "--dependency") {
@@ -106,6 +106,12 @@ std::string describe_directive(const std::vector<std::string>& words) {
 }
 
 }  // namespace
+
+std::size_t output_pattern_length(std::string_view text) {
+  bool is_padded = text.size() > 1 && text[1] >= '0' && text[1] <= '9';
+  std::size_t last = is_padded ? 2 : 1;
+  return text.find_first_of(is_padded ? "jAan" : "jAanNxu%", last) == last ? last + 1 : 0;
+}
 
 std::string slurm_equivalent(const std::string& option, const std::string& value) {
   const auto* found = std::ranges::find_if(

@@ -3,8 +3,13 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 namespace troupe::tools {
+
+// `text` starts with %. Returns the length of the file name pattern there, or 0 if Troupe does not support
+// it.
+std::size_t output_pattern_length(std::string_view text);
 
 // Returns, for example, "--gpus 2" for "--gres" and "gpu:2", or an empty string if there is no equivalent.
 // Without a value, the result has a placeholder.

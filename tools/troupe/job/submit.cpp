@@ -38,7 +38,7 @@ JobPlan plan_to_submit(const CLI::App& app, const SubmitOptions& options) {
 }
 
 void prepare_command(const JobPlan& plan, JobSpec& spec) {
-  ResolvedCommand command = resolve_script(spec.command, spec.workdir);
+  ResolvedCommand command = resolve_script(plan, spec.workdir);
   spec.command = command.words;
   std::string text = CLI::detail::join(command.words, " ") + "\n";
   if (!command.script_path.ends_with(".py")) text += command.script;

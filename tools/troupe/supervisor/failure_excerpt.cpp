@@ -35,6 +35,12 @@ bool is_launcher_message(std::string_view line) {
          line.find("torch.distributed.elastic") != line.npos;
 }
 
+// A script that goes on after the report has failed for another reason.
+bool ends_output(std::string_view report) {
+  std::size_t end = report.find("\n=====");
+  return end == report.npos || split_lines(report.substr(end + 1)).size() == 1;
+}
+
 // `report` has a line such as "  rank      : 3 (local_rank: 1)". PyTorch starts each line of that worker's
 // traceback with "[rank3]:".
 std::string traceback_prefix(std::string_view report) {
@@ -49,7 +55,8 @@ std::string traceback_prefix(std::string_view report) {
 std::string failure_excerpt(std::string_view output) {
   std::size_t report = output.rfind("Root Cause (first observed failure)");
   std::size_t failure = report == output.npos ? report : output.rfind("failed (exitcode: ", report);
-  if (failure == output.npos) return join_last_lines(split_lines(output));
+  if (failure == output.npos || !ends_output(output.substr(report)))
+    return join_last_lines(split_lines(output));
   Lines lines = split_lines(output.substr(0, failure));
   std::erase_if(lines, is_launcher_message);
   std::string prefix = traceback_prefix(output.substr(report));

@@ -18,9 +18,6 @@
 namespace troupe::node_tasks {
 namespace {
 
-// The numbers in both values may be extended, but not reordered.
-constexpr const char* kSettingsVariable = "TROUPE_SUBMITTER_SETTINGS_V1";
-constexpr const char* kScriptVariable = "TROUPE_SUBMITTED_SCRIPT_V1";
 // The limits on time, processes and address space are left out, because login nodes restrict them.
 constexpr int kInheritedLimits[] = {RLIMIT_STACK, RLIMIT_NOFILE, RLIMIT_CORE, RLIMIT_MEMLOCK};
 constexpr std::uintmax_t kMaxScriptBytes = 4 << 20;

@@ -10,6 +10,9 @@
 
 namespace troupe::node_tasks {
 
+inline constexpr const char* kSettingsVariable = "TROUPE_SUBMITTER_SETTINGS_V1";
+inline constexpr const char* kScriptVariable = "TROUPE_SUBMITTED_SCRIPT_V1";
+
 // Returns the entry for the umask and the soft resource limits of this process.
 std::string process_settings_entry();
 // Raises the limits of this process to the submitter's, as far as the hard limits allow. It takes the

@@ -12,6 +12,7 @@
 
 #include "core/os/process.h"
 #include "runtime/agent/tasks/launch.h"
+#include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_files.h"
 #include "tools/troupe/supervisor/attached_supervisor.h"
 #include "tools/troupe/supervisor/submitter.h"
@@ -55,6 +56,7 @@ std::optional<std::vector<UniqueFd>> receive_request() {
   if (!launch) ::_exit(1);
   adopt_process_settings(launch->environment);
   if (launch->is_attached) {
+    erase_variable(launch->environment, kScriptVariable);
     for (int stream = 0; stream < 3; ++stream) {
       UniqueFd given = std::move(descriptors.at(2 + static_cast<std::size_t>(stream)));
       ::dup2(given.get(), stream);

@@ -87,7 +87,8 @@ std::atomic<int> calls_in_children;
 
 // SIGWINCH is ignored by default, so it harms no other process in the group.
 TEST_P(SpawnTest, ChildDoesNotRunTheSignalHandlersOfItsParent) {
-  if (::getpgrp() != ::getpid()) {
+  const pid_t group = ::getpgrp();
+  if (group != ::getpid()) {
     ASSERT_EQ(::setpgid(0, 0), 0);
   }
   spawning_process = ::getpid();
@@ -103,6 +104,7 @@ TEST_P(SpawnTest, ChildDoesNotRunTheSignalHandlersOfItsParent) {
   });
   sender = {};
   ::signal(SIGWINCH, previous);
+  ::setpgid(0, group);
   EXPECT_EQ(calls_in_children, 0);
 }
 
