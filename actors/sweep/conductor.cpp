@@ -10,7 +10,7 @@
 
 #include "actors/sweep/folder.h"
 #include "actors/sweep/parcels.h"
-#include "core/os/time_slice.h"
+#include "troupe/detail/time_slice.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 
@@ -47,7 +47,7 @@ Conductor::Conductor(const std::string& folder, bool goes_on) : folder_(folder) 
   if (!state_)
     throw_failure(Error(ErrorKind::invalid_argument,
                         fmt::format("{} contains no sweep configuration; the sweep never started", folder)));
-  shorten_time_slice();  // Workers wait for its answers while trials occupy all CPUs.
+  troupe::detail::shorten_time_slice();  // Workers wait for its answers while trials occupy all CPUs.
   results_ = std::make_unique<Results>(folder, *plan_);
   files_ = std::make_unique<TrialFiles>(folder, *plan_, *state_);
   // What ran when the last one ended runs again.

@@ -113,11 +113,9 @@ class Jobs(Commands):
             for words in (self.with_flags(script, "--memory", value), self.with_keys(script, f"memory: {value}")):
                 self.assertRegex(self.output(words), rf" memory {size * RESOURCE_UNITS}\b", words)
 
-    def test_memory_without_a_unit_is_an_error_as_a_flag_and_a_warning_in_a_file(self) -> None:
+    def test_memory_without_a_unit_is_an_error(self) -> None:
         self.assertIn("2000MiB", self.troupe("job", "submit", "--memory", "2000", "--", "true", status=2))
-        file = self.with_keys("true", "memory: 2000")
-        self.assertRegex(self.troupe("job", "submit", *file), "warning: .*2000MiB")
-        self.assertNotIn("2000MiB", self.troupe("job", "submit", "--memory", "64MiB", *file))
+        self.assertIn("2000MiB", self.troupe("job", "submit", *self.with_keys("true", "memory: 2000"), status=1))
 
 
 class Names(Commands):

@@ -11,9 +11,9 @@
 #include "actors/sweep/trial/leaving.h"
 #include "actors/sweep/trial/program_copy.h"
 #include "actors/sweep/trial/program_trial.h"
-#include "core/os/time_slice.h"
 #include "troupe/context.h"
 #include "troupe/detail/keep_resources.h"
+#include "troupe/detail/time_slice.h"
 #include "troupe/errors.h"
 #include "troupe/metrics.h"
 
@@ -105,7 +105,7 @@ void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const 
 void run_programs(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
                   const std::string& folder) {
   troupe::detail::KeepResources keep;
-  ShortTimeSlice slice;  // This thread only reacts to the trial's process, which keeps the CPU busy.
+  troupe::detail::ShortTimeSlice slice;  // This thread only reacts to the process of the trial.
   ProgramRunner runner;
   run_trials(conductor, worker, source, folder, std::bind_front(&ProgramRunner::run, &runner));
 }

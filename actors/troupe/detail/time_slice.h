@@ -5,7 +5,7 @@
 // Linux 6.12, or if the thread has a raised priority or another scheduling policy.
 #pragma once
 
-namespace troupe {
+namespace troupe::detail {
 
 class ShortTimeSlice {
  public:
@@ -18,4 +18,4 @@ class ShortTimeSlice {
 // Has the same effect until the calling thread exits.
 void shorten_time_slice();
 
-}  // namespace troupe
+}  // namespace troupe::detail

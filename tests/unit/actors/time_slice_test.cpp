@@ -1,4 +1,4 @@
-#include "core/os/time_slice.h"
+#include "troupe/detail/time_slice.h"
 
 #include <gtest/gtest.h>
 #include <sys/resource.h>
@@ -7,7 +7,7 @@
 #include <string>
 #include <thread>
 
-namespace troupe {
+namespace troupe::detail {
 namespace {
 
 // Returns 0 if the kernel does not show it.
@@ -35,4 +35,4 @@ TEST(ShortTimeSlice, AppliesToOneThreadUntilItIsDestroyed) {
 }
 
 }  // namespace
-}  // namespace troupe
+}  // namespace troupe::detail

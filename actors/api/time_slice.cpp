@@ -1,4 +1,4 @@
-#include "core/os/time_slice.h"
+#include "troupe/detail/time_slice.h"
 
 #include <sched.h>
 #include <sys/syscall.h>
@@ -6,7 +6,7 @@
 
 #include <cstdint>
 
-namespace troupe {
+namespace troupe::detail {
 namespace {
 
 constexpr std::uint64_t kShortestSliceNs = 100'000;
@@ -43,4 +43,4 @@ ShortTimeSlice::~ShortTimeSlice() { set_time_slice(0); }
 
 void shorten_time_slice() { set_time_slice(kShortestSliceNs); }
 
-}  // namespace troupe
+}  // namespace troupe::detail
