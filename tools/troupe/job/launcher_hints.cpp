@@ -25,8 +25,7 @@ std::string launcher_warning(std::string_view text, const JobPlan& plan) {
   if (plan.launch != "node" || plan.nodes == 1) return "";
   if (uses_accelerate && !has("machine_rank") && !has("machine-rank"))
     return "warning: `accelerate launch` does not read the node's rank from the environment, so each node "
-           "trains "
-           "separately; replace it with `torchrun`, which runs the same scripts\n";
+           "trains separately; use `torchrun` instead, and without GPUs add --env ACCELERATE_USE_CPU=true\n";
   if (uses_torchrun && (has(" --standalone ") || has(" --nnodes=1 ") || has(" --nnodes 1 ")))
     return "warning: with --standalone or --nnodes=1, torchrun trains separately on each node; remove that "
            "option\n";

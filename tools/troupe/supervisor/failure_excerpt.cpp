@@ -35,7 +35,7 @@ bool is_launcher_message(std::string_view line) {
          line.find("torch.distributed.elastic") != line.npos;
 }
 
-// A script that goes on after the report has failed for another reason.
+// If a script prints more output after the report, it has failed for another reason.
 bool ends_output(std::string_view report) {
   std::size_t end = report.find("\n=====");
   return end == report.npos || split_lines(report.substr(end + 1)).size() == 1;
