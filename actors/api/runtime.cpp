@@ -16,6 +16,7 @@
 #include "runtime/process/process.h"
 #include "runtime/worker/worker_start.h"
 #include "troupe/detail/function_list.h"
+#include "troupe/nodes.h"
 #include "troupe/object.h"
 #include "troupe/supervision.h"
 
@@ -79,16 +80,24 @@ Runtime::~Runtime() = default;
 
 JobId Runtime::job() const { return process_->job(); }
 
-std::vector<NodeDescription> nodes() {
+namespace {
+
+std::vector<NodeDescription> list_nodes(bool only_schedulable) {
   auto found = wait_for_answer<std::vector<NodeSummary>>(
       [](Answer<std::vector<NodeSummary>> answer) { Process::get().nodes(std::move(answer)); });
   std::vector<NodeDescription> out;
   for (auto& node : found) {
+    if (only_schedulable && (!node.alive || node.draining)) continue;
     out.push_back(
         {node.id, std::move(node.name), node.alive, node.pid, std::move(node.total), std::move(node.free)});
   }
   return out;
 }
+
+}  // namespace
+
+std::vector<NodeDescription> nodes() { return list_nodes(false); }
+std::vector<NodeDescription> schedulable_nodes() { return list_nodes(true); }
 
 void on_failure(FailureHandler handler) {
   ActorCell* cell = current().cell;

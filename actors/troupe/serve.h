@@ -34,6 +34,9 @@ struct Signature {
   // If true, the model receives an extra last input, whose first string is the "parameters" object of the
   // request as JSON.
   bool takes_parameters = false;
+  // If true, the ports only describe the model to its clients. The gateway passes on any inputs, in the order
+  // of the request, and does not check the outputs.
+  bool is_informational = false;
   // Returns whether the first dimension of all inputs and outputs is a batch of independent rows.
   bool takes_rows() const;
 };
@@ -50,17 +53,21 @@ using Values = std::vector<Value>;
 using OnChunk = std::function<bool(const std::string&)>;
 using OnPiece = OnChunk;
 
+using Headers = std::vector<std::pair<std::string, std::string>>;
+
 // A plain HTTP request at /NAME or below, outside the inference protocol.
 struct Request {
   std::string method;
   std::string path;   // The decoded path after the deployment's name; at least "/".
   std::string query;  // The raw query string.
   std::string type, body;
+  Headers headers{};  // The names are in lowercase. The gateway's API key is not included.
 };
 struct Response {
   std::string body;
   std::string type = "text/plain; charset=utf-8";
-  int status = 200;  // 200 to 599
+  int status = 200;   // 200 to 599
+  Headers headers{};  // The gateway sets Content-Length, Transfer-Encoding and Connection itself.
 };
 
 // A loaded model. InvalidArgument and std::invalid_argument are reported as client errors, and other
@@ -73,7 +80,7 @@ class Model {
   Model& operator=(const Model&) = delete;
 
   virtual const Signature& signature() const = 0;
-  // Runs inference. The inputs match the signature and are in its order.
+  // Runs inference. The inputs match the signature and are in its order, unless it is informational.
   virtual Values predict(const Values& inputs) = 0;
   // Streams generated text for a request of the form {"text_input": "…", "parameters": {…}}.
   virtual void generate(const std::string& request, const OnChunk& on_chunk);

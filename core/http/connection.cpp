@@ -20,14 +20,6 @@ constexpr std::size_t kUsualHead = 192;
 constexpr auto kHalfClosing = 100ms;
 constexpr auto kLingering = 2s;  // so that a client that still sends reads why it was refused
 
-// Takes as long for every wrong key.
-bool same_secret(std::string_view a, std::string_view b) {
-  unsigned char differs = a.size() == b.size() ? 0 : 1;
-  for (std::size_t i = 0; i < a.size(); ++i)
-    differs |= static_cast<unsigned char>(a[i] ^ (i < b.size() ? b[i] : 0));
-  return differs == 0;
-}
-
 std::string error_body(std::string_view why) {
   std::string out = "{\"error\":\"";
   for (char c : why) {
@@ -164,11 +156,7 @@ void HttpConnection::turn() {
 }
 
 bool HttpConnection::has_key() const {
-  const std::string& key = options_.key;
-  if (key.empty()) return true;
-  constexpr std::string_view kScheme = "Bearer ";
-  std::string_view given = request_.header("authorization");
-  return given.substr(0, kScheme.size()) == kScheme && same_secret(given.substr(kScheme.size()), key);
+  return options_.key.empty() || has_bearer_key(request_.header("authorization"), options_.key);
 }
 
 void HttpConnection::serve() {
@@ -219,10 +207,23 @@ void HttpConnection::refuse(int status, const std::string& why) {
   closes_ = true;
 }
 
+void HttpConnection::add_header(const HttpField& field) {
+  append_http_field(added_headers_, field);
+  is_encoded_ = is_encoded_ || equals_ignoring_case(field.name, "content-encoding");
+}
+
+void HttpConnection::insert_added_headers(std::string& head) {
+  if (added_headers_.empty()) return;
+  head.insert(head.size() - std::string_view("\r\n\r\n").size(), added_headers_);
+  added_headers_.clear();
+  is_encoded_ = false;
+}
+
 void HttpConnection::answer(int status, std::string_view body, std::string_view type, HttpFields fields) {
   std::string packed, bytes;
   std::string_view encoding;
-  if (body.size() >= kWorthPacking) encoding = accepted_encoding(request_.header("accept-encoding"));
+  if (body.size() >= kWorthPacking && !is_encoded_)
+    encoding = accepted_encoding(request_.header("accept-encoding"));
   if (!encoding.empty()) body = packed = compress(body, encoding);
   bool is_here = HttpLoop::current() == &loop_;
   std::string& out = is_here ? out_ : bytes;
@@ -230,6 +231,7 @@ void HttpConnection::answer(int status, std::string_view body, std::string_view 
   auto size = static_cast<std::int64_t>(body.size());
   note(status, body.size());
   append_http_head(out, status, type, size, after_, fields, request_.id());
+  insert_added_headers(out);
   if (!encoding.empty()) {
     out.insert(out.size() - 2,
                "Vary: Accept-Encoding\r\nContent-Encoding: " + std::string(encoding) + "\r\n");
@@ -246,6 +248,7 @@ void HttpConnection::begin_stream(std::string_view type, HttpFields fields) {
   if (!is_chunked_) after_ = HttpEnd::closes;
   std::string bytes;
   append_http_head(bytes, 200, type, is_chunked_ ? kInChunks : kUntilTheEnd, after_, fields, request_.id());
+  insert_added_headers(bytes);
   streamed_ = 0;
   send(std::move(bytes), false);
 }
@@ -377,6 +380,10 @@ bool HttpStream::write(std::string_view part) { return connection_->write_stream
 HttpReply::~HttpReply() {
   if (connection_)
     connection_->answer(500, error_body("the handler did not send a response"), "application/json", {});
+}
+
+void HttpReply::add_header(std::string_view name, std::string_view value) {
+  connection_->add_header({name, value});
 }
 
 void HttpReply::send(int status, std::string_view body, std::string_view type, HttpFields fields) {

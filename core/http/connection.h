@@ -55,6 +55,7 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   void close();       // whatever it does
 
   // Any thread; between a request and the end of its answer.
+  void add_header(const HttpField& field);
   void answer(int status, std::string_view body, std::string_view type, HttpFields fields);
   void begin_stream(std::string_view type, HttpFields fields);
   bool write_stream(std::string_view part);
@@ -77,6 +78,7 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   void has_written();
   bool has_key() const;
   void name_request();
+  void insert_added_headers(std::string& head);
   void note(int status, std::size_t bytes);  // in the access log
   std::size_t left_to_send() const { return out_.size() + wire_.size() - sent_; }
 
@@ -92,9 +94,11 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   std::string wire_;                 // what is being sent, as the socket takes it
   std::size_t sent_ = 0;             // of that
   std::unique_ptr<Tls> tls_;
-  std::vector<char> sealed_;  // what has come for it
-  std::string client_;        // its address, for the log
-  std::size_t streamed_ = 0;  // bytes of the present answer
+  std::vector<char> sealed_;   // what has come for it
+  std::string client_;         // its address, for the log
+  std::string added_headers_;  // Fields for the current response, each after a line break.
+  bool is_encoded_ = false;    // They include Content-Encoding.
+  std::size_t streamed_ = 0;   // bytes of the present answer
   HttpLoop::Clock::time_point limit_, asked_at_;
   HttpEnd after_ = HttpEnd::stays;  // the present answer
   bool is_head_ = false;            // its request was HEAD

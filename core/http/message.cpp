@@ -9,11 +9,6 @@ namespace {
 
 char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c; }
 
-bool same_name(std::string_view a, std::string_view b) {
-  return a.size() == b.size() &&
-         std::equal(a.begin(), a.end(), b.begin(), [](char x, char y) { return lower(x) == lower(y); });
-}
-
 int hex_digit(char c) {
   if (c >= '0' && c <= '9') return c - '0';
   c = lower(c);
@@ -50,8 +45,15 @@ std::string_view date() {
 
 std::string_view HttpRequest::header(std::string_view name) const {
   for (const auto& [key, value] : fields_)
-    if (same_name(at(key), name)) return at(value);
+    if (equals_ignoring_case(at(key), name)) return at(value);
   return {};
+}
+
+std::vector<std::pair<std::string_view, std::string_view>> HttpRequest::headers() const {
+  std::vector<std::pair<std::string_view, std::string_view>> out;
+  out.reserve(fields_.size());
+  for (const auto& [name, value] : fields_) out.emplace_back(at(name), at(value));
+  return out;
 }
 
 HttpRequest::Span HttpRequest::keep(std::string_view part) {
@@ -70,6 +72,26 @@ void HttpRequest::clear() {
     std::string().swap(body_);
   else
     body_.clear();
+}
+
+bool equals_ignoring_case(std::string_view a, std::string_view b) {
+  return a.size() == b.size() &&
+         std::equal(a.begin(), a.end(), b.begin(), [](char x, char y) { return lower(x) == lower(y); });
+}
+
+bool has_bearer_key(std::string_view authorization, std::string_view key) {
+  constexpr std::string_view kScheme = "Bearer ";
+  if (!equals_ignoring_case(authorization.substr(0, kScheme.size()), kScheme)) return false;
+  std::string_view given = authorization.substr(kScheme.size());
+  unsigned char differs = given.size() == key.size() ? 0 : 1;
+  for (std::size_t i = 0; i < given.size(); ++i)
+    differs |= static_cast<unsigned char>(given[i] ^ (i < key.size() ? key[i] : 0));
+  return differs == 0;
+}
+
+void append_http_field(std::string& out, const HttpField& field) {
+  ((out += "\r\n") += field.name) += ": ";
+  for (char c : field.value) out += static_cast<unsigned char>(c) < 0x20 && c != '\t' ? ' ' : c;
 }
 
 std::string decode_url(std::string_view text) {
@@ -169,10 +191,7 @@ void append_http_head(std::string& out, int status, std::string_view type, std::
   if (end != HttpEnd::stays)
     out += end == HttpEnd::closes ? "\r\nConnection: close" : "\r\nConnection: keep-alive";
   if (!id.empty()) (out += "\r\nX-Request-Id: ") += id;
-  for (const HttpField& field : fields) {
-    ((out += "\r\n") += field.name) += ": ";
-    for (char c : field.value) out += static_cast<unsigned char>(c) < 0x20 && c != '\t' ? ' ' : c;
-  }
+  for (const HttpField& field : fields) append_http_field(out, field);
   out += "\r\n\r\n";
 }
 

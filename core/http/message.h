@@ -21,6 +21,8 @@ class HttpRequest {
   std::string_view query() const { return at(query_); }  // what stands after the question mark
   // Of the first field with this name, in small or capital letters; empty: there is none.
   std::string_view header(std::string_view name) const;
+  // Returns the names and values of all header fields, in the order in which they were sent.
+  std::vector<std::pair<std::string_view, std::string_view>> headers() const;
   // Without its transfer and content encoding.
   std::string& body() { return body_; }
   const std::string& body() const { return body_; }
@@ -54,6 +56,16 @@ std::string decode_url(std::string_view text);
 std::string encode_url(std::string_view text);
 
 const char* http_reason(int status);
+
+// Compares ASCII text, such as the names of header fields.
+bool equals_ignoring_case(std::string_view a, std::string_view b);
+
+// Returns whether the value of an Authorization header is "Bearer KEY". The time that it takes does not
+// depend on the contents of the key.
+bool has_bearer_key(std::string_view authorization, std::string_view key);
+
+// Appends a line break and the field. Control characters in the value become spaces.
+void append_http_field(std::string& out, const HttpField& field);
 
 // Whether the connection stays, and how the client is told: HTTP/1.0 has it the other way round.
 enum class HttpEnd : unsigned char { stays, stays_as_asked, closes };

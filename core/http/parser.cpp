@@ -21,6 +21,16 @@ constexpr std::size_t kTrusted = std::size_t{1}
 
 std::string_view view(string_view text) { return {text.data(), text.size()}; }
 
+// Servers must accept a target in absolute form, such as http://host/path (RFC 9112, section 3.2.2).
+std::string_view without_authority(std::string_view target) {
+  if (target.starts_with('/')) return target;
+  for (std::string_view scheme : {"http://", "https://"}) {
+    if (equals_ignoring_case(target.substr(0, scheme.size()), scheme))
+      return target.substr(std::min(target.find_first_of("/?", scheme.size()), target.size()));
+  }
+  return target;
+}
+
 }  // namespace
 
 class HttpParser::Reading final {
@@ -36,9 +46,9 @@ class HttpParser::Reading final {
                          error_code&) override {
       is_old = version < 11;
       request->method_ = request->keep(view(method));
-      std::string_view all = view(target);
+      std::string_view all = without_authority(view(target));
       auto mark = std::min(all.find('?'), all.size());
-      request->path_ = request->keep(all.substr(0, mark));
+      request->path_ = request->keep(mark == 0 ? "/" : all.substr(0, mark));
       request->query_ = request->keep(all.substr(std::min(mark + 1, all.size())));
     }
     void on_response_impl(int, string_view, int, error_code&) override {}
@@ -138,7 +148,7 @@ HttpEnd HttpParser::end() const {
 bool HttpParser::awaits_word() {
   if (state_ != State::body || reading_->was_asked) return false;
   reading_->was_asked = true;
-  return reading_->events->request->header("expect") == "100-continue";
+  return equals_ignoring_case(reading_->events->request->header("expect"), "100-continue");
 }
 
 }  // namespace troupe

@@ -47,6 +47,8 @@ class HttpReply {
   HttpReply& operator=(HttpReply&&) noexcept = default;
   ~HttpReply();
 
+  // Adds a header field to the response. A Content-Encoding field turns the server's own compression off.
+  void add_header(std::string_view name, std::string_view value);
   // The request is gone after this.
   void send(int status, std::string_view body, std::string_view type = "application/json",
             HttpFields fields = {});

@@ -18,7 +18,7 @@ std::uint64_t excess(const MemoryReading::Worker& worker) {
 Error above_limit(const MemoryReading::Worker& worker) {
   return Error(ErrorKind::resource_exhausted,
                fmt::format("worker process {} used {} of memory, but its actors requested {}: request more "
-                           "with ActorOptions().memory(bytes), or use less",
+                           "with ActorOptions().memory(bytes) or the key `memory` of its file, or use less",
                            worker.process, text::format_size(worker.used), text::format_size(worker.asked)));
 }
 

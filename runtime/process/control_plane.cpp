@@ -325,7 +325,8 @@ void ControlPlane::nodes(Answer<std::vector<NodeSummary>> answer) {
                                node.getLost(),
                                node.getPid(),
                                read_resources(node.getTotal()),
-                               read_resources(node.getFree())});
+                               read_resources(node.getFree()),
+                               node.getReason() == "draining"});
               }
               answer(std::move(out));
             });

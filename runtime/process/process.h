@@ -52,6 +52,7 @@ struct NodeSummary {
   bool alive = false, lost = false;  // neither: it may come back after a restart of the head
   int pid = 0;                       // of its agent, on its host
   Resources total, free;
+  bool draining = false;
 };
 
 // What the answer to a question is stored in; runs on the control thread.

@@ -4,24 +4,33 @@
 
 #include <troupe/serve.h>
 
+#include <algorithm>
+#include <cctype>
 #include <cstdio>
-#include <filesystem>
-#include <set>
+#include <cstdlib>
+#include <string>
 
 namespace troupe::tools {
 
-// `Loaded` is a Model that is made of a path: that of the first file with one of the endings.
+// The libraries throw the same exceptions for invalid inputs as for other errors, so only the message tells
+// them apart. actors/serve/python/_troupe_serve/formats/library.py has the same list.
+inline bool is_about_inputs(std::string why) {
+  for (char& c : why) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  constexpr const char* kWords[] = {"shape",         "imension",       "size of tensor", "size mismatch",
+                                    "input of size", "expected input", "dtype",          "scalar type",
+                                    "input type",    "broadcast",      "out of range",   "out of bounds"};
+  return std::ranges::any_of(kWords, [&](const char* words) { return why.find(words) != why.npos; });
+}
+
+// `Loaded` is a Model that is constructed from the path of its file.
 template <class Loaded>
-int run_backend(const std::set<std::string>& endings, int argc, char** argv) try {
-  std::set<std::filesystem::path> files;
-  if (argc == 2)
-    for (const auto& entry : std::filesystem::recursive_directory_iterator("."))
-      if (endings.count(entry.path().extension()) > 0) files.insert(entry.path());
-  if (files.empty()) {
+int run_backend(int argc, char** argv) try {
+  const char* file = std::getenv("TROUPE_MODEL_FILE");
+  if (argc != 2 || file == nullptr) {
     std::fprintf(stderr, "%s is a serving backend; it is started by `troupe serve deploy`\n", argv[0]);
     return 2;
   }
-  Loaded model(*files.begin());
+  Loaded model(std::string("./") + file);
   return serve::run_model(model, argc, argv);
 } catch (const std::exception& failure) {
   std::string why = failure.what();

@@ -48,9 +48,19 @@ Value from_onnx(const Port& port, const Ort::Value& found) {
   return out;
 }
 
+// ONNX Runtime does not read this variable itself.
+Ort::SessionOptions session_options() {
+  Ort::SessionOptions options;
+  if (const char* threads = std::getenv("OMP_NUM_THREADS"))
+    options.SetIntraOpNumThreads(std::max(std::atoi(threads), 0));
+  return options;
+}
+
 class Onnx final : public troupe::serve::Model {
  public:
-  explicit Onnx(const std::string& file) : session_(environment_, file.c_str(), Ort::SessionOptions()) {
+  explicit Onnx(const std::string& file) : session_(environment_, file.c_str(), session_options()) {
+    signature_.is_informational =
+        true;  // A file may leave a rank open, or declare shapes that it does not keep.
     for (std::size_t i = 0; i < session_.GetInputCount(); ++i)
       signature_.inputs.push_back(
           port_of(session_.GetInputNameAllocated(i, memory_).get(), session_.GetInputTypeInfo(i)));
@@ -62,11 +72,31 @@ class Onnx final : public troupe::serve::Model {
   const troupe::serve::Signature& signature() const override { return signature_; }
 
   Values predict(const Values& inputs) override {
-    auto takes = names_of(signature_.inputs), gives = names_of(signature_.outputs);
+    std::vector<const char*> takes;
+    std::vector<const char*> gives = names_of(signature_.outputs);
+    Values owned = inputs;
     std::vector<Ort::Value> given;
-    for (std::size_t i = 0; i < takes.size(); ++i) given.push_back(to_onnx(inputs.at(i)));
-    auto found =
-        session_.Run(Ort::RunOptions(), takes.data(), given.data(), given.size(), gives.data(), gives.size());
+    for (Value& input : owned) {
+      auto port = std::ranges::find(signature_.inputs, input.name, &Port::name);
+      if (port != signature_.inputs.end() && port->datatype == "FP64" && datatype_of(input) == "FP32")
+        input.numbers = input.numbers.to(troupe::DType::f64);
+      if (std::ranges::find(input.texts, troupe::serve::kMissingText) != input.texts.end())
+        throw std::invalid_argument("input " + input.name + " must contain strings, got null");
+      takes.push_back(input.name.c_str());
+      given.push_back(to_onnx(input));
+    }
+    for (const Port& port : signature_.inputs)
+      if (std::ranges::find(inputs, port.name, &Value::name) == inputs.end())
+        throw std::invalid_argument("input '" + port.name + "' is missing");
+    std::vector<Ort::Value> found;
+    try {
+      found = session_.Run(Ort::RunOptions(), takes.data(), given.data(), given.size(), gives.data(),
+                           gives.size());
+    } catch (const Ort::Exception& failure) {
+      if (failure.GetOrtErrorCode() == ORT_INVALID_ARGUMENT || troupe::tools::is_about_inputs(failure.what()))
+        throw std::invalid_argument(failure.what());
+      throw;
+    }
     Values out;
     for (std::size_t i = 0; i < found.size(); ++i) out.push_back(from_onnx(signature_.outputs[i], found[i]));
     return out;
@@ -93,4 +123,4 @@ class Onnx final : public troupe::serve::Model {
 
 }  // namespace
 
-int main(int argc, char** argv) { return troupe::tools::run_backend<Onnx>({".onnx"}, argc, argv); }
+int main(int argc, char** argv) { return troupe::tools::run_backend<Onnx>(argc, argv); }

@@ -1,5 +1,6 @@
 // troupe-torchscript: serves what torch.jit.save has written, by libtorch.
 #include <ATen/Context.h>
+#include <ATen/ScalarOps.h>
 #include <c10/core/InferenceMode.h>
 #include <torch/csrc/jit/serialization/import.h>
 #include <troupe/torch.h>
@@ -9,14 +10,6 @@
 namespace {
 
 using troupe::serve::Values;
-
-// The file has no shapes, and libtorch one kind of error: only its words tell. As in runner.py.
-bool is_about_inputs(const std::string& why) {
-  for (const char* words : {"shape", "imension", "size of tensor", "size mismatch", "input of size",
-                            "expected input", "dtype", "scalar type"})
-    if (why.find(words) != why.npos) return true;
-  return false;
-}
 
 class TorchScript final : public troupe::serve::Model {
  public:
@@ -49,7 +42,7 @@ class TorchScript final : public troupe::serve::Model {
       std::fprintf(stderr, "%s\n", why.c_str());
       why.erase(why.find_last_not_of('\n') + 1);
       why.erase(0, why.rfind('\n') + 1);
-      if (is_about_inputs(why)) throw std::invalid_argument(why);
+      if (troupe::tools::is_about_inputs(why)) throw std::invalid_argument(why);
       throw std::runtime_error(why);
     }
     return out;
@@ -62,20 +55,36 @@ class TorchScript final : public troupe::serve::Model {
     throw std::runtime_error(file + " must be saved with torch.jit.save, not torch.save: " + failure.msg());
   }
 
+  // Parts of a dictionary get dotted names. Other tensors are numbered in the order of the result.
   static void add(Values& to, const c10::IValue& found, std::string name = "") {
+    auto add_element = [&, index = 0](const c10::IValue& one) mutable {
+      add(to, one, name.empty() ? "" : name + "." + std::to_string(index++));
+    };
     if (found.isGenericDict()) {
-      for (const auto& one : found.toGenericDict()) add(to, one.value(), one.key().toStringRef());
+      for (const auto& one : found.toGenericDict()) {
+        std::string key = one.key().isString() ? one.key().toStringRef() : c10::str(one.key());
+        add(to, one.value(), name.empty() ? key : name + "." + key);
+      }
     } else if (found.isTuple()) {
-      for (const auto& one : found.toTupleRef().elements()) add(to, one);
+      for (const auto& one : found.toTupleRef().elements()) add_element(one);
     } else if (found.isList()) {
-      for (const auto& one : found.toListRef()) add(to, one);
-    } else if (found.isTensor()) {
-      if (name.empty()) name = to.empty() ? "output" : "output_" + std::to_string(to.size());
-      at::Tensor numbers = found.toTensor().cpu().contiguous();
-      to.push_back({name, numbers.sizes().vec(), troupe::from_torch(numbers), {}});
+      for (const auto& one : found.toListRef()) add_element(one);
     } else {
-      throw std::runtime_error("forward() must return tensors, got " + found.tagKind());
+      if (name.empty()) name = to.empty() ? "output" : "output_" + std::to_string(to.size());
+      if (std::ranges::find(to, name, &troupe::serve::Value::name) != to.end())
+        throw std::runtime_error("forward() returned several values with the name " + name);
+      to.push_back(to_value(name, found));
     }
+  }
+
+  static troupe::serve::Value to_value(const std::string& name, const c10::IValue& found) {
+    if (found.isString() || found.isNone())
+      return {name, {}, {}, {found.isNone() ? "null" : found.toStringRef()}};
+    if (!found.isTensor() && !found.isScalar())
+      throw std::runtime_error("forward() must return tensors, numbers or strings, got " + found.tagKind());
+    at::Tensor numbers =
+        found.isTensor() ? found.toTensor().cpu().contiguous() : at::scalar_to_tensor(found.toScalar());
+    return {name, numbers.sizes().vec(), troupe::from_torch(numbers), {}};
   }
 
   at::Device device_ = at::hasCUDA() ? at::kCUDA : at::kCPU;
@@ -85,6 +94,4 @@ class TorchScript final : public troupe::serve::Model {
 
 }  // namespace
 
-int main(int argc, char** argv) {
-  return troupe::tools::run_backend<TorchScript>({".pt", ".pth", ".ts"}, argc, argv);
-}
+int main(int argc, char** argv) { return troupe::tools::run_backend<TorchScript>(argc, argv); }

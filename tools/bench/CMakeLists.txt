@@ -1,11 +1,12 @@
-add_executable(troupe-bench main.cpp raw.cpp calls.cpp durable.cpp functions.cpp gangs.cpp groups.cpp objects.cpp object_hosts.cpp reform.cpp steps.cpp deaths.cpp spawns.cpp processes.cpp serving.cpp sweeps.cpp sweeps/suggestions.cpp scheduling.cpp scale.cpp training.cpp data.cpp)
+add_executable(troupe-bench main.cpp raw.cpp calls.cpp durable.cpp functions.cpp gangs.cpp groups.cpp objects.cpp object_hosts.cpp reform.cpp steps.cpp deaths.cpp spawns.cpp processes.cpp serving.cpp serving_cluster.cpp serving_models.cpp serving_support.cpp sweeps.cpp sweeps/suggestions.cpp scheduling.cpp scale.cpp training.cpp data.cpp)
 target_link_libraries(troupe-bench PRIVATE troupe_data troupe_serve troupe_sweep troupe_train troupe_actors troupe_gcs gloo)
 if(NOT TROUPE_SANITIZE)
   set_source_files_properties(groups.cpp PROPERTIES COMPILE_OPTIONS "-O3")  # the reduction of both sides
 endif()
 set_source_files_properties(sweeps.cpp PROPERTIES COMPILE_DEFINITIONS
                             TROUPE_HUNDRED="${CMAKE_CURRENT_SOURCE_DIR}/sweeps/hundred.py")
-troupe_paths(troupe-bench kDigitsFile=${troupe_SOURCE_DIR}/examples/data/digits.csv.gz)
+troupe_paths(troupe-bench kDigitsFile=${troupe_SOURCE_DIR}/examples/data/digits.csv.gz
+             kRealModelsScript=${CMAKE_CURRENT_SOURCE_DIR}/serving_peers/real_models.py)
 target_include_directories(troupe-bench SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 troupe_batches(troupe-bench ALONE "calls|functions|raw")  # what counts nanoseconds is compiled as a program of its size
 add_custom_command(TARGET troupe-bench POST_BUILD COMMAND ${CMAKE_COMMAND} -E copy

@@ -1,5 +1,6 @@
 // Serving: a small network over HTTP, beside nginx that answers "ok"; batches, and more clients than it can
 // take. wrk asks, on the same processors.
+#include <fmt/core.h>
 #include <signal.h>
 #include <troupe/http.h>
 #include <troupe/program.h>
@@ -16,11 +17,11 @@
 #include <stdexcept>
 #include <thread>
 
-#include "actors/serve/gateway/gateway.h"
 #include "actors/serve/gateway/listening.h"
 #include "actors/serve/registry/registry.h"
 #include "core/os/process.h"
 #include "tools/bench/harness.h"
+#include "tools/bench/serving_support.h"
 
 extern "C" const char kDigitsFile[];
 
@@ -30,27 +31,8 @@ namespace {
 using namespace std::chrono_literals;
 namespace fs = std::filesystem;
 
-constexpr const char* kSeconds = "3";
+constexpr int kSeconds = 3;
 constexpr int kSaturating = 128;  // connections: with fewer than some batches the model waits for its clients
-
-// Registry, network and scripts of one measurement.
-class ServeFolder {
- public:
-  ServeFolder() : folder_((fs::temp_directory_path() / "troupe-bench-serve-XXXXXX").string()) {
-    if (::mkdtemp(folder_.data()) == nullptr) throw std::runtime_error("cannot create a temporary directory");
-    ::setenv("TROUPE_BLOBS", (folder_ + "/blobs").c_str(), 1);
-  }
-  ~ServeFolder() {
-    std::error_code none;
-    fs::remove_all(folder_, none);
-  }
-  ServeFolder(const ServeFolder&) = delete;
-  ServeFolder& operator=(const ServeFolder&) = delete;
-  std::string path(const char* name) const { return folder_ + "/" + name; }
-
- private:
-  std::string folder_;
-};
 
 serve::DenseNetwork network(std::vector<std::size_t> sizes) {
   std::minstd_rand random(1);
@@ -63,28 +45,6 @@ serve::DenseNetwork network(std::vector<std::size_t> sizes) {
     out.layers.push_back(std::move(layer));
   }
   return out;
-}
-
-struct Answers {
-  double per_second = 0;          // of those that were served
-  double p50_us = 0, p99_us = 0;  // of all
-  double lost = 0;                // requests without any answer
-  double refused = 0;             // with an error
-};
-
-double microseconds(const char* text) {
-  double number = 0;
-  char unit[8] = "";
-  std::sscanf(text, "%lf%7s", &number, unit);
-  return number * (unit[0] == 'u' ? 1 : unit[0] == 'm' ? 1e3 : 1e6);
-}
-
-std::string output_of(std::vector<std::string> command) {
-  ChildProgram program({.command = std::move(command)});
-  std::string all;
-  while (program.runs(1s, [&](std::string_view text) { all += text; })) {
-  }
-  return all;
 }
 
 std::string picture() {
@@ -117,52 +77,8 @@ Answers ask(const ServeFolder& place, const std::string& address, int connection
            "function request() at = at % #all + 1 return all[at] end\n";
   if (pause > 0) script << "function delay() return " << pause << " end\n";
   script.close();
-  std::string all = output_of({"wrk", "-t1", "-c" + std::to_string(connections), "-d" + std::string(kSeconds),
-                               "--latency", "-s", place.path("ask.lua"), address});
-  auto after = [&](const char* key) {
-    auto at = all.find(key);
-    return at == all.npos ? "0" : all.c_str() + at + std::char_traits<char>::length(key);
-  };
-  double requests = std::atof(after("Requests/sec:"));
-  double refused = std::atof(after("Non-2xx or 3xx responses:")) / std::atof(kSeconds);
-  if (requests == 0) throw std::runtime_error("wrk received no responses:\n" + all);
-  Answers out{requests - refused, microseconds(after(" 50%")), microseconds(after(" 99%")), 0,
-              std::atof(after("Non-2xx or 3xx responses:"))};
-  double connect = 0, read = 0, write = 0, timeout = 0;
-  if (std::sscanf(after("Socket errors:"), " connect %lf, read %lf, write %lf, timeout %lf", &connect, &read,
-                  &write, &timeout) == 4)
-    out.lost = connect + read + write + timeout;
-  return out;
+  return run_wrk(place.path("ask.lua"), address, connections, kSeconds);
 }
-
-serve::GatewayOptions any_port() {
-  serve::GatewayOptions out;
-  out.port = 0;
-  return out;
-}
-
-// A gateway that answers with a deployment.
-class Served {
- public:
-  explicit Served(const serve::Deployment& deployment) : gateway_(any_port()) {
-    if (std::string failure = change(deployment); !failure.empty()) throw std::runtime_error(failure);
-  }
-  // Returns when it answers; or why it will not.
-  std::string change(const serve::Deployment& deployment) {
-    for (++generation_;; std::this_thread::sleep_for(1ms)) {
-      serve::GatewayView view = gateway_.apply({generation_, {deployment}});
-      if (!view.deployments[0].failure.empty() || (view.deployments[0].is_live && !view.address.empty()))
-        return view.deployments[0].failure;
-    }
-  }
-  std::string address(const std::string& model) const {
-    return gateway_.view().address + "/v2/models/" + model + "/infer";
-  }
-
- private:
-  serve::Gateway gateway_;
-  std::uint64_t generation_ = 0;
-};
 
 Answers served(std::vector<std::size_t> sizes, serve::Deployment deployment, int connections, int pause = 0) {
   ServeFolder place;
@@ -177,7 +93,9 @@ Answers served(std::vector<std::size_t> sizes, serve::Deployment deployment, int
 
 // Kills a model's process that this one has started. False: there is none now.
 bool kill_a_model() {
-  for (pid_t child : children_of_this_process()) {
+  for (pid_t keeper : children_of_this_process()) {
+    pid_t child = 0;
+    std::ifstream(fmt::format("/proc/{0}/task/{0}/children", keeper)) >> child;
     std::error_code none;
     fs::path program = fs::read_symlink("/proc/" + std::to_string(child) + "/exe", none);
     if (program.filename() == ".program" && ::kill(child, SIGKILL) == 0) return true;
@@ -323,7 +241,7 @@ Answers queued(int connections, int pause) {
 Answers overloaded() {
   for (int connections = 64; connections <= 512; connections += connections / 4) {
     Answers out = queued(connections, 10);
-    if (out.refused >= 4 * out.per_second * std::atof(kSeconds)) return out;
+    if (out.refused >= 4 * out.per_second * kSeconds) return out;
   }
   throw std::runtime_error("wrk cannot generate five times the server's capacity");
 }
@@ -371,6 +289,18 @@ std::vector<Case> serve_cases() {
       each("serve_rollout", "",
            "failed requests during 20 updates, 5 failed updates, 10 scaling changes and 5 canary changes",
            failures_while_it_changes, nullptr),
+      each("serve_rollout_full", "",
+           "failed requests during 20 updates of 2 and 1 replicas that hold all CPUs",
+           failures_on_a_full_cluster, nullptr),
+      each("serve_rollout_drain", "", "failed requests while the node of 2 replicas is drained 6 times",
+           failures_during_drains, nullptr),
+      each(
+          "serve_onnx", "1/s",
+          "MiniLM, 32 tokens, 32 connections, batching; floor: ONNX Runtime in a loop at its best batch size",
+          [] { return served_rate("minilm"); }, [] { return bare_rate("minilm"); }),
+      each(
+          "serve_image", "1/s", "ResNet-50, binary 224x224 inputs; floor: as for serve_onnx",
+          [] { return served_rate("resnet"); }, [] { return bare_rate("resnet"); }),
       each(
           "serve_kills", "", "requests without a response while 20 replicas are killed",
           [] { return served_by_mortals().lost; }, nullptr),

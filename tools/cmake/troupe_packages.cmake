@@ -3,7 +3,7 @@ set(debian ${troupe_SOURCE_DIR}/tools/debian)
 
 # Target `packaged`: what goes into them.
 add_custom_target(packaged)
-foreach(target troupe troupe_train troupe_data troupe_torch troupe-torchscript troupe-onnx)
+foreach(target troupe troupe_train troupe_data troupe_torch troupe-torchscript troupe-onnx troupe-grpc)
   if(TARGET ${target})
     add_dependencies(packaged ${target})
   endif()
@@ -47,7 +47,7 @@ set(CPACK_DEBIAN_TROUPE_DESCRIPTION "The command-line tool that starts and manag
 # libcurl is opened when it is needed; depends.cmake adds what is linked.
 set(CPACK_DEBIAN_TROUPE_PACKAGE_DEPENDS "redis-server, passwd, libcurl4t64 | libcurl4")
 set(CPACK_DEBIAN_TROUPE_PACKAGE_RECOMMENDS "ca-certificates, python3, python3-numpy")
-set(CPACK_DEBIAN_TROUPE_PACKAGE_SUGGESTS "bash-completion, libtroupe-dev, python3-torch, python3-onnxruntime")
+set(CPACK_DEBIAN_TROUPE_PACKAGE_SUGGESTS "bash-completion, libgrpc++1.51t64 | libgrpc++1.51, libtroupe-dev, python3-torch, python3-onnxruntime")
 set(CPACK_DEBIAN_TROUPE_PACKAGE_CONTROL_EXTRA ${debian}/conffiles ${debian}/postinst ${debian}/prerm ${debian}/postrm)
 
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_NAME libtroupe-dev)

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include <filesystem>
+#include "actors/serve/model/process/make_processes.h"
 #include "actors/support/settings/section.h"
 #include "core/base/version.h"
 #include "core/os/open_files.h"
@@ -18,6 +19,7 @@
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/observe/commands.h"
+#include "tools/troupe/serve/keeper.h"
 #include "tools/troupe/supervisor/supervise.h"
 #include "troupe/runtime.h"
 
@@ -33,7 +35,7 @@ const Command kCommands[] = {
     {"queue", "list and configure scheduling queues", add_queue},
     {"sweep", "run and inspect hyperparameter sweeps", add_sweep},
     {"model", "manage the model registry on this machine", add_model},
-    {"serve", "serve models over HTTP", add_serve},
+    {"serve", "serve models over HTTP and gRPC", add_serve},
     {"status", "show the state of the cluster", add_status},
     {"dashboard", "print a login link for the web dashboard", add_dashboard},
     {"top", "show the live resource usage of nodes and actors", add_top},
@@ -229,6 +231,7 @@ int main(int argc, char** argv) {
   std::string_view command = argc > 1 ? argv[1] : "";
   if (command == troupe::node_tasks::kSuperviseArgument)
     return troupe::node_tasks::serve_supervisor_requests();
+  if (command == troupe::serve::kKeeperArgument) return troupe::tools::keep_replica({argv + 2, argv + argc});
   troupe::tools::program_arguments() = {argc, argv};
   // Sweeps and serving are programs of the cluster, and their workers are this executable too.
   bool is_worker =

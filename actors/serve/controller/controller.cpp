@@ -19,6 +19,12 @@ const LibraryClasses<Controller> known;
 constexpr auto kLook = 100ms;
 constexpr std::uint32_t kFormat = 1;
 
+// Keys from a file can be replaced by set_keys(), but not turned on or off.
+bool differ_only_in_keys(const GatewayOptions& open, GatewayOptions wanted) {
+  if (!open.keys.text.empty() && !wanted.keys.file.empty()) wanted.keys = open.keys;
+  return open == wanted;
+}
+
 }  // namespace
 
 Controller::Controller()
@@ -32,11 +38,12 @@ void Controller::open_gateway(const std::string& node, const std::optional<Gatew
     // Others that are opened beside it ask for the same key.
     GatewayOptions usual = gateways_.empty() ? GatewayOptions() : gateways_.begin()->second.options;
     gateways_[node] = {options.value_or(usual), ++openings_};
-  } else if (options && !(found->second.options == *options)) {
+  } else if (options && !differ_only_in_keys(found->second.options, *options)) {
     throw_failure(
         Error(ErrorKind::invalid_argument,
               fmt::format("node {} is already serving on {}:{} with different options; omit --host, --port, "
-                          "--key-file, --certificate and --access-log, or run `troupe serve stop` first",
+                          "--grpc-port, --cors-origin, --key-file, --certificate and --access-log, or run "
+                          "`troupe serve stop` first",
                           node, found->second.options.host, found->second.options.port)));
   }
 }
@@ -68,6 +75,19 @@ void Controller::confirm(const std::string& name, std::uint64_t generation) {
 
 void Controller::give_up(const std::string& name, std::uint64_t generation, const std::string& why) {
   state_.give_up(name, generation, why);
+}
+
+void Controller::revert(const std::string& name, std::uint64_t generation, const std::string& why) {
+  bool could_revert = state_.can_revert(name);
+  state_.revert(name, generation, why);
+  if (could_revert && !state_.can_revert(name) && !context().replaying())
+    telemetry::tell_end("the update of " + name, why, true);
+}
+
+void Controller::set_keys(const std::string& node, const ApiKeys& keys) {
+  auto found = gateways_.find(node);
+  if (found != gateways_.end() && !found->second.options.keys.text.empty() && !keys.text.empty())
+    found->second.options.keys = keys;
 }
 
 std::string Controller::name_of(const std::string& node) const {
@@ -103,7 +123,9 @@ void Controller::look_after_gateways() {
         if (!one.answer.ready()) continue;
         hear(node, one, one.answer.get());
       }
-      one.answer = one.gateway.with(CallOptions().deadline(10s)).call<&Gateway::apply>(state_.wanted());
+      Wanted wanted = state_.wanted();
+      wanted.keys = opened.options.keys;
+      one.answer = one.gateway.with(CallOptions().deadline(10s)).call<&Gateway::apply>(wanted);
     } catch (const Failure& failure) {
       one.failure = failure.error().message;
       one.view = {};
@@ -128,6 +150,8 @@ void Controller::hear(const std::string& node, Known& from, GatewayView view) {
   for (const DeploymentState& state : from.view.deployments) {
     auto entry = state_.entries().find(state.name);
     bool is_old = entry == state_.entries().end() || from.view.generation < entry->second.generation;
+    if (!is_old && !state.regression.empty() && state_.can_revert(state.name))
+      (void)self_.call<&Controller::revert>(state.name, entry->second.generation, state.regression);
     if (state.failure.empty() || is_old || state_.is_proven(state.name)) continue;
     (void)self_.call<&Controller::give_up>(
         state.name, entry->second.generation,
@@ -161,12 +185,15 @@ ControllerView Controller::view() const {
     if (found == known_.end() || found->second.number != opened.number ||
         found->second.view.generation == 0) {
       bool has_failed = found != known_.end() && !found->second.failure.empty();
-      out.gateways.push_back({node, name_of(node), "", has_failed ? found->second.failure : kNotReached});
+      out.gateways.push_back({node, name_of(node), "", has_failed ? found->second.failure : kNotReached, "",
+                              !opened.options.keys.text.empty()});
       views.push_back(nullptr);
       continue;
     }
-    out.gateways.push_back({node, name_of(node), found->second.view.address, found->second.failure});
-    views.push_back(&found->second.view);
+    const GatewayView& view = found->second.view;
+    out.gateways.push_back({node, name_of(node), view.address, found->second.failure, view.grpc_address,
+                            !opened.options.keys.text.empty(), view.keys == opened.options.keys});
+    views.push_back(&view);
   }
   bool is_any_reached = std::any_of(views.begin(), views.end(), [](auto* view) { return view != nullptr; });
   for (const auto& [name, entry] : state_.entries()) {
@@ -179,6 +206,11 @@ ControllerView Controller::view() const {
         for (const DeploymentState& one : view->deployments) {
           if (one.name != name || view->generation < entry.generation) continue;
           is_live = one.is_live;
+          status.is_unavailable |= one.is_unavailable;
+          if (!one.note.empty() && status.gateway_note.find(one.note) == std::string::npos) {
+            status.gateway_note += status.gateway_note.empty() ? "" : "; ";
+            status.gateway_note += (views.size() > 1 ? "node " + out.gateways[i].node + ": " : "") + one.note;
+          }
           if (one.failure.empty() || !state_.is_proven(name)) continue;
           status.note += (status.note.empty() ? "node " : "; node ") + out.gateways[i].node +
                          " cannot load the model and is retrying: " + one.failure;

@@ -25,6 +25,9 @@ struct GatewayStatus {
   std::string node;
   std::string actor;             // its name
   std::string address, failure;  // where it listens, or why it does not
+  std::string grpc_address{};
+  bool has_keys = false;
+  bool has_current_keys = true;
 };
 struct DeploymentStatus {
   Deployment deployment;
@@ -32,6 +35,8 @@ struct DeploymentStatus {
   bool is_live = false;  // in all gateways that are not lost
   std::string note;
   std::vector<VersionCounts> counts;  // of all gateways together
+  std::string gateway_note{};         // The notes of its DeploymentStates.
+  bool is_unavailable = false;
 };
 struct ControllerView {
   std::vector<GatewayStatus> gateways;
@@ -53,6 +58,9 @@ class Controller {
   void scale(const std::string& name, std::uint32_t replicas);  // NotFound
   void confirm(const std::string& name, std::uint64_t generation);
   void give_up(const std::string& name, std::uint64_t generation, const std::string& why);
+  void revert(const std::string& name, std::uint64_t generation, const std::string& why);
+  // Replaces the keys of a gateway that requires a key.
+  void set_keys(const std::string& node, const ApiKeys& keys);
   ControllerView view() const;
 
   void save(Writer& to) const;
@@ -95,4 +103,5 @@ inline constexpr auto troupe::actor<troupe::serve::Controller> =
                  &troupe::serve::Controller::deploy, &troupe::serve::Controller::remove,
                  &troupe::serve::Controller::roll_back, &troupe::serve::Controller::give_up,
                  &troupe::serve::Controller::view, &troupe::serve::Controller::scale,
-                 &troupe::serve::Controller::confirm>();
+                 &troupe::serve::Controller::confirm, &troupe::serve::Controller::revert,
+                 &troupe::serve::Controller::set_keys>();

@@ -28,6 +28,7 @@ std::uint64_t ServeState::deploy(const Deployment& what) {
     entry.before.pop_back();
   }
   if (entry.generation != 0 && !(entry.now == what)) {
+    updated_.insert(what.name);
     entry.before.push_back(entry.now);
     if (entry.before.size() > kMostBefore) entry.before.erase(entry.before.begin());
   }
@@ -39,6 +40,7 @@ std::uint64_t ServeState::deploy(const Deployment& what) {
 bool ServeState::remove(const std::string& name) {
   if (entries_.erase(name) == 0) return failures_.erase(name) > 0;
   proven_.erase(name);
+  updated_.erase(name);
   going_back_.erase(name);
   ++generation_;
   return true;
@@ -60,6 +62,7 @@ bool ServeState::roll_back(const std::string& name) {
   if (found == entries_.end() || found->second.before.empty()) return false;
   Entry& entry = found->second;
   if (is_proven(name)) going_back_.insert(name);
+  updated_.erase(name);
   entry.now = entry.before.back();
   entry.before.pop_back();
   entry.note.clear();
@@ -98,6 +101,12 @@ void ServeState::give_up(const std::string& name, std::uint64_t generation, cons
   remove(name);
   if (failures_.size() == kMostFailures) failures_.erase(failures_.begin());
   failures_[name] = why;
+}
+
+void ServeState::revert(const std::string& name, std::uint64_t generation, const std::string& why) {
+  auto found = entries_.find(name);
+  if (found == entries_.end() || found->second.generation != generation || !can_revert(name)) return;
+  if (roll_back(name)) found->second.note = fmt::format("rolled back to the previous deployment: {}", why);
 }
 
 Wanted ServeState::wanted() const {

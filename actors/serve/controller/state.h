@@ -33,6 +33,10 @@ class ServeState {
   void confirm(const std::string& name, std::uint64_t generation);
   void give_up(const std::string& name, std::uint64_t generation, const std::string& why);
 
+  // Rolls back an update that has gone live, because of its errors. A rollback is never undone in this way.
+  bool can_revert(const std::string& name) const { return updated_.contains(name); }
+  void revert(const std::string& name, std::uint64_t generation, const std::string& why);
+
   // What is wanted is what answered last. It is not given up: if it fails, that is a machine's fault.
   bool is_proven(const std::string& name) const;
   Wanted wanted() const;
@@ -47,6 +51,9 @@ class ServeState {
     if constexpr (requires { archive.remaining(); })
       if (archive.remaining() == 0) return;  // earlier builds have saved no more
     archive(proven_, going_back_);
+    if constexpr (requires { archive.remaining(); })
+      if (archive.remaining() == 0) return;
+    archive(updated_);
   }
 
  private:
@@ -57,6 +64,7 @@ class ServeState {
   std::map<std::string, std::string> failures_;
   std::map<std::string, Deployment> proven_;
   std::set<std::string> going_back_;  // from what is proven, by a rollback that does not answer yet
+  std::set<std::string> updated_;     // The deployments whose last change was an update.
 };
 
 }  // namespace troupe::serve

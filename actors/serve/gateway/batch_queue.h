@@ -1,10 +1,11 @@
 // Which requests a model computes together, and when.
 //
-// Pure: it knows tickets, not requests. Owner: a Host, under its lock. In a batch are requests of the highest
-// priority, in the order in which they came; it never has more rows than allowed, and nobody waits longer
-// than the delay for others.
+// Pure: it knows tickets, not requests. Owner: a Host, under its lock. A batch has requests of one kind, by
+// priority and then in order of arrival. It never has more rows than allowed, no request waits longer than
+// the delay for others, and the waiting rows are divided among the idle replicas.
 #pragma once
 
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -30,31 +31,39 @@ class BatchQueue {
     std::uint64_t ticket = 0;
     std::int64_t rows = 1;
     Time came;
+    std::uint64_t kind = 1;  // Only requests of the same kind share a batch. Those of kind 0 run alone.
   };
   bool is_full() const { return waiting_ >= rules_.waiting; }
   void add(const Entry& entry, std::uint64_t priority);
   void remove(std::uint64_t ticket, std::uint64_t priority);
   std::size_t waiting() const { return waiting_; }
   // After add(): whether a batch may be due earlier than next() has said.
-  bool is_worth_a_look() const { return waiting_ == 1 || rows_ >= rules_.rows; }
+  bool is_worth_a_look() const { return waiting_ == 1 || rows_ >= rules_.rows || alone_ > 0; }
 
   // The next batch; empty: there is none before `wake`, or at all.
   struct Decision {
     std::vector<std::uint64_t> batch;
     std::optional<Time> wake;
   };
-  Decision next(Time now);
+  Decision next(Time now, std::int64_t idle_workers = 1);
 
-  // How long one more would wait for `workers` who do as well as lately. 0: nothing is known.
+  // Estimates the time in the queue from the median duration of the recent batches, or returns 0.
   std::chrono::nanoseconds expected_wait(int workers) const;
+  // Returns whether enough batches have run that a single slow one does not decide the estimate.
+  bool has_estimate() const { return measured_ >= 3; }
   void computed(std::size_t requests, std::chrono::nanoseconds time);
 
  private:
+  void forget(const Entry& entry);
+
   BatchRules rules_;
   std::map<std::uint64_t, std::deque<Entry>> queues_;  // by priority
   std::size_t waiting_ = 0;
   std::int64_t rows_ = 0;  // of those
-  double each_ = 0;        // ns that a request takes lately
+  std::size_t alone_ = 0;  // The number of waiting requests of kind 0.
+  std::array<std::chrono::nanoseconds, 9> recent_{};
+  std::size_t measured_ = 0;
+  std::chrono::nanoseconds median_{0};
 };
 
 }  // namespace troupe::serve

@@ -59,17 +59,21 @@ std::string model_json(const std::string& name, const Served& served, const Host
   for (const auto& version : served.versions) versions.push_back(std::to_string(version.number));
   return dump({{"name", name},
                {"versions", versions},
-               {"platform", host.version().format},
+               {"platform", host.options().choice.format},
                {"inputs", ports(host.signature().inputs)},
                {"outputs", ports(host.signature().outputs)}});
+}
+
+std::string model_ready_json(const std::string& name, bool is_ready) {
+  return dump({{"name", name}, {"ready", is_ready}});
 }
 
 std::string config_json(const std::string& name, const Host& host) {
   bool takes_rows = host.signature().takes_rows();
   std::int64_t rows = host.deployment().batch_rows;
   return dump({{"name", name},
-               {"platform", host.version().format},
-               {"backend", host.version().format},
+               {"platform", host.options().choice.format},
+               {"backend", host.options().choice.format},
                {"max_batch_size", takes_rows ? (rows > 0 ? rows : INT32_MAX) : 0},
                {"input", config_ports(host.signature().inputs, takes_rows)},
                {"output", config_ports(host.signature().outputs, takes_rows)}});

@@ -1,13 +1,15 @@
 #include "actors/serve/gateway/gateway.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <set>
 
-#include "actors/serve/gateway/listening.h"
-#include "actors/serve/gateway/routes.h"
-#include "actors/serve/registry/registry.h"
+#include "actors/serve/gateway/rollout.h"
+#include "troupe/context.h"
 #include "troupe/errors.h"
+#include "troupe/gang.h"
 #include "troupe/runtime.h"
 
 namespace troupe::serve {
@@ -16,46 +18,61 @@ namespace {
 const LibraryClasses<Gateway> known;
 
 constexpr int kLoaders = 4;  // a model that takes minutes holds up no other
-constexpr auto kListening = std::chrono::milliseconds(200);
 constexpr auto kBurials = std::chrono::milliseconds(100);
 constexpr std::size_t kMostKept = 10;  // changes whose files stay, for a way back
 constexpr auto kLongestPause = std::chrono::seconds(30);
 constexpr auto kLastWords = std::chrono::seconds(5);
+// How long a gateway on a drained node keeps serving while its readiness check fails.
+constexpr std::chrono::milliseconds kMaxUnreadyPeriod = std::chrono::seconds(15);
+
+// The benchmarks run a gateway as a plain object.
+bool is_in_actor() {
+  try {
+    (void)context().id();
+    return true;
+  } catch (const InvalidArgument&) {
+    return false;
+  }
+}
+
+// Adds the health of the replicas to the state of a live deployment.
+void describe_replicas(const Served& served, DeploymentState& state) {
+  for (const Served::Version& version : served.versions) {
+    const Host& host = *version.host;
+    if (host.pool() == nullptr) continue;
+    std::uint32_t wanted = host.wanted_replicas();
+    std::string failure = host.pool()->failure();
+    state.is_unavailable |= host.is_unavailable();
+    if (!failure.empty()) {
+      state.note =
+          fmt::format("a replica of version {} failed to load and is retried: {}", version.number, failure);
+    } else if (host.replicas() < wanted && state.note.empty()) {
+      std::string needs = ReplicaNeeds::of(host.deployment()).describe();
+      state.note = fmt::format("{} of {} replicas of version {} are ready; the others are loading{}",
+                               host.replicas(), wanted, version.number,
+                               needs.empty() ? "" : " or waiting for resources (" + needs + ")");
+    }
+  }
+}
 
 }  // namespace
 
-Gateway::Gateway(const GatewayOptions& options) : options_(options) {
-  for (int i = 0; i < kLoaders; ++i) loaders_.emplace_back([this] { load_all(); });
-  loaders_.emplace_back([this] { listen(); });
-}
+// The handler of on_preempt() outlives the gateway.
+struct Gateway::Eviction {
+  std::mutex mutex;
+  Gateway* gateway = nullptr;
+};
 
-// A port that is taken may be free in a moment: its last owner ends, perhaps.
-void Gateway::listen() {
-  HttpOptions http;
-  http.host = options_.host;
-  http.port = options_.port;
-  http.key = options_.key;
-  http.certificate = options_.certificate;
-  http.certificate_key = options_.certificate_key;
-  http.access_log = options_.access_log;
-  http.threads = http_threads(options_.host, std::thread::hardware_concurrency());
-  std::unique_lock lock(mutex_);
-  while (!ends_) {
-    lock.unlock();
-    auto server = HttpServer::start(http, [this](const HttpRequest& request, HttpReply reply) {
-      // Where there is a key, it has been shown in the token's place.
-      if (request.path() == "/metrics")
-        return telemetry::answer_scrape(request, reply, !options_.key.empty());
-      answer(table(), request, std::move(reply));
+Gateway::Gateway(const GatewayOptions& options)
+    : options_(options), eviction_(std::make_shared<Eviction>()), listeners_(options, router_) {
+  eviction_->gateway = this;
+  if (is_in_actor()) {
+    on_preempt([eviction = eviction_](std::chrono::milliseconds left) {
+      std::lock_guard lock(eviction->mutex);
+      if (eviction->gateway != nullptr) eviction->gateway->leave_node(left);
     });
-    lock.lock();
-    failure_ = server ? "" : server.error().message;
-    if (server) {
-      server_ = std::move(*server);
-      return;
-    }
-    has_news_.wait_for(lock, kListening);
   }
+  for (int i = 0; i < kLoaders; ++i) loaders_.emplace_back([this] { load_all(); });
 }
 
 Gateway::~Gateway() {
@@ -66,7 +83,28 @@ Gateway::~Gateway() {
   }
   has_news_.notify_all();
   for (std::thread& loader : loaders_) loader.join();
-  if (server_) server_->drain(kLastWords);
+  listeners_.drain(kLastWords);
+  std::lock_guard lock(eviction_->mutex);
+  eviction_->gateway = nullptr;
+}
+
+// Load balancers get time to notice the failing readiness check before the port closes.
+void Gateway::leave_node(std::chrono::milliseconds left) {
+  auto unready = std::min(left / 2, kMaxUnreadyPeriod);
+  {
+    std::unique_lock lock(mutex_);
+    auto table = std::make_shared<Table>(*table_);
+    table->is_draining = true;
+    publish(std::move(table));
+    has_news_.wait_for(lock, unready, [this] { return ends_; });
+  }
+  listeners_.drain(left - unready);
+}
+
+// Requires the lock.
+void Gateway::publish(std::shared_ptr<Table> table) {
+  table->has_started = !table->served.empty() && (table->has_started || !table->is_loading());
+  old_.push_back(std::exchange(table_, std::move(table)));
 }
 
 std::shared_ptr<const Table> Gateway::table() const {
@@ -75,6 +113,7 @@ std::shared_ptr<const Table> Gateway::table() const {
 }
 
 GatewayView Gateway::apply(const Wanted& wanted) {
+  listeners_.keys().update(wanted.keys);
   {
     std::lock_guard lock(mutex_);
     if (wanted.generation > generation_) {
@@ -94,7 +133,7 @@ GatewayView Gateway::apply(const Wanted& wanted) {
       for (const Deployment& deployment : wanted.deployments)
         if (next->find(deployment.name) == nullptr) next->coming.insert(deployment.name);
       std::erase_if(next->failed, [&](const std::string& name) { return next->coming.count(name) == 0; });
-      old_.push_back(std::exchange(table_, std::move(next)));
+      publish(std::move(next));
       for (auto& [name, deployment] : wanted_)
         if (names.count(name) == 0) {
           Deployment none;
@@ -149,45 +188,102 @@ void Gateway::change(const Loading& next, std::unique_lock<std::mutex>& lock) {
     if (wanted_.count(name) > 0) return;  // it is back
     states_.erase(name);
     latest_.erase(name);
+    spare_.erase(name);
+    watches_.erase(name);
     show(name, nullptr);
     lock.unlock();
     keep_files(next, nullptr);
     lock.lock();
     return;
   }
-  auto is_latest = [&] {
-    auto found = states_.find(name);
-    return found != states_.end() && found->second.generation == next.generation;
-  };
-  if (!is_latest()) return;  // it has been changed again since
+  if (!is_latest(next)) return;
   lock.unlock();
-  std::unique_ptr<Served> served;
-  std::string failure;
-  try {
-    served = std::make_unique<Served>(load(next.deployment, next.unwanted.get_token()));
-    keep_files(next, served.get());
-  } catch (const Failure& error) {
-    failure = error.error().message;
-  } catch (const std::exception& error) {
-    failure = error.what();
-  }
+  std::string failure = roll_out(next);
   lock.lock();
-  if (!is_latest()) return;
-  if (served) show(name, served.get());
-  if (!failure.empty() && failure != states_[name].failure)
-    telemetry::tell_end("deploying " + name, failure, true);
-  states_[name].is_live = failure.empty();
-  states_[name].failure = failure;
-  if (failure.empty() || next.unwanted.stop_requested()) return;
+  if (!is_latest(next) || failure.empty()) return;
+  if (failure != states_[name].failure) telemetry::tell_end("deploying " + name, failure, true);
+  states_[name] = {name, next.generation, false, failure};
+  if (next.unwanted.stop_requested()) return;
   if (table_->coming.count(name) > 0) {
     auto table = std::make_shared<Table>(*table_);
     table->failed.insert(name);
-    old_.push_back(std::exchange(table_, std::move(table)));
+    publish(std::move(table));
   }
   // Until the controller wants something else: what is missing here may come back.
   loading_.push_back({next.deployment, next.generation, next.unwanted,
                       std::min(2 * next.pause, kLongestPause),
                       std::chrono::steady_clock::now() + next.pause});
+}
+
+// Requires the lock. Returns false if the deployment has changed again.
+bool Gateway::is_latest(const Loading& loading) const {
+  auto found = states_.find(loading.deployment.name);
+  return found != states_.end() && found->second.generation == loading.generation;
+}
+
+std::string Gateway::roll_out(const Loading& next) try {
+  const std::string& name = next.deployment.name;
+  Served previous;
+  std::shared_ptr<SpareReservations> spare;
+  {
+    std::lock_guard lock(mutex_);
+    if (const Served* found = table_->find(name)) previous = *found;
+    spare = spare_.try_emplace(name, std::make_shared<SpareReservations>()).first->second;
+  }
+  auto route = [&](const Served& served) {
+    std::lock_guard lock(mutex_);
+    show(name, &served);
+  };
+  auto report = [&](const std::string& progress) {
+    std::lock_guard lock(mutex_);
+    if (is_latest(next)) states_[name].note = progress;
+  };
+  Rollout rollout(next.deployment, previous, spare, next.unwanted.get_token(), {route, report});
+  const Served& served = rollout.run();
+  keep_files(next, &served);
+  {
+    std::lock_guard lock(mutex_);
+    if (!is_latest(next)) return "";
+    show(name, &served);
+    watch_errors(next.deployment, previous, served);
+  }
+  rollout.commit();
+  std::lock_guard lock(mutex_);
+  if (is_latest(next)) states_[name] = {name, next.generation, true, "", rollout.warning()};
+  return "";
+} catch (const Failure& failure) {
+  return failure.error().message;
+} catch (const std::exception& failure) {
+  return failure.what();
+}
+
+// Requires the lock.
+void Gateway::watch_errors(const Deployment& deployment, const Served& previous, const Served& next) {
+  std::erase_if(watches_, [&](const auto& entry) {
+    if (entry.first != deployment.name) return false;
+    return !deployment.rollback.is_enabled || !next.answers_with(*entry.second.host);
+  });
+  if (previous.versions.empty()) return;
+  ErrorCounts baseline;
+  for (const Served::Version& version : previous.versions) {
+    baseline.successes += version.host->error_counts().successes;
+    baseline.errors += version.host->error_counts().errors;
+  }
+  for (const Served::Version& version : next.versions) {
+    if (previous.answers_with(*version.host)) continue;
+    ErrorWatch errors(deployment.rollback, baseline, version.host->error_counts(), Host::Clock::now());
+    watches_.emplace(deployment.name, Watch{version.host, errors});
+  }
+}
+
+// Requires the lock.
+std::string Gateway::find_regression(const std::string& name) const {
+  for (auto [watch, end] = watches_.equal_range(name); watch != end; ++watch) {
+    const Host& host = *watch->second.host;
+    if (std::string why = watch->second.errors.update(host.error_counts(), Host::Clock::now()); !why.empty())
+      return host.version().name() + " " + why;
+  }
+  return "";
 }
 
 // Whoever tidies up this machine's folder of blobs must not take them.
@@ -196,6 +292,8 @@ void Gateway::keep_files(const Loading& done, const Served* served) try {
   std::string folder = "serving/" + std::to_string(options_.port) + "/" + done.deployment.name;
   if (served != nullptr) {
     std::vector<std::string> needed;
+    for (const std::string& blob : done.deployment.warmup_blobs)
+      if (blobs.has(blob)) needed.push_back(blob);
     for (const auto* all : {&served->versions, &served->shadows}) {
       for (const auto& one : *all) {
         const ModelVersion& version = one.host->version();
@@ -218,39 +316,6 @@ void Gateway::keep_files(const Loading& done, const Served* served) try {
               failure.what());
 }
 
-Served Gateway::load(const Deployment& deployment, const std::stop_token& unwanted) {
-  Served out, before;
-  if (auto now = table(); const Served* found = now->find(deployment.name)) before = *found;
-  for (const VersionShare& share : deployment.versions) {
-    auto host = host_of(deployment, share, unwanted);
-    if (!before.answers_with(*host)) host->try_with(before.samples());
-    out.versions.push_back({std::move(host), share.number, share.percent});
-  }
-  for (const VersionShare& share : deployment.shadows)
-    out.shadows.push_back({host_of(deployment, share, unwanted), share.number, share.percent});
-  // Only now: until here those that stay had all the traffic, and would have kept it after a failure.
-  for (const auto* all : {&out.versions, &out.shadows})
-    for (const auto& one : *all) one.host->scale(deployment.replicas, deployment.scaling);
-  return out;
-}
-
-// Versions that are served already, in the same way, stay as they are.
-std::shared_ptr<Host> Gateway::host_of(const Deployment& deployment, const VersionShare& share,
-                                       const std::stop_token& unwanted) {
-  auto now = table();
-  if (const Served* found = now->find(deployment.name); found != nullptr) {
-    for (const auto* all : {&found->versions, &found->shadows}) {
-      for (const auto& version : *all) {
-        Host& host = *version.host;
-        if (host.version().record != share.record || !host.deployment().is_served_like(deployment)) continue;
-        return version.host;
-      }
-    }
-  }
-  Blobs blobs;
-  return std::make_shared<Host>(Registry(blobs).read(share.record), deployment, blobs, unwanted);
-}
-
 // Under the lock.
 void Gateway::show(const std::string& name, const Served* served) {
   auto next = std::make_shared<Table>(*table_);
@@ -260,7 +325,7 @@ void Gateway::show(const std::string& name, const Served* served) {
     next->served.erase(name);
   next->coming.erase(name);
   next->failed.erase(name);
-  old_.push_back(std::exchange(table_, std::move(next)));
+  publish(std::move(next));
 }
 
 // Requests hold their host. It works off its queue, and ends here, never on a thread of its own.
@@ -269,7 +334,7 @@ void Gateway::bury() {
   std::lock_guard lock(mutex_);
   auto each_host = [](const Table& table, auto use) {
     for (const auto& [name, served] : table.served)
-      for (const auto* all : {&served.versions, &served.shadows})
+      for (const auto* all : {&served.versions, &served.shadows, &served.leaving})
         for (const auto& version : *all) use(version.host);
   };
   for (const auto& table : std::exchange(old_, {}))
@@ -283,16 +348,19 @@ void Gateway::bury() {
 }
 
 GatewayView Gateway::view() const {
-  std::lock_guard lock(mutex_);
   GatewayView out;
+  listeners_.describe(out);
+  std::lock_guard lock(mutex_);
   out.generation = generation_;
-  if (server_)
-    out.address = (options_.certificate.empty() ? "http://" : "https://") + options_.host + ":" +
-                  std::to_string(server_->port());
-  out.failure = failure_;
-  for (const auto& [name, state] : states_) out.deployments.push_back(state);
+  for (const auto& [name, known] : states_) {
+    DeploymentState& state = out.deployments.emplace_back(known);
+    const Served* served = table_->find(name);
+    if (!state.is_live || served == nullptr) continue;
+    describe_replicas(*served, state);
+    state.regression = find_regression(name);
+  }
   for (const auto& [name, served] : table_->served) {
-    for (const auto* all : {&served.versions, &served.shadows}) {
+    for (const auto* all : {&served.versions, &served.shadows, &served.leaving}) {
       for (const auto& version : *all) {
         const Host::Counts& counts = version.host->counts();
         out.counts.push_back({name, version.number, all == &served.shadows, version.host->replicas(),

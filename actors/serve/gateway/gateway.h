@@ -18,10 +18,10 @@
 #include <vector>
 
 #include "actors/serve/gateway/board.h"
+#include "actors/serve/gateway/listeners.h"
 #include "actors/serve/gateway/messages.h"
 #include "actors/serve/gateway/table.h"
 #include "troupe/actor.h"
-#include "troupe/http.h"
 
 namespace troupe::serve {
 
@@ -44,11 +44,19 @@ class Gateway {
     std::chrono::seconds pause{1};  // before the next try, should this one fail
     std::chrono::steady_clock::time_point not_before{};
   };
-  void listen();
+  struct Watch {
+    std::shared_ptr<Host> host;
+    ErrorWatch errors;
+  };
+  struct Eviction;
+
+  void leave_node(std::chrono::milliseconds left);
   void load_all();
-  Served load(const Deployment& deployment, const std::stop_token& unwanted);
-  std::shared_ptr<Host> host_of(const Deployment& deployment, const VersionShare& share,
-                                const std::stop_token& unwanted);
+  std::string roll_out(const Loading& next);  // Returns why it has failed, or an empty string.
+  bool is_latest(const Loading& loading) const;
+  void watch_errors(const Deployment& deployment, const Served& previous, const Served& next);
+  std::string find_regression(const std::string& name) const;
+  void publish(std::shared_ptr<Table> table);
   void wish(const Deployment& deployment);
   void keep_files(const Loading& done, const Served* served);
   void change(const Loading& next, std::unique_lock<std::mutex>& lock);
@@ -56,12 +64,12 @@ class Gateway {
   std::shared_ptr<const Table> table() const;
   void bury();  // models that nobody uses any more: their end may take a while
 
+  const Router router_{[this] { return table(); }};
   Board board_;
   std::set<std::shared_ptr<Host>> retired_;  // under the lock
   GatewayOptions options_;
   mutable std::mutex mutex_;
   std::condition_variable has_news_;
-  std::string failure_;  // why it does not listen
   std::uint64_t generation_ = 0;
   std::map<std::string, Deployment> wanted_;
   std::map<std::string, DeploymentState> states_;
@@ -71,8 +79,12 @@ class Gateway {
   std::vector<std::shared_ptr<const Table>> old_;  // tables that requests may be using
   bool ends_ = false;
   std::set<std::string> busy_;  // deployments that are being changed
+  // These are by deployment too.
+  std::map<std::string, std::shared_ptr<SpareReservations>> spare_;
+  mutable std::multimap<std::string, Watch> watches_;
+  std::shared_ptr<Eviction> eviction_;
   std::vector<std::thread> loaders_;
-  std::unique_ptr<HttpServer> server_;
+  Listeners listeners_;  // It is last, because its threads use the other members.
 };
 
 }  // namespace troupe::serve

@@ -6,11 +6,11 @@
 #include <ctime>
 #include <numeric>
 
+#include "actors/serve/gateway/model_options.h"
 #include "actors/serve/gateway/rows.h"
 #include "actors/serve/model/plain.h"
-#include "actors/serve/protocol/infer.h"
+#include "actors/serve/registry/registry.h"
 #include "actors/serve/replica/place_replicas.h"
-#include "troupe/errors.h"
 #include "troupe/http.h"
 
 namespace troupe::serve {
@@ -18,64 +18,48 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kDeadlineStep = 2ms;
-constexpr auto kAdapting = 100ms;
-constexpr auto kMostPatience = 30s;  // with the other replicas, once the first can compute
+constexpr auto kAdaptInterval = 100ms;
+constexpr auto kIdleAdaptInterval = 500ms;
+constexpr std::uint64_t kDefaultPriority = UINT64_MAX / 2;  // 1 is the highest.
 
 std::uint64_t ns(std::chrono::nanoseconds time) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(time.count(), 0));
 }
 
-Outcome describe(const std::exception& failure) {
-  if (const auto* wrong = dynamic_cast<const BadRequest*>(&failure))
-    return {{}, wrong->status, wrong->what()};
-  const auto* ours = dynamic_cast<const Failure*>(&failure);
-  if (ours == nullptr) return {{}, 500, std::string("the model failed: ") + failure.what()};
-  const Error& error = ours->error();
-  if (error.kind == ErrorKind::unavailable) return {{}, 503, error.message, true};
-  return {{},
-          500,
-          "the model failed: " + error.message,
-          error.kind == ErrorKind::actor_died || error.kind == ErrorKind::deadline_exceeded};
-}
-
-std::unique_ptr<Model> load(const ModelVersion& version, const Deployment& deployment, Blobs& blobs,
-                            const std::stop_token& unwanted) {
-  ModelOptions options{deployment.python, std::chrono::milliseconds(deployment.timeout_ms)};
-  if (!deployment.is_placed()) return load_model(version, blobs, options, unwanted);
-  return std::make_unique<WorkerPool>(place_replicas(version, deployment, options), unwanted);
-}
+Outcome rerouted() { return {{}, 503, "the model is being updated; retry the request", false, true}; }
 
 }  // namespace
 
 struct Host::Work {
-  std::uint64_t ticket = 0, priority = 0;
+  std::uint64_t ticket = 0;
+  std::uint64_t priority = kDefaultPriority;
   Values inputs;
   std::int64_t rows = 1;
-  bool has_rows = false;  // that may join others
-  Clock::time_point came, deadline;
-  std::function<bool()> is_unwanted;
+  std::uint64_t kind = 0;  // As in BatchQueue.
+  Clock::time_point came = Clock::now();
+  IsUnwanted is_unwanted;
   OnOutcome on_outcome;
-  std::function<void()> task;              // instead of computing the inputs
-  bool is_late = false, has_left = false;  // under the host's lock
-  std::atomic<bool> is_answered{false};    // by its deadline, perhaps, while it is computed
+  Task task;  // If it is set, it runs instead of an inference.
+  // These are guarded by the host's lock.
+  Clock::time_point deadline;
+  bool is_late = false;
+  bool has_left = false;
+  std::atomic<bool> is_answered{false};  // The timer thread may answer while the request runs.
 };
 
-Host::Host(const ModelVersion& version, const Deployment& deployment, Blobs& blobs,
-           const std::stop_token& unwanted)
-    : version_(version),
+Host::Host(const VersionShare& share, const Deployment& deployment,
+           const std::shared_ptr<SpareReservations>& spare, const std::stop_token& unwanted)
+    : version_(Registry(blobs_).read(share.record)),
       deployment_(deployment),
-      model_(load(version, deployment, blobs, unwanted)),
+      options_(model_options(deployment, share, version_, blobs_)),
+      model_(deployment.is_placed()
+                 ? std::make_unique<WorkerPool>(place_replicas(version_, deployment, options_, spare),
+                                                unwanted, options_)
+                 : load_model(version_, blobs_, options_, unwanted)),
       pool_(dynamic_cast<WorkerPool*>(model_.get())),
       computes_here_(model_->is_quick() && deployment.batch_rows == 0),
       queue_(
-          {deployment.batch_rows, std::chrono::microseconds(deployment.batch_delay_us), deployment.queue}) {
-  warm_up();
-  if (computes_here_) return;
-  scale(deployment.replicas, deployment.scaling);
-  wait_for_replicas(unwanted);
-  keeper_ = std::thread([this] { look_after(); });
-}
+          {deployment.batch_rows, std::chrono::microseconds(deployment.batch_delay_us), deployment.queue}) {}
 
 Host::~Host() {
   {
@@ -83,105 +67,79 @@ Host::~Host() {
     ends_ = true;
   }
   for (auto* all : {&has_work_, &has_deadline_, &has_replicas_}) all->notify_all();
-  if (keeper_.joinable()) keeper_.join();
+  if (timer_.joinable()) timer_.join();
   for (std::thread& thread : threads_) thread.join();
   for (auto& [ticket, work] : waiting_) finish(*work, {{}, 503, "the model was unloaded; retry the request"});
+  if (!waiting_.empty()) traffic_.set_queue_length(0);
 }
 
 void Host::scale(std::uint32_t replicas, const Scaling& scaling) {
-  std::lock_guard lock(mutex_);
-  deployment_.replicas = replicas;
-  deployment_.scaling = scaling;
   if (computes_here_) return;
+  std::lock_guard lock(mutex_);
   scaler_.reset();
-  if (scaling.most > 0) scaler_.emplace(scaling, std::max(replicas, active_.load()));
+  if (scaling.most > 0) scaler_.emplace(scaling, std::max(replicas, replicas_.load()));
   wanted_ = scaler_ ? scaler_->replicas() : std::max<std::uint32_t>(replicas, 1);
+  adapt();
+  if (!timer_.joinable()) timer_ = std::thread([this] { run_timer_thread(); });
+  has_deadline_.notify_all();
+}
+
+void Host::limit_replicas(std::optional<std::uint32_t> max) {
+  if (computes_here_) return;
+  std::lock_guard lock(mutex_);
+  cap_ = max;
   adapt();
   has_deadline_.notify_all();
 }
 
-// An update changes over when the new ones can do what the old ones did.
-void Host::wait_for_replicas(const std::stop_token& unwanted) {
-  auto limit = Clock::now() + kMostPatience;
-  std::unique_lock lock(mutex_);
-  while (active_ < wanted_ && pool_->is_growing() && Clock::now() < limit && !unwanted.stop_requested()) {
-    has_deadline_.wait_for(lock, kAdapting / 10);
-    adapt();
+void Host::set_rerouting(bool reroutes) {
+  std::vector<std::shared_ptr<Work>> moved;
+  {
+    std::lock_guard lock(mutex_);
+    reroutes_ = reroutes;
+    if (!reroutes) return;
+    for (auto& [ticket, work] : std::exchange(waiting_, {})) {
+      queue_.remove(ticket, work->priority);
+      moved.push_back(std::move(work));
+    }
+    queue_changed();
   }
+  std::ranges::sort(moved, {}, &Work::ticket);
+  for (const auto& work : moved) finish(*work, rerouted());
 }
 
-bool Host::is_settled() const {
-  return active_ == wanted_ && (!scaler_ || wanted_ == deployment_.scaling.least);
+std::uint32_t Host::wanted_replicas() const {
+  std::lock_guard lock(mutex_);
+  return wanted_;
 }
 
-// Replicas take part when they are there.
+bool Host::is_unavailable() const {
+  return pool_ != nullptr && pool_->size() == 0 && !pool_->failure().empty();
+}
+
 void Host::adapt() {
   if (scaler_) wanted_ = scaler_->update(Clock::now(), waiting_.size() + running_.size());
-  std::uint32_t active = wanted_;
+  // A model that has failed at zero replicas keeps trying, because a load balancer sends it no requests.
+  std::uint32_t target = std::min(std::max(wanted_, is_unavailable() ? 1U : 0U), cap_.value_or(UINT32_MAX));
+  std::uint32_t loaded = target;
+  active_ = target;
   if (pool_ != nullptr) {
-    pool_->resize(wanted_);
-    active = std::min(wanted_, static_cast<std::uint32_t>(pool_->size()));
-    // One that tries, and tells why there are none.
-    if (active == 0 && wanted_ > 0 && !pool_->is_growing()) active = 1;
+    // A thread that has a batch, but no worker yet, would make the pool start a new one.
+    pool_->resize(target == 0 && working_ > 0 ? 1 : target);
+    loaded = std::min(target, static_cast<std::uint32_t>(pool_->size()));
+    // Without replicas, one thread tries to load one, and tells the clients if that fails.
+    active_ = loaded == 0 && target > 0 && !pool_->is_growing() ? 1 : loaded;
   }
-  active_ = active;
-  while (threads_.size() < active)
-    threads_.emplace_back([this, number = static_cast<std::uint32_t>(threads_.size())] { work(number); });
+  replicas_ = loaded;
+  while (threads_.size() < active_)
+    threads_.emplace_back(
+        [this, number = static_cast<std::uint32_t>(threads_.size())] { run_replica_thread(number); });
   has_replicas_.notify_all();
 }
 
-// One row of zeros: memory is there, and code has run, when the first client comes.
-void Host::warm_up() {
-  if (model_->signature().inputs.empty()) return;
-  Values inputs = zeros_for(signature());
-  try {
-    Values outputs = model_->predict(inputs);
-    if (std::string wrong = check(outputs); !wrong.empty())
-      throw_failure(Error(ErrorKind::invalid_argument,
-                          fmt::format("{} failed its warmup request: {}", version_.name(), wrong)));
-    samples_.keep(inputs, {});  // the first client's request comes beside it
-  } catch (const Failure& failure) {
-    if (failure.error().kind != ErrorKind::actor_error) throw;
-    std::printf("%s rejected the all-zero warmup request: %s\n", version_.name().c_str(), failure.what());
-  } catch (const BadRequest& refusal) {
-    std::printf("%s rejected the all-zero warmup request: %s\n", version_.name().c_str(), refusal.what());
-  }
-}
-
-// Whoever refuses or fails on all that clients have had an answer to would fail them all.
-void Host::try_with(const std::vector<Values>& samples) {
-  std::string why;
-  for (const Values& sample : samples) {
-    InferRequest request;
-    request.inputs = sample;
-    try {
-      match(request, signature(), deployment_.name);
-    } catch (const BadRequest&) {
-      return;  // it takes something else, and is meant to
-    }
-    try {
-      why = check(model_->predict(request.inputs));
-    } catch (const std::exception& failure) {
-      why = describe(failure).why;
-    }
-    if (why.empty()) return;
-  }
-  if (!why.empty())
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("{} fails on all replayed recent requests: {}", version_.name(), why)));
-}
-
-// What clients are told that it gives; empty: it did.
-std::string Host::check(const Values& outputs) const {
-  for (const Port& port : signature().outputs) {
-    auto found =
-        std::find_if(outputs.begin(), outputs.end(), [&](const Value& one) { return one.name == port.name; });
-    if (found == outputs.end()) return fmt::format("the model did not return the output '{}'", port.name);
-    if (!fits(found->shape, port.shape) || datatype_of(*found) != port.datatype)
-      return fmt::format("the model's output '{}' must be {} {}, got {} {}", port.name, port.datatype,
-                         to_string(port.shape), datatype_of(*found), to_string(found->shape));
-  }
-  return "";
+void Host::queue_changed() {
+  is_full_ = queue_.is_full();
+  traffic_.set_queue_length(queue_.waiting());
 }
 
 Outcome Host::run(const Values& inputs) {
@@ -189,9 +147,9 @@ Outcome Host::run(const Values& inputs) {
   Outcome out;
   try {
     out.outputs = model_->predict(inputs);
-    if (std::string wrong = check(out.outputs); !wrong.empty()) out = {{}, 500, wrong};
+    if (std::string wrong = check_outputs(out.outputs, signature()); !wrong.empty()) out = {{}, 500, wrong};
   } catch (const std::exception& failure) {
-    out = describe(failure);
+    out = outcome_of(failure);
   }
   auto end = Clock::now();
   counts_.computed_ns += ns(end - begin);
@@ -199,28 +157,30 @@ Outcome Host::run(const Values& inputs) {
   if (out.status != 200) return out;
   auto rows = static_cast<std::size_t>(rows_of(inputs, signature()).value_or(1));
   counts_.rows += rows;
+  traffic_.count_batch(rows);
   if (rows < counts_.by_rows.size()) {
     ++counts_.by_rows[rows].batches;
     counts_.by_rows[rows].ns += ns(end - begin);
   }
-  samples_.keep(inputs, end);
+  if (samples_.is_due(Route::infer, end)) samples_.add({inputs});
   return out;
 }
 
 void Host::count(int status, Clock::duration time) {
   ++(status == 200 ? counts_.answered : counts_.failed);
+  if (status >= 500) ++counts_.errors;
   counts_.last_unix_ms = static_cast<std::uint64_t>(std::time(nullptr)) * 1000;
   traffic_.count(status, time);
 }
 
-void Host::finish(Work& work, Outcome outcome) {
+void Host::finish(Work& work, Outcome outcome, std::optional<int> counted_status) {
   if (work.is_answered.exchange(true)) return;
-  count(outcome.status, Clock::now() - work.came);
+  if (!outcome.is_rerouted) count(counted_status.value_or(outcome.status), Clock::now() - work.came);
   work.on_outcome(std::move(outcome));
 }
 
 void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseconds timeout,
-                   std::function<bool()> is_unwanted, OnOutcome on_outcome) {
+                   IsUnwanted is_unwanted, OnOutcome on_outcome) {
   if (computes_here_) {
     auto came = Clock::now();
     Outcome out = run(inputs);
@@ -228,92 +188,117 @@ void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseco
     return on_outcome(std::move(out));
   }
   auto work = std::make_shared<Work>();
-  auto rows = rows_of(inputs, signature());
-  work->has_rows = rows.has_value();
-  work->rows = rows.value_or(1);
+  if (auto rows = rows_of(inputs, signature()); rows && deployment_.batch_rows > 0) {
+    work->rows = *rows;
+    work->kind = batch_kind_of(inputs);
+  }
   work->inputs = std::move(inputs);
-  work->came = Clock::now();
-  std::chrono::microseconds limit = std::chrono::milliseconds(deployment_.timeout_ms);
-  if (timeout.count() > 0) limit = std::min(limit, timeout);
-  work->deadline = work->came + limit;
-  // 1 is the highest; those who say nothing come in the middle.
-  work->priority = priority == 0 ? UINT64_MAX / 2 : priority;
+  if (priority > 0) work->priority = priority;
   work->is_unwanted = std::move(is_unwanted);
   work->on_outcome = std::move(on_outcome);
-  enqueue(work);
+  std::chrono::microseconds limit = std::chrono::milliseconds(deployment_.timeout_ms);
+  enqueue(work, timeout.count() > 0 ? std::min(limit, timeout) : limit);
 }
 
-void Host::generate(std::string request, OnPiece on_piece, std::function<bool()> is_unwanted,
+void Host::generate(std::string request, bool is_stream, OnPiece on_piece, IsUnwanted is_unwanted,
                     OnOutcome on_outcome) {
   if (computes_here_) return on_outcome({{}, 400, "this model does not support text generation"});
-  enqueue_task([this, request = std::move(request),
-                on_piece = std::move(on_piece)] { model_->generate(request, on_piece); },
-               std::move(is_unwanted), std::move(on_outcome));
+  auto task = [this, is_stream, request = std::move(request), on_piece = std::move(on_piece)](Work& work) {
+    model_->generate(request,
+                     [&](const std::string& chunk) { return pass_chunk(work, is_stream, on_piece, chunk); });
+    if (!work.is_answered && samples_.is_due(Route::generate, Clock::now())) samples_.add({{}, request});
+    return 200;
+  };
+  enqueue_task(std::move(task), std::move(is_unwanted), std::move(on_outcome));
 }
 
-void Host::handle(Request request, Response& response, std::function<bool()> is_unwanted,
-                  OnOutcome on_outcome) {
-  if (version_.format == "dense") {
+// The deadline is suspended while the chunk is passed on, so the timer thread does not answer meanwhile.
+bool Host::pass_chunk(Work& work, bool is_stream, const OnPiece& on_piece, const std::string& chunk) {
+  std::unique_lock lock(mutex_);
+  if (work.is_late) return false;
+  Clock::time_point deadline = std::exchange(work.deadline, Clock::time_point::max());
+  lock.unlock();
+  bool wants_more = on_piece(chunk);
+  if (is_stream) {
+    deadline = std::min(Clock::now() + std::chrono::milliseconds(deployment_.timeout_ms),
+                        work.came + std::chrono::milliseconds(deployment_.stream_timeout_ms));
+  }
+  lock.lock();
+  set_deadline(work, deadline);
+  return wants_more;
+}
+
+void Host::handle(Request request, Response& response, IsUnwanted is_unwanted, OnOutcome on_outcome) {
+  if (options_.choice.format == "dense") {
     response = model_->handle(request);
     return on_outcome({});
   }
-  enqueue_task([this, inputs = to_values(std::move(request)),
-                &response] { response = to_response(model_->predict(inputs)); },
-               std::move(is_unwanted), std::move(on_outcome));
+  auto task = [this, inputs = to_values(std::move(request)), &response](Work&) {
+    response = to_response(model_->predict(inputs));
+    if (response.status < 400 && samples_.is_due(Route::plain, Clock::now())) samples_.add({inputs});
+    return response.status < 500 ? 200 : response.status;
+  };
+  enqueue_task(std::move(task), std::move(is_unwanted), std::move(on_outcome));
 }
 
-void Host::enqueue_task(std::function<void()> task, std::function<bool()> is_unwanted, OnOutcome on_outcome) {
+void Host::enqueue_task(Task task, IsUnwanted is_unwanted, OnOutcome on_outcome) {
   auto work = std::make_shared<Work>();
-  work->came = Clock::now();
-  work->deadline = work->came + std::chrono::milliseconds(deployment_.timeout_ms);
-  work->priority = UINT64_MAX / 2;
   work->on_outcome = std::move(on_outcome);
   work->is_unwanted = std::move(is_unwanted);
   work->task = std::move(task);
-  enqueue(work);
+  enqueue(work, std::chrono::milliseconds(deployment_.timeout_ms));
 }
 
-void Host::enqueue(const std::shared_ptr<Work>& work) {
-  Outcome refused;
-  {
-    std::unique_lock lock(mutex_);
-    auto wait = queue_.expected_wait(std::max<int>(static_cast<int>(active_.load()), 1));
-    if (deployment_.batch_rows > 0 && work->rows > deployment_.batch_rows) {
-      refused = {{},
-                 400,
-                 "inference request batch-size must be <= " + std::to_string(deployment_.batch_rows) +
-                     " for " + deployment_.name};
-    } else if (queue_.is_full()) {
-      refused = {{}, 429, fmt::format("the request queue of {} is full", deployment_.name)};
-    } else if (work->came + wait > work->deadline) {
-      refused = {
-          {},
-          429,
-          fmt::format("the request would time out: the expected queue time is about {}ms", wait / 1ms)};
-    } else {
-      work->ticket = ++last_ticket_;
-      queue_.add({work->ticket, work->rows, work->came}, work->priority);
-      waiting_.emplace(work->ticket, work);
-      is_full_ = queue_.is_full();
-      bool is_news = queue_.is_worth_a_look(), is_first = waiting_.size() + running_.size() == 1;
-      lock.unlock();  // or who is woken would wait for it at once
-      if (is_news) has_work_.notify_one();
-      if (is_first) has_deadline_.notify_one();
-      return;
-    }
+std::optional<Outcome> Host::refusal_of(const Work& work, std::chrono::microseconds timeout) const {
+  if (reroutes_) return rerouted();
+  if (deployment_.batch_rows > 0 && work.rows > deployment_.batch_rows) {
+    return Outcome{{},
+                   400,
+                   fmt::format("inference request batch-size must be <= {} for {}", deployment_.batch_rows,
+                               deployment_.name)};
   }
-  finish(*work, std::move(refused));
+  if (queue_.is_full())
+    return Outcome{{}, 429, fmt::format("the request queue of {} is full", deployment_.name)};
+  auto wait = queue_.expected_wait(std::max(static_cast<int>(active_), 1));
+  if (!queue_.has_estimate() || wait <= timeout) return std::nullopt;
+  return Outcome{
+      {}, 429, fmt::format("the request would time out: the expected queue time is about {}ms", wait / 1ms)};
 }
 
-void Host::work(std::uint32_t number) {
+void Host::set_deadline(Work& work, Clock::time_point deadline) {
+  work.deadline = deadline;
+  if (deadline >= wake_at_) return;
+  wake_at_ = deadline;
+  has_deadline_.notify_one();
+}
+
+void Host::enqueue(const std::shared_ptr<Work>& work, std::chrono::microseconds timeout) {
+  std::unique_lock lock(mutex_);
+  if (std::optional<Outcome> refusal = refusal_of(*work, timeout)) {
+    lock.unlock();
+    return finish(*work, std::move(*refusal));
+  }
+  work->ticket = ++last_ticket_;
+  queue_.add({work->ticket, work->rows, work->came, work->kind}, work->priority);
+  waiting_.emplace(work->ticket, work);
+  queue_changed();
+  set_deadline(*work, work->came + timeout);
+  // A model at zero replicas starts one at once.
+  if (wanted_ == 0) has_deadline_.notify_one();
+  bool is_news = queue_.is_worth_a_look();
+  lock.unlock();  // Otherwise, the thread that wakes up would block on it.
+  if (is_news) has_work_.notify_one();
+}
+
+void Host::run_replica_thread(std::uint32_t number) {
   std::unique_lock lock(mutex_);
   while (!ends_) {
     if (number >= active_) {
-      has_work_.notify_one();  // it may have been woken instead of another
+      if (active_ > 0) has_work_.notify_one();  // It may have been woken up instead of an active thread.
       has_replicas_.wait(lock);
       continue;
     }
-    auto decision = queue_.next(Clock::now());
+    auto decision = queue_.next(Clock::now(), active_ > working_ ? active_ - working_ : 1);
     if (decision.batch.empty()) {
       if (decision.wake)
         has_work_.wait_until(lock, *decision.wake);
@@ -325,24 +310,34 @@ void Host::work(std::uint32_t number) {
     for (std::uint64_t ticket : decision.batch) {
       auto found = waiting_.extract(ticket);
       Work& work = *found.mapped();
-      // Nobody has answered it yet: those who are late are gone from here.
+      // It has not been answered, because late requests leave the queue first.
       work.has_left = work.is_unwanted && work.is_unwanted();
-      if (work.task) work.deadline = Clock::time_point::max();  // each piece has its own
       batch.push_back(found.mapped());
       running_.insert(std::move(found));
     }
-    is_full_ = queue_.is_full();
+    queue_changed();
     if (queue_.waiting() > 0) has_work_.notify_one();
+    ++working_;
     lock.unlock();
     auto begin = Clock::now();
     compute(batch);
     lock.lock();
-    queue_.computed(batch.size(), Clock::now() - begin);
+    --working_;
+    auto computed = std::ranges::count(batch, false, &Work::has_left);
+    queue_.computed(static_cast<std::size_t>(computed), Clock::now() - begin);
     for (std::uint64_t ticket : decision.batch) running_.erase(ticket);
   }
 }
 
-// Those that are of one kind are computed together; the others one after the other.
+void Host::run_task(Work& work) {
+  try {
+    int status = work.task(work);
+    finish(work, {}, status);
+  } catch (const std::exception& failure) {
+    finish(work, outcome_of(failure));
+  }
+}
+
 void Host::compute(const std::vector<std::shared_ptr<Work>>& batch) {
   telemetry::Span computing("batch", "serve");
   if (computing) computing.describe(std::to_string(batch.size()) + " requests to " + version_.name());
@@ -350,36 +345,22 @@ void Host::compute(const std::vector<std::shared_ptr<Work>>& batch) {
   auto now = Clock::now();
   for (const auto& work : batch) {
     counts_.waited_ns += ns(now - work->came);
+    traffic_.count_queue_time(now - work->came);
     if (work->has_left)
       finish(*work, {{}, 499, "the client disconnected"});
+    else if (work->task)
+      run_task(*work);
     else
       together.push_back(work.get());
   }
-  for (Work* work : std::exchange(together, {})) {
-    if (!work->task) {
-      together.push_back(work);
-      continue;
-    }
-    Outcome out;
-    try {
-      work->task();
-    } catch (const std::exception& failure) {
-      out = describe(failure);
-    }
-    finish(*work, std::move(out));
-  }
-  for (auto first = together.begin(); first != together.end();) {
-    auto end = std::stable_partition(first + 1, together.end(), [&](const Work* work) {
-      return (*first)->has_rows && work->has_rows && are_alike(work->inputs, (*first)->inputs);
-    });
-    std::span alike(std::exchange(first, end), end);
-    if (alike.size() > 1 && answer_together(alike)) continue;
-    for (Work* work : alike)
-      if (!work->is_answered) finish(*work, run(work->inputs));
-  }
+  // The kind of a batch is only a hash.
+  auto is_alike = [&](const Work* work) { return are_alike(work->inputs, together[0]->inputs); };
+  if (together.size() > 1 && std::ranges::all_of(together, is_alike) && answer_together(together)) return;
+  for (Work* work : together)
+    if (!work->is_answered) finish(*work, run(work->inputs));
 }
 
-// False: one of them may have spoilt it for the others.
+// Returns false if the batch has failed, which a single request may have caused.
 bool Host::answer_together(std::span<Work* const> alike) {
   std::vector<const Values*> parts;
   std::vector<std::int64_t> rows;
@@ -388,7 +369,7 @@ bool Host::answer_together(std::span<Work* const> alike) {
     rows.push_back(work->rows);
   }
   Outcome all = run(join_rows(parts));
-  if (all.is_lost) {  // whatever has ended that replica would end the next
+  if (all.is_lost) {  // A retry would end the next replica too.
     for (Work* work : alike) finish(*work, all);
     return true;
   }
@@ -401,22 +382,17 @@ bool Host::answer_together(std::span<Work* const> alike) {
   return true;
 }
 
-void Host::look_after() {
+void Host::run_timer_thread() {
   std::unique_lock lock(mutex_);
-  auto adapted = Clock::now();
   while (!ends_) {
-    bool is_idle = waiting_.empty() && running_.empty();
-    if (is_idle && is_settled()) {
-      has_deadline_.wait(lock);
-      adapted = {};  // whoever comes first after a pause need not wait for a replica's turn
-      continue;
-    }
     end_late_ones(lock);
-    if (auto now = Clock::now(); now - adapted >= kAdapting) {
-      adapted = now;
-      adapt();
-    }
-    has_deadline_.wait_for(lock, is_idle ? kAdapting : kDeadlineStep);
+    adapt();
+    bool is_calm = waiting_.empty() && running_.empty() && active_ == wanted_ && (!scaler_ || wanted_ == 0);
+    wake_at_ = Clock::now() + (is_calm ? kIdleAdaptInterval : kAdaptInterval);
+    for (const auto* all : {&waiting_, &running_})
+      for (const auto& [ticket, work] : *all)
+        if (!work->is_late) wake_at_ = std::min(wake_at_, work->deadline);
+    if (!ends_) has_deadline_.wait_until(lock, Clock::time_point(wake_at_));
   }
 }
 
@@ -429,7 +405,7 @@ void Host::end_late_ones(std::unique_lock<std::mutex>& lock) {
   if (late.empty()) return;
   for (const auto& work : late)
     if (waiting_.erase(work->ticket) > 0) queue_.remove(work->ticket, work->priority);
-  is_full_ = queue_.is_full();
+  queue_changed();
   lock.unlock();
   for (const auto& work : late) finish(*work, {{}, 504, "the request timed out waiting for the model"});
   lock.lock();

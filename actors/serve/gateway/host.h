@@ -1,6 +1,6 @@
-// One version of a model in this process: its queue, its threads, and what they have done.
+// One version of a model in a gateway: its queue, its replicas and its statistics.
 //
-// Owner: the gateway's table, and the requests under way. Thread: any.
+// Owner: the gateway's table, and the requests in progress. Thread: any.
 #pragma once
 
 #include <array>
@@ -20,111 +20,126 @@
 
 #include "actors/serve/gateway/autoscaler.h"
 #include "actors/serve/gateway/batch_queue.h"
+#include "actors/serve/gateway/error_watch.h"
 #include "actors/serve/gateway/messages.h"
+#include "actors/serve/gateway/outcome.h"
 #include "actors/serve/gateway/samples.h"
 #include "actors/serve/gateway/traffic.h"
 #include "actors/serve/model/worker_pool.h"
 
 namespace troupe::serve {
 
-// Told once: the outputs, or why there are none with the HTTP status for that.
-struct Outcome {
-  Values outputs;
-  int status = 200;
-  std::string why;
-  bool is_lost = false;  // the replica has died of it, or hung
-};
-using OnOutcome = std::function<void(Outcome)>;
+class SpareReservations;
 
 class Host {
  public:
   using Clock = std::chrono::steady_clock;
+  using IsUnwanted = std::function<bool()>;
 
-  // Loads the model, tries it once, and waits for its replicas. Throws what is wrong with it.
-  Host(const ModelVersion& version, const Deployment& deployment, Blobs& blobs,
-       const std::stop_token& unwanted = {});
-  ~Host();  // what waits is refused
+  // Loads the first replica, and throws if that fails.
+  Host(const VersionShare& share, const Deployment& deployment,
+       const std::shared_ptr<SpareReservations>& spare, const std::stop_token& unwanted);
+  ~Host();  // Refuses the requests that are waiting.
   Host(const Host&) = delete;
   Host& operator=(const Host&) = delete;
 
   const ModelVersion& version() const { return version_; }
-  const Signature& signature() const { return model_->signature(); }
+  // Its numbers of replicas are those at the time of the load.
   const Deployment& deployment() const { return deployment_; }
-  // What it has answered lately. Another version that can answer none of it, though all of that fits, is
-  // refused with a Failure.
-  std::vector<Values> samples() const { return samples_.all(); }
-  void try_with(const std::vector<Values>& samples);
-  // Takes over what needs no other model: how many replicas there are to be.
+  const ModelOptions& options() const { return options_; }
+  const Signature& signature() const { return model_->signature(); }
+  Model& model() { return *model_; }  // Calls to it bypass the queue and the statistics.
+  Samples& samples() { return samples_; }
+
   void scale(std::uint32_t replicas, const Scaling& scaling);
-  std::uint32_t replicas() const { return active_; }  // that can compute now
-
-  // `on_outcome` runs on this thread before it returns, or later on another one. `is_unwanted`: asked before
-  // work begins.
-  void predict(Values inputs, std::uint64_t priority, std::chrono::microseconds timeout,
-               std::function<bool()> is_unwanted, OnOutcome on_outcome);
-
+  // Caps the number of replicas during an update. Requests wait in the queue while the cap is 0.
+  void limit_replicas(std::optional<std::uint32_t> max);
+  // While this is set, waiting and new requests get an outcome with is_rerouted.
+  void set_rerouting(bool reroutes);
+  bool is_rerouting() const { return reroutes_; }
+  std::uint32_t replicas() const { return replicas_; }  // The number of loaded replicas.
+  std::uint32_t wanted_replicas() const;                // Without the cap.
+  const WorkerPool* pool() const { return pool_; }      // It is null if the model runs in this process.
   bool is_ready() const { return model_->is_ready(); }
-  // Writes text on one of the model's threads; told when it ends, with an empty `why`, or why it did not.
-  void generate(std::string request, OnPiece on_piece, std::function<bool()> is_unwanted,
+  // Returns whether it has no replica and the last attempt to load one has failed.
+  bool is_unavailable() const;
+
+  // For each of these, `on_outcome` runs once: on this thread before the call returns, or later on another
+  // one. `is_unwanted` is called before the work starts.
+  void predict(Values inputs, std::uint64_t priority, std::chrono::microseconds timeout,
+               IsUnwanted is_unwanted, OnOutcome on_outcome);
+  // `on_piece` never runs during or after `on_outcome`.
+  void generate(std::string request, bool is_stream, OnPiece on_piece, IsUnwanted is_unwanted,
                 OnOutcome on_outcome);
+  // `response` is filled in before an outcome with status 200, and must live as long as `on_outcome`.
+  void handle(Request request, Response& response, IsUnwanted is_unwanted, OnOutcome on_outcome);
 
-  // The plain route: `response` is filled in before a good outcome is told.
-  void handle(Request request, Response& response, std::function<bool()> is_unwanted, OnOutcome on_outcome);
-
-  // One more request would be refused: it need not even be read.
+  // If this is true, another request would be refused, so it need not be parsed.
   bool is_full() const { return is_full_.load(std::memory_order_relaxed); }
 
-  // Counts of requests, and nanoseconds that they took in all.
+  // Numbers of requests, and their total durations.
   struct Counts {
     std::atomic<std::uint64_t> answered{0}, failed{0}, waited_ns{0}, computed_ns{0}, batches{0},
         last_unix_ms{0}, rows{0};
+    std::atomic<std::uint64_t> errors{0};  // The failed requests with a status of 500 or above.
     struct OfSize {
       std::atomic<std::uint64_t> batches{0}, ns{0};
     };
-    std::array<OfSize, 257> by_rows;  // larger batches are in the sums only
+    std::array<OfSize, 257> by_rows;  // Larger batches are only in the totals.
   };
   const Counts& counts() const { return counts_; }
-  void count_failure() { count(429, {}); }  // of a request that was not let in
+  ErrorCounts error_counts() const { return {counts_.answered, counts_.errors}; }
+  void count_failure() { count(429, {}); }  // For a request that was not admitted.
   Traffic& traffic() { return traffic_; }
 
  private:
   struct Work;
-  void count(int status, Clock::duration time);
-  void warm_up();
-  void wait_for_replicas(const std::stop_token& unwanted);
-  void work(std::uint32_t number);
-  void look_after();
-  void end_late_ones(std::unique_lock<std::mutex>& lock);
-  void adapt();  // under the lock
-  bool is_settled() const;
-  void compute(const std::vector<std::shared_ptr<Work>>& batch);
-  bool answer_together(std::span<Work* const> alike);
-  std::string check(const Values& outputs) const;
-  Outcome run(const Values& inputs);
-  void finish(Work& work, Outcome outcome);
-  void enqueue_task(std::function<void()> task, std::function<bool()> is_unwanted, OnOutcome on_outcome);
-  void enqueue(const std::shared_ptr<Work>& work);
+  using Task = std::function<int(Work&)>;  // Returns the status that the client receives.
 
-  ModelVersion version_;
-  Deployment deployment_;
+  void count(int status, Clock::duration time);
+  void run_replica_thread(std::uint32_t number);
+  void run_timer_thread();
+  void end_late_ones(std::unique_lock<std::mutex>& lock);
+  void adapt();          // Requires the lock.
+  void queue_changed();  // Requires the lock.
+  void compute(const std::vector<std::shared_ptr<Work>>& batch);
+  void run_task(Work& work);
+  bool answer_together(std::span<Work* const> alike);
+  Outcome run(const Values& inputs);
+  bool pass_chunk(Work& work, bool is_stream, const OnPiece& on_piece, const std::string& chunk);
+  void set_deadline(Work& work, Clock::time_point deadline);  // Requires the lock.
+  void finish(Work& work, Outcome outcome, std::optional<int> counted_status = std::nullopt);
+  void enqueue_task(Task task, IsUnwanted is_unwanted, OnOutcome on_outcome);
+  void enqueue(const std::shared_ptr<Work>& work, std::chrono::microseconds timeout);
+  std::optional<Outcome> refusal_of(const Work& work, std::chrono::microseconds timeout) const;
+
+  Blobs blobs_;
+  const ModelVersion version_;
+  const Deployment deployment_;
+  const ModelOptions options_;
   std::unique_ptr<Model> model_;
-  WorkerPool* pool_;          // the same, if workers compute
-  const bool computes_here_;  // on the thread that asks: there are no replicas
+  WorkerPool* pool_;          // It is model_, if that runs in workers.
+  const bool computes_here_;  // Inference runs on the calling thread, without a queue.
   Counts counts_;
   Traffic traffic_{deployment_.name, version_.number};
   Samples samples_;
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
   std::condition_variable has_work_, has_deadline_, has_replicas_;
   BatchQueue queue_;
-  std::unordered_map<std::uint64_t, std::shared_ptr<Work>> waiting_, running_;  // by ticket
+  std::unordered_map<std::uint64_t, std::shared_ptr<Work>> waiting_, running_;  // By ticket.
   std::uint64_t last_ticket_ = 0;
   std::atomic<bool> is_full_{false};
+  std::atomic<bool> reroutes_{false};
   std::uint32_t wanted_ = 1;
+  std::optional<std::uint32_t> cap_;
   std::optional<Autoscaler> scaler_;
-  std::atomic<std::uint32_t> active_{1};
+  std::uint32_t active_ = 1;   // The number of threads that take requests.
+  std::uint32_t working_ = 0;  // The number of threads that run a batch.
+  std::atomic<std::uint32_t> replicas_{1};
+  Clock::time_point wake_at_{};  // When the timer thread wakes up by itself.
   bool ends_ = false;
-  std::vector<std::thread> threads_;  // a replica's each; those beyond `active_` rest
-  std::thread keeper_;                // of deadlines and numbers; none: requests are answered where they come
+  std::vector<std::thread> threads_;  // One for each replica.
+  std::thread timer_;                 // Enforces the deadlines and adapts the number of replicas.
 };
 
 }  // namespace troupe::serve

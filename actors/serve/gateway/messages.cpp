@@ -12,7 +12,11 @@ using nlohmann::json;
 json to_json(const std::vector<VersionShare>& shares) {
   json out = json::array();
   for (const auto& one : shares)
-    out.push_back({{"record", one.record}, {"number", one.number}, {"percent", one.percent}});
+    out.push_back({{"record", one.record},
+                   {"number", one.number},
+                   {"percent", one.percent},
+                   {"format", one.format},
+                   {"file", one.file}});
   return out;
 }
 
@@ -29,6 +33,8 @@ void read(const json& from, const char* key, std::vector<VersionShare>& to) {
     read(one, "record", share.record);
     read(one, "number", share.number);
     read(one, "percent", share.percent);
+    read(one, "format", share.format);
+    read(one, "file", share.file);
   }
 }
 
@@ -48,6 +54,8 @@ bool Deployment::is_served_like(const Deployment& other) const {
   here.shadows = other.shadows;
   here.replicas = other.replicas;
   here.scaling = other.scaling;
+  here.replay = other.replay;
+  here.rollback = other.rollback;
   return here == other;
 }
 
@@ -70,7 +78,21 @@ std::string Deployment::to_text() const {
               {"cpus", cpus},
               {"gpus", gpus},
               {"memory", memory},
-              {"node", node}};
+              {"node", node},
+              {"revision", revision},
+              {"env", env},
+              {"requirements", requirements},
+              {"load_timeout_ms", load_timeout_ms},
+              {"warmup_timeout_ms", warmup_timeout_ms},
+              {"hang_timeout_ms", hang_timeout_ms},
+              {"stream_timeout_ms", stream_timeout_ms},
+              {"warms_up", warms_up},
+              {"warmup_blobs", warmup_blobs},
+              {"replay", replay},
+              {"rolls_back", rollback.is_enabled},
+              {"rollback_increase", rollback.increase},
+              {"rollback_min_errors", rollback.min_errors},
+              {"rollback_window_ms", rollback.window_ms}};
   return dump(all);
 }
 
@@ -95,12 +117,31 @@ void Deployment::from_text(const std::string& text) {
   read(all, "gpus", gpus);
   read(all, "memory", memory);
   read(all, "node", node);
+  revision = 1;
+  read(all, "revision", revision);
+  read(all, "env", env);
+  read(all, "requirements", requirements);
+  read(all, "load_timeout_ms", load_timeout_ms);
+  read(all, "warmup_timeout_ms", warmup_timeout_ms);
+  read(all, "hang_timeout_ms", hang_timeout_ms);
+  read(all, "stream_timeout_ms", stream_timeout_ms);
+  read(all, "warms_up", warms_up);
+  read(all, "warmup_blobs", warmup_blobs);
+  read(all, "replay", replay);
+  read(all, "rolls_back", rollback.is_enabled);
+  read(all, "rollback_increase", rollback.increase);
+  read(all, "rollback_min_errors", rollback.min_errors);
+  read(all, "rollback_window_ms", rollback.window_ms);
 }
 
 std::string GatewayOptions::to_text() const {
   return dump({{"host", host},
                {"port", port},
-               {"key", key},
+               {"key", keys.text},
+               {"key_file", keys.file},
+               {"key_owner", keys.owner},
+               {"grpc_port", grpc_port},
+               {"cors_origins", cors_origins},
                {"certificate", certificate},
                {"certificate_key", certificate_key},
                {"access_log", access_log}});
@@ -110,7 +151,11 @@ void GatewayOptions::from_text(const std::string& text) {
   json all = parse(text);
   read(all, "host", host);
   read(all, "port", port);
-  read(all, "key", key);
+  read(all, "key", keys.text);
+  read(all, "key_file", keys.file);
+  read(all, "key_owner", keys.owner);
+  read(all, "grpc_port", grpc_port);
+  read(all, "cors_origins", cors_origins);
   read(all, "certificate", certificate);
   read(all, "certificate_key", certificate_key);
   read(all, "access_log", access_log);

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <optional>
 #include <random>
 
@@ -9,9 +10,13 @@
 #include "actors/serve/gateway/room.h"
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/protocol/text.h"
+#include "troupe/http.h"
 
 namespace troupe::serve {
 namespace {
+
+constexpr std::string_view kModels = "/v2/models";
+constexpr std::string_view kRepository = "/v2/repository";
 
 constinit Room room_for_bodies(std::size_t{1} << 30);
 constinit Room room_for_shadows(std::size_t{256} << 20);  // their own: no client is refused for them
@@ -55,29 +60,45 @@ Target find_target(const Table& table, std::string_view path) {
   return out;
 }
 
-void expect_method(const HttpRequest& request, std::string_view method) {
-  if (request.method() != method && !(method == "GET" && request.method() == "HEAD"))
-    throw BadRequest(fmt::format("the method must be {} for this route, got {}", method, request.method()),
-                     405);
+void expect_method(const Exchange& request, std::string_view method) {
+  if (request.method() == method || (method == "GET" && request.method() == "HEAD")) return;
+  throw BadRequest(fmt::format("the method must be {} for this route, got {}", method, request.method()), 405,
+                   method == "GET" ? "GET, HEAD" : "POST");
 }
 
-void send_refusal(HttpReply& reply, const Outcome& outcome) {
-  if (outcome.status == 429 || outcome.status == 503)
-    reply.send(outcome.status, error_json(outcome.why), "application/json", {{"Retry-After", "1"}});
-  else
-    reply.send(outcome.status, error_json(outcome.why));
+void send_refusal(Exchange& exchange, const Outcome& outcome) {
+  if (outcome.status == 429 || outcome.status == 503) exchange.add_header("Retry-After", "1");
+  exchange.send_json(outcome.status, error_json(outcome.why));
 }
 
-void send_answer(HttpReply& reply, const InferRequest& request, const Outcome& outcome,
+// A request on its way to a version. It keeps the host alive until the request is answered.
+struct Call {
+  const Router* router;
+  std::shared_ptr<Exchange> exchange;
+  std::shared_ptr<Host> host;
+  std::string model;
+  telemetry::Span span;
+  Room::Share room;
+
+  // Answers or reroutes the request unless the outcome is a success. Returns whether it has done so.
+  bool handle_failure(const Outcome& outcome) const {
+    if (outcome.is_rerouted)
+      router->answer(exchange);
+    else if (outcome.status != 200)
+      send_refusal(*exchange, outcome);
+    return outcome.status != 200;
+  }
+};
+
+void send_answer(Exchange& exchange, const InferRequest& request, const Outcome& outcome,
                  const std::string& model, std::uint32_t version) {
-  if (outcome.status != 200) return send_refusal(reply, outcome);
   try {
     InferAnswer answer = write_answer(request, outcome.outputs, model, version);
-    if (!answer.header) return reply.send(200, answer.body);
-    std::string header = std::to_string(*answer.header);
-    reply.send(200, answer.body, "application/octet-stream", {{"Inference-Header-Content-Length", header}});
+    if (!answer.header) return exchange.send_json(200, answer.body);
+    exchange.add_header("Inference-Header-Content-Length", std::to_string(*answer.header));
+    exchange.send(200, answer.body, "application/octet-stream");
   } catch (const BadRequest& wrong) {
-    reply.send(wrong.status, error_json(wrong.what()));
+    exchange.send_json(wrong.status, error_json(wrong.what()));
   }
 }
 
@@ -99,7 +120,7 @@ void ask_shadows(const Served& served, const InferRequest& asked, const std::str
 }
 
 // A client's W3C traceparent is taken over: the span bears it, and its flag "sampled" decides.
-telemetry::Span span_of(const HttpRequest& request) {
+telemetry::Span span_of(const Exchange& request) {
   if (!telemetry::is_recording()) return {};
   std::string parent(request.header("traceparent"));
   char trace[33], from[17];
@@ -108,177 +129,217 @@ telemetry::Span span_of(const HttpRequest& request) {
                     std::sscanf(parent.c_str(), "00-%32[0-9a-f]-%16[0-9a-f]-%2x", trace, from, &flags) == 3;
   if (has_parent && (flags & 1) == 0) return {};
   telemetry::Span out(request.path(), "request", has_parent);
-  if (out) out.describe("request " + request.id() + (has_parent ? ", traceparent " + parent : ""));
+  if (out)
+    out.describe("request " + std::string(request.id()) + (has_parent ? ", traceparent " + parent : ""));
   return out;
 }
 
-void infer(const Target& target, const HttpRequest& request, HttpReply& reply) {
-  expect_method(request, "POST");
-  Host* host = target.chosen->host.get();
-  if (host->is_full()) {
-    host->count_failure();
-    return send_refusal(reply, {{}, 429, fmt::format("the request queue of {} is full", target.model)});
+Call start_call(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target) {
+  return {&router,      exchange,           target.chosen->host,
+          target.model, span_of(*exchange), room_for_bodies.take(exchange->body().size())};
+}
+
+void infer(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target) {
+  expect_method(*exchange, "POST");
+  Host& host = *target.chosen->host;
+  if (host.is_full()) {
+    host.count_failure();
+    return send_refusal(*exchange, {{}, 429, fmt::format("the request queue of {} is full", target.model)});
   }
-  InferRequest asked;
-  Room::Share room;
-  const std::size_t bytes = request.body().size();
+  struct Inference : Call {
+    InferRequest request;
+  };
+  std::shared_ptr<Inference> call;
   try {
-    room = room_for_bodies.take(bytes);
-    asked = read_infer(request.body(), request.header("inference-header-content-length"), host->signature());
-    match(asked, host->signature(), target.model);
+    call = std::make_shared<Inference>(Inference{start_call(router, exchange, target), {}});
+    call->request =
+        read_infer(exchange->body(), exchange->header("inference-header-content-length"), host.signature());
+    match(call->request, host.signature(), target.model);
   } catch (const BadRequest& wrong) {
-    host->traffic().count(wrong.status);
+    host.traffic().count(wrong.status);
     throw;
   }
-  // Kept by whoever answers: the request is gone by then.
-  struct Call {
-    InferRequest asked;
-    HttpReply reply;
-    std::string model;
-    std::shared_ptr<Host> host;
-    telemetry::Span span;
-    Room::Share room;
-  };
+  const std::size_t bytes = exchange->body().size();
   std::optional<InferRequest> copy;
-  if (!target.served->shadows.empty()) copy = asked;
-  Values inputs = std::move(asked.inputs);
-  std::uint64_t priority = asked.priority;
-  std::chrono::microseconds timeout(std::min<std::uint64_t>(asked.timeout, INT32_MAX));
-  auto call = std::make_shared<Call>(Call{std::move(asked), std::move(reply), target.model,
-                                          target.chosen->host, span_of(request), std::move(room)});
-  // The second function keeps the call for the first.
-  host->predict(
-      std::move(inputs), priority, timeout, [&kept = call->reply] { return kept.is_unwanted(); },
+  if (!target.served->shadows.empty()) copy = call->request;
+  std::chrono::microseconds timeout(std::min<std::uint64_t>(call->request.timeout, INT32_MAX));
+  // The second function keeps the exchange alive for the first.
+  host.predict(
+      std::move(call->request.inputs), call->request.priority, timeout,
+      [&client = *exchange] { return client.is_unwanted(); },
       [call, number = target.chosen->number](const Outcome& outcome) {
-        send_answer(call->reply, call->asked, outcome, call->model, number);
+        if (!call->handle_failure(outcome))
+          send_answer(*call->exchange, call->request, outcome, call->model, number);
       });
   if (copy) ask_shadows(*target.served, *copy, target.model, bytes);
 }
 
-// As server-sent events; an error comes as one too, since the status has been sent.
-void generate(const Target& target, const HttpRequest& request, HttpReply& reply, bool is_stream) {
-  expect_method(request, "POST");
-  std::string asked = check_json(request.body());
-  struct Call {
-    std::optional<HttpReply> reply;
-    std::optional<HttpStream> stream;
-    std::string model, version, text;
-    std::shared_ptr<Host> host;
-    telemetry::Span span;
-    Room::Share room;
-  };
-  auto call = std::make_shared<Call>(
-      Call{.span = span_of(request), .room = room_for_bodies.take(request.body().size())});
-  call->reply = std::move(reply);
-  call->host = target.chosen->host;
-  call->model = target.model;
-  call->version = std::to_string(target.chosen->number);
-  auto on_piece = [call, is_stream](const std::string& piece) {
-    if (!is_stream) {
-      call->text += text_output(piece);
-      return !call->reply->is_unwanted();
+struct Generation : Call {
+  std::string version;
+  bool is_stream;
+  std::optional<HttpStream> stream{};
+  std::vector<std::string> chunks{};
+
+  // nginx buffers a response unless it has the first of these headers.
+  HttpStream& open_stream() {
+    if (!stream) {
+      stream = exchange->http_reply()->stream("text/event-stream",
+                                              {{"X-Accel-Buffering", "no"}, {"Cache-Control", "no-cache"}});
     }
-    if (!call->stream) call->stream = std::exchange(call->reply, {})->stream();
-    return call->stream->write("data: " + with_model(piece, call->model, call->version) + "\n\n");
-  };
-  auto on_outcome = [call, is_stream](const Outcome& outcome) {
-    if (is_stream && !call->stream && outcome.status == 200) call->stream = call->reply->stream();
-    if (call->stream) {
-      if (outcome.status != 200) call->stream->write("data: " + error_json(outcome.why) + "\n\n");
-      call->stream.reset();
-    } else if (outcome.status == 200) {
-      std::string piece = "{\"text_output\":";
-      append_json(piece, call->text);
-      call->reply->send(200, with_model(piece + "}", call->model, call->version));
-    } else {
-      send_refusal(*call->reply, outcome);
+    return *stream;
+  }
+
+  bool add(const std::string& chunk) {
+    if (is_stream) return open_stream().write("data: " + with_model(chunk, model, version) + "\n\n");
+    chunks.push_back(chunk);
+    return !exchange->is_unwanted();
+  }
+
+  // After the first event, the status has been sent, so an error is an event too.
+  void finish(const Outcome& outcome) {
+    if (stream && outcome.status != 200) stream->write("data: " + error_json(outcome.why) + "\n\n");
+    if (!stream && handle_failure(outcome)) return;
+    if (is_stream) {
+      open_stream();
+      return stream.reset();
     }
-  };
-  target.chosen->host->generate(
-      asked, on_piece, [call] { return call->reply->is_unwanted(); }, on_outcome);
+    try {
+      exchange->send_json(200, with_model(join_chunks(chunks), model, version));
+    } catch (const BadRequest& wrong) {
+      send_refusal(*exchange, {{}, wrong.status, wrong.what()});
+    }
+  }
+};
+
+void generate(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target) {
+  expect_method(*exchange, "POST");
+  std::string request = check_json(exchange->body());
+  auto call = std::make_shared<Generation>(Generation{start_call(router, exchange, target),
+                                                      std::to_string(target.chosen->number),
+                                                      target.action == "generate_stream"});
+  call->host->generate(
+      std::move(request), call->is_stream, [call](const std::string& chunk) { return call->add(chunk); },
+      [call] { return call->exchange->is_unwanted(); },
+      [call](const Outcome& outcome) { call->finish(outcome); });
+}
+
+Request plain_request(const Exchange& exchange, std::string_view path) {
+  Request out{std::string(exchange.method()), path.empty() ? "/" : decode_url(path),
+              std::string(exchange.query()), std::string(exchange.header("content-type")), exchange.body()};
+  for (const auto& [name, value] : exchange.headers()) {
+    std::string& lowercase = out.headers.emplace_back(name, value).first;
+    for (char& c : lowercase) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  }
+  return out;
 }
 
 // "/M[/…]"
-void answer_plainly(const Table& table, const HttpRequest& request, HttpReply& reply) {
-  std::string_view rest = request.path();
+void answer_plainly(const Router& router, const std::shared_ptr<Exchange>& exchange, const Table& table) {
+  std::string_view rest = exchange->path();
   std::string name = next_part(rest);
   if (table.is_told && table.find(name) == nullptr && table.coming.count(name) == 0)
     throw BadRequest("no such route; see /v2 for server metadata", 404);
-  const auto host = find_target(table, "/" + encode_url(name)).chosen->host;
-  auto room = room_for_bodies.take(request.body().size());
-  Request asked{std::string(request.method()), rest.empty() ? "/" : decode_url(rest),
-                std::string(request.query()), std::string(request.header("content-type")), request.body()};
-  struct Call {
-    HttpReply reply;
+  struct Plain : Call {
     Response response;
-    std::shared_ptr<Host> host;
-    telemetry::Span span;
-    Room::Share room;
   };
-  auto call = std::make_shared<Call>(Call{std::move(reply), {}, host, span_of(request), std::move(room)});
-  host->handle(
-      std::move(asked), call->response, [call] { return call->reply.is_unwanted(); },
+  auto call = std::make_shared<Plain>(
+      Plain{start_call(router, exchange, find_target(table, "/" + encode_url(name))), {}});
+  call->host->handle(
+      plain_request(*exchange, rest), call->response, [call] { return call->exchange->is_unwanted(); },
       [call](const Outcome& outcome) {
-        if (outcome.status != 200) return send_refusal(call->reply, outcome);
-        call->reply.send(call->response.status, call->response.body, call->response.type);
+        if (call->handle_failure(outcome)) return;
+        for (const auto& [header, value] : call->response.headers) call->exchange->add_header(header, value);
+        call->exchange->send(call->response.status, call->response.body, call->response.type);
       });
 }
 
-void answer_for_model(const Table& table, std::string_view path, const HttpRequest& request,
-                      HttpReply& reply) {
+void send_readiness(Exchange& exchange, const Target& target) {
+  auto is_ready = [](const Served::Version& version) {
+    return version.percent == 0 || version.host->is_ready();
+  };
+  bool ready = target.version.empty() ? std::ranges::all_of(target.served->versions, is_ready)
+                                      : target.chosen->host->is_ready();
+  exchange.send_json(ready ? 200 : 400, model_ready_json(target.model, ready));
+}
+
+void answer_for_model(const Router& router, const std::shared_ptr<Exchange>& exchange, const Table& table,
+                      std::string_view path) {
   if (path == "/stats" && table.find("stats") == nullptr)
-    return reply.send(200, statistics_json(table, "", ""));
+    return exchange->send_json(200, statistics_json(table, "", ""));
+  if (std::string_view rest = path; is_health_check(*exchange)) {
+    if (std::string name = next_part(rest); !table.is_told || table.coming.contains(name))
+      return exchange->send_json(503, model_ready_json(name, false));
+  }
   Target target = find_target(table, path);
-  if (target.action == "infer") return infer(target, request, reply);
+  if (target.action == "infer") return infer(router, exchange, target);
   if (target.action == "generate" || target.action == "generate_stream")
-    return generate(target, request, reply, target.action == "generate_stream");
-  expect_method(request, "GET");
+    return generate(router, exchange, target);
+  expect_method(*exchange, "GET");
   if (target.action.empty())
-    reply.send(200, model_json(target.model, *target.served, *target.chosen->host));
+    exchange->send_json(200, model_json(target.model, *target.served, *target.chosen->host));
   else if (target.action == "ready")
-    reply.send(target.chosen->host->is_ready() ? 200 : 400, "", "");
+    send_readiness(*exchange, target);
   else if (target.action == "config")
-    reply.send(200, config_json(target.model, *target.chosen->host));
+    exchange->send_json(200, config_json(target.model, *target.chosen->host));
   else if (target.action == "stats")
-    reply.send(200, statistics_json(table, target.model, target.version));
+    exchange->send_json(200, statistics_json(table, target.model, target.version));
   else
     throw BadRequest(fmt::format("unknown model endpoint '{}'", target.action), 404);
 }
 
-void answer_for_repository(const Table& table, std::string_view path, const HttpRequest& request,
-                           HttpReply& reply) {
-  expect_method(request, "POST");
-  if (path == "/index") return reply.send(200, index_json(table, asks_for_ready(request.body())));
+void answer_for_repository(Exchange& exchange, const Table& table, std::string_view path) {
+  expect_method(exchange, "POST");
+  if (path == "/index") return exchange.send_json(200, index_json(table, asks_for_ready(exchange.body())));
   std::string_view rest = path;
   std::string models = next_part(rest);
   std::string model = next_part(rest);
   std::string action = next_part(rest);
   if (models != "models" || (action != "load" && action != "unload")) throw BadRequest("no such route", 404);
-  if (action == "load" && table.find(model) != nullptr) return reply.send(200, "");
+  if (action == "load" && table.find(model) != nullptr) return exchange.send_json(200, "");
   throw BadRequest(
       fmt::format("failed to {} '{}': use `troupe serve` to deploy and remove models", action, model));
 }
 
 }  // namespace
 
-void answer(const std::shared_ptr<const Table>& table, const HttpRequest& request, HttpReply reply) {
-  constexpr std::string_view kModels = "/v2/models", kRepository = "/v2/repository";
-  std::string_view path = request.path();
+bool is_health_check(const Exchange& exchange) {
+  if (exchange.method() != "GET" && exchange.method() != "HEAD") return false;
+  std::string_view path = exchange.path();
+  if (path == "/v2/health/live" || path == "/v2/health/ready") return true;
+  if (!path.starts_with(kModels) || !path.ends_with("/ready") ||
+      !path.substr(kModels.size()).starts_with('/'))
+    return false;
+  path.remove_prefix(kModels.size());
+  next_part(path);
+  if (path == "/ready") return true;
+  if (next_part(path) != "versions") return false;
+  next_part(path);
+  return path == "/ready";
+}
+
+void Router::answer(const std::shared_ptr<Exchange>& exchange) const {
+  std::shared_ptr<const Table> table = table_();
+  std::string_view path = exchange->path();
   try {
-    if (path.substr(0, kModels.size() + 1) == "/v2/models/")
-      answer_for_model(*table, path.substr(kModels.size()), request, reply);
-    else if (path.substr(0, kRepository.size() + 1) == "/v2/repository/")
-      answer_for_repository(*table, path.substr(kRepository.size()), request, reply);
-    else if (path == "/v2" || path == "/v2/")
-      reply.send(200, server_json());
-    else if (path == "/v2/health/live" || path == "/v2/health/ready")
-      reply.send(path == "/v2/health/live" || table->is_ready() ? 200 : 400, "", "");
-    else
-      answer_plainly(*table, request, reply);
+    if (path.starts_with("/v2/models/")) {
+      answer_for_model(*this, exchange, *table, path.substr(kModels.size()));
+    } else if (path.starts_with("/v2/repository/")) {
+      answer_for_repository(*exchange, *table, path.substr(kRepository.size()));
+    } else if (path == "/v2" || path == "/v2/") {
+      exchange->send_json(200, server_json());
+    } else if (path == "/v2/health/live") {
+      exchange->send_json(200, R"({"live":true})");
+    } else if (path == "/v2/health/ready") {
+      bool is_ready = table->is_ready();
+      exchange->send_json(is_ready ? 200 : 400, is_ready ? R"({"ready":true})" : R"({"ready":false})");
+    } else {
+      answer_plainly(*this, exchange, *table);
+    }
   } catch (const BadRequest& wrong) {
-    send_refusal(reply, {{}, wrong.status, wrong.what()});
+    if (wrong.allowed_methods != nullptr) exchange->add_header("Allow", wrong.allowed_methods);
+    send_refusal(*exchange, {{}, wrong.status, wrong.what()});
   } catch (const std::exception& failure) {
-    reply.send(500, error_json(failure.what()));
+    exchange->send_json(500, error_json(failure.what()));
   }
 }
 

@@ -1,15 +1,28 @@
-// Answers HTTP requests from a table: the Open Inference Protocol, as its clients use it.
+// Answers requests from the current table: the Open Inference Protocol, generation and plain handlers.
 //
-// Thread: the HTTP server's.
+// Owner: the gateway. It must outlive the hosts of its tables. Thread: any.
 #pragma once
 
+#include <functional>
 #include <memory>
 
+#include "actors/serve/gateway/exchange.h"
 #include "actors/serve/gateway/table.h"
-#include "troupe/http.h"
 
 namespace troupe::serve {
 
-void answer(const std::shared_ptr<const Table>& table, const HttpRequest& request, HttpReply reply);
+class Router {
+ public:
+  using CurrentTable = std::function<std::shared_ptr<const Table>()>;
+
+  explicit Router(CurrentTable table) : table_(std::move(table)) {}
+  void answer(const std::shared_ptr<Exchange>& exchange) const;
+
+ private:
+  CurrentTable table_;
+};
+
+// Returns whether the request asks for the liveness or readiness of the gateway or of a model.
+bool is_health_check(const Exchange& exchange);
 
 }  // namespace troupe::serve

@@ -8,9 +8,11 @@
 
 namespace troupe::serve {
 
-// How many rows these inputs are; nothing: they are not rows. For a model that declares no inputs they are if
-// all have two dimensions at least, and the same first one.
+// Returns the first dimension, if all inputs share it and it is a batch dimension. For a model that declares
+// no inputs, that requires at least two dimensions.
 std::optional<std::int64_t> rows_of(const Values& inputs, const Signature& signature);
+// Returns a hash other than 0, which is equal for inputs that are alike.
+std::uint64_t batch_kind_of(const Values& inputs);
 // Of two that are rows: they differ only in how many, and in their values.
 bool are_alike(const Values& a, const Values& b);
 

@@ -5,14 +5,13 @@
 namespace troupe::serve {
 namespace {
 
-using namespace std::chrono_literals;
+constexpr auto kSampleInterval = std::chrono::seconds(1);
+constexpr std::size_t kMaxSamples = 4;
+constexpr std::size_t kMaxSampleBytes = std::size_t{32} << 20;
 
-constexpr auto kBetween = 1s;
-constexpr std::size_t kMostBytes = std::size_t{1} << 20;
-
-std::size_t bytes_of(const Values& values) {
-  std::size_t out = 0;
-  for (const Value& value : values) {
+std::size_t bytes_of(const Probe& probe) {
+  std::size_t out = probe.prompt.size();
+  for (const Value& value : probe.inputs) {
     if (value.numbers.defined()) out += value.numbers.nbytes();
     for (const std::string& text : value.texts) out += text.size();
   }
@@ -21,18 +20,26 @@ std::size_t bytes_of(const Values& values) {
 
 }  // namespace
 
-void Samples::keep(const Values& inputs, Clock::time_point now) {
-  Clock::duration next = next_.load(std::memory_order_relaxed);
-  if (now.time_since_epoch() < next || bytes_of(inputs) > kMostBytes) return;
-  if (!next_.compare_exchange_strong(next, now.time_since_epoch() + kBetween)) return;
-  std::lock_guard lock(mutex_);
-  kept_.insert(kept_.begin(), inputs);
-  if (kept_.size() > kMost) kept_.pop_back();
+bool Samples::is_due(Route route, Clock::time_point now) {
+  auto& next = next_.at(static_cast<std::size_t>(route));
+  Clock::duration due = next.load(std::memory_order_relaxed);
+  return now.time_since_epoch() >= due &&
+         next.compare_exchange_strong(due, now.time_since_epoch() + kSampleInterval);
 }
 
-std::vector<Values> Samples::all() const {
+void Samples::add(Probe probe) {
+  if (bytes_of(probe) > kMaxSampleBytes) return;
   std::lock_guard lock(mutex_);
-  return kept_;
+  auto& kept = kept_.at(static_cast<std::size_t>(probe.route()));
+  kept.insert(kept.begin(), std::move(probe));
+  if (kept.size() > kMaxSamples) kept.pop_back();
+}
+
+std::vector<Probe> Samples::all() const {
+  std::lock_guard lock(mutex_);
+  std::vector<Probe> out;
+  for (const auto& kept : kept_) out.insert(out.end(), kept.begin(), kept.end());
+  return out;
 }
 
 }  // namespace troupe::serve

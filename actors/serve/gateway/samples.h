@@ -1,15 +1,16 @@
-// A few requests that a version has answered: the next one is tried with them before it takes its place.
+// A few recent requests of each route that a version has answered. They are replayed on the next version.
 //
-// Owner: the version's host. Thread: any. Large ones are left out.
+// Owner: the version's host. Thread: any. Large requests are left out.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <mutex>
 #include <vector>
 
-#include "actors/serve/model/values.h"
+#include "actors/serve/model/probe.h"
 
 namespace troupe::serve {
 
@@ -17,16 +18,17 @@ class Samples {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // One a second at most; it takes the place of the oldest.
-  void keep(const Values& inputs, Clock::time_point now);
-  std::vector<Values> all() const;  // the latest first
+  // Returns true at most once per second for each route. The caller then adds its request.
+  bool is_due(Route route, Clock::time_point now);
+  void add(Probe probe);           // It replaces the oldest one of its route.
+  std::vector<Probe> all() const;  // Within each route, the latest comes first.
 
  private:
-  static constexpr std::size_t kMost = 4;
+  static constexpr std::size_t kRoutes = 3;
 
-  std::atomic<Clock::duration> next_{Clock::duration::zero()};  // since the clock's beginning
+  std::array<std::atomic<Clock::duration>, kRoutes> next_{};  // Since the epoch of the clock.
   mutable std::mutex mutex_;
-  std::vector<Values> kept_;
+  std::array<std::vector<Probe>, kRoutes> kept_;
 };
 
 }  // namespace troupe::serve

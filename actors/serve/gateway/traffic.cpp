@@ -26,7 +26,18 @@ Traffic::Traffic(const telemetry::Labels& labels)
                        "Requests rejected because they were invalid or the server was overloaded.", labels)),
       failed_(
           counter("troupe_requests_failed_total", "Requests that failed in the model or timed out.", labels)),
-      seen_(answered_.read().counts) {}
+      queue_time_(
+          histogram("troupe_request_queue_seconds", "Time that requests waited for a replica.", labels)),
+      batch_size_(histogram("troupe_request_batch_size", "Rows in each successful call to the model.", labels,
+                            {1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024})),
+      queue_length_(gauge("troupe_request_queue_length", "Requests that are waiting for a replica.", labels)),
+      seen_(answered_.read().counts) {
+  set_queue_length(0);
+}
+
+void Traffic::count_queue_time(std::chrono::nanoseconds time) const {
+  queue_time_.observe(std::chrono::duration<double>(time).count());
+}
 
 void Traffic::count(int status, std::chrono::nanoseconds time) const {
   if (status == 200) return answered_.observe(std::chrono::duration<double>(time).count());

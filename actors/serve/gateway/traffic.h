@@ -16,6 +16,9 @@ class Traffic {
   Traffic(const std::string& name, std::uint32_t version);
 
   void count(int status, std::chrono::nanoseconds time = {}) const;
+  void count_queue_time(std::chrono::nanoseconds time) const;
+  void count_batch(std::size_t rows) const { batch_size_.observe(static_cast<double>(rows)); }
+  void set_queue_length(std::size_t requests) const { queue_length_.set(static_cast<double>(requests)); }
   // Each second. [[answers a second, median, 99th percentile in seconds], …] of the last two minutes.
   std::string look();
 
@@ -24,6 +27,8 @@ class Traffic {
 
   telemetry::Histogram answered_;
   telemetry::Counter refused_, failed_;
+  telemetry::Histogram queue_time_, batch_size_;
+  telemetry::Gauge queue_length_;
   std::vector<std::uint64_t> seen_;
   std::chrono::steady_clock::time_point looked_ = std::chrono::steady_clock::now();
   std::deque<std::string> history_;

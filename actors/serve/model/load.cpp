@@ -3,6 +3,7 @@
 #include "actors/serve/model/dense.h"
 #include "actors/serve/model/process/make_processes.h"
 #include "actors/serve/protocol/bad_request.h"
+#include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/registry.h"
 #include "troupe/errors.h"
 
@@ -20,16 +21,15 @@ void Model::generate(const std::string& /*request*/, const OnPiece& /*on_piece*/
 
 std::unique_ptr<Model> load_model(const ModelVersion& version, Blobs& blobs, const ModelOptions& options,
                                   const std::stop_token& unwanted) {
-  if (version.format == "dense")
-    return std::make_unique<DenseModel>(DenseNetwork::load(blobs.path(version.files.front().blob)));
-  for (const char* format : {"python", "program", "onnx", "torchscript"})
-    if (version.format == format)
-      return std::make_unique<WorkerPool>(make_processes(version, blobs, options), unwanted);
+  const ModelFile* file = find_file(version.files, ".", options.choice.file);
+  if (options.choice.format == "dense" && file != nullptr)
+    return std::make_unique<DenseModel>(DenseNetwork::load(blobs.path(file->blob)));
+  for (const char* format : {"python", "program", "onnx", "torchscript", "pt2", "huggingface", "xgboost"})
+    if (options.choice.format == format)
+      return std::make_unique<WorkerPool>(make_processes(version, blobs, options), unwanted, options);
   throw_failure(Error(ErrorKind::invalid_argument,
-                      fmt::format("{} cannot be served: unsupported format \"{}\" (supported: dense "
-                                  "networks, directories with model.py, scikit-learn, ONNX and TorchScript "
-                                  "files, and programs that call troupe::serve::run_model)",
-                                  version.name(), version.format)));
+                      fmt::format("{} has the format \"{}\", which this version of Troupe cannot serve",
+                                  version.name(), options.choice.format)));
 }
 
 }  // namespace troupe::serve

@@ -1,22 +1,40 @@
-// Loads models, whatever they were made with.
+// Loads a model of any format. Thread: any.
 #pragma once
 
 #include <chrono>
 #include <memory>
 #include <stop_token>
 #include <string>
+#include <vector>
 
 #include "actors/serve/model/values.h"
-#include "actors/serve/registry/model_version.h"
+#include "actors/serve/registry/format.h"
 #include "troupe/blob.h"
 
 namespace troupe::serve {
 
-struct ModelOptions {
-  std::string python;                          // as in Deployment
-  std::chrono::milliseconds patience{30'000};  // with an answer of a model in another process
+// The limits after which a model's process is terminated.
+struct ProcessLimits {
+  std::chrono::milliseconds load{600'000};
+  std::chrono::milliseconds warmup{600'000};  // For a call, until the process has answered its warm-up.
+  std::chrono::milliseconds hang{90'000};     // For any later call, or one chunk of a generation.
 };
-// InvalidArgument: this build cannot serve such a model; the message says what is missing.
+
+struct WarmupOptions {
+  bool sends_zeros = true;            // It applies only if there are no requests.
+  std::vector<std::string> requests;  // As JSON; see probe.h.
+};
+
+struct ModelOptions {
+  ModelChoice choice;
+  std::string python;                    // As in Deployment.
+  std::string requirements;              // A path in the model's directory, or empty.
+  std::vector<std::string> environment;  // NAME=value
+  ProcessLimits limits;
+  WarmupOptions warmup;
+};
+
+// Throws Failure with the reason if the model cannot be loaded.
 std::unique_ptr<Model> load_model(const ModelVersion& version, Blobs& blobs, const ModelOptions& options,
                                   const std::stop_token& unwanted = {});
 

@@ -23,8 +23,15 @@ Values join_rows(const std::vector<const Values*>& parts);
 std::vector<Values> split_rows(Values all, const std::vector<std::int64_t>& rows);
 
 // The last input of a model that takes parameters.
-inline constexpr std::string_view kParametersName = ".parameters";  // runner.py knows it too
+inline constexpr std::string_view kParametersName = ".parameters";  // The Python runner uses it too.
 Value parameters_value(std::string json);
+
+// The only value of a plain HTTP request or response (plain.h).
+inline constexpr std::string_view kPlainName = ".plain";
+
+// Stands for a null among the strings of a request to a model with an informational signature. It is not
+// valid UTF-8.
+inline constexpr std::string_view kMissingText = "\xff";
 
 Values zeros_for(const Signature& signature);  // one row
 

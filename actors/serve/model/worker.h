@@ -1,8 +1,13 @@
-// Somebody outside of this process who computes with a model, for one who asks at a time: a process on this
-// machine, or an actor that the cluster has placed.
+// One replica of a model outside this process: a process on this machine, or an actor that the cluster has
+// placed.
 //
-// Owner: a WorkerPool. Thread: one at a time.
+// Owner: a WorkerPool. Thread: one at a time, except that the pool may call last_start() and node(), under
+// its lock, while another thread uses the worker.
 #pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
 
 #include "troupe/serve.h"
 
@@ -16,11 +21,14 @@ class Worker {
   Worker& operator=(const Worker&) = delete;
 
   virtual const Signature& signature() const = 0;
-  // BadRequest: the model does not like its inputs; Failure: it failed, or has ended.
+  // These throw BadRequest if the model rejects the request, and Failure if it fails or has exited.
   virtual Values predict(const Values& inputs) = 0;
   virtual void generate(const std::string& request, const OnPiece& on_piece) = 0;
   virtual bool has_ended() = 0;
-  virtual bool is_near() const { return true; }  // on this machine: asked first
+  virtual bool is_near() const { return true; }  // Workers on this machine are preferred.
+  // If its node is being drained, returns the last time at which it may start a request.
+  virtual std::optional<std::chrono::steady_clock::time_point> last_start() { return std::nullopt; }
+  virtual std::string node() const { return ""; }  // Empty if the cluster has not placed it.
 };
 
 }  // namespace troupe::serve

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "actors/serve/model/probe.h"
 #include "troupe/errors.h"
 
 namespace troupe::serve {
@@ -10,110 +11,134 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kPatience = 10s;  // after one that could not be made, as long as others can be asked
-
-std::unique_ptr<Worker> warmed_up(std::unique_ptr<Worker> worker) {
-  try {
-    if (!worker->signature().inputs.empty()) worker->predict(zeros_for(worker->signature()));
-  } catch (const std::exception&) {
-    if (worker->has_ended()) throw;  // else it dislikes zeros, which it may
-  }
-  return worker;
-}
+constexpr auto kRetryPause = 10s;  // A request that finds no worker does not wait for it.
 
 }  // namespace
 
-WorkerPool::WorkerPool(Make make, const std::stop_token& unwanted) : make_(std::move(make)) {
+WorkerPool::WorkerPool(Make make, const std::stop_token& unwanted, const ModelOptions& options)
+    : make_(std::move(make)), warmup_(options.warmup), limits_(options.limits) {
   free_.push_back(make_(unwanted));
   signature_ = free_.back()->signature();
 }
 
-WorkerPool::~WorkerPool() { ending_.request_stop(); }
+WorkerPool::~WorkerPool() {
+  ending_.request_stop();
+  std::lock_guard lock(mutex_);
+  for (auto& worker : std::exchange(free_, {})) end(std::move(worker));  // They exit in parallel.
+}
+
+std::size_t WorkerPool::count_staying() const {
+  auto stays = [](const auto& worker) { return !worker->last_start(); };
+  return static_cast<std::size_t>(std::ranges::count_if(free_, stays) + std::ranges::count_if(busy_, stays));
+}
 
 void WorkerPool::make_one() {
   ++making_;
   background_.push_back(std::async(std::launch::async, [this] {
-    std::unique_ptr<Worker> made;
-    bool has_failed = false;
+    std::unique_ptr<Worker> made;  // A surplus worker is destroyed after the lock.
+    std::string failure;
     try {
-      made = warmed_up(make_(ending_.get_token()));
+      made = make_(ending_.get_token());
+      warm_up_worker(*made, warmup_, limits_.hang);
+    } catch (const Failure& error) {
+      failure = error.error().message;
     } catch (...) {
-      has_failed = true;
-      // Not for clients: it shows the model's code.
-      if (!ending_.stop_requested())
-        std::fprintf(stderr, "failed to load a replica: %s\n", exception_text().c_str());
+      failure = exception_text();
     }
+    if (!failure.empty() && !ending_.stop_requested())
+      std::fprintf(stderr, "failed to load a replica: %s\n", failure.c_str());
     std::lock_guard lock(mutex_);
     --making_;
-    // One too many ends after the lock.
-    if (made && free_.size() + busy_ < std::max<std::size_t>(wanted_, 1)) free_.push_back(std::move(made));
-    has_failed_ = has_failed;
-    if (has_failed) patient_until_ = Clock::now() + kPatience;
+    if (failure.empty() && count_staying() < std::max<std::size_t>(wanted_, 1))
+      free_.push_back(std::move(made));
+    failure_ = failure;
+    if (!failure.empty()) next_attempt_ = Clock::now() + kRetryPause;
     changed_.notify_all();
   }));
 }
 
-// Its end may take a while.
+// The exit of a process takes a while.
 void WorkerPool::end(std::unique_ptr<Worker> worker) {
   background_.push_back(
       std::async(std::launch::async, [worker = std::move(worker)]() mutable { worker.reset(); }));
 }
 
+void WorkerPool::drop_unusable() {
+  for (auto& worker : free_) {
+    auto last_start = worker->last_start();
+    if (worker->has_ended() || (last_start && Clock::now() > *last_start)) end(std::move(worker));
+  }
+  std::erase(free_, nullptr);
+}
+
 void WorkerPool::fill() {
   std::erase_if(background_, [](auto& one) { return one.wait_for(0s) == std::future_status::ready; });
-  while (!free_.empty() && free_.size() + busy_ > wanted_) {
-    end(std::move(free_.back()));
-    free_.pop_back();
+  std::size_t staying = count_staying();
+  std::size_t all = free_.size() + busy_.size();
+  for (auto worker = free_.rbegin(); worker != free_.rend() && all > wanted_; ++worker) {
+    if (!(*worker)->last_start()) {
+      if (staying <= wanted_) continue;
+      --staying;
+    }
+    --all;
+    end(std::move(*worker));
   }
-  if (Clock::now() < patient_until_) return;
-  while (free_.size() + busy_ + making_ < wanted_) make_one();
+  std::erase(free_, nullptr);
+  if (staying >= wanted_ && staying > 0) failure_.clear();
+  while (staying + making_ < wanted_ && Clock::now() >= next_attempt_) make_one();
 }
 
 std::unique_ptr<Worker> WorkerPool::take() {
   std::unique_lock lock(mutex_);
-  for (bool has_tried = false;; has_tried = true) {
+  for (bool has_tried = false;;) {
     while (!free_.empty()) {
-      auto near = std::find_if(free_.rbegin(), free_.rend(), [](const auto& one) { return one->is_near(); });
-      if (near != free_.rend()) near->swap(free_.back());
-      auto one = std::move(free_.back());
+      auto rank = [](const auto& worker) {
+        return (worker->last_start() ? 0 : 2) + (worker->is_near() ? 1 : 0);
+      };
+      std::ranges::max_element(free_.rbegin(), free_.rend(), {}, rank)->swap(free_.back());
+      auto worker = std::move(free_.back());
       free_.pop_back();
-      if (!one->has_ended()) {  // some die while they have nothing to do
-        ++busy_;
-        return one;
+      auto last_start = worker->last_start();
+      if (!worker->has_ended() && (!last_start || Clock::now() <= *last_start)) {
+        busy_.push_back(worker.get());
+        return worker;
       }
-      end(std::move(one));
+      end(std::move(worker));
     }
-    if (busy_ + making_ == 0) {
-      if (has_tried && has_failed_)
+    if (busy_.empty() && making_ == 0) {
+      // The reason is not for clients, because it may show the model's code.
+      if (has_tried && !failure_.empty())
         throw_failure(Error(ErrorKind::unavailable, "no replica could be loaded; see the server log"));
-      has_failed_ = false;  // an old failure says nothing about the next
       make_one();
     }
-    changed_.wait(lock, [this] { return !free_.empty() || busy_ + making_ == 0; });
+    has_tried = making_ > 0;
+    changed_.wait(lock, [this] { return !free_.empty() || (busy_.empty() && making_ == 0); });
   }
 }
 
 void WorkerPool::give_back(std::unique_ptr<Worker> worker) {
   bool is_lost = worker->has_ended();
   std::lock_guard lock(mutex_);
-  --busy_;
+  std::erase(busy_, worker.get());
   if (is_lost)
     end(std::move(worker));
   else
     free_.push_back(std::move(worker));
-  fill();  // so that the next client need not wait for it
+  fill();
   changed_.notify_all();
 }
 
 void WorkerPool::resize(std::size_t wanted) {
   std::lock_guard lock(mutex_);
   wanted_ = wanted;
+  drop_unusable();
   fill();
+  changed_.notify_all();
 }
 
 std::size_t WorkerPool::size() const {
   std::lock_guard lock(mutex_);
-  return free_.size() + busy_;
+  return free_.size() + busy_.size();
 }
 
 bool WorkerPool::is_growing() const {
@@ -123,7 +148,21 @@ bool WorkerPool::is_growing() const {
 
 bool WorkerPool::is_ready() const {
   std::lock_guard lock(mutex_);
-  return free_.size() + busy_ > 0 || making_ == 0;
+  return free_.size() + busy_.size() > 0 || (making_ == 0 && failure_.empty());
+}
+
+std::string WorkerPool::failure() const {
+  std::lock_guard lock(mutex_);
+  return failure_;
+}
+
+std::vector<std::string> WorkerPool::nodes() const {
+  std::lock_guard lock(mutex_);
+  std::vector<std::string> out;
+  out.reserve(free_.size() + busy_.size());
+  for (const auto& worker : free_) out.push_back(worker->node());
+  for (const Worker* worker : busy_) out.push_back(worker->node());
+  return out;
 }
 
 void WorkerPool::with_worker(const std::function<void(Worker&)>& work) {

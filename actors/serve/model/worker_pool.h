@@ -1,6 +1,7 @@
-// A model that workers compute with, as many as are wanted. One that dies is made again.
+// A model that runs in a number of workers. The pool replaces a worker that exits. A worker on a node that is
+// being drained keeps serving until its replacement is ready.
 //
-// Owner: a Host, or a replica. Thread: any.
+// Owner: a Host, or a Replica. Thread: any.
 #pragma once
 
 #include <chrono>
@@ -20,41 +21,52 @@ namespace troupe::serve {
 
 class WorkerPool final : public Model {
  public:
-  // Returns when the worker can be asked; ends early when it is no longer wanted.
+  // Returns when the worker is loaded, and throws early if it is no longer wanted.
   using Make = std::function<std::unique_ptr<Worker>(const std::stop_token& unwanted)>;
 
-  // Makes the first one, and throws what is wrong with it.
-  WorkerPool(Make make, const std::stop_token& unwanted);
+  // Makes the first worker, and throws if that fails. The caller warms that one up.
+  WorkerPool(Make make, const std::stop_token& unwanted, const ModelOptions& options = {});
   ~WorkerPool() override;
   const Signature& signature() const override { return signature_; }
   Values predict(const Values& inputs) override;
   void generate(const std::string& request, const OnPiece& on_piece) override;
+  // A pool that was resized to zero is ready, because it starts a worker on demand.
   bool is_ready() const override;
 
-  // How many there are to be. More are made side by side, and take part when they are warmed up.
+  // Sets the number of workers, and replaces those that have exited or must leave. New workers load in
+  // parallel, and receive requests after their warm-up.
   void resize(std::size_t wanted);
-  std::size_t size() const;  // those that can be asked, or are
-  bool is_growing() const;   // some are being made
+  std::size_t size() const;  // The number of loaded workers.
+  bool is_growing() const;
+  std::string failure() const;             // Why the last attempt to make a worker failed, or empty.
+  std::vector<std::string> nodes() const;  // The node of each loaded worker.
 
  private:
   using Clock = std::chrono::steady_clock;
   void with_worker(const std::function<void(Worker&)>& work);
   std::unique_ptr<Worker> take();
   void give_back(std::unique_ptr<Worker> worker);
-  void fill();      // under the lock, as are the next
-  void make_one();  // in the background
+  // These require the lock.
+  std::size_t count_staying() const;
+  void drop_unusable();
+  void fill();
+  void make_one();
   void end(std::unique_ptr<Worker> worker);
 
   Make make_;
+  WarmupOptions warmup_;
+  ProcessLimits limits_;
   Signature signature_;
   std::stop_source ending_;
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::vector<std::unique_ptr<Worker>> free_;
-  std::size_t wanted_ = 1, busy_ = 0, making_ = 0;
-  bool has_failed_ = false;  // the last one could not be made
-  Clock::time_point patient_until_{};
-  std::vector<std::future<void>> background_;  // last, as they use the others
+  std::vector<Worker*> busy_;
+  std::size_t wanted_ = 1;
+  std::size_t making_ = 0;
+  std::string failure_;
+  Clock::time_point next_attempt_{};
+  std::vector<std::future<void>> background_;  // It is last, because its threads use the other members.
 };
 
 }  // namespace troupe::serve

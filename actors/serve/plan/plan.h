@@ -17,11 +17,15 @@ struct ServePlan {
   Deployment deployment;  // without its versions
   std::string model;      // as Registry::find() takes it
   std::string backend;    // empty: as its files say
+  std::string file;       // The model among the files of each version, or empty if there is only one.
+  bool requires_requirements = false;        // The user has named the requirements file.
+  std::vector<std::string> warmup_requests;  // As JSON.
   using Shares = std::vector<std::pair<std::string, std::uint32_t>>;
   Shares traffic, shadow;  // labels or numbers of versions, and percents
 };
 
 ServePlan read_plan(const std::string& text, const std::string& file);
-Deployment resolve(const ServePlan& plan, const Registry& registry);
+// It adds the warm-up requests to the blobs.
+Deployment resolve(const ServePlan& plan, Blobs& blobs);
 
 }  // namespace troupe::serve

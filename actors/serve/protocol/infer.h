@@ -35,7 +35,7 @@ struct InferRequest {
 // body may be read.
 InferRequest read_infer(const std::string& body, std::string_view header, const Signature& signature);
 // Orders the inputs as the signature has them, and adds the parameters if it takes them. What is missing,
-// unknown or of another kind is refused.
+// unknown or of another kind is refused, unless the signature is informational.
 void match(InferRequest& request, const Signature& signature, const std::string& model);
 
 // Whether the body of a request for the index is {"ready": true}.

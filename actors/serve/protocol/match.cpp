@@ -34,10 +34,6 @@ void match_ports(InferRequest& request, const Signature& signature, const std::s
       throw BadRequest("unexpected shape for input " + in_quotes(port.name) + of_model() + ". Expected " +
                        to_string(port.shape) + ", got " + to_string(value.shape));
   }
-  // They are one batch.
-  for (const Value& value : request.inputs)
-    if (signature.takes_rows() && value.shape[0] != request.inputs[0].shape[0])
-      throw BadRequest("the inputs have different batch sizes" + of_model());
   for (const WantedOutput& wanted : request.outputs) {
     bool is_there = std::any_of(signature.outputs.begin(), signature.outputs.end(),
                                 [&](const Port& port) { return port.name == wanted.name; });
@@ -55,7 +51,7 @@ void match(InferRequest& request, const Signature& signature, const std::string&
     if (!inputs.back().texts.empty()) request.parameters = inputs.back().texts[0];
     inputs.pop_back();
   }
-  match_ports(request, signature, model);
+  if (!signature.is_informational) match_ports(request, signature, model);
   if (signature.takes_parameters) inputs.push_back(parameters_value(request.parameters));
 }
 

@@ -1,10 +1,12 @@
 #include <fmt/core.h>
 #include <simdjson.h>
 
+#include <algorithm>
 #include <charconv>
 #include <cmath>
 #include <cstring>
 #include <limits>
+#include <set>
 
 #include "actors/serve/protocol/infer.h"
 #include "troupe/with_type.h"
@@ -78,13 +80,27 @@ class Filler {
       case element_type::BOOL:
         if constexpr (std::is_same_v<T, bool>) return bool(from);
         refuse();
+      case element_type::NULL_VALUE:
+        return not_finite("NaN");
+      case element_type::STRING:
+        return not_finite(std::string_view(from));
       default:
         refuse();
     }
   }
   using float_type = std::conditional_t<std::is_same_v<T, double>, double, float>;
 
-  // JSON has no infinity, so nobody has meant one.
+  [[gnu::noinline]] T not_finite(std::string_view name) const {
+    using Limits = std::numeric_limits<float_type>;
+    if constexpr (!std::is_integral_v<T>) {
+      if (name == "NaN") return T(Limits::quiet_NaN());
+      if (name == "Infinity") return T(Limits::infinity());
+      if (name == "-Infinity") return T(-Limits::infinity());
+    }
+    refuse();
+  }
+
+  // A number that overflows was not meant as an infinity.
   template <class Number>
   T rounded(Number value) const {
     T out(static_cast<float_type>(value));
@@ -111,14 +127,14 @@ class Filler {
 };
 
 void add_texts(const element& from, std::vector<std::string>& out, std::int64_t count,
-               const std::string& name) {
+               const std::string& name, bool allows_null) {
   if (from.type() == element_type::ARRAY) {
-    for (element one : simdjson::dom::array(from)) add_texts(one, out, count, name);
+    for (element one : simdjson::dom::array(from)) add_texts(one, out, count, name, allows_null);
     return;
   }
   if (static_cast<std::int64_t>(out.size()) == count)
     throw BadRequest(fmt::format("input {} has more values than its shape allows", name));
-  out.push_back(text_of(from, "BYTES data"));
+  out.push_back(allows_null && from.is_null() ? std::string(kMissingText) : text_of(from, "BYTES data"));
 }
 
 std::int64_t leaves_of(const element& from) {
@@ -141,7 +157,8 @@ void expect_rows(const element& data, const Shape& shape, const std::string& nam
                                    given, to_string(shape), wanted));
 }
 
-void read_json_data(const element& data, const std::string& datatype, std::size_t length, Value& into) {
+void read_json_data(const element& data, const std::string& datatype, std::size_t length,
+                    bool allows_null_text, Value& into) {
   std::string name = in_quotes(into.name);
   std::int64_t count = count_of(into.shape);
   // Each takes two letters at least: what is too much is refused before there is memory for it.
@@ -149,7 +166,7 @@ void read_json_data(const element& data, const std::string& datatype, std::size_
     throw BadRequest(fmt::format("input {} has fewer values than its shape requires", name));
   expect_rows(data, into.shape, name);
   if (datatype == "BYTES") {
-    add_texts(data, into.texts, count, name);
+    add_texts(data, into.texts, count, name, allows_null_text);
     if (static_cast<std::int64_t>(into.texts.size()) != count)
       throw BadRequest(fmt::format("input {} has fewer values than its shape requires", name));
     return;
@@ -230,7 +247,45 @@ std::string other_parameters(const element& from) {
   return out + "}";
 }
 
-void read_input(const element& from, std::size_t length, std::string_view& binary, Value& into) {
+void refuse_shared_memory(const element& tensor, const std::string& name) {
+  if (tensor["parameters"]["shared_memory_region"].error() == simdjson::SUCCESS)
+    throw BadRequest(
+        fmt::format("the parameter shared_memory_region of {} is not supported", in_quotes(name)));
+}
+
+void check_input_names(const Values& inputs) {
+  std::set<std::string_view> names;
+  for (const Value& input : inputs) {
+    if (input.name == kParametersName || input.name == kPlainName)
+      throw BadRequest(fmt::format("the input name {} is reserved", in_quotes(input.name)));
+    if (inputs.size() > 1 && !names.insert(input.name).second)
+      throw BadRequest(fmt::format("input {} is given more than once", in_quotes(input.name)));
+  }
+}
+
+// Python's json module writes NaN, Infinity and -Infinity, which JSON lacks. Returns the text with these
+// words in quotes, or nothing if it has none.
+std::optional<std::string> quote_non_finite(std::string_view json) {
+  std::string out;
+  bool is_in_string = false;
+  for (std::size_t i = 0; i < json.size();) {
+    std::size_t size = is_in_string && json[i] == '\\' ? 2 : 1;
+    if (json[i] == '"') is_in_string = !is_in_string;
+    const char* quote = "";
+    for (std::string_view word : {"NaN", "Infinity", "-Infinity"}) {
+      if (is_in_string || !json.substr(i).starts_with(word)) continue;
+      size = word.size();
+      quote = "\"";
+    }
+    out.append(quote).append(json.substr(i, size)).append(quote);
+    i += size;
+  }
+  if (out.size() == json.size()) return std::nullopt;
+  return out;
+}
+
+void read_input(const element& from, std::size_t length, bool allows_null_text, std::string_view& binary,
+                Value& into) {
   element part;
   if (from.at_key("name").get(part) != simdjson::SUCCESS) throw BadRequest("an input has no name");
   into.name = text_of(part, "an input's name");
@@ -253,8 +308,11 @@ void read_input(const element& from, std::size_t length, std::string_view& binar
     binary.remove_prefix(bytes);
     return;
   }
-  if (from.at_key("data").get(part) != simdjson::SUCCESS) throw BadRequest("input " + name + " has no data");
-  read_json_data(part, datatype, length, into);
+  if (from.at_key("data").get(part) != simdjson::SUCCESS) {
+    refuse_shared_memory(from, into.name);
+    throw BadRequest("input " + name + " has no data");
+  }
+  read_json_data(part, datatype, length, allows_null_text, into);
 }
 
 void read_outputs(const element& from, InferRequest& into) {
@@ -267,6 +325,7 @@ void read_outputs(const element& from, InferRequest& into) {
     wanted.name = text_of(part, "an output's name");
     wanted.is_binary = into.is_binary;
     if (one.at_key("parameters").get(part) == simdjson::SUCCESS) {
+      refuse_shared_memory(one, wanted.name);
       wanted.is_binary = truth_of(part, "binary_data", into.is_binary);
       wanted.classes =
           static_cast<std::int64_t>(std::min<std::uint64_t>(number_of(part, "classification"), INT32_MAX));
@@ -319,8 +378,11 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
   simdjson::dom::parser& parser = length > kLargestKept ? own.emplace() : kept;
   element all;
   // The body has room behind it, as the parser wants it.
-  if (auto error = parser.parse(body.data(), length, false).get(all); error != simdjson::SUCCESS)
-    throw BadRequest(why_unreadable(error));
+  if (auto error = parser.parse(body.data(), length, false).get(all); error != simdjson::SUCCESS) {
+    std::optional<std::string> quoted = quote_non_finite({body.data(), length});
+    if (!quoted || parser.parse(*quoted).get(all) != simdjson::SUCCESS)
+      throw BadRequest(why_unreadable(error));
+  }
   if (all.type() != element_type::OBJECT) throw BadRequest("the body must be a JSON object with inputs");
   InferRequest out;
   element part;
@@ -330,12 +392,18 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
     out.priority = number_of(part, "priority");
     out.timeout = number_of(part, "timeout");
     out.parameters = other_parameters(part);
+    element sequence;
+    if (!signature.takes_parameters && part.at_key("sequence_id").get(sequence) == simdjson::SUCCESS &&
+        simdjson::minify(sequence) != "0" && simdjson::minify(sequence) != "\"\"")
+      throw BadRequest("the parameter sequence_id is not supported: requests are routed independently");
   }
   simdjson::dom::array inputs;
   if (all.at_key("inputs").get(inputs) != simdjson::SUCCESS)
     throw BadRequest("the request has no list of inputs");
   std::string_view binary = std::string_view(body).substr(length);
-  for (element one : inputs) read_input(one, length, binary, out.inputs.emplace_back());
+  for (element one : inputs)
+    read_input(one, length, signature.is_informational, binary, out.inputs.emplace_back());
+  check_input_names(out.inputs);
   if (!binary.empty())
     throw BadRequest("the body has " + std::to_string(binary.size()) + " bytes that belong to no input");
   if (all.at_key("outputs").get(part) == simdjson::SUCCESS && !part.is_null()) read_outputs(part, out);

@@ -15,8 +15,10 @@ std::string dump(const ordered_json& json) {
   return json.dump(-1, ' ', false, ordered_json::error_handler_t::replace);
 }
 
+}  // namespace
+
 // Copying and writing it take the stack for each level.
-void expect_shallow(const std::string& json) {
+const std::string& check_depth(const std::string& json) {
   constexpr int kDeepest = 100;
   int depth = 0;
   bool is_in_text = false;
@@ -30,23 +32,35 @@ void expect_shallow(const std::string& json) {
     if (depth > kDeepest)
       throw BadRequest(fmt::format("the body is nested more than {} levels deep", kDeepest));
   }
+  return json;
 }
 
-}  // namespace
-
 std::string check_json(const std::string& request) {
-  expect_shallow(request);
-  auto json = ordered_json::parse(request, nullptr, false);
+  auto json = ordered_json::parse(check_depth(request), nullptr, false);
   if (!json.is_object() || !json.contains("text_input") || !json["text_input"].is_string())
     throw BadRequest("the body must be a JSON object with the string field text_input");
   return dump(json);
 }
 
-std::string text_output(const std::string& piece) {
-  auto json = ordered_json::parse(piece, nullptr, false);
-  return json.is_object() && json.contains("text_output") && json["text_output"].is_string()
-             ? json["text_output"].get<std::string>()
-             : std::string();
+std::string join_chunks(const std::vector<std::string>& chunks) {
+  std::string text;
+  ordered_json fields = ordered_json::object();
+  for (const std::string& chunk : chunks) {
+    auto json = ordered_json::parse(chunk, nullptr, false);
+    if (!json.is_object()) throw BadRequest("the model failed: a chunk must be a JSON object", 500);
+    for (const auto& [name, value] : json.items()) {
+      if (name != "text_output")
+        fields[name].push_back(value);
+      else if (value.is_string())
+        text += value.get_ref<const std::string&>();
+      else if (!value.is_null())
+        throw BadRequest(
+            fmt::format("the model failed: text_output must be a string, got {}", value.type_name()), 500);
+    }
+  }
+  ordered_json out = {{"text_output", text}};
+  for (const auto& [name, values] : fields.items()) out[name] = values.size() == 1 ? values[0] : values;
+  return dump(out);
 }
 
 std::string with_model(const std::string& piece, const std::string& model, const std::string& version) {

@@ -1,17 +1,147 @@
 #include "actors/serve/registry/format.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
 #include <fstream>
 
 #include "actors/serve/model/dense.h"
+#include "actors/serve/registry/companions.h"
+#include "troupe/errors.h"
 
 namespace troupe::serve {
 namespace {
 
-bool ends_with(const std::string& text, const std::string& end) {
-  return text.size() >= end.size() && text.compare(text.size() - end.size(), end.size(), end) == 0;
-}
+namespace fs = std::filesystem;
 
 constexpr std::string_view kProgram = "model";
+constexpr std::size_t kHeadBytes = 256;
+constexpr std::uint64_t kZipDirectoryBytes = std::uint64_t{8} << 20;
+constexpr std::size_t kMaxListed = 20;
+
+bool is_one_of(std::string_view text, std::initializer_list<std::string_view> choices) {
+  return std::ranges::find(choices, text) != choices.end();
+}
+
+bool contains(std::string_view text, std::string_view part) { return text.find(part) != text.npos; }
+
+std::string read_part(const ModelFile& file, Blobs& blobs, std::uint64_t offset, std::uint64_t size) {
+  std::ifstream in(blobs.path(file.blob), std::ios::binary);
+  std::string bytes(size, '\0');
+  in.seekg(static_cast<std::streamoff>(offset)).read(bytes.data(), static_cast<std::streamsize>(size));
+  bytes.resize(static_cast<std::size_t>(in.gcount()));
+  return bytes;
+}
+
+// The files of PyTorch are ZIP archives, which end with the names of their entries.
+std::string pytorch_format(const ModelFile& file, Blobs& blobs) {
+  std::uint64_t size = std::min(file.size, kZipDirectoryBytes);
+  std::string entries = read_part(file, blobs, file.size - size, size);
+  if (contains(entries, "/constants.pkl")) return "torchscript";
+  if (contains(entries, "archive_format") || contains(entries, "serialized_exported_program")) return "pt2";
+  return contains(entries, "/data.pkl") ? "checkpoint" : "";
+}
+
+// In JSON and in UBJSON, the first key of a model is "learner", and its first member is "attributes".
+bool is_xgboost(std::string_view head) {
+  constexpr std::size_t kKeyBytes = 32;
+  return head.starts_with('{') && contains(head.substr(0, kKeyBytes), "learner") &&
+         contains(head, "attributes");
+}
+
+// A pickle begins with the module of its class. Encoders and scalers are often saved beside a model.
+bool is_estimator(const ModelFile& file, std::string_view head) {
+  constexpr std::size_t kModuleBytes = 48;
+  if (!head.starts_with('\x80')) return file.path.ends_with(".joblib");  // It is compressed.
+  std::string_view module = head.substr(0, kModuleBytes);
+  if (contains(module, "sklearn.preprocessing") || contains(module, "sklearn.feature_extraction"))
+    return false;
+  return contains(module, "sklearn.") || contains(module, "xgboost.") || contains(module, "lightgbm.") ||
+         contains(module, "catboost.");
+}
+
+struct FileKind {
+  std::string format{};
+  bool is_certain = true;  // If it is false, only the name suggests the format.
+};
+
+FileKind classify_file(const ModelFile& file, Blobs& blobs) {
+  std::string extension = fs::path(file.path).extension();
+  if (extension == ".onnx") return {"onnx"};
+  if (extension == ".pt2") return {"pt2"};
+  if (extension == ".py") return {"python", false};
+  if (is_one_of(extension, {".pt", ".pth", ".ts"})) {
+    std::string format = pytorch_format(file, blobs);
+    return format.empty() ? FileKind{"torchscript", false} : FileKind{format};
+  }
+  std::string head = read_part(file, blobs, 0, kHeadBytes);
+  if (is_one_of(extension, {".joblib", ".pkl", ".pickle"})) return {"python", is_estimator(file, head)};
+  if (head.starts_with(kDenseMark)) return {"dense"};
+  return {is_xgboost(head) ? "xgboost" : ""};
+}
+
+std::string directory_of(const std::string& path) {
+  std::string directory = fs::path(path).parent_path();
+  return directory.empty() ? "." : directory;
+}
+
+// Returns the directories that have a config.json and weights.
+std::vector<std::string> hugging_face_directories(const std::vector<ModelFile>& files) {
+  std::vector<std::string> out;
+  for (const ModelFile& file : files) {
+    std::string name = fs::path(file.path).filename();
+    bool is_weights = (name.starts_with("model") && contains(name, ".safetensors")) ||
+                      (name.starts_with("pytorch_model") && contains(name, ".bin"));
+    std::string directory = directory_of(file.path);
+    if (is_weights && std::ranges::find(out, directory) == out.end() &&
+        find_file(files, directory, "config.json") != nullptr)
+      out.push_back(directory);
+  }
+  return out;
+}
+
+std::vector<ModelChoice> own_code(const std::vector<ModelFile>& files, Blobs& blobs) {
+  const ModelFile& program = program_of(files);
+  if (is_library(files.back())) return {{"program", program.path}};
+  if (find_file(files, ".", "model.py") != nullptr) return {{"python", "model.py"}};
+  if (files.size() == 1 && program.path.ends_with(".py")) return {{"python", program.path}};
+  if ((files.size() == 1 || program.path == kProgram) && read_part(program, blobs, 0, 4) == "\177ELF")
+    return {{"program", program.path}};
+  return {};
+}
+
+std::string hint_for(const ModelFile& file, const FileKind& kind) {
+  if (kind.format == "checkpoint") {
+    return fmt::format(
+        "{} was written by torch.save, so it cannot run without the model's code; export the model with "
+        "torch.export.save, or add a model.py that loads it",
+        file.path);
+  }
+  if (file.path.ends_with(".safetensors"))
+    return fmt::format("{} has no config.json beside it; push the whole model directory", file.path);
+  return "";
+}
+
+[[noreturn]] void refuse_version(const ModelVersion& version, const std::string& why) {
+  throw_failure(
+      Error(ErrorKind::invalid_argument, fmt::format("{} cannot be served: {}", version.name(), why)));
+}
+
+ModelChoice choose_named(const ModelVersion& version, const std::string& file, Recognition found) {
+  std::string wanted = (fs::path(file) / "").lexically_normal().parent_path();
+  if (wanted.empty()) wanted = ".";
+  found.candidates.insert(found.candidates.end(), found.alternatives.begin(), found.alternatives.end());
+  for (const ModelChoice& choice : found.candidates) {
+    bool is_part = choice.format == "huggingface" && directory_of(wanted) == choice.file &&
+                   is_one_of(fs::path(wanted).filename().string(), {"config.json", "model.safetensors"});
+    if (choice.file == wanted || is_part) return choice;
+  }
+  if (wanted.ends_with(".py") && find_file(version.files, ".", wanted) != nullptr) return {"python", wanted};
+  refuse_version(version,
+                 fmt::format("file must be a model among its files ({}), got \"{}\"",
+                             found.candidates.empty() ? "none" : list_files(found.candidates), file));
+}
 
 }  // namespace
 
@@ -21,25 +151,75 @@ const ModelFile& program_of(const std::vector<ModelFile>& files) {
   return files.front();
 }
 
-std::string format_of(const std::vector<ModelFile>& files, Blobs& blobs) {
-  // Code goes before the weights that lie beside it.
-  constexpr std::string_view kElf = "\177ELF";
-  if (is_library(files.back())) return "program";
-  const ModelFile& program = program_of(files);
-  std::string begin(kDenseMark.size(), 0);
-  std::ifstream(blobs.path(program.blob), std::ios::binary)
-      .read(begin.data(), static_cast<std::streamsize>(begin.size()));
-  for (const ModelFile& file : files)
-    if (file.path == "model.py" || (files.size() == 1 && ends_with(file.path, ".py"))) return "python";
-  if (begin.starts_with(kElf) && (files.size() == 1 || program.path == kProgram)) return "program";
+Recognition recognize(const std::vector<ModelFile>& files, Blobs& blobs) {
+  Recognition out;
+  out.candidates = own_code(files, blobs);
+  std::vector<ModelChoice> certain;
+  std::vector<ModelChoice> possible;
+  for (const std::string& directory : hugging_face_directories(files))
+    certain.push_back({"huggingface", directory});
+  bool is_repository = std::ranges::find(certain, ".", &ModelChoice::file) != certain.end();
   for (const ModelFile& file : files) {
-    if (files.size() == 1 && (ends_with(file.path, ".joblib") || ends_with(file.path, ".pkl")))
-      return "python";
-    if (ends_with(file.path, ".onnx")) return "onnx";
-    if (ends_with(file.path, ".pt") || ends_with(file.path, ".ts")) return "torchscript";
-    if (files.size() == 1 && ends_with(file.path, ".pth")) return "torchscript";
+    if (is_library(file)) continue;
+    FileKind kind = classify_file(file, blobs);
+    if (out.hint.empty()) out.hint = hint_for(file, kind);
+    if (kind.format.empty() || kind.format == "checkpoint" || file.path.ends_with(".py")) continue;
+    (kind.is_certain ? certain : possible).push_back({kind.format, file.path});
   }
-  return begin == kDenseMark ? "dense" : "files";
+  // Code takes precedence over the weights beside it, and a Hugging Face repository over the exports and
+  // checkpoints in its subdirectories.
+  bool has_code = !out.candidates.empty();
+  for (const ModelChoice& choice : certain) {
+    bool is_below = choice.format == "huggingface" ? choice.file != "." : contains(choice.file, "/");
+    (has_code || (is_repository && is_below) ? out.alternatives : out.candidates).push_back(choice);
+  }
+  auto& others = out.candidates.empty() ? out.candidates : out.alternatives;
+  others.insert(others.end(), possible.begin(), possible.end());
+  return out;
+}
+
+std::string format_of(const std::vector<ModelFile>& files, Blobs& blobs) {
+  std::vector<ModelChoice> candidates = recognize(files, blobs).candidates;
+  return candidates.empty() ? "files" : candidates.front().format;
+}
+
+std::string list_files(const std::vector<ModelChoice>& choices) {
+  std::vector<std::string> names;
+  for (std::size_t i = 0; i < std::min(choices.size(), kMaxListed); ++i) names.push_back(choices[i].file);
+  if (choices.size() > kMaxListed) names.push_back(fmt::format("and {} more", choices.size() - kMaxListed));
+  return fmt::format("{}", fmt::join(names, ", "));
+}
+
+ModelChoice choose_model(const ModelVersion& version, const std::string& file, Blobs& blobs) {
+  Recognition found = recognize(version.files, blobs);
+  if (file.empty() && found.candidates.empty()) {
+    refuse_version(version, !found.hint.empty()
+                                ? found.hint
+                                : "no file has a supported format (model.py, .onnx, .pt2, TorchScript, a "
+                                  "Hugging Face directory, XGBoost, scikit-learn, a dense network, or a "
+                                  "program that calls troupe::serve::run_model)");
+  }
+  if (file.empty() && found.candidates.size() > 1) {
+    refuse_version(version, fmt::format("several files could be the model ({}); choose one with the key "
+                                        "`file` or the option --file",
+                                        list_files(found.candidates)));
+  }
+  ModelChoice choice = file.empty() ? found.candidates.front() : choose_named(version, file, found);
+  if (auto problems = missing_companions(choice, version.files, blobs); !problems.empty())
+    refuse_version(version, fmt::format("{}", fmt::join(problems, "; ")));
+  return choice;
+}
+
+ModelChoice first_of_format(const ModelVersion& version) {
+  if (version.format == "program") return {version.format, program_of(version.files).path};
+  for (const ModelFile& file : version.files) {
+    std::string extension = fs::path(file.path).extension();
+    if ((version.format == "python" && file.path == "model.py") ||
+        (version.format == "onnx" && extension == ".onnx") ||
+        (version.format == "torchscript" && is_one_of(extension, {".pt", ".pth", ".ts"})))
+      return {version.format, file.path};
+  }
+  return {version.format, version.files.front().path};
 }
 
 }  // namespace troupe::serve

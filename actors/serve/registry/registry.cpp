@@ -8,7 +8,9 @@
 #include <filesystem>
 #include <nlohmann/json.hpp>
 #include <set>
+#include <sstream>
 
+#include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/format.h"
 #include "actors/support/settings/section.h"
 #include "troupe/errors.h"
@@ -31,6 +33,49 @@ std::string version_name(const std::string& model, std::uint32_t number) {
 }
 std::string label_name(const std::string& model, const std::string& label) {
   return folder_of(model) + "/labels/" + label;
+}
+
+// It exists for the highest number that was deleted.
+std::string deleted_numbers_of(const std::string& model) { return "deleted-models/" + model; }
+// Its content is "1 CURRENT HIGHEST": the format, the version pushed last, and the highest version then.
+std::string current_name(const std::string& model) { return "current-models/" + model; }
+
+std::uint32_t highest_deleted(Blobs& blobs, const std::string& model) {
+  std::uint32_t highest = 0;
+  for (const auto& [name, blob] : blobs.list(deleted_numbers_of(model)))
+    highest = std::max(highest, static_cast<std::uint32_t>(std::atoll(name.c_str() + name.rfind('/') + 1)));
+  return highest;
+}
+
+void remember_deleted(Blobs& blobs, const ModelVersion& version) {
+  std::uint32_t before = highest_deleted(blobs, version.model);
+  if (before >= version.number) return;
+  std::string prefix = deleted_numbers_of(version.model) + "/";
+  blobs.bind(prefix + std::to_string(version.number), blobs.add("troupe deleted model version 1\n"));
+  try {
+    blobs.unbind(prefix + std::to_string(before));
+  } catch (const NotFound&) {
+    // No version was deleted before, or another process has removed the name.
+  }
+}
+
+void set_current(Blobs& blobs, const ModelVersion& version, std::uint32_t highest) {
+  blobs.bind(current_name(version.model), blobs.add(fmt::format("1 {} {}\n", version.number, highest)));
+}
+
+// Returns the version that was pushed last. `all` is sorted and not empty.
+const ModelVersion& current_of(Blobs& blobs, const std::vector<ModelVersion>& all) {
+  int format = 0;
+  std::uint32_t current = 0;
+  std::uint32_t highest = 0;
+  try {
+    std::istringstream(blobs.read(blobs.find(current_name(all.back().model)))) >> format >> current >>
+        highest;
+  } catch (const NotFound&) {
+    return all.back();
+  }
+  auto found = std::ranges::find(all, current, &ModelVersion::number);
+  return format == 1 && found != all.end() && all.back().number <= highest ? *found : all.back();
 }
 
 bool names(Blobs& blobs, const std::string& name, const std::string& blob) {
@@ -81,6 +126,14 @@ std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path) {
     if (!fs::exists(path, none))
       throw_failure(Error(ErrorKind::not_found, fmt::format("{} does not exist", path)));
     add(path, fs::path(path).filename().string());
+    // torch.onnx.export writes the weights to a second file.
+    for (const std::string& name :
+         path.ends_with(".onnx") ? external_data_of(path) : std::set<std::string>()) {
+      fs::path relative = fs::path(name).lexically_normal();
+      fs::path file = fs::path(path).parent_path() / relative;
+      if (relative.is_relative() && !relative.string().starts_with("..") && fs::is_regular_file(file, none))
+        add(file, relative);
+    }
   } else {
     for (fs::recursive_directory_iterator at(path), end; at != end; ++at) {
       // What editors, Git and Python keep beside a model is no part of it.
@@ -167,13 +220,18 @@ ModelVersion Registry::add_version(const std::string& model, std::vector<ModelFi
   for (const ModelFile& file : next.files) all += file.path + "\n" + file.blob + "\n";
   next.id = blobs_.add(all).substr(0, kIdDigits);
   for (int tries = 0;; ++tries) {
-    next.number = 1;
-    for (const ModelVersion& before : versions(model)) {
+    std::vector<ModelVersion> existing = versions(model);
+    // remove() records the number first, so a version that is deleted meanwhile is in one of the two.
+    std::uint32_t highest =
+        std::max(existing.empty() ? 0 : existing.back().number, highest_deleted(blobs_, model));
+    for (const ModelVersion& before : existing) {
       auto given = before.facts;
       if (!names_job) std::erase_if(given, is_job);
-      if (before.id == next.id && (facts.empty() || given == facts)) return before;
-      next.number = std::max(next.number, before.number + 1);
+      if (before.id != next.id || (!facts.empty() && given != facts)) continue;
+      if (&current_of(blobs_, existing) != &before) set_current(blobs_, before, highest);
+      return before;
     }
+    next.number = highest + 1;
     next.record = blobs_.add(to_json(next).dump());
     try {
       blobs_.bind(version_name(model, next.number), next.record, "", next.blobs());
@@ -225,7 +283,7 @@ ModelVersion Registry::find(const std::string& which) const {
                     known.empty() ? "push one with `troupe model push NAME FILE`" : "available: " + known,
                     settings::suggestion(model, names))));
   }
-  if (at == which.npos) return all.back();
+  if (at == which.npos) return current_of(blobs_, all);
   std::string wanted = which.substr(at + 1);
   for (const ModelVersion& one : all)
     if (std::find(one.labels.begin(), one.labels.end(), wanted) != one.labels.end()) return one;
@@ -246,6 +304,7 @@ void Registry::label(const ModelVersion& version, const std::string& label) {
 }
 
 std::uint64_t Registry::remove(const ModelVersion& version) {
+  remember_deleted(blobs_, version);
   for (const auto& [label, record] : blobs_.list(folder_of(version.model) + "/labels"))
     if (record == version.record) blobs_.unbind(label);
   blobs_.unbind(version_name(version.model, version.number));

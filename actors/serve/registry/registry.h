@@ -19,10 +19,11 @@ class Registry {
  public:
   explicit Registry(Blobs& blobs) : blobs_(blobs) {}
 
-  // A file, or a folder with all that is in it. The same files again are the version that has them.
+  // Adds a directory, or a file with its external ONNX data. Pushing the same files again returns the version
+  // that has them. The number of a deleted version is never used again.
   ModelVersion push(const std::string& model, const std::string& path,
                     const std::vector<std::pair<std::string, std::string>>& facts);
-  // "digits": the newest; "digits@3"; "digits@stable"; "digits@1f3a5c": by its id.
+  // Takes "digits" (the version pushed last), "digits@3", "digits@stable" or "digits@1f3a5c" (an id).
   ModelVersion find(const std::string& which) const;
   ModelVersion read(const std::string& record) const;
   std::vector<std::string> models() const;

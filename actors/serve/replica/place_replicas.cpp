@@ -1,9 +1,10 @@
 #include "actors/serve/replica/place_replicas.h"
 
+#include <fmt/core.h>
+
 #include "actors/serve/protocol/bad_request.h"
-#include "actors/serve/replica/replica.h"
 #include "troupe/errors.h"
-#include "troupe/runtime.h"
+#include "troupe/text.h"
 
 namespace troupe::serve {
 namespace {
@@ -11,87 +12,132 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr auto kLook = 100ms;
+constexpr auto kUnloading = 10s;
 
-[[noreturn]] void rethrow(const ActorError& error) {
-  if (error.error().type.find("BadRequest") != std::string::npos) throw BadRequest(error.error().message);
-  if (error.error().type.find("ActorDied") != std::string::npos)
-    throw_failure(Error(ErrorKind::actor_died, error.error().message));
-  throw error;
+void throw_if_unwanted(const std::stop_token& unwanted) {
+  if (unwanted.stop_requested())
+    throw_failure(Error(ErrorKind::cancelled, "the replica is no longer needed"));
 }
 
-// An actor with the model. It ends with this object, and with the gateway.
+std::unique_ptr<Reservation> reserve(const ReplicaNeeds& needs, SpareReservations& spare,
+                                     std::chrono::milliseconds timeout, const std::stop_token& unwanted) {
+  std::unique_ptr<Reservation> own;
+  for (auto end = Reservation::Clock::now() + timeout; Reservation::Clock::now() < end;) {
+    if (auto kept = spare.take(needs)) return kept;
+    if (!own) own = std::make_unique<Reservation>(needs);
+    if (own->wait_until_placed(kLook)) return own;
+    throw_if_unwanted(unwanted);
+  }
+  throw_failure(no_capacity(needs, timeout));
+}
+
 class PlacedReplica final : public Worker {
  public:
-  PlacedReplica(const ModelVersion& version, const ActorOptions& where, const ModelOptions& options,
-                const std::stop_token& unwanted)
-      : patience_(options.patience), replica_(spawn<Replica>(where)), end_(replica_.ended()) {
-    try {
-      signature_ = wait_for(replica_.call<&Replica::load>(version.record, options), unwanted);
-      is_near_ = wait_for(replica_.call<&Replica::machine>(), unwanted) == this_machine();
-    } catch (...) {
-      (void)replica_.kill();
-      throw;
-    }
+  PlacedReplica(std::unique_ptr<Reservation> reservation, std::shared_ptr<SpareReservations> spare,
+                std::chrono::milliseconds request_timeout)
+      : reservation_(std::move(reservation)), spare_(std::move(spare)), request_timeout_(request_timeout) {}
+
+  ~PlacedReplica() override {
+    // The old model must have freed its memory before the actor loads another one.
+    bool is_reusable =
+        !has_died_ && spare_->is_keeping() && actor().call<&Replica::unload>().wait_for(kUnloading);
+    spare_->put(is_reusable ? std::move(reservation_) : nullptr);
   }
-  ~PlacedReplica() override { (void)replica_.kill(); }
   PlacedReplica(const PlacedReplica&) = delete;
   PlacedReplica& operator=(const PlacedReplica&) = delete;
 
+  void load(const std::string& record, const ModelOptions& options, const std::stop_token& unwanted) {
+    // The actor enforces these limits itself, and may have to restart the model's process within a call.
+    call_timeout_ = options.limits.load + options.limits.warmup + options.limits.hang;
+    is_near_ = reservation_->location().machine == this_machine();
+    auto loaded = actor().with(CallOptions().deadline(call_timeout_)).call<&Replica::load>(record, options);
+    while (!loaded.wait_for(kLook)) {
+      has_died_ = unwanted.stop_requested();  // Only killing the actor interrupts the load.
+      throw_if_unwanted(unwanted);
+    }
+    signature_ = loaded.get();
+  }
+
   const Signature& signature() const override { return signature_; }
-  bool has_ended() override { return has_died_ || end_.ready(); }
+  bool has_ended() override { return has_died_ || reservation_->has_ended(); }
   bool is_near() const override { return is_near_; }
+  std::string node() const override { return reservation_->location().node; }
+
+  std::optional<Reservation::Clock::time_point> last_start() override {
+    auto eviction = reservation_->eviction();
+    if (!eviction) return std::nullopt;
+    return eviction->noticed + eviction->left - std::min(eviction->left / 2, request_timeout_ + 1s);
+  }
 
   Values predict(const Values& inputs) override {
     try {
-      return replica_.with(CallOptions().deadline(patience_)).call<&Replica::predict>(inputs).get();
-    } catch (const ActorError& error) {
-      rethrow(error);
-    } catch (const ActorDied&) {
-      has_died_ = true;  // the head may tell later
-      throw;
-    } catch (const DeadlineExceeded&) {
-      // It may never come back to the next one.
-      has_died_ = true;
-      throw;
+      return actor().with(CallOptions().deadline(call_timeout_)).call<&Replica::predict>(inputs).get();
+    } catch (const Failure&) {
+      rethrow();
     }
   }
 
   void generate(const std::string& request, const OnPiece& on_piece) override {
     try {
-      auto pieces = replica_.call<&Replica::generate>(request);
+      auto pieces = actor().call<&Replica::generate>(request);
       while (auto piece = pieces.next())
         if (!on_piece(*piece)) return;
-    } catch (const ActorError& error) {
-      rethrow(error);
+    } catch (const Failure&) {
+      rethrow();
     }
   }
 
  private:
-  // For a place in the cluster, and for models that take long.
-  template <class R>
-  static R wait_for(Future<R> answer, const std::stop_token& unwanted) {
-    while (!answer.wait_for(kLook))
-      if (unwanted.stop_requested())
-        throw_failure(Error(ErrorKind::cancelled, "the replica is no longer needed"));
-    return answer.get();
+  const Handle<Replica>& actor() const { return reservation_->actor(); }
+
+  // Throws the exception that the model has thrown in the actor.
+  [[noreturn]] void rethrow() {
+    try {
+      throw;
+    } catch (const ActorError& failure) {
+      const Error& error = failure.error();
+      auto is = [&](const char* type) { return error.type.find(type) != std::string::npos; };
+      if (is("BadRequest")) throw BadRequest(error.message);
+      if (is("ActorDied")) throw_failure(Error(ErrorKind::actor_died, error.message));
+      if (!is("Unavailable")) throw;
+      has_died_ = true;  // The pool then loads a replica itself, and learns why that fails.
+      throw_failure(Error(ErrorKind::unavailable, error.message));
+    } catch (const ActorDied&) {
+      has_died_ = true;  // The head may report it later.
+      throw;
+    } catch (const DeadlineExceeded&) {
+      has_died_ = true;
+      throw;
+    }
   }
 
-  std::chrono::milliseconds patience_;
-  Handle<Replica> replica_;
-  Future<Error> end_;
-  bool has_died_ = false, is_near_ = false;
+  std::unique_ptr<Reservation> reservation_;
+  std::shared_ptr<SpareReservations> spare_;
+  std::chrono::milliseconds request_timeout_;
+  std::chrono::milliseconds call_timeout_{0};
+  bool has_died_ = false;
+  bool is_near_ = false;
   Signature signature_;
 };
 
 }  // namespace
 
+Error no_capacity(const ReplicaNeeds& needs, std::chrono::milliseconds load_timeout) {
+  return Error(
+      ErrorKind::resource_exhausted,
+      fmt::format("no node had free resources for a replica ({}) within {} (load_timeout)", needs.describe(),
+                  text::format_duration(std::chrono::duration<double>(load_timeout).count())));
+}
+
 WorkerPool::Make place_replicas(const ModelVersion& version, const Deployment& deployment,
-                                const ModelOptions& options) {
-  ActorOptions where;
-  where.cpus(deployment.cpus).gpus(deployment.gpus).node(deployment.node);
-  if (deployment.memory > 0) where.memory(deployment.memory);
-  return [version, where, options](const std::stop_token& unwanted) {
-    return std::make_unique<PlacedReplica>(version, where, options, unwanted);
+                                const ModelOptions& options,
+                                const std::shared_ptr<SpareReservations>& spare) {
+  return [record = version.record, needs = ReplicaNeeds::of(deployment), options, spare,
+          timeout = std::chrono::milliseconds(deployment.timeout_ms)](const std::stop_token& unwanted) {
+    auto replica = std::make_unique<PlacedReplica>(reserve(needs, *spare, options.limits.load, unwanted),
+                                                   spare, timeout);
+    replica->load(record, options, unwanted);
+    return replica;
   };
 }
 

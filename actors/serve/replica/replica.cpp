@@ -8,7 +8,9 @@
 #include <thread>
 
 #include "actors/serve/registry/registry.h"
+#include "troupe/context.h"
 #include "troupe/errors.h"
+#include "troupe/gang.h"
 #include "troupe/runtime.h"
 
 namespace troupe::serve {
@@ -16,8 +18,10 @@ namespace {
 
 const LibraryClasses<Replica> known;
 
+}  // namespace
+
 // A model pushes its pieces, and a stream's reader pulls them: one waits for the other.
-class Pieces {
+class Replica::Pieces {
  public:
   Pieces(Model& model, const std::string& request)
       : writer_([this, &model, request] {
@@ -32,16 +36,18 @@ class Pieces {
           has_ended_ = true;
           changed_.notify_all();
         }) {}
-  ~Pieces() {
+  ~Pieces() { stop(); }
+  Pieces(const Pieces&) = delete;
+  Pieces& operator=(const Pieces&) = delete;
+
+  void stop() {
     {
       std::lock_guard lock(mutex_);
       is_unwanted_ = true;
     }
     changed_.notify_all();
-    writer_.join();
+    if (writer_.joinable()) writer_.join();
   }
-  Pieces(const Pieces&) = delete;
-  Pieces& operator=(const Pieces&) = delete;
 
   std::optional<std::string> next() {
     std::unique_lock lock(mutex_);
@@ -69,13 +75,54 @@ class Pieces {
   std::thread writer_;
 };
 
-}  // namespace
-
 std::string this_machine() {
   utsname names{};
   ::uname(&names);
   return names.nodename;
 }
+
+// The handler of on_preempt() outlives the actor.
+struct Replica::Eviction {
+  Promise<std::chrono::steady_clock::time_point> deadline;
+  std::mutex mutex;
+  std::condition_variable changed;
+  bool has_actor = true;
+};
+
+Replica::Replica() : eviction_(std::make_shared<Eviction>()) {
+  on_preempt([eviction = eviction_](std::chrono::milliseconds left) {
+    std::unique_lock lock(eviction->mutex);
+    if (eviction->has_actor) eviction->deadline.set_value(std::chrono::steady_clock::now() + left);
+    eviction->changed.wait_for(lock, left, [&] { return !eviction->has_actor; });
+  });
+}
+
+Replica::~Replica() {
+  unload();
+  std::lock_guard lock(eviction_->mutex);
+  eviction_->has_actor = false;
+  eviction_->changed.notify_all();
+}
+
+// The continuation runs only after the request in progress.
+Future<std::int64_t> Replica::eviction() {
+  return eviction_->deadline.future().then(
+      [](std::chrono::steady_clock::time_point deadline) -> std::int64_t {
+        return (deadline - std::chrono::steady_clock::now()) / std::chrono::milliseconds(1);
+      });
+}
+
+// The next call can arrive before the cancellation of a stream.
+void Replica::stop_generation() {
+  if (auto pieces = generation_.lock()) pieces->stop();
+}
+
+void Replica::unload() {
+  stop_generation();
+  model_.reset();
+}
+
+ReplicaLocation Replica::location() const { return {this_machine(), context().node_name()}; }
 
 Signature Replica::load(const std::string& record, const ModelOptions& options) {
   Blobs blobs;
@@ -83,11 +130,16 @@ Signature Replica::load(const std::string& record, const ModelOptions& options) 
   return model_->signature();
 }
 
-Values Replica::predict(const Values& inputs) { return model_->predict(inputs); }
+Values Replica::predict(const Values& inputs) {
+  stop_generation();
+  return model_->predict(inputs);
+}
 
 Generator<std::string> Replica::generate(std::string request) {
-  Pieces pieces(*model_, request);
-  while (auto piece = pieces.next()) co_yield std::move(*piece);
+  stop_generation();
+  auto pieces = std::make_shared<Pieces>(*model_, request);
+  generation_ = pieces;
+  while (auto piece = pieces->next()) co_yield std::move(*piece);
 }
 
 }  // namespace troupe::serve

@@ -6,12 +6,14 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/registry.h"
 #include "core/text/units.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/command.h"
+#include "tools/troupe/job/presentation.h"
 #include "tools/troupe/serve/facts.h"
 
 namespace troupe::tools {
@@ -57,17 +59,66 @@ void print(const ordered_json& json) {
   std::printf("%s\n", json.dump(-1, ' ', false, ordered_json::error_handler_t::replace).c_str());
 }
 
+// Returns the reasons why the version cannot be deployed as it is.
+std::vector<std::string> problems_of(const serve::ModelVersion& version, const serve::Recognition& found,
+                                     Blobs& blobs) {
+  if (found.candidates.size() == 1)
+    return serve::missing_companions(found.candidates[0], version.files, blobs);
+  if (found.candidates.size() > 1)
+    return {"several files could be the model: " + serve::list_files(found.candidates)};
+  return {found.hint.empty() ? "no file has a format that can be served; see the serving guide" : found.hint};
+}
+
+void print_recognition(const serve::ModelVersion& version, const serve::Recognition& found, Blobs& blobs) {
+  const serve::ModelChoice& choice = found.candidates.front();
+  std::string parts;
+  if (choice.format == "onnx") {
+    for (const std::string& name :
+         serve::external_data_of(blobs.path(serve::find_file(version.files, ".", choice.file)->blob)))
+      parts += (parts.empty() ? ", with the external data in " : ", ") + name;
+  }
+  std::printf("recognized %s as %s%s\n",
+              choice.file == "." ? "the directory" : one_line(choice.file, 1000).c_str(),
+              choice.format.c_str(), one_line(parts).c_str());
+  if (!found.alternatives.empty())
+    std::printf("--file selects another model: %s\n",
+                one_line(serve::list_files(found.alternatives), 1000).c_str());
+  if (choice.format != "dense" && choice.format != "program" &&
+      serve::find_file(version.files, ".", "requirements.txt") != nullptr)
+    std::printf("requirements.txt is installed when the model is deployed\n");
+}
+
 int push(const Options& options) {
   Blobs blobs;
   serve::Registry registry(blobs);
   auto version = registry.push(options.model, options.path, read_facts(options.facts));
   for (const std::string& label : options.labels) registry.label(version, label);
+  std::string exact = version.model + "@" + std::to_string(version.number);
+  serve::Recognition found = serve::recognize(version.files, blobs);
+  std::vector<std::string> problems = problems_of(version, found, blobs);
   if (options.json) {
-    print(to_json(registry.find(version.model + "@" + std::to_string(version.number))));
-    return kOk;
+    ordered_json out = to_json(registry.find(exact));
+    out["candidates"] = ordered_json::array();
+    for (const auto& choice : found.candidates)
+      out["candidates"].push_back({{"file", choice.file}, {"format", choice.format}});
+    out["warnings"] = problems;
+    print(out);
+  } else {
+    std::printf("%s (%s, %s)\n", version.name().c_str(), version.format.c_str(), version.id.c_str());
+    if (found.candidates.size() == 1) print_recognition(version, found, blobs);
+    std::vector<std::string> command = {"troupe", "serve", "deploy", version.model};
+    if (registry.versions(version.model).back().number != version.number) {
+      std::printf("these files were pushed before, so the name %s refers to this version again\n",
+                  version.model.c_str());
+      command.back() = exact;
+    }
+    if (problems.empty()) std::printf("serve it with: %s\n", quoted_command(command).c_str());
+    if (found.candidates.size() > 1)
+      std::printf("serve one of its files with: %s --file FILE\n", quoted_command(command).c_str());
   }
-  std::printf("%s (%s, %s)\nserve it with: troupe serve deploy %s\n", version.name().c_str(),
-              version.format.c_str(), version.id.c_str(), version.model.c_str());
+  std::fflush(stdout);
+  for (const std::string& problem : problems)
+    std::fprintf(stderr, "warning: %s\n", one_line(problem, 2000).c_str());
   return kOk;
 }
 
@@ -140,7 +191,8 @@ int pull(const Options& options) {
   return kOk;
 }
 
-constexpr const char* kWhich = "model version: NAME (the latest), NAME@VERSION, NAME@LABEL or NAME@ID";
+constexpr const char* kWhich =
+    "model version: NAME (the last one pushed), NAME@VERSION, NAME@LABEL or NAME@ID";
 
 Run add_push(CLI::App& app) {
   auto options = std::make_shared<Options>();

@@ -1,19 +1,16 @@
 #include "actors/serve/model/process/make_processes.h"
 
-#include <fcntl.h>
-#include <sys/sendfile.h>
+#include <fmt/core.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 
+#include "actors/serve/model/process/model_directory.h"
 #include "actors/serve/model/process/model_process.h"
-#include "actors/serve/model/process/runner.h"
-#include "actors/serve/registry/format.h"
 #include "actors/serve/registry/registry.h"
-#include "actors/support/folders/temporary.h"
 #include "troupe/errors.h"
 #include "troupe/program.h"
 
@@ -33,33 +30,17 @@ bool has_its_libraries(const std::string& backend) {
   return list.find("not found") == list.npos;
 }
 
-// Not fs::copy_file: a replica that starts meanwhile would keep that copy open, and nobody could run it.
-void copy_blob(const std::string& from, const std::string& to) {
-  int in = ::open(from.c_str(), O_RDONLY | O_CLOEXEC);
-  int out = in < 0 ? -1 : ::open(to.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0700);
-  ssize_t sent = out < 0 ? -1 : 1;
-  while (sent > 0) sent = ::sendfile(out, in, nullptr, std::size_t{1} << 30);
-  int error = errno;
-  for (int one : {in, out})
-    if (one >= 0) ::close(one);
-  if (sent < 0) throw_failure(system_error(error, "cannot copy " + from + " to " + to));
-}
-
-// Copies, which the model may change, run and find its folder by. Large files stay where they are.
-void lay_out(const ModelVersion& version, Blobs& blobs, const std::string& folder) {
-  constexpr std::uint64_t kLargestCopy = std::uint64_t{64} << 20;
-  for (const ModelFile& file : version.files) {
-    fs::path at = place_in(folder, file);
-    fs::create_directories(at.parent_path());
-    if (file.size <= kLargestCopy)
-      copy_blob(blobs.path(file.blob), at);
-    else
-      fs::create_symlink(blobs.path(file.blob), at);
-  }
+// Returns the program with this name beside the running one, or an empty string.
+std::string sibling_program(const std::string& name) {
+  std::error_code none;
+  fs::path program = fs::read_symlink("/proc/self/exe", none).parent_path() / name;
+  return fs::exists(program, none) ? program.string() : "";
 }
 
 // The original directories come last, for the plugins that a library loads from its own directory.
-std::string library_path_of(const ModelVersion& version, const std::string& folder) {
+std::string library_path_of(const ModelVersion& version, const std::string& folder,
+                            const std::vector<std::string>& environment) {
+  constexpr std::string_view kName = "LD_LIBRARY_PATH=";
   std::string copies;
   std::string originals;
   for (const ModelFile& file : version.files) {
@@ -68,34 +49,66 @@ std::string library_path_of(const ModelVersion& version, const std::string& fold
     originals += ":" + fs::path(file.path.substr(kLibraryPrefix.size())).parent_path().string();
   }
   const char* inherited = std::getenv("LD_LIBRARY_PATH");
+  for (const std::string& variable : environment)
+    if (variable.starts_with(kName)) inherited = variable.c_str() + kName.size();
   bool inherits = inherited != nullptr && *inherited != 0;
-  return "LD_LIBRARY_PATH=" + copies + (inherits ? inherited + originals : originals.substr(1));
+  return std::string(kName) + copies + (inherits ? inherited + originals : originals.substr(1));
+}
+
+// Returns the options that run the command under a keeper.
+ProcessOptions process_options(const std::vector<std::string>& command, const ModelVersion& version,
+                               const std::string& directory, const ModelOptions& options) {
+  ProcessOptions out{{}, {}, directory, version.model, options.limits, options.warmup.requests.size()};
+  if (std::string keeper = sibling_program("troupe"); !keeper.empty())
+    out.command = {keeper, std::string(kKeeperArgument), std::to_string(::getpid())};
+  // The variables of the dynamic loader must not apply to the keeper.
+  std::vector<std::string> for_loader;
+  for (const std::string& variable : options.environment)
+    (variable.starts_with("LD_") ? for_loader : out.environment).push_back(variable);
+  if (is_library(version.files.back())) for_loader.push_back(library_path_of(version, directory, for_loader));
+  if (!for_loader.empty()) out.command.emplace_back("/usr/bin/env");
+  out.command.insert(out.command.end(), for_loader.begin(), for_loader.end());
+  out.command.insert(out.command.end(), command.begin(), command.end());
+  out.environment.push_back("TROUPE_MODEL_FORMAT=" + options.choice.format);
+  out.environment.push_back("TROUPE_MODEL_FILE=" + options.choice.file);
+  out.environment.push_back("TROUPE_MODEL_REQUIREMENTS=" + options.requirements);
+  return out;
+}
+
+// Returns the commands to try, in order. A native backend may be too old for a file that Python can load.
+std::vector<std::vector<std::string>> commands_for(const ModelOptions& options, const fs::path& directory) {
+  if (options.choice.format == "program") return {{directory / ModelDirectory::kProgram}};
+  std::vector<std::vector<std::string>> out;
+  std::string backend = sibling_program("troupe-" + options.choice.format);
+  if (options.python.empty() && options.requirements.empty() && !backend.empty() &&
+      has_its_libraries(backend))
+    out.push_back({backend});
+  out.push_back(
+      {options.python.empty() ? "python3" : options.python, "-u", directory / ModelDirectory::kPythonScript});
+  return out;
 }
 
 }  // namespace
 
 WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const ModelOptions& options) {
-  auto place = std::make_shared<folders::TemporaryFolder>();
-  const std::string& folder = place->path();
-  ProcessOptions how{{}, folder, version.model, options.patience};
-  lay_out(version, blobs, folder);
-  std::error_code none;
-  fs::path backend = fs::read_symlink("/proc/self/exe", none).parent_path() / ("troupe-" + version.format);
-  if (version.format == "program") {
-    // A copy, since blobs are no programs.
-    std::string program = folder + "/.program";
-    copy_blob(blobs.path(program_of(version.files).blob), program);
-    how.command = {program};
-    if (is_library(version.files.back()))
-      how.command = {"/usr/bin/env", library_path_of(version, folder), program};
-  } else if (options.python.empty() && fs::exists(backend, none) && has_its_libraries(backend)) {
-    how.command = {backend};
-  } else {
-    std::ofstream(folder + "/.runner.py") << kPythonRunner;
-    how.command = {options.python.empty() ? "python3" : options.python, "-u", folder + "/.runner.py"};
-  }
-  return
-      [place, how](const std::stop_token& unwanted) { return std::make_unique<ModelProcess>(how, unwanted); };
+  auto directory = std::make_shared<ModelDirectory>(
+      version, blobs, options.choice.format == "program" ? options.choice.file : "");
+  std::vector<ProcessOptions> attempts;
+  for (const auto& command : commands_for(options, directory->path()))
+    attempts.push_back(process_options(command, version, directory->path(), options));
+  return [directory, attempts](const std::stop_token& unwanted) -> std::unique_ptr<Worker> {
+    directory->restore();
+    std::string earlier;
+    for (auto attempt = attempts.begin();; ++attempt) {
+      try {
+        return std::make_unique<ModelProcess>(*attempt, unwanted);
+      } catch (const ActorDied& failure) {
+        if (attempt + 1 == attempts.end())
+          throw_failure(Error(ErrorKind::actor_died, earlier + failure.error().message));
+        earlier = failure.error().message + "\nThen with Python, ";
+      }
+    }
+  };
 }
 
 }  // namespace troupe::serve

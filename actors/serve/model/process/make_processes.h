@@ -1,9 +1,15 @@
-// Starts processes on this machine for a model in Python or in a program of its own. Errors: InvalidArgument.
+// Starts the replicas of a model as processes on this machine. Errors: Failure.
 #pragma once
+
+#include <string_view>
 
 #include "actors/serve/model/worker_pool.h"
 
 namespace troupe::serve {
+
+// `troupe --keep-replica PARENT_PID COMMAND…` runs a replica, and terminates its descendants when the replica
+// or the parent exits.
+inline constexpr std::string_view kKeeperArgument = "--keep-replica";
 
 WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const ModelOptions& options);
 

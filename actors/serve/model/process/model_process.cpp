@@ -8,16 +8,19 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <nlohmann/json.hpp>
 
 #include "actors/serve/model/plain.h"
+#include "actors/serve/model/probe.h"
 #include "actors/serve/model/process/shared_memory.h"
 #include "actors/serve/protocol/bad_request.h"
 #include "actors/support/folders/temporary.h"
 #include "troupe/errors.h"
 #include "troupe/metrics.h"
 #include "troupe/program.h"
+#include "troupe/text.h"
 
 namespace troupe::serve {
 namespace {
@@ -26,8 +29,8 @@ using namespace std::chrono_literals;
 using nlohmann::ordered_json;
 using Clock = std::chrono::steady_clock;
 
-constexpr auto kLoading = 10min;  // of large models
-constexpr auto kLook = 50ms;      // at what it has written meanwhile, so that it never waits for a reader
+constexpr auto kExiting = 3s;  // For its atexit handlers and destructors.
+constexpr auto kLook = 50ms;   // at what it has written meanwhile, so that it never waits for a reader
 constexpr std::size_t kMostTold = 4096, kLongestLine = std::size_t{16} << 20;
 
 [[noreturn]] void fail(const std::string& why) { throw_failure(Error(ErrorKind::actor_error, why)); }
@@ -50,7 +53,11 @@ struct ModelProcess::State {
   std::unique_ptr<ChildProgram> program;
   std::string said, seen;  // the end of what it wrote; words that have come
   Signature signature;
-  std::chrono::milliseconds patience{0};
+  ProcessLimits limits;
+  // For each route, the number of successful calls that remain until the process counts as warm.
+  std::array<std::size_t, 3> cold_calls{};
+  std::chrono::milliseconds timeout{0};  // The limit of the current step, and its key in the deployment file.
+  const char* timeout_key = "load_timeout";
   std::stop_token unwanted;  // while it is loaded
   bool has_ended = false;
 
@@ -76,8 +83,8 @@ struct ModelProcess::State {
     memory = std::make_unique<SharedMemory>(place + "/memory");
   }
 
-  bool runs() {
-    return program->runs(0ms, [this](std::string_view text) {
+  bool runs(std::chrono::milliseconds limit = 0ms) {
+    return program->runs(limit, [this](std::string_view text) {
       (said += text).erase(0, said.size() - std::min(said.size(), kMostTold));
       line += text;
       for (std::size_t end; (end = line.find('\n')) != line.npos || line.size() > kMostTold;) {
@@ -103,7 +110,9 @@ struct ModelProcess::State {
       if (unwanted.stop_requested()) fail("the replica is no longer needed");
       if (Clock::now() > limit) {
         program->end();
-        ended("the model's process timed out");
+        ended(fmt::format("the model's process timed out after {} ({})",
+                          text::format_duration(std::chrono::duration<double>(timeout).count()),
+                          timeout_key));
       }
     }
   }
@@ -118,15 +127,20 @@ struct ModelProcess::State {
     ended("the model's process closed its connection");
   }
   ordered_json answer() {
-    ordered_json out = hear(Clock::now() + patience);
+    ordered_json out = hear(Clock::now() + timeout);
     if (!out.contains("error")) return out;
     std::string why = out["error"];
     if (out.value("is_input", false)) throw BadRequest(why);
     fail(why);
   }
-  ordered_json ask(const ordered_json& question) {
+  ordered_json ask(Route route, const ordered_json& question) {
+    std::size_t& cold = cold_calls.at(static_cast<std::size_t>(route));
+    timeout = cold > 0 ? limits.warmup : limits.hang;
+    timeout_key = cold > 0 ? "warmup_timeout" : "hang_timeout";
     say(dump(question));
-    return answer();
+    ordered_json out = answer();
+    cold -= cold > 0 ? 1 : 0;
+    return out;
   }
 
   ordered_json hear(Clock::time_point limit) {
@@ -137,7 +151,8 @@ struct ModelProcess::State {
       ssize_t got = ::recv(link, part, sizeof part, 0);
       if (got > 0) seen.append(part, static_cast<std::size_t>(got));
       if (got == 0 || seen.size() > kLongestLine) {
-        while (runs() && Clock::now() < limit) ::usleep(1000);
+        while (runs(kLook) && Clock::now() < limit) {
+        }
         ended("the model's process " + program->ending());
       }
     }
@@ -151,7 +166,7 @@ struct ModelProcess::State {
 
 void ModelProcess::generate(const std::string& request, const OnPiece& on_piece) {
   State& now = *state_;
-  ordered_json answer = now.ask({{"generate", ordered_json::parse(request)}});
+  ordered_json answer = now.ask(Route::generate, {{"generate", ordered_json::parse(request)}});
   while (answer.contains("piece")) {
     now.say(on_piece(State::dump(answer["piece"])) ? "more" : "stop");
     answer = now.answer();
@@ -162,14 +177,16 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
     : state_(std::make_unique<State>()) {
   State& now = *state_;
   now.unwanted = unwanted;
-  now.patience = options.patience;
+  now.limits = options.limits;
+  now.timeout = options.limits.load;
+  now.cold_calls.fill(std::max<std::size_t>(options.warmup_requests, 1));
   now.title = options.title;
   now.make_place();
   std::vector<std::string> command = options.command;
   command.push_back(now.place);
-  now.program =
-      std::make_unique<ChildProgram>(ProgramOptions{.command = std::move(command), .folder = options.folder});
-  auto limit = Clock::now() + kLoading;
+  now.program = std::make_unique<ChildProgram>(ProgramOptions{
+      .command = std::move(command), .environment = options.environment, .folder = options.folder});
+  auto limit = Clock::now() + now.timeout;
   now.wait_for(now.listener, limit);
   now.link = ::accept4(now.listener, nullptr, nullptr, SOCK_CLOEXEC);
   try {
@@ -177,7 +194,7 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
     now.has_begun = true;
     now.unwanted = {};
     now.signature = {read_ports(begun.at("inputs")), read_ports(begun.at("outputs")),
-                     begun.value("parameters", false)};
+                     begun.value("parameters", false), begun.value("informational", false)};
   } catch (const nlohmann::json::exception& error) {
     fail(fmt::format(
         "the model's INPUTS and OUTPUTS must have the form {{\"name\": (\"FP32\", [-1, 64])}}: {}",
@@ -185,7 +202,13 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
   }
 }
 
-ModelProcess::~ModelProcess() = default;
+ModelProcess::~ModelProcess() {
+  if (state_->has_ended) return;
+  ::shutdown(state_->link, SHUT_RDWR);
+  for (auto end = Clock::now() + kExiting; Clock::now() < end && state_->runs(kLook);) {
+  }
+}
+
 const Signature& ModelProcess::signature() const { return state_->signature; }
 bool ModelProcess::has_ended() {
   if (!state_->has_ended && !state_->runs()) {
@@ -199,7 +222,7 @@ Values ModelProcess::predict(const Values& inputs) {
   State& now = *state_;
   ordered_json question = {{is_plain(inputs) ? "plain" : "inputs", now.memory->write(inputs, 0)}};
   question["end"] = now.memory->end();
-  return now.memory->read(now.ask(question).at("outputs"));
+  return now.memory->read(now.ask(is_plain(inputs) ? Route::plain : Route::infer, question).at("outputs"));
 }
 
 }  // namespace troupe::serve

@@ -1,6 +1,7 @@
 // One process that has a model: arrays in memory that both see, words through a socket. What runs there is
-// runner.py, or a program that calls troupe::serve::run_model().
+// the Python runner, or a program that calls troupe::serve::run_model().
 //
+//   ← {"inputs":{…},"outputs":{…},"parameters":bool,"informational":bool} when the model is loaded
 //   → {"inputs":[{"name","datatype","shape","at"}],"end":N}   at: in the memory; N: where outputs may begin
 //   ← {"outputs":[{"name","datatype","shape","at","size"}]} or {"error":"…","is_input":bool}
 //   → {"plain":[…],"end":N}, answered likewise (model/plain.h)
@@ -15,22 +16,25 @@
 #include <string>
 #include <vector>
 
+#include "actors/serve/model/model.h"
 #include "actors/serve/model/worker.h"
 
 namespace troupe::serve {
 
 struct ProcessOptions {
-  std::vector<std::string> command;  // what it runs; the folder for the memory and the socket comes last
-  std::string folder;                // with the model's files, in which it runs
-  std::string title;                 // stands before each line that it writes
-  std::chrono::milliseconds patience{30'000};  // with an answer
+  std::vector<std::string> command;      // The directory of the memory and the socket is appended to it.
+  std::vector<std::string> environment;  // NAME=value
+  std::string folder;                    // The working directory, with the model's files.
+  std::string title;                     // The prefix of each line of its output.
+  ProcessLimits limits;
+  std::size_t warmup_requests = 0;
 };
 
 class ModelProcess final : public Worker {
  public:
   // Returns when the model has been loaded. Throws with what the program has written when it has not.
   ModelProcess(const ProcessOptions& options, const std::stop_token& unwanted);
-  ~ModelProcess() override;
+  ~ModelProcess() override;  // Gives the process a few seconds to exit by itself.
 
   const Signature& signature() const override;
   Values predict(const Values& inputs) override;

@@ -100,7 +100,8 @@ int run_model(Model& model, int argc, char** argv) {
   SharedMemory memory(place + "/memory");
   words.say({{"inputs", ports(model.signature().inputs)},
              {"outputs", ports(model.signature().outputs)},
-             {"parameters", model.signature().takes_parameters}});
+             {"parameters", model.signature().takes_parameters},
+             {"informational", model.signature().is_informational}});
   for (std::string line; words.hear(line);) {
     auto refuse = [&](const char* why, bool is_input) {
       words.say({{"error", why}, {"is_input", is_input}});

@@ -1,0 +1,46 @@
+// One request and its response, in the form of the HTTP protocol. The gRPC server translates its calls to it.
+//
+// Owner: the code that answers. Thread: any, one at a time. The request is valid until the response is sent.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace troupe {
+class HttpReply;
+}  // namespace troupe
+
+namespace troupe::serve {
+
+class Exchange {
+ public:
+  Exchange() = default;
+  virtual ~Exchange() = default;
+  Exchange(const Exchange&) = delete;
+  Exchange& operator=(const Exchange&) = delete;
+
+  virtual std::string_view method() const = 0;
+  virtual std::string_view path() const = 0;
+  virtual std::string_view query() const { return {}; }
+  // Takes a lowercase name, and returns an empty string if there is no such header.
+  virtual std::string_view header(std::string_view name) const = 0;
+  virtual std::vector<std::pair<std::string_view, std::string_view>> headers() const { return {}; }
+  // Its capacity exceeds its size by at least kHttpPadding.
+  virtual const std::string& body() const = 0;
+  virtual std::string_view id() const { return {}; }
+  virtual bool is_unwanted() const = 0;
+
+  virtual void add_header(std::string_view name, std::string_view value) = 0;
+  virtual void send(int status, std::string_view body, std::string_view type) = 0;
+  void send_json(int status, std::string_view body) { send(status, body, "application/json"); }
+  // Returns the reply for a streamed response, or null if the request did not come over HTTP.
+  virtual HttpReply* http_reply() { return nullptr; }
+};
+
+using OnExchange = std::function<void(std::shared_ptr<Exchange>)>;
+
+}  // namespace troupe::serve

@@ -1,0 +1,85 @@
+#include "actors/serve/gateway/key_ring.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <fstream>
+#include <sstream>
+
+#include "troupe/http.h"
+#include "troupe/text.h"
+
+namespace troupe::serve {
+
+std::vector<std::string> parse_keys(std::string_view text) {
+  constexpr const char* kSpace = " \t\r\f\v";
+  // Without a byte order mark, the bytes are the secret, whatever their encoding.
+  std::istringstream lines(text::detect_encoding(text).bom_size > 0 ? text::to_utf8(text)
+                                                                    : std::string(text));
+  std::vector<std::string> keys;
+  for (std::string line; std::getline(lines, line);) {
+    line.erase(0, line.find_first_not_of(kSpace));
+    line.erase(line.find_last_not_of(kSpace) + 1);
+    if (!line.empty()) keys.push_back(line);
+  }
+  // A single line is a key even if it starts with #, unless it is clearly a comment.
+  bool is_single = keys.size() == 1;
+  std::erase_if(keys, [&](const std::string& key) { return key.starts_with(is_single ? "# " : "#"); });
+  return keys;
+}
+
+KeyRing::KeyRing(const ApiKeys& keys)
+    : is_required_(!keys.text.empty()), deployed_(keys), keys_(parse_keys(keys.text)) {
+  reload();
+}
+
+bool KeyRing::admits(std::string_view authorization) const {
+  if (!is_required_) return true;
+  std::lock_guard lock(mutex_);
+  bool is_known = false;
+  for (const std::string& key : keys_) is_known |= has_bearer_key(authorization, key);
+  return is_known;
+}
+
+void KeyRing::update(const ApiKeys& keys) {
+  std::lock_guard lock(mutex_);
+  if (keys.text.empty() || keys == deployed_) return;
+  deployed_ = keys;
+  keys_ = parse_keys(keys.text);
+  last_read_ = read_file();
+}
+
+ApiKeys KeyRing::deployed() const {
+  std::lock_guard lock(mutex_);
+  return deployed_;
+}
+
+// Another user could create a file at this path, for example in /tmp.
+std::optional<std::string> KeyRing::read_file() const {
+  constexpr off_t kMaxBytes = off_t{1} << 20;
+  struct stat status {};
+  if (::stat(deployed_.file.c_str(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > kMaxBytes)
+    return std::nullopt;
+  if (status.st_uid != deployed_.owner && status.st_uid != ::geteuid() && status.st_uid != 0)
+    return std::nullopt;
+  std::ifstream in(deployed_.file, std::ios::binary);
+  std::ostringstream text;
+  if (!in) return std::nullopt;
+  text << in.rdbuf();
+  return std::move(text).str();
+}
+
+void KeyRing::reload() {
+  if (!is_required_) return;
+  std::lock_guard lock(mutex_);
+  std::optional<std::string> text = read_file();
+  if (!text || text == last_read_) return;
+  last_read_ = text;
+  if (std::vector<std::string> keys = parse_keys(*text); !keys.empty())
+    keys_ = std::move(keys);
+  else
+    std::fprintf(stderr, "%s has no API key, so the previous keys stay valid\n", deployed_.file.c_str());
+}
+
+}  // namespace troupe::serve

@@ -1,0 +1,28 @@
+// The result of one request to a model. Plain data; any thread.
+#pragma once
+
+#include <exception>
+#include <functional>
+#include <string>
+
+#include "troupe/serve.h"
+
+namespace troupe::serve {
+
+struct Outcome {
+  Values outputs;
+  int status = 200;
+  std::string why;       // The message for the client, if the status is not 200.
+  bool is_lost = false;  // The replica exited or hung during the request.
+  // The version has given its replicas to another one, and has not started the request. Route it again.
+  bool is_rerouted = false;
+};
+using OnOutcome = std::function<void(Outcome)>;
+
+// Returns the outcome for an exception of a model.
+Outcome outcome_of(const std::exception& failure);
+
+// Returns how the outputs differ from the signature, or an empty string.
+std::string check_outputs(const Values& outputs, const Signature& signature);
+
+}  // namespace troupe::serve

@@ -1,0 +1,45 @@
+// The temporary directory in which the replicas of one version run on this machine.
+//
+// Owner: the function that starts them. Thread: any. Errors: Failure.
+#pragma once
+
+#include <mutex>
+#include <string>
+#include <string_view>
+
+#include "actors/serve/registry/model_version.h"
+#include "actors/support/folders/temporary.h"
+#include "troupe/blob.h"
+
+namespace troupe::serve {
+
+class ModelDirectory {
+ public:
+  // Paths in the directory, in addition to the model's own files.
+  static constexpr std::string_view kProgram = ".program";
+  static constexpr std::string_view kPythonScript = ".troupe/serve_model.py";
+
+  // `program` is the file to copy to kProgram. If it is empty, the directory gets the Python runner.
+  ModelDirectory(ModelVersion version, Blobs blobs, std::string program);
+  ~ModelDirectory();
+  ModelDirectory(const ModelDirectory&) = delete;
+  ModelDirectory& operator=(const ModelDirectory&) = delete;
+
+  const std::string& path() const { return directory_.path(); }
+  // Creates the files that are missing. Call it before each start, because cleaners remove old files.
+  void restore();
+
+ private:
+  void lock_against_cleaners();
+  void restore_model();
+  void restore_runner() const;
+
+  ModelVersion version_;
+  Blobs blobs_;
+  std::string program_;
+  folders::TemporaryFolder directory_;
+  std::mutex mutex_;
+  int lock_ = -1;
+};
+
+}  // namespace troupe::serve

@@ -1,0 +1,66 @@
+"""What the loaders for the files of libraries share."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Collection, Iterator
+from typing import Any
+
+import numpy as np
+
+from ..tensors import MISSING_TEXT, Array, datatype_of
+
+Ports = dict[str, tuple[str, list[int]]]
+
+# The libraries raise the same exceptions for invalid inputs as for other errors, so only the message tells them apart.
+# tools/backends/backend.h has the same list.
+INPUT_ERROR = re.compile(
+    "shape|imension|size of tensor|size mismatch|input of size|expected input|dtype|scalar type|input type|broadcast"
+    "|out of range|out of bounds|invalid_argument|guard failed|runtime assertion failed",
+    re.IGNORECASE,
+)
+
+
+class LibraryModel:
+    """Its INPUTS and OUTPUTS are informational: the library decides which inputs are valid."""
+
+    INPUTS: Ports = {}
+    OUTPUTS: Ports = {}
+
+
+@contextlib.contextmanager
+def input_errors() -> Iterator[None]:
+    """Turns the library's complaints about the inputs into ValueError, which the client receives as status 400."""
+    try:
+        yield
+    except Exception as error:
+        if isinstance(error, ValueError) or not INPUT_ERROR.search(str(error)):
+            raise
+        raise ValueError(str(error).strip()) from error
+
+
+def check_names(inputs: Collection[str], required: Collection[str], optional: Collection[str] = ()) -> None:
+    if not set(required) <= set(inputs) <= {*required, *optional}:
+        more = f" (optional: {', '.join(optional)})" if optional else ""
+        raise ValueError(f"the model takes the inputs {', '.join(required) or 'none'}{more}, got {', '.join(inputs) or 'none'}")
+
+
+def widen(array: Array, datatype: str) -> Array:
+    """FP32 is accepted for FP64, as the gateway does for a model.py."""
+    return array.astype("float64") if datatype == "FP64" and array.dtype == "float32" else array
+
+
+def decode(name: str, array: Array, *, missing: Any = ValueError) -> Array:
+    """Returns the elements of a BYTES input as strings. Missing elements become `missing`, if it is given."""
+    if array.dtype.kind != "O":
+        raise ValueError(f"input {name} must have the datatype BYTES, got {datatype_of(array)}")
+    texts = np.empty(array.size, object)
+    for index, text in enumerate(array.ravel().tolist()):
+        if text == MISSING_TEXT and missing is ValueError:
+            raise ValueError(f"input {name} must contain strings, got null at index {index}")
+        try:
+            texts[index] = missing if text == MISSING_TEXT else text.decode()
+        except UnicodeDecodeError as error:
+            raise ValueError(f"input {name} must contain UTF-8 text, but element {index} does not: {error}") from error
+    return texts.reshape(array.shape)

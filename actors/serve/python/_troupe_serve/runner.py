@@ -1,0 +1,181 @@
+"""Answers the requests of a gateway, one at a time."""
+
+from __future__ import annotations
+
+import codecs
+import contextlib
+import functools
+import importlib
+import inspect
+import json
+import numbers
+import os
+import pathlib
+import socket
+import sys
+import traceback
+import warnings
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
+
+import numpy as np
+
+from . import formats, results
+from .tensors import Array, SharedMemory
+
+Message = dict[str, Any]
+
+
+@functools.cache
+def event_loop() -> Any:
+    """Returns the loop that the model has created, or a new one."""
+    asyncio = importlib.import_module("asyncio")  # It is slow to import, and most models do not need it.
+    with warnings.catch_warnings(), contextlib.suppress(RuntimeError):
+        warnings.simplefilter("ignore", DeprecationWarning)
+        return asyncio.get_event_loop()
+    return asyncio.new_event_loop()
+
+
+def awaited(result: Any) -> Any:
+    return event_loop().run_until_complete(result) if inspect.isawaitable(result) else result
+
+
+@contextlib.contextmanager
+def converting_result() -> Iterator[None]:
+    """A ValueError while a result is converted is not the client's fault."""
+    try:
+        yield
+    except ValueError as error:
+        raise TypeError(f"cannot convert the model's result: {error}") from error
+
+
+def for_each_chunk(chunks: Any, send: Callable[[Any], bool]) -> None:
+    """Stops when `send` returns False."""
+
+    async def in_one_task() -> None:
+        try:
+            async for chunk in chunks:
+                if not send(chunk):
+                    return
+        finally:
+            if hasattr(chunks, "aclose"):
+                await chunks.aclose()
+
+    if chunks is None:
+        raise TypeError("generate() returned None; it must yield or return text")
+    if isinstance(chunks, (str, bytes, Mapping)):
+        send(chunks)
+    elif hasattr(chunks, "__aiter__"):
+        awaited(in_one_task())
+    else:
+        all(map(send, chunks))
+
+
+def to_response(result: Any) -> list[Any]:
+    """Returns the body, the content type, the status, and the names and values of the headers (model/plain.h)."""
+    body, *rest = result if isinstance(result, tuple) and result else (result,)
+    headers = rest.pop() if rest and isinstance(rest[-1], (Mapping, list)) else {}
+    if len(rest) > 1:
+        raise TypeError(f"handle() must return a body, with an optional status and headers, got a tuple of {len(result)} items")
+    if isinstance(body, (str, bytes)):
+        content_type = "text/plain; charset=utf-8" if isinstance(body, str) else "application/octet-stream"
+    else:
+        body, content_type = results.to_json(body), "application/json"
+    pairs = headers.items() if isinstance(headers, Mapping) else headers
+    fields = [part if isinstance(part, bytes) else str(part) for name, value in pairs for part in (name, value)]
+    return [body, content_type, str(int(rest[0])) if rest else "200", *fields]
+
+
+def takes_parameters(code: Any) -> bool:
+    try:
+        return "parameters" in list(inspect.signature(code.predict).parameters)[2:]
+    except (AttributeError, TypeError, ValueError):  # There is no such function, or it is compiled.
+        return False
+
+
+class Replica:
+    def __init__(self, place: str) -> None:
+        link = socket.socket(socket.AF_UNIX)
+        link.connect(place + "/socket")
+        self.messages = link.makefile("rwb")
+        self.memory = SharedMemory(place + "/memory")
+        directory = pathlib.Path.cwd()
+        self.code = formats.load(os.environ["TROUPE_MODEL_FORMAT"], directory / os.environ["TROUPE_MODEL_FILE"])
+        if not any(hasattr(self.code, name) for name in ("predict", "generate", "handle")):
+            sys.exit("model.py must define predict(model, inputs), generate(model, request) or handle(model, request)")
+        self.model = awaited(self.code.load(directory)) if hasattr(self.code, "load") else None
+        self.is_informational = isinstance(self.code, formats.LibraryModel)
+
+    def send(self, message: Message) -> None:
+        self.messages.write(json.dumps(message, ensure_ascii=False).encode(errors="replace") + b"\n")
+        self.messages.flush()
+
+    def function(self, name: str) -> Any:
+        if not hasattr(self.code, name):
+            raise ValueError(f"this model does not define {name}()")
+        return getattr(self.code, name)
+
+    def predict(self, request: Message) -> dict[str, Array]:
+        inputs = {tensor["name"]: self.memory.read(tensor) for tensor in request["inputs"]}
+        options = {"parameters": json.loads(inputs.pop(".parameters")[0])} if ".parameters" in inputs else {}
+        result = awaited(self.function("predict")(self.model, inputs, **options))
+        with converting_result():
+            return results.to_outputs(result, {} if self.is_informational else getattr(self.code, "OUTPUTS", {}))
+
+    def handle(self, request: Message) -> dict[str, Array]:
+        result: Any = {"error": "this model has no plain HTTP handler; use the routes under /v2/models"}, 404
+        if hasattr(self.code, "handle"):
+            texts = self.memory.read(request["plain"][0])
+            fields = dict(zip(("method", "path", "query", "type"), (text.decode(errors="replace") for text in texts)))
+            headers: dict[str, str] = {}
+            for name, value in zip(texts[5::2], texts[6::2]):
+                key, text = name.decode(errors="replace"), value.decode(errors="replace")
+                headers[key] = f"{headers[key]}{'; ' if key == 'cookie' else ', '}{text}" if key in headers else text
+            result = awaited(self.code.handle(self.model, {**fields, "body": texts[4], "headers": headers}))
+        with converting_result():
+            return {".plain": np.array(to_response(result), object)}
+
+    def generate(self, request: Message) -> None:
+        decoder = codecs.getincrementaldecoder("utf-8")()  # A token may end in the middle of a character.
+        is_wanted = True
+
+        def send(chunk: Any) -> bool:
+            nonlocal is_wanted
+            with converting_result():
+                if isinstance(chunk, Mapping):
+                    piece = json.loads(results.to_json(chunk))
+                elif isinstance(chunk, (str, bytes, numbers.Number)):
+                    piece = {"text_output": decoder.decode(chunk) if isinstance(chunk, bytes) else str(chunk)}
+                else:
+                    raise TypeError(f"generate() must yield str, bytes or dict, got {type(chunk).__name__}")
+            self.send({"piece": piece})
+            is_wanted = self.messages.readline() == b"more\n"
+            return is_wanted
+
+        for_each_chunk(awaited(self.function("generate")(self.model, request["generate"])), send)
+        with converting_result():
+            decoder.decode(b"", final=is_wanted)
+
+    def answer(self, request: Message) -> Message:
+        if "generate" in request:
+            self.generate(request)
+            return {"end": True}
+        self.memory.reserve(request["end"])
+        outputs = self.handle(request) if "plain" in request else self.predict(request)
+        with converting_result():
+            return {"outputs": self.memory.write(outputs, request["end"])}
+
+    def run(self) -> None:
+        ports = {"inputs": getattr(self.code, "INPUTS", {}), "outputs": getattr(self.code, "OUTPUTS", {})}
+        self.send({**ports, "parameters": takes_parameters(self.code), "informational": self.is_informational})
+        for line in self.messages:
+            try:
+                response = self.answer(json.loads(line))
+            except Exception as error:  # noqa: BLE001  The client is told about any exception of the model.
+                traceback.print_exc()
+                response = {"error": f"{type(error).__name__}: {error}", "is_input": isinstance(error, ValueError)}
+            self.send(response)
+
+
+def serve(place: str) -> None:
+    Replica(place).run()

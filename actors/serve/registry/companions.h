@@ -1,0 +1,24 @@
+// Finds the other files that a model's file needs. Thread: any. Errors: NotFound for a missing blob.
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "actors/serve/registry/format.h"
+
+namespace troupe::serve {
+
+// Returns null if the directory has no such file. The top directory is ".".
+const ModelFile* find_file(const std::vector<ModelFile>& files, const std::string& directory,
+                           const std::string& name);
+
+// Returns the files with the tensors of an ONNX file, relative to its directory. It reads only the structure
+// of the file, and ignores anything that it cannot parse.
+std::set<std::string> external_data_of(const std::string& onnx_path);
+
+// Returns one sentence for each file that is missing or is only a placeholder.
+std::vector<std::string> missing_companions(const ModelChoice& choice, const std::vector<ModelFile>& files,
+                                            Blobs& blobs);
+
+}  // namespace troupe::serve

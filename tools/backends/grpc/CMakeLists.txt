@@ -1,0 +1,35 @@
+# troupe-grpc.so: the module that a gateway loads for --grpc-port. Everything else builds without gRPC.
+set(TROUPE_GRPC AUTO CACHE STRING "AUTO, ON or OFF")
+set_property(CACHE TROUPE_GRPC PROPERTY STRINGS AUTO ON OFF)
+if(NOT TROUPE_GRPC)
+  return()
+endif()
+pkg_check_modules(GRPC QUIET IMPORTED_TARGET grpc++ protobuf)
+find_program(PROTOC protoc)
+find_program(GRPC_PLUGIN grpc_cpp_plugin)
+if(NOT (GRPC_FOUND AND PROTOC AND GRPC_PLUGIN))
+  if(NOT TROUPE_GRPC STREQUAL "AUTO")
+    message(FATAL_ERROR "TROUPE_GRPC is ON, but gRPC was not found: install libgrpc++-dev, libprotobuf-dev and "
+            "protobuf-compiler-grpc, or use AUTO")
+  endif()
+  message(STATUS "gRPC: OFF")
+  return()
+endif()
+message(STATUS "gRPC: ON")
+
+set(generated ${CMAKE_CURRENT_BINARY_DIR}/inference.pb.cc ${CMAKE_CURRENT_BINARY_DIR}/inference.grpc.pb.cc)
+add_custom_command(
+  OUTPUT ${generated} inference.pb.h inference.grpc.pb.h
+  COMMAND ${PROTOC} --proto_path=${CMAKE_CURRENT_SOURCE_DIR} --cpp_out=. --grpc_out=. --plugin=protoc-gen-grpc=${GRPC_PLUGIN}
+          inference.proto
+  DEPENDS inference.proto)
+set_source_files_properties(${generated} PROPERTIES COMPILE_OPTIONS "-w;-O1;-g0")
+add_library(troupe-grpc MODULE server.cpp translation.cpp ${generated})
+target_include_directories(troupe-grpc PRIVATE ${troupe_SOURCE_DIR})
+target_include_directories(troupe-grpc SYSTEM PRIVATE ${CMAKE_CURRENT_BINARY_DIR} ${NLOHMANN_INCLUDE})
+target_link_libraries(troupe-grpc PRIVATE PkgConfig::GRPC)
+set_target_properties(troupe-grpc PROPERTIES PREFIX "" CXX_VISIBILITY_PRESET hidden
+                      LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+if(TROUPE_INSTALL)
+  install(TARGETS troupe-grpc LIBRARY DESTINATION lib/troupe COMPONENT backends OPTIONAL)
+endif()

@@ -1,0 +1,380 @@
+// troupe serve deploy
+#include <fmt/core.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <sstream>
+#include <thread>
+
+#include "actors/serve/gateway/listening.h"
+#include "actors/serve/plan/plan.h"
+#include "core/text/encoding.h"
+#include "runtime/process/own_cluster.h"
+#include "runtime/worker/heritage.h"
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/options.h"
+#include "tools/troupe/client/head_client.h"
+#include "tools/troupe/cluster/local_cluster.h"
+#include "tools/troupe/serve/live.h"
+#include "troupe/errors.h"
+#include "troupe/runtime.h"
+
+namespace troupe::tools {
+namespace {
+
+using namespace std::chrono_literals;
+using nlohmann::ordered_json;
+using serve::Controller;
+using serve::ControllerView;
+
+using Clock = std::chrono::steady_clock;
+
+struct DeployOptions {
+  std::optional<std::string> head;
+  std::string what, name, file, host = "127.0.0.1", key_file, certificate, certificate_key, access_log;
+  std::vector<std::string> nodes, cors_origins;
+  std::uint16_t port = 8000;
+  std::optional<std::uint16_t> grpc_port;
+  bool json = false;
+  bool has_port = false;
+  bool has_terms = false;  // An option of the gateway other than its port and its keys is given.
+};
+
+std::string read_file(const std::string& path) {
+  std::ifstream in(path, std::ios::binary);
+  std::ostringstream text;
+  if (!in) throw Failed("cannot read " + path);
+  text << in.rdbuf();
+  return std::move(text).str();
+}
+
+// Chosen here, so that a gateway that is made again has it still.
+std::uint16_t free_port(const std::string& host) {
+  auto probe = HttpServer::start({.host = host}, [](const HttpRequest&, const HttpReply&) {});
+  if (!probe) throw Failed(probe.error());
+  return (*probe)->port();
+}
+
+serve::ApiKeys read_keys(const std::string& file) {
+  serve::ApiKeys out{"", std::filesystem::absolute(file).lexically_normal(), 0};
+  for (const std::string& key : serve::parse_keys(read_file(file)))
+    out.text += (out.text.empty() ? "" : "\n") + key;
+  if (out.text.empty())
+    throw Failed(fmt::format(
+        "--key-file: {} is empty; it must contain the API keys that clients send, one per line", file));
+  if (struct stat status{}; ::stat(file.c_str(), &status) == 0) out.owner = status.st_uid;
+  return out;
+}
+
+// Browsers send an origin without a path.
+std::string checked_origin(std::string origin) {
+  if (origin.ends_with('/')) origin.pop_back();
+  std::size_t scheme = origin.find("://");
+  if (origin != "*" &&
+      (scheme == std::string::npos || origin.find_first_of("/*, ", scheme + 3) != std::string::npos))
+    throw UsageError(fmt::format(
+        "--cors-origin: expected * or an origin such as https://example.com, got \"{}\"", origin));
+  return origin;
+}
+
+serve::GatewayOptions gateway_of(const DeployOptions& options, const serve::ApiKeys& keys) {
+  serve::GatewayOptions out;
+  out.host = options.host;
+  out.port = options.port;
+  if (options.certificate.empty() && !options.certificate_key.empty())
+    throw UsageError("--certificate-key requires --certificate");
+  // The gateway runs in another folder.
+  auto full = [](const std::string& path) {
+    return path.empty() ? path : std::filesystem::absolute(path).lexically_normal().string();
+  };
+  out.certificate = full(options.certificate);
+  out.certificate_key = full(options.certificate_key);
+  out.access_log = full(options.access_log);
+  if (out.port == 0) out.port = free_port(options.host);
+  if (options.grpc_port)
+    out.grpc_port = *options.grpc_port == 0 ? free_port(options.host) : *options.grpc_port;
+  for (const std::string& origin : options.cors_origins) out.cors_origins.push_back(checked_origin(origin));
+  out.keys = keys;
+  if (keys.text.empty() && !serve::is_loopback(options.host)) {
+    throw UsageError(
+        fmt::format("--host {} is reachable from other machines, so --key-file with an API key is required",
+                    options.host));
+  }
+  return out;
+}
+
+// A program or a data file in the working directory often has the name of the model.
+bool is_deployment_file(const std::string& source, Blobs& blobs) {
+  constexpr std::size_t kInspectedBytes = 1 << 16;
+  std::error_code none;
+  bool is_file = std::filesystem::is_regular_file(source, none);
+  std::string extension = std::filesystem::path(source).extension().string();
+  if (extension == ".yaml" || extension == ".yml") {
+    if (!is_file) throw Failed(fmt::format("deployment file {} not found", source));
+    return true;
+  }
+  if (!is_file) return false;
+  std::vector<std::string> models = serve::Registry(blobs).models();
+  if (std::ranges::find(models, source.substr(0, source.find('@'))) == models.end()) return true;
+  std::string head(kInspectedBytes, '\0');
+  head.resize(static_cast<std::size_t>(
+      std::ifstream(source, std::ios::binary).read(head.data(), kInspectedBytes).gcount()));
+  return ("\n" + text::to_utf8(head)).find("\nmodel:") != std::string::npos;
+}
+
+serve::Deployment deployment_of(const DeployOptions& options) {
+  Blobs blobs;
+  auto plan = is_deployment_file(options.what, blobs)
+                  ? serve::read_plan(read_file(options.what), options.what)
+                  : serve::read_plan("model: " + ordered_json(options.what).dump(), "the command");
+  if (!options.name.empty()) plan.deployment.name = options.name;
+  if (!options.file.empty()) plan.file = options.file;
+  return serve::resolve(plan, blobs);
+}
+
+Handle<Controller> controller() {
+  return spawn<Controller>(ActorOptions()
+                               .name(serve::kControllerName)
+                               .get_or_create()
+                               .detached()
+                               .durable(Durable().journal(JournalPlace::store())));
+}
+
+const serve::GatewayStatus* gateway_on(const ControllerView& view, const std::string& node) {
+  for (const auto& gateway : view.gateways)
+    if (gateway.node == node) return &gateway;
+  return nullptr;
+}
+
+// One that has a gateway, else the first.
+std::string usual_node(const ControllerView& view) {
+  auto alive = nodes();
+  std::erase_if(alive, [](const NodeDescription& node) { return !node.alive; });
+  if (alive.empty()) throw Failed("the cluster has no node: start one with `troupe node`");
+  for (const auto& gateway : view.gateways)
+    if (std::ranges::find(alive, gateway.node, &NodeDescription::name) != alive.end()) return gateway.node;
+  return alive.front().name;
+}
+
+std::uint16_t port_of(const std::string& address) {
+  return static_cast<std::uint16_t>(std::stoi(address.substr(address.rfind(':') + 1)));
+}
+
+void wait_for_gateway(const Handle<Controller>& all, const std::string& node, bool is_new) {
+  auto failed_at = Clock::now();
+  for (auto end = Clock::now() + kGatewayTimeout; Clock::now() < end; std::this_thread::sleep_for(20ms)) {
+    auto now = all.call<&Controller::view>().get();
+    const auto* gateway = gateway_on(now, node);
+    if (gateway == nullptr || (!gateway->address.empty() && gateway->has_current_keys)) return;
+    bool has_failed = !gateway->failure.empty() && gateway->failure != serve::kNotReached;
+    if (!has_failed) failed_at = Clock::now();
+    // The last owner of its port may be about to exit.
+    if (!is_new || Clock::now() - failed_at < 3s) continue;
+    all.call<&Controller::close_gateway>(node).get();
+    throw Failed(gateway->failure);
+  }
+  throw Failed(fmt::format(
+      "the gateway on node {} did not start within 60s; see `troupe serve status` and `troupe list actors`",
+      node));
+}
+
+// Uses the nodes that were named, or else the usual one.
+void open_gateways(const Handle<Controller>& all, const DeployOptions& options) {
+  auto view = all.call<&Controller::view>().get();
+  serve::ApiKeys keys = options.key_file.empty() ? serve::ApiKeys() : read_keys(options.key_file);
+  std::vector<std::string> wanted = options.nodes;
+  if (wanted.empty()) wanted = {usual_node(view)};
+  bool has_options = options.has_terms || options.has_port || !keys.text.empty();
+  for (const std::string& node : wanted) {
+    const serve::GatewayStatus* open = gateway_on(view, node);
+    if (open == nullptr || options.has_terms || (options.has_port && options.port != 0) ||
+        (!keys.text.empty() && !open->has_keys)) {
+      std::optional<serve::GatewayOptions> address;
+      if (has_options || view.gateways.empty()) address = gateway_of(options, keys);
+      // Port 0 matches the port of a running gateway.
+      if (address && open != nullptr && options.port == 0 && !open->address.empty())
+        address->port = port_of(open->address);
+      if (address && open != nullptr && options.grpc_port == 0 && !open->grpc_address.empty())
+        address->grpc_port = port_of(open->grpc_address);
+      all.call<&Controller::open_gateway>(node, address).get();
+    }
+    if (open != nullptr && !keys.text.empty()) all.call<&Controller::set_keys>(node, keys).get();
+    wait_for_gateway(all, node, open == nullptr);
+  }
+  if (keys.text.empty() || !options.nodes.empty()) return;
+  for (const serve::GatewayStatus& other : view.gateways) {
+    if (other.node == wanted.front()) continue;
+    all.call<&Controller::set_keys>(other.node, keys).get();
+    if (!other.address.empty()) wait_for_gateway(all, other.node, false);
+  }
+}
+
+// Gateways and replicas elsewhere fetch the files from the head.
+void share_files(const serve::Deployment& deployment) {
+  Blobs blobs;
+  serve::Registry registry(blobs);
+  for (const std::string& blob : deployment.warmup_blobs)
+    blobs.share("serving/" + deployment.name + "/" + blob, {blob});
+  for (const auto* all : {&deployment.versions, &deployment.shadows}) {
+    for (const auto& share : *all) {
+      std::vector<std::string> files = registry.read(share.record).blobs();
+      files.insert(files.begin(), share.record);
+      blobs.share("serving/" + deployment.name + "/" + share.record, files);
+    }
+  }
+}
+
+// Only that can have a plain route.
+bool is_own_code(const serve::Deployment& deployment) {
+  const serve::VersionShare& version = deployment.versions.front();
+  return version.format == "program" || version.file.ends_with(".py");
+}
+
+// Whether nobody runs a cluster that this command could use.
+bool needs_cluster(const std::optional<std::string>& head) {
+  if (head) {
+    HeadClient client(head);  // Throws if the head is unreachable.
+    return false;
+  }
+  if (OwnCluster::is_needed()) return true;
+  try {
+    HeadClient client({});
+    client.wait(client.admin().statusRequest().send());
+    return false;
+  } catch (const Failed&) {
+    if (OwnCluster::is_needed_after_all()) return true;
+    throw;
+  }
+}
+
+constexpr int kEnds[] = {SIGINT, SIGTERM, SIGHUP};
+
+// The user's cluster while it lives: other shells find it.
+class ClusterMeanwhile {
+ public:
+  ClusterMeanwhile() {
+    sigemptyset(&signals_);
+    for (int number : kEnds) sigaddset(&signals_, number);
+    sigaddset(&signals_, SIGCHLD);
+    ::pthread_sigmask(SIG_BLOCK, &signals_, nullptr);
+    cluster_.emplace(1, std::vector<std::string>(), LocalCluster::Whose::users);
+    ::setenv("TROUPE_HEAD", cluster_->address().c_str(), 1);
+    ::setenv("TROUPE_TOKEN", cluster_->token().hex().c_str(), 1);
+  }
+  // Until somebody asks for the end, or it can do no more.
+  int attend() {
+    for (int number = 0;;) {
+      ::sigwait(&signals_, &number);
+      if (number != SIGCHLD) return kOk;
+      int status = 0;
+      for (pid_t pid = 0; (pid = ::waitpid(-1, &status, WNOHANG)) > 0;)
+        if (cluster_->ended(pid, status) && !cluster_->can_go_on()) return kFailed;
+    }
+  }
+
+ private:
+  sigset_t signals_{};
+  std::optional<LocalCluster> cluster_;
+};
+
+int deploy(const DeployOptions& options) {
+  auto deployment = deployment_of(options);
+  std::optional<ClusterMeanwhile> meanwhile;
+  if (needs_cluster(options.head)) meanwhile.emplace();
+  ::setenv(kHeritageVariable, "", 1);  // the gateways that this may start serve everybody's models
+  auto runtime = std::make_unique<Runtime>(program_arguments().count, program_arguments().values, classes<>,
+                                           RuntimeOptions().head(options.head.value_or("")));
+  auto all = controller();
+  open_gateways(all, options);
+  share_files(deployment);
+  auto generation = all.call<&Controller::deploy>(deployment).get();
+  ControllerView view = wait_until_live(all, deployment.name, generation);
+  for (const auto& now : view.deployments)
+    if (now.deployment.name == deployment.name && now.deployment.versions != deployment.versions)
+      throw Failed(
+          fmt::format("{} was updated by another command during the deployment; see `troupe serve status`",
+                      deployment.name));
+  std::string address = model_address(view.gateways.front().address, deployment.name);
+  const std::string& grpc_address = view.gateways.front().grpc_address;
+  if (options.json) {
+    ordered_json versions = ordered_json::array();
+    for (const auto& version : deployment.versions) versions.push_back(version.number);
+    ordered_json out = {{"name", deployment.name}, {"address", address}, {"versions", versions}};
+    if (!grpc_address.empty()) out["grpc_address"] = grpc_address;
+    std::printf("%s\n", out.dump().c_str());
+  } else {
+    std::printf("%s is serving at %s\n", deployment.name.c_str(), address.c_str());
+    if (!grpc_address.empty()) std::printf("gRPC clients connect to %s\n", grpc_address.c_str());
+    if (is_own_code(deployment) && deployment.name != "metrics" && deployment.name != "v2")
+      std::printf("plain HTTP requests go to %s/%s, if the model handles them\n",
+                  view.gateways.front().address.c_str(), encode_url(deployment.name).c_str());
+  }
+  std::fflush(stdout);
+  if (!meanwhile) return kOk;
+  std::fprintf(stderr,
+               "no cluster was running, so a temporary one serves the model until this command exits; start "
+               "a permanent one with `troupe head` and `troupe node`\n");
+  all = {};
+  runtime.reset();
+  return meanwhile->attend();
+}
+
+}  // namespace
+
+Run add_deploy(CLI::App& app) {
+  auto options = std::make_shared<DeployOptions>();
+  app.add_option("SOURCE", options->what,
+                 "deployment file, or model version: NAME, NAME@VERSION or NAME@LABEL")
+      ->required();
+  add_head_option(app, options->head);
+  add_value(app, options->name,
+            {"--name", "NAME", "name of the deployment, which clients use",
+             "the name in the file, or the model's name"});
+  add_value(app, options->file,
+            {"--file", "FILE", "model file to serve, if the version has several", "the only one"});
+  auto* host = add_value(app, options->host, {"--host", "HOST", "address on which the gateway listens"});
+  auto* port =
+      add_integer(app, options->port,
+                  {"--port", "PORT", "port on which the gateway listens; 0 selects a free port"}, 0, 65535);
+  auto* grpc =
+      add_integer(app, options->grpc_port,
+                  {"--grpc-port", "PORT", "port for gRPC; 0 selects a free port", "no gRPC"}, 0, 65535);
+  auto* cors =
+      add_repeated(app, options->cors_origins,
+                   {"--cors-origin", "ORIGIN", "origin whose web pages may call the gateway, or *", "none"});
+  add_value(app, options->key_file,
+            {"--key-file", "FILE",
+             "file with the API keys, one per line; required unless --host is a loopback address",
+             "no authentication"});
+  auto* certificate = add_value(app, options->certificate,
+                                {"--certificate", "FILE", "TLS certificate in PEM format", "plain HTTP"});
+  add_value(app, options->certificate_key,
+            {"--certificate-key", "FILE", "private key of the TLS certificate", "the certificate file"});
+  auto* log = add_value(app, options->access_log,
+                        {"--access-log", "FILE", "access log, with one line per request", "none"});
+  add_repeated(
+      app, options->nodes,
+      {"--node", "NAME", "node that runs a gateway", "a node that has a gateway, or the first node"});
+  app.add_flag("--json", options->json, "print JSON");
+  set_help(app, {.notes = {"The certificate, its key and the access log are files on the gateway's node.",
+                           "If no cluster is running, a temporary one serves until the command exits."},
+                 .examples = {"troupe serve deploy digits@stable --port 8080",
+                              "troupe serve deploy serve.yaml --host 0.0.0.0 --key-file api.key"}});
+  return [options, host, port, grpc, cors, certificate, log] {
+    options->has_terms =
+        host->count() + grpc->count() + cors->count() + certificate->count() + log->count() > 0;
+    options->has_port = port->count() > 0;
+    return deploy(*options);
+  };
+}
+
+}  // namespace troupe::tools

@@ -1,0 +1,75 @@
+#include "tools/troupe/serve/live.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <functional>
+#include <thread>
+
+#include "tools/troupe/cli/table.h"
+
+namespace troupe::tools {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr auto kQuietPeriod = 5s;
+// A gateway retries a version without replicas within this time.
+constexpr auto kRecoveryTimeout = 30s;
+
+bool is_lost(const serve::GatewayStatus& gateway) { return gateway.address.empty(); }
+
+void print_lost(const serve::GatewayStatus& gateway) {
+  std::string node = one_line(gateway.node);
+  std::fprintf(
+      stderr,
+      "node %s is not responding and will be updated when it reconnects; `troupe serve stop --node %s` "
+      "removes its gateway\n",
+      node.c_str(), node.c_str());
+}
+
+}  // namespace
+
+serve::ControllerView wait_until_live(const Handle<serve::Controller>& controller, const std::string& name,
+                                      std::uint64_t generation) {
+  using Clock = std::chrono::steady_clock;
+  const auto begun = Clock::now();
+  auto heard = begun;
+  std::string progress;
+  for (;; std::this_thread::sleep_for(20ms)) {
+    serve::ControllerView view = controller.call<&serve::Controller::view>().get();
+    if (auto failed = view.failures.find(name); failed != view.failures.end()) throw Failed(failed->second);
+    if (view.gateways.empty()) throw Failed("the gateways were stopped during the deployment");
+    auto lost = std::stable_partition(view.gateways.begin(), view.gateways.end(), std::not_fn(is_lost));
+    if (lost != view.gateways.begin()) heard = Clock::now();
+    if (Clock::now() - heard > kGatewayTimeout)
+      throw Failed(fmt::format("node {} is not responding and will be updated when it reconnects: {}",
+                               lost->node, lost->failure));
+    auto status =
+        std::ranges::find_if(view.deployments, [&](const auto& one) { return one.deployment.name == name; });
+    if (status == view.deployments.end())
+      throw Failed(fmt::format("{} was deleted during the deployment", name));
+    if (status->is_live && lost != view.gateways.begin()) {
+      // The previous deployment is serving again.
+      if (status->generation > generation && !status->note.empty()) throw Failed(status->note);
+      if (!status->is_unavailable) {
+        std::for_each(lost, view.gateways.end(), print_lost);
+        if (!status->gateway_note.empty())
+          std::fprintf(stderr, "warning: %s\n", one_line(status->gateway_note, 2000).c_str());
+        return view;
+      }
+      if (Clock::now() - begun > kRecoveryTimeout) throw Failed(status->gateway_note);
+    } else if (Clock::now() - begun > kQuietPeriod && !status->gateway_note.empty() &&
+               status->gateway_note != progress) {
+      progress = status->gateway_note;
+      std::fprintf(stderr, "%s: %s\n", name.c_str(), one_line(progress, 1000).c_str());
+    }
+  }
+}
+
+std::string model_address(const std::string& gateway, const std::string& name) {
+  return gateway + "/v2/models/" + encode_url(name);
+}
+
+}  // namespace troupe::tools

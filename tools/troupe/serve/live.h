@@ -1,0 +1,24 @@
+// What the commands of `troupe serve` share. Thread: the main one. Errors: Failed.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+
+#include "actors/serve/controller/controller.h"
+#include "tools/troupe/command.h"
+
+namespace troupe::tools {
+
+inline constexpr std::chrono::seconds kGatewayTimeout{60};
+
+// Waits until the deployment serves on all nodes that respond, and prints its progress and its warnings. The
+// gateways that respond come first in the result.
+serve::ControllerView wait_until_live(const Handle<serve::Controller>& controller, const std::string& name,
+                                      std::uint64_t generation);
+
+std::string model_address(const std::string& gateway, const std::string& name);
+
+Run add_deploy(CLI::App& app);
+
+}  // namespace troupe::tools
