@@ -79,7 +79,8 @@ class Everyday(unittest.TestCase):
         deploying.start()
         place = self.address.rsplit("/", 1)[0]
         self.assertTrue(support.eventually(lambda: support.ask(place + "/slow")[0] == 503))
-        self.assertEqual(support.ask(place.replace("/models", "/health/ready"))[0], 400)
+        self.assertEqual(support.ask(place.replace("/models", "/health/ready")), (200, '{"ready":true}'))
+        self.assertEqual(support.ask(place + "/slow/ready"), (503, '{"name":"slow","ready":false}'))
         deploying.join()
         self.assertEqual(support.ask(place + "/slow")[0], 200)
 

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import support
+from support import plain
 
 MIRROR = """
 def handle(model, request):
@@ -24,10 +25,6 @@ def predict(model, inputs): wait(); return inputs
 def generate(model, request): wait(); yield "old"
 def handle(model, request): wait(); return "old"
 """
-
-
-def plain(address: str) -> str:
-    return address.replace("/v2/models", "")
 
 
 class Plain(unittest.TestCase):

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import support
 from load import Load
+from support import status_of
 
 SLOW = """
 import time
@@ -22,13 +23,6 @@ WRITER = """
 def generate(model, request):
     yield from request["text_input"].split()
 """
-
-
-def status_of(name: str) -> dict[str, int]:
-    for line in support.run("serve", "status", "--json").stdout.splitlines():
-        if json.loads(line)["name"] == name:
-            return json.loads(line)
-    raise AssertionError(name)
 
 
 def replicas() -> list[int]:

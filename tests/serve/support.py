@@ -11,6 +11,7 @@ import urllib.error
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 TOP = Path(__file__).resolve().parents[2]
 SKIPPED = 77  # for ctest
@@ -44,6 +45,22 @@ def run(*words: str, check: bool = True) -> subprocess.CompletedProcess[str]:
 def deploy(*words: str) -> str:
     """The address of the deployment."""
     return json.loads(run("serve", "deploy", *words, "--json").stdout)["address"]
+
+
+def refusal(plan: str) -> str:
+    """The message of a deployment that must fail."""
+    done = run("serve", "deploy", plan, "--port", "0", check=False)
+    assert done.returncode == 1, done.stdout + done.stderr
+    return done.stderr
+
+
+def status_of(name: str) -> dict[str, Any]:
+    return next(found for found in map(json.loads, run("serve", "status", "--json").stdout.splitlines()) if found["name"] == name)
+
+
+def plain(address: str) -> str:
+    """The address of a deployment's plain HTTP handler."""
+    return address.replace("/v2/models", "")
 
 
 def push(name: str, files: dict[str, str]) -> None:
@@ -88,11 +105,7 @@ def pid_of(kind: str) -> int:
 
 
 def address_of(name: str) -> str:
-    for line in run("serve", "status", "--json").stdout.splitlines():
-        found = json.loads(line)
-        if found["name"] == name:
-            return found["addresses"][0]
-    raise AssertionError(f"nothing is served as {name}")
+    return status_of(name)["addresses"][0]
 
 
 def python_plan(model: str, *lines: str) -> str:

@@ -111,7 +111,11 @@ void ServeState::revert(const std::string& name, std::uint64_t generation, const
 
 Wanted ServeState::wanted() const {
   Wanted out{generation_, {}};
-  for (const auto& [name, entry] : entries_) out.deployments.push_back(entry.now);
+  for (const auto& [name, entry] : entries_) {
+    Deployment& deployment = out.deployments.emplace_back(entry.now);
+    // A rollback must not fail on requests that only the newer version could answer.
+    if (!updated_.contains(name)) deployment.replay = "none";
+  }
   return out;
 }
 

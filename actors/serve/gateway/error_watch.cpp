@@ -8,6 +8,7 @@ namespace troupe::serve {
 namespace {
 
 constexpr std::uint64_t kMinJudged = 100;
+constexpr std::chrono::hours kMaxExtension{24};
 
 double error_rate(ErrorCounts counts) {
   std::uint64_t all = counts.successes + counts.errors;
@@ -35,7 +36,7 @@ ErrorWatch::ErrorWatch(const RollbackRule& rule, ErrorCounts previous_version, E
 std::string ErrorWatch::update(ErrorCounts counts, Time now) {
   ErrorCounts since{counts.successes - start_.successes, counts.errors - start_.errors};
   std::uint64_t all = since.successes + since.errors;
-  has_ended_ = has_ended_ || (now >= end_ && all >= kMinJudged);
+  has_ended_ = has_ended_ || now >= end_ + (all >= kMinJudged ? std::chrono::hours(0) : kMaxExtension);
   if (has_ended_ || since.errors < rule_.min_errors ||
       lowest_plausible_rate(since) <= baseline_ + rule_.increase)
     return "";

@@ -13,7 +13,7 @@ namespace troupe::serve {
 
 struct ErrorCounts {
   std::uint64_t successes = 0;
-  std::uint64_t errors = 0;  // Responses with a status of 500 or above.
+  std::uint64_t errors = 0;
 };
 
 class ErrorWatch {
@@ -23,7 +23,7 @@ class ErrorWatch {
   // `start` has the counts of the new version at the switch.
   ErrorWatch(const RollbackRule& rule, ErrorCounts previous_version, ErrorCounts start, Time now);
   // Returns the reason for a rollback, or an empty string. The watch ends when the window is over and the
-  // version has received enough requests to be judged.
+  // version has received enough requests to be judged, and a day after the window at the latest.
   std::string update(ErrorCounts counts, Time now);
 
  private:

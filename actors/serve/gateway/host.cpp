@@ -42,6 +42,7 @@ struct Host::Work {
   Task task;  // If it is set, it runs instead of an inference.
   // These are guarded by the host's lock.
   Clock::time_point deadline;
+  Clock::time_point started = Clock::time_point::max();
   bool is_late = false;
   bool has_left = false;
   std::atomic<bool> is_answered{false};  // The timer thread may answer while the request runs.
@@ -168,7 +169,7 @@ Outcome Host::run(const Values& inputs) {
 
 void Host::count(int status, Clock::duration time) {
   ++(status == 200 ? counts_.answered : counts_.failed);
-  if (status >= 500) ++counts_.errors;
+  if (status >= 500 && status != 504) ++counts_.errors;
   counts_.last_unix_ms = static_cast<std::uint64_t>(std::time(nullptr)) * 1000;
   traffic_.count(status, time);
 }
@@ -311,6 +312,7 @@ void Host::run_replica_thread(std::uint32_t number) {
       auto found = waiting_.extract(ticket);
       Work& work = *found.mapped();
       // It has not been answered, because late requests leave the queue first.
+      work.started = Clock::now();
       work.has_left = work.is_unwanted && work.is_unwanted();
       batch.push_back(found.mapped());
       running_.insert(std::move(found));
@@ -403,8 +405,11 @@ void Host::end_late_ones(std::unique_lock<std::mutex>& lock) {
     for (const auto& [ticket, work] : *all)
       if (now >= work->deadline && !std::exchange(work->is_late, true)) late.push_back(work);
   if (late.empty()) return;
-  for (const auto& work : late)
+  for (const auto& work : late) {
     if (waiting_.erase(work->ticket) > 0) queue_.remove(work->ticket, work->priority);
+    // A long queue, or a client's own short deadline, is not the fault of the version.
+    if (work->started <= now - std::chrono::milliseconds(deployment_.timeout_ms) / 2) ++counts_.errors;
+  }
   queue_changed();
   lock.unlock();
   for (const auto& work : late) finish(*work, {{}, 504, "the request timed out waiting for the model"});

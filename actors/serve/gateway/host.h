@@ -81,7 +81,7 @@ class Host {
   struct Counts {
     std::atomic<std::uint64_t> answered{0}, failed{0}, waited_ns{0}, computed_ns{0}, batches{0},
         last_unix_ms{0}, rows{0};
-    std::atomic<std::uint64_t> errors{0};  // The failed requests with a status of 500 or above.
+    std::atomic<std::uint64_t> errors{0};  // The failed requests that the version has caused.
     struct OfSize {
       std::atomic<std::uint64_t> batches{0}, ns{0};
     };

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <fstream>
 #include <sstream>
+#include <utility>
 
 #include "troupe/http.h"
 #include "troupe/text.h"
@@ -44,10 +45,13 @@ bool KeyRing::admits(std::string_view authorization) const {
 
 void KeyRing::update(const ApiKeys& keys) {
   std::lock_guard lock(mutex_);
+  bool is_restart = !std::exchange(has_update_, true);
   if (keys.text.empty() || keys == deployed_) return;
   deployed_ = keys;
   keys_ = parse_keys(keys.text);
-  last_read_ = read_file();
+  // A restarted gateway is constructed with its first keys. The file may be newer than this update too.
+  last_read_ = is_restart ? std::nullopt : read_file();
+  take_file();
 }
 
 ApiKeys KeyRing::deployed() const {
@@ -73,12 +77,16 @@ std::optional<std::string> KeyRing::read_file() const {
 void KeyRing::reload() {
   if (!is_required_) return;
   std::lock_guard lock(mutex_);
+  take_file();
+}
+
+void KeyRing::take_file() {
   std::optional<std::string> text = read_file();
   if (!text || text == last_read_) return;
   last_read_ = text;
-  if (std::vector<std::string> keys = parse_keys(*text); !keys.empty())
+  if (std::vector<std::string> keys = parse_keys(*text); !keys.empty() && !keys[0].starts_with('#'))
     keys_ = std::move(keys);
-  else
+  else if (keys != keys_)
     std::fprintf(stderr, "%s has no API key, so the previous keys stay valid\n", deployed_.file.c_str());
 }
 

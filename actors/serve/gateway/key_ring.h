@@ -31,10 +31,12 @@ class KeyRing {
 
  private:
   std::optional<std::string> read_file() const;
+  void take_file();  // Requires the lock.
 
   const bool is_required_;
   mutable std::mutex mutex_;
   ApiKeys deployed_;
+  bool has_update_ = false;
   std::optional<std::string> last_read_;
   std::vector<std::string> keys_;
 };

@@ -179,7 +179,7 @@ Rollout::Donor* Rollout::useful_donor() {
 // Waits until the replica has finished its request and has unloaded its model.
 void Rollout::take_replica(Donor& donor) {
   callbacks_.report(
-      fmt::format("stopping a replica of version {} to make room", donor.host->version().number));
+      fmt::format("stopping a replica of version {} to free its resources", donor.host->version().number));
   if (is_tested_) publish_both();
   std::uint64_t received = spare_->received();
   donor.cap = std::max<std::uint32_t>(donor.host->replicas(), 1) - 1;
@@ -192,7 +192,6 @@ void Rollout::take_replica(Donor& donor) {
     std::this_thread::sleep_for(kPollInterval);
     donor.host->limit_replicas(donor.cap);
   }
-  spare_->release_others(needs_);
 }
 
 void Rollout::publish_both() {
@@ -217,6 +216,7 @@ bool Rollout::reserve(std::size_t count, Urgency urgency) {
   auto give_way_at = Host::Clock::now() + (should_fit ? kPlacementWait : kInfeasibleWait);
   while (spare_->count(needs_) < count) {
     throw_if_unwanted();
+    spare_->release_others(needs_);
     if (reservation->wait_until_placed(kPollInterval)) {
       spare_->put(std::move(reservation));
       break;
@@ -259,12 +259,14 @@ void Rollout::restore() {
   for (Donor& donor : donors_) {
     if (!donor.cap) continue;
     ReplicaNeeds needs = ReplicaNeeds::of(donor.host->deployment());
-    spare_->release_others(needs);
     donor.host->limit_replicas(std::nullopt);
-    // Its pool takes the reservations on other threads.
-    for (auto end = Host::Clock::now() + kRestoreWait;
-         spare_->count(needs) > 0 && donor.host->pool()->is_growing() && Host::Clock::now() < end;)
+    // The new replicas end, and the pool takes their reservations, on other threads.
+    auto end = Host::Clock::now() + kRestoreWait;
+    do {
+      spare_->release_others(needs);
       std::this_thread::sleep_for(kPollInterval);
+    } while ((is_published_ || spare_->count(needs) > 0) && donor.host->pool()->is_growing() &&
+             Host::Clock::now() < end);
   }
 }
 

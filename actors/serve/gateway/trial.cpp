@@ -55,6 +55,20 @@ std::string send_zeros(Host& host) {
   return outcome.status >= 500 ? warning : "";
 }
 
+// Without a request of a client, only a programming error shows that a generation is broken.
+void try_default_prompt(Host& host) {
+  const ModelOptions& options = host.options();
+  if (!options.choice.file.ends_with(".py") || !options.warmup.sends_zeros ||
+      !options.warmup.requests.empty())
+    return;
+  try {
+    host.model().generate(R"({"text_input":"Hello"})", [](const std::string&) { return false; });
+  } catch (const std::exception& failure) {
+    if (std::string why = outcome_of(failure).why; is_programming_error(why))
+      reject(host, "fails to generate text: " + why);
+  }
+}
+
 // Returns nothing if the sample does not fit the signature.
 std::optional<Probe> matched(const Probe& sample, const Signature& signature, const std::string& name) {
   InferRequest request;
@@ -137,7 +151,7 @@ std::string warm_up(Host& host) {
 }
 
 std::string replay(Host& host, const Served& previous, const std::string& mode) {
-  if (mode == "none") return "";
+  if (mode == "none" || previous.versions.empty()) return "";
   std::vector<Probe> samples = previous.samples();
   Replay replay(host, previous, mode == "all");
   for (Route route : {Route::infer, Route::generate, Route::plain}) {
@@ -151,6 +165,7 @@ std::string replay(Host& host, const Served& previous, const std::string& mode) 
     if (!why.empty())
       reject(host, "fails on all replayed recent requests (`replay: none` skips them): " + why);
   }
+  if (std::ranges::find(samples, Route::generate, &Probe::route) == samples.end()) try_default_prompt(host);
   // The next update may come before the next client.
   for (const Probe& sample : samples | std::views::reverse)
     if (sample.route() != Route::infer || !replay.has_other_inputs()) host.samples().add(sample);

@@ -22,8 +22,8 @@ WorkerPool::WorkerPool(Make make, const std::stop_token& unwanted, const ModelOp
 }
 
 WorkerPool::~WorkerPool() {
-  ending_.request_stop();
   std::lock_guard lock(mutex_);
+  unwanted_.request_stop();
   for (auto& worker : std::exchange(free_, {})) end(std::move(worker));  // They exit in parallel.
 }
 
@@ -34,25 +34,27 @@ std::size_t WorkerPool::count_staying() const {
 
 void WorkerPool::make_one() {
   ++making_;
-  background_.push_back(std::async(std::launch::async, [this] {
+  background_.push_back(std::async(std::launch::async, [this, unwanted = unwanted_.get_token()] {
     std::unique_ptr<Worker> made;  // A surplus worker is destroyed after the lock.
     std::string failure;
     try {
-      made = make_(ending_.get_token());
+      made = make_(unwanted);
       warm_up_worker(*made, warmup_, limits_.hang);
     } catch (const Failure& error) {
       failure = error.error().message;
     } catch (...) {
       failure = exception_text();
     }
-    if (!failure.empty() && !ending_.stop_requested())
+    if (!failure.empty() && !unwanted.stop_requested())
       std::fprintf(stderr, "failed to load a replica: %s\n", failure.c_str());
     std::lock_guard lock(mutex_);
     --making_;
     if (failure.empty() && count_staying() < std::max<std::size_t>(wanted_, 1))
       free_.push_back(std::move(made));
-    failure_ = failure;
-    if (!failure.empty()) next_attempt_ = Clock::now() + kRetryPause;
+    if (!unwanted.stop_requested()) {
+      failure_ = failure;
+      if (!failure.empty()) next_attempt_ = Clock::now() + kRetryPause;
+    }
     changed_.notify_all();
   }));
 }
@@ -132,6 +134,8 @@ void WorkerPool::resize(std::size_t wanted) {
   std::lock_guard lock(mutex_);
   wanted_ = wanted;
   drop_unusable();
+  // A surplus worker that waits for resources would take them from another version.
+  if (making_ > 0 && count_staying() >= wanted_) std::exchange(unwanted_, {}).request_stop();
   fill();
   changed_.notify_all();
 }

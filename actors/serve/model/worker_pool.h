@@ -57,8 +57,8 @@ class WorkerPool final : public Model {
   WarmupOptions warmup_;
   ProcessLimits limits_;
   Signature signature_;
-  std::stop_source ending_;
   mutable std::mutex mutex_;
+  std::stop_source unwanted_;  // Cancels the workers that are being made.
   std::condition_variable changed_;
   std::vector<std::unique_ptr<Worker>> free_;
   std::vector<Worker*> busy_;

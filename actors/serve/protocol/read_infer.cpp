@@ -263,22 +263,24 @@ void check_input_names(const Values& inputs) {
   }
 }
 
-// Python's json module writes NaN, Infinity and -Infinity, which JSON lacks. Returns the text with these
-// words in quotes, or nothing if it has none.
-std::optional<std::string> quote_non_finite(std::string_view json) {
+// Python's json module writes NaN, Infinity and -Infinity, which JSON lacks. Returns the text with null for
+// NaN and with the other two in quotes, or nothing if it has none of them.
+std::optional<std::string> replace_non_finite(std::string_view json) {
+  constexpr std::pair<std::string_view, std::string_view> kWords[] = {
+      {"NaN", "null"}, {"Infinity", R"("Infinity")"}, {"-Infinity", R"("-Infinity")"}};
   std::string out;
   bool is_in_string = false;
   for (std::size_t i = 0; i < json.size();) {
-    std::size_t size = is_in_string && json[i] == '\\' ? 2 : 1;
+    std::string_view part = json.substr(i, is_in_string && json[i] == '\\' ? 2 : 1);
+    std::string_view replacement = part;
     if (json[i] == '"') is_in_string = !is_in_string;
-    const char* quote = "";
-    for (std::string_view word : {"NaN", "Infinity", "-Infinity"}) {
+    for (const auto& [word, other] : kWords) {
       if (is_in_string || !json.substr(i).starts_with(word)) continue;
-      size = word.size();
-      quote = "\"";
+      part = word;
+      replacement = other;
     }
-    out.append(quote).append(json.substr(i, size)).append(quote);
-    i += size;
+    out += replacement;
+    i += part.size();
   }
   if (out.size() == json.size()) return std::nullopt;
   return out;
@@ -379,9 +381,8 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
   element all;
   // The body has room behind it, as the parser wants it.
   if (auto error = parser.parse(body.data(), length, false).get(all); error != simdjson::SUCCESS) {
-    std::optional<std::string> quoted = quote_non_finite({body.data(), length});
-    if (!quoted || parser.parse(*quoted).get(all) != simdjson::SUCCESS)
-      throw BadRequest(why_unreadable(error));
+    std::optional<std::string> valid = replace_non_finite({body.data(), length});
+    if (!valid || parser.parse(*valid).get(all) != simdjson::SUCCESS) throw BadRequest(why_unreadable(error));
   }
   if (all.type() != element_type::OBJECT) throw BadRequest("the body must be a JSON object with inputs");
   InferRequest out;

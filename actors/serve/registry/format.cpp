@@ -50,15 +50,25 @@ bool is_xgboost(std::string_view head) {
          contains(head, "attributes");
 }
 
-// A pickle begins with the module of its class. Encoders and scalers are often saved beside a model.
-bool is_estimator(const ModelFile& file, std::string_view head) {
-  constexpr std::size_t kModuleBytes = 48;
-  if (!head.starts_with('\x80')) return file.path.ends_with(".joblib");  // It is compressed.
+// A pickle begins with the module of its class. Labels, arrays and scalers are often saved beside a model.
+bool may_be_estimator(std::string_view head) {
+  constexpr std::size_t kModuleBytes = 56;
+  constexpr std::size_t kFrameBytes = 9;
+  constexpr std::string_view kOtherModules[] = {"numpy",
+                                                "pandas",
+                                                "builtins",
+                                                "collections",
+                                                "sklearn.preprocessing",
+                                                "sklearn.feature_",
+                                                "sklearn.impute",
+                                                "sklearn.decomposition",
+                                                "sklearn.compose._column"};
+  if (!head.starts_with('\x80')) return true;  // It is compressed.
   std::string_view module = head.substr(0, kModuleBytes);
-  if (contains(module, "sklearn.preprocessing") || contains(module, "sklearn.feature_extraction"))
-    return false;
-  return contains(module, "sklearn.") || contains(module, "xgboost.") || contains(module, "lightgbm.") ||
-         contains(module, "catboost.");
+  std::size_t first = module.size() > 2 && module[2] == '\x95' ? 2 + kFrameBytes : 2;
+  bool is_container = first < module.size() && contains("]}()", module.substr(first, 1));
+  return !is_container &&
+         std::ranges::none_of(kOtherModules, [&](auto name) { return contains(module, name); });
 }
 
 struct FileKind {
@@ -76,7 +86,7 @@ FileKind classify_file(const ModelFile& file, Blobs& blobs) {
     return format.empty() ? FileKind{"torchscript", false} : FileKind{format};
   }
   std::string head = read_part(file, blobs, 0, kHeadBytes);
-  if (is_one_of(extension, {".joblib", ".pkl", ".pickle"})) return {"python", is_estimator(file, head)};
+  if (is_one_of(extension, {".joblib", ".pkl", ".pickle"})) return {"python", may_be_estimator(head)};
   if (head.starts_with(kDenseMark)) return {"dense"};
   return {is_xgboost(head) ? "xgboost" : ""};
 }
@@ -173,7 +183,7 @@ Recognition recognize(const std::vector<ModelFile>& files, Blobs& blobs) {
     bool is_below = choice.format == "huggingface" ? choice.file != "." : contains(choice.file, "/");
     (has_code || (is_repository && is_below) ? out.alternatives : out.candidates).push_back(choice);
   }
-  auto& others = out.candidates.empty() ? out.candidates : out.alternatives;
+  auto& others = out.candidates.empty() && out.hint.empty() ? out.candidates : out.alternatives;
   others.insert(others.end(), possible.begin(), possible.end());
   return out;
 }

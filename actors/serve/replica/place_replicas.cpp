@@ -23,10 +23,10 @@ std::unique_ptr<Reservation> reserve(const ReplicaNeeds& needs, SpareReservation
                                      std::chrono::milliseconds timeout, const std::stop_token& unwanted) {
   std::unique_ptr<Reservation> own;
   for (auto end = Reservation::Clock::now() + timeout; Reservation::Clock::now() < end;) {
+    throw_if_unwanted(unwanted);
     if (auto kept = spare.take(needs)) return kept;
     if (!own) own = std::make_unique<Reservation>(needs);
     if (own->wait_until_placed(kLook)) return own;
-    throw_if_unwanted(unwanted);
   }
   throw_failure(no_capacity(needs, timeout));
 }

@@ -1,5 +1,6 @@
 """A cluster with a gateway, and the unmodified clients of Triton."""
 
+import gc
 import json
 import os
 
@@ -18,6 +19,9 @@ def as_text(array):
 class GatewayCase(support.Case):
     def setUp(self):
         super().setUp()
+        # The HTTP client must be destroyed on the thread that has created it.
+        self.addCleanup(gc.collect)
+        self.addCleanup(vars(self).pop, "http", None)
         # The libraries in this process must sum in the same order as the replicas.
         os.environ["OMP_NUM_THREADS"] = self.environment["OMP_NUM_THREADS"]
         head = self.start("troupe", "head", "--port", "0", "--dashboard-port", "-1", "--heartbeat-timeout", "60s")

@@ -63,6 +63,45 @@ TEST(BatchQueue, KnowsHowLongOneWouldWait) {
   EXPECT_EQ(queue.expected_wait(2), 10ms);
 }
 
+TEST(BatchQueue, OneSlowBatchDoesNotDecideTheEstimate) {
+  BatchQueue queue({});
+  queue.computed(1, 4s);
+  EXPECT_FALSE(queue.has_estimate());
+  for (auto time : {20ms, 20ms, 20ms, 5000ms}) queue.computed(1, time);
+  queue.add({1, 1, kStart}, 5);
+  EXPECT_TRUE(queue.has_estimate());
+  EXPECT_EQ(queue.expected_wait(1), 20ms);
+}
+
+TEST(BatchQueue, TheEstimateCountsBatchesAndNotRequests) {
+  BatchQueue queue({8, 0us, 100});
+  queue.computed(1, 10ms);
+  for (std::uint64_t ticket = 1; ticket <= 16; ++ticket) queue.add({ticket, 1, kStart}, 5);
+  EXPECT_EQ(queue.expected_wait(1), 20ms);
+}
+
+TEST(BatchQueue, RequestsOfOtherKindsAreLeftForTheNextReplica) {
+  BatchQueue queue({4, 1s, 10});
+  for (std::uint64_t ticket : {1, 2, 3, 4}) queue.add({ticket, 1, kStart, 1 + ticket % 2}, 5);
+  EXPECT_THAT(queue.next(kStart).batch, ElementsAre(1, 3));
+  EXPECT_THAT(queue.next(kStart).batch, ElementsAre(2, 4));
+}
+
+TEST(BatchQueue, RowsAreDividedAmongIdleReplicas) {
+  BatchQueue queue({8, 1s, 10});
+  for (std::uint64_t ticket = 1; ticket <= 8; ++ticket) queue.add({ticket, 1, kStart}, 5);
+  EXPECT_THAT(queue.next(kStart, 3).batch, ElementsAre(1, 2, 3));
+  EXPECT_THAT(queue.next(kStart, 2).batch, ElementsAre(4, 5, 6));
+  EXPECT_THAT(queue.next(kStart, 1).batch, ElementsAre(7, 8));
+}
+
+TEST(BatchQueue, ARequestThatRunsAloneDoesNotWait) {
+  BatchQueue queue({4, 1s, 10});
+  for (std::uint64_t ticket : {1, 2}) queue.add({ticket, 1, kStart, 0}, 5);
+  EXPECT_THAT(queue.next(kStart).batch, ElementsAre(1));
+  EXPECT_THAT(queue.next(kStart).batch, ElementsAre(2));
+}
+
 // Any order of events: nobody is lost, none comes twice, no batch is too large, and those of one priority
 // keep their order.
 TEST(BatchQueue, HoldsItsPromisesInRandomLives) {

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cmath>
 #include <cstring>
 
 #include "troupe/http.h"
@@ -80,6 +81,17 @@ TEST(Infer, ReadsBinaryTensorsBesideJson) {
   EXPECT_EQ(sum, 7.5F);
 }
 
+TEST(Infer, ReadsMissingValuesAndInfinities) {
+  auto request =
+      read(R"({"id":"NaN \" Infinity","inputs":[)" + kB +
+           R"(,{"name":"a","datatype":"FP32","shape":[2,2],"data":[null,NaN,Infinity,-Infinity]}]})");
+  auto numbers = request.inputs[0].numbers.span<const float>();
+  EXPECT_TRUE(std::isnan(numbers[0]) && std::isnan(numbers[1]));
+  EXPECT_EQ(numbers[2], INFINITY);
+  EXPECT_EQ(numbers[3], -INFINITY);
+  EXPECT_EQ(request.id, "NaN \" Infinity");
+}
+
 TEST(Infer, SaysWhatIsWrong) {
   const std::pair<std::string, const char*> cases[] = {
       {"{", "the body is not valid JSON"},
@@ -94,7 +106,14 @@ TEST(Infer, SaysWhatIsWrong) {
       {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1])"), "fewer values"},
       {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,2,3])"), "more values"},
       {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,"x"])"), "does not match its datatype"},
-      {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,NaN])"), "not valid JSON"},
+      {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,Nan])"), "not valid JSON"},
+      {with_a(R"("datatype":"INT32","shape":[1,2],"data":[1,null])"), "does not match its datatype"},
+      {with_a(R"("datatype":"BYTES","shape":[1],"data":[NaN])"), "must be a string"},
+      {R"({"inputs":[)" + kB + "," + kB + "]}", "'b' is given more than once"},
+      {R"({"inputs":[{"name":".plain","datatype":"BYTES","shape":[0],"data":[]}]})", "is reserved"},
+      {R"({"inputs":[],"parameters":{"sequence_id":7}})", "sequence_id is not supported"},
+      {R"({"inputs":[],"outputs":[{"name":"sum","parameters":{"shared_memory_region":"r"}}]})",
+       "shared_memory_region"},
       {with_a(R"("datatype":"FP32","shape":[1,3],"data":[1,2,3])"), "Expected [-1,2], got [1,3]"},
       {with_a(R"("datatype":"FP99","shape":[1,2],"data":[1,2])"), "not supported"},
       {with_a(R"("datatype":"INT32","shape":[1,2],"data":[1,2])"), "expected FP32"},
@@ -105,7 +124,7 @@ TEST(Infer, SaysWhatIsWrong) {
        "fewer values"},
       {with_a(R"("datatype":"FP32","shape":[1,2],"parameters":{"binary_data_size":8})"),
        "is 8, but only 0 bytes remain"},
-      {with_a(R"("datatype":"FP32","shape":[2,2],"data":[1,2,3,4])"), "different batch sizes"},
+      {with_a(R"("datatype":"FP32","shape":[2,2],"data":[1,2,3,4])"), "accepted"},
   };
   for (const auto& [body, wrong] : cases) EXPECT_THAT(why(body), HasSubstr(wrong)) << body;
   EXPECT_THAT(why("{}", "3"), HasSubstr("Inference-Header-Content-Length"));

@@ -9,9 +9,11 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <random>
 #include <thread>
 
+#include "actors/serve/registry/format.h"
 #include "troupe/errors.h"
 #include "troupe/serve.h"
 
@@ -45,6 +47,19 @@ class RegistryTest : public ::testing::Test {
       return failure.error().message;
     }
     return "nothing was thrown";
+  }
+
+  // Pushes a new directory with these files, and returns the format and the file that it serves, or the
+  // error.
+  std::string choice(const std::map<std::string, std::string>& files, const std::string& file = "") {
+    fs::remove_all(folder_ / "m");
+    for (const auto& [name, text] : files) write("m/" + name, text);
+    try {
+      ModelChoice chosen = choose_model(registry_->push("m", folder_ / "m", {}), file, *blobs_);
+      return chosen.format + " " + chosen.file;
+    } catch (const Failure& failure) {
+      return failure.error().message;
+    }
   }
 
   std::string place_ = (fs::temp_directory_path() / "registry-XXXXXX").string();
@@ -93,6 +108,65 @@ TEST_F(RegistryTest, TheSameFilesAreTheSameVersion) {
   registry_->pull(first, (folder_ / "out").string());
   std::ifstream in(folder_ / "out/weights/größe ü.bin", std::ios::binary);
   EXPECT_EQ(std::string(std::istreambuf_iterator<char>(in), {}), std::string("\0\1", 2));
+}
+
+TEST_F(RegistryTest, TheNameRefersToTheVersionPushedLast) {
+  for (const auto& [text, number] :
+       {std::pair{"a", 1u}, {"b", 2u}, {"a", 1u}, {"b", 2u}, {"a", 1u}, {"c", 3u}}) {
+    EXPECT_EQ(registry_->push("m", write("file", text), {}).number, number);
+    EXPECT_EQ(registry_->find("m").number, number);
+  }
+  registry_->remove(registry_->push("m", write("file", "a"), {}));
+  EXPECT_EQ(registry_->find("m").number, 3u);
+}
+
+TEST_F(RegistryTest, NumbersAreNeverReused) {
+  for (std::uint32_t number = 1; number <= 11; ++number) {
+    auto version = registry_->push("m", write("file", "same"), {});
+    EXPECT_EQ(version.number, number);
+    registry_->remove(version);
+  }
+  EXPECT_THAT(registry_->models(), ElementsAre());
+}
+
+TEST_F(RegistryTest, TheModelIsFoundAmongOtherFiles) {
+  const std::string booster = R"({"learner":{"attributes":{}}})";
+  EXPECT_EQ(choice({{"README.md", ""}, {"train.py", ""}, {"out/net.pt2", ""}}), "pt2 out/net.pt2");
+  EXPECT_EQ(choice({{"best.pt", "PK best/data.pkl"}, {"labels.pkl", "\x80\x03]"}, {"net.onnx", ""}}),
+            "onnx net.onnx");
+  EXPECT_EQ(choice({{"config.json", "{}"}, {"trees.json", booster}}), "xgboost trees.json");
+  EXPECT_EQ(choice({{"model.py", ""}, {"net.onnx", ""}}), "python model.py");
+  EXPECT_EQ(choice({{"model.py", ""}, {"net.onnx", ""}}, "./net.onnx"), "onnx net.onnx");
+  std::map<std::string, std::string> repository = {{"config.json", "{}"},
+                                                   {"model.safetensors", ""},
+                                                   {"onnx/model.onnx", ""},
+                                                   {"last/config.json", "{}"},
+                                                   {"last/model.safetensors", ""}};
+  EXPECT_EQ(choice(repository), "huggingface .");
+  EXPECT_EQ(choice(repository, "last/"), "huggingface last");
+}
+
+TEST_F(RegistryTest, AnAmbiguousOrIncompleteModelIsRefused) {
+  EXPECT_THAT(choice({{"a.onnx", ""}, {"b.pt2", ""}}),
+              HasSubstr("several files could be the model (a.onnx, b.pt2)"));
+  EXPECT_THAT(choice({{"a.onnx", ""}}, "b.onnx"),
+              HasSubstr("file must be a model among its files (a.onnx), got \"b.onnx\""));
+  EXPECT_THAT(choice({{"best.pt", "PK best/data.pkl"}}), HasSubstr("was written by torch.save"));
+  const std::string scaler = "\x80\x03\x63sklearn.preprocessing._data";
+  EXPECT_THAT(choice({{"best.pt", "PK best/data.pkl"}, {"scaler.pkl", scaler}}),
+              HasSubstr("was written by torch.save"));
+  EXPECT_THAT(choice({{"a.pkl", "\x80\x03\x63imblearn.pipeline"},
+                      {"b.pkl", "\x80\x03\x63sklearn.pipeline"},
+                      {"c.pkl", scaler}}),
+              HasSubstr("could be the model (a.pkl, b.pkl)"));
+  EXPECT_THAT(choice({{"model.safetensors", ""}}), HasSubstr("no config.json beside it"));
+  EXPECT_THAT(choice({{"a.onnx", "version https://git-lfs.github.com/spec/v1"}}), HasSubstr("git lfs pull"));
+  // graph { initializer { external_data { key: "location" value: "w" } } }
+  const std::string onnx = "\x3a\x11\x2a\x0f\x6a\x0d\x0a\x08location\x12\x01w";
+  EXPECT_THAT(choice({{"x/a.onnx", onnx}, {"w", ""}}), HasSubstr("x/a.onnx needs w, which is missing"));
+  EXPECT_EQ(choice({{"x/a.onnx", onnx}, {"x/w", ""}}), "onnx x/a.onnx");
+  for (std::size_t size = 0; size < onnx.size(); ++size)
+    EXPECT_EQ(choice({{"a.onnx", onnx.substr(0, size)}}), "onnx a.onnx");
 }
 
 TEST_F(RegistryTest, SaysWhatIsWrong) {

@@ -92,6 +92,18 @@ TEST(ServeState, AnUpdateThatNeverAnsweredLeavesNoTrace) {
   EXPECT_EQ(state.entries().at("digits").now.replicas, 3u);
 }
 
+TEST(ServeState, OnlyAnUpdateIsRevertedForItsErrors) {
+  ServeState state;
+  state.confirm("digits", state.deploy(version(1)));
+  EXPECT_FALSE(state.can_revert("digits"));
+  for (std::uint32_t number : {2, 3}) state.confirm("digits", state.deploy(version(number)));
+  for (int i = 0; i < 2; ++i) {
+    state.revert("digits", state.generation(), "it fails");
+    state.confirm("digits", state.generation());
+    EXPECT_EQ(served(state), 2u);
+  }
+}
+
 TEST(ServeState, AFailureCanBeDeleted) {
   ServeState state;
   state.give_up("digits", state.deploy(version(1)), "no memory");

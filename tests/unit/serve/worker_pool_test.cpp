@@ -17,6 +17,12 @@ class Numbered final : public Worker {
   void generate(const std::string& /*request*/, const OnPiece& /*on_piece*/) override {}
   bool has_ended() override { return false; }
   bool is_near() const override { return number_ == 2; }
+  std::optional<std::chrono::steady_clock::time_point> last_start() override {
+    if (number_ != leaving) return std::nullopt;
+    return std::chrono::steady_clock::time_point::max();
+  }
+
+  static inline std::atomic<int> leaving{0};
 
  private:
   Signature signature_{{{"x", "FP32", {-1}}}, {}};
@@ -55,6 +61,17 @@ TEST_F(WorkerPoolTest, TheNearOneIsAskedFirstAndIsWarm) {
     let_all_load();
   }
   EXPECT_EQ(pool_.predict({})[0].shape, (Shape{2, 1}));
+}
+
+TEST_F(WorkerPoolTest, AWorkerThatMustLeaveServesUntilItsReplacementIsReady) {
+  Numbered::leaving = 1;
+  pool_.resize(1);
+  EXPECT_TRUE(pool_.is_growing());
+  EXPECT_EQ(pool_.predict({})[0].shape[0], 1);
+  let_all_load();
+  EXPECT_EQ(pool_.predict({})[0].shape[0], 2);
+  EXPECT_EQ(pool_.size(), 1u);
+  Numbered::leaving = 0;
 }
 
 }  // namespace

@@ -12,4 +12,4 @@ class Digits(MLModel):  # type: ignore[misc]
 
     async def predict(self, payload: InferenceRequest) -> InferenceResponse:
         found = scores(NumpyCodec.decode_input(payload.inputs[0]))
-        return InferenceResponse(model_name="digits", outputs=[NumpyCodec.encode_output("scores", found)])
+        return InferenceResponse(model_name=self.name, outputs=[NumpyCodec.encode_output("scores", found)])

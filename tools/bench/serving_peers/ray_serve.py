@@ -30,6 +30,6 @@ class Digits:
 
 digits: Any = Digits  # what the decorator has made of it
 serve.start(http_options={"host": "127.0.0.1", "port": int(os.environ["PORT"])})
-serve.run(digits.bind(str(Path(__file__).parent)), route_prefix="/v2/models/digits/infer")
+serve.run(digits.bind(str(Path(__file__).parent)), route_prefix="/v2/models/bench/infer")
 signal.sigwait({signal.SIGINT, signal.SIGTERM})
 serve.shutdown()

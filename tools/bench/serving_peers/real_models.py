@@ -5,6 +5,7 @@ model in a bare loop. Requires onnxruntime and huggingface_hub, and for ResNet-5
 """
 
 import argparse
+import base64
 import importlib
 import json
 import os
@@ -52,8 +53,8 @@ def model_file(model: str) -> Path:
     return file
 
 
-def write_request(model: str) -> Path:
-    """Returns a script for wrk that sends one row as binary tensors, and asks for binary outputs."""
+def write_request(model: str) -> dict[str, Any]:
+    """Writes a request with one row of binary tensors, a script for wrk that sends it, and the same row in base64."""
     arrays = example(model, 1)
     inputs = [
         {
@@ -69,7 +70,10 @@ def write_request(model: str) -> Path:
     body.write_bytes(header + b"".join(array.tobytes() for array in arrays.values()))
     text = WRK_SCRIPT.format(body=body, content_type="application/octet-stream")
     script.write_text(f'{text}wrk.headers["Inference-Header-Content-Length"] = "{len(header)}"\n')
-    return script
+    texts = {name: base64.b64encode(array.tobytes()).decode() for name, array in arrays.items()}
+    encoded = body.with_suffix(".base64")
+    encoded.write_text(json.dumps({"inputs": [{"name": name, "datatype": "BYTES", "shape": [1], "data": [text]} for name, text in texts.items()]}))
+    return {"script": str(script), "body": str(body), "header_length": len(header), "base64_body": str(encoded)}
 
 
 def rows_per_second(session: Any, model: str, batch: int, seconds: float) -> float:
@@ -95,7 +99,7 @@ def main() -> None:
         print(json.dumps({"rate": rows_per_second(session, options.model, options.batch, options.seconds)}))
         return
     best = max(BATCH_SIZES[options.model], key=lambda batch: rows_per_second(session, options.model, batch, options.seconds))
-    print(json.dumps({"model": str(file), "script": str(write_request(options.model)), "batch": best}))
+    print(json.dumps({"model": str(file), "batch": best, **write_request(options.model)}))
 
 
 if __name__ == "__main__":

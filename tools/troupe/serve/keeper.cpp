@@ -34,14 +34,17 @@ Result<pid_t> start_replica(std::vector<std::string> command) {
   return spawn_process(options);
 }
 
-// Returns the replica's wait status, or nothing if the parent has exited first.
+// Returns the replica's wait status, or nothing if it has outlasted SIGTERM or the parent by the grace
+// period.
 std::optional<int> wait_for_replica(node_tasks::ProcessWatcher& watcher, pid_t replica, pid_t parent) {
   std::optional<std::chrono::steady_clock::time_point> kill_at;
   while (!kill_at || std::chrono::steady_clock::now() < *kill_at) {
-    for (const node_tasks::ChildExit& exit : watcher.take_events().exits)
+    node_tasks::ProcessEvents seen = watcher.take_events();
+    for (const node_tasks::ChildExit& exit : seen.exits)
       if (exit.pid == replica) return exit.wait_status;
     // A death signal would come when the parent's starting thread ends, which is too early.
-    if (!kill_at && ::getppid() != parent) kill_at = std::chrono::steady_clock::now() + kExitGrace;
+    if (!kill_at && (seen.is_terminated || ::getppid() != parent))
+      kill_at = std::chrono::steady_clock::now() + kExitGrace;
     pollfd events{watcher.descriptor(), POLLIN, 0};
     ::poll(&events, 1, kPollMs);
   }

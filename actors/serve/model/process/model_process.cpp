@@ -62,6 +62,10 @@ struct ModelProcess::State {
   bool has_ended = false;
 
   ~State() {
+    // SIGKILL would not let the keeper terminate the processes that have left the group.
+    if (program) program->terminate();
+    while (program && runs(kLook)) {
+    }
     for (int one : {listener, link, short_way})
       if (one >= 0) ::close(one);
   }

@@ -56,14 +56,27 @@ def positional_name(index: int) -> str:
     return f"output_{index}" if index else "output"
 
 
+def from_numbers(items: Any) -> Array:
+    """NumPy would round a mix of small and very large integers to floats."""
+    array = np.asarray(items)
+    if array.dtype.kind == "f" and array.size and np.abs(array).max() >= 2**63:
+        exact = np.asarray(items, object)
+        if all(isinstance(item, numbers.Integral) for item in exact.ravel()):
+            return exact.astype("uint64") if array.min() >= 0 else exact
+    return array
+
+
 def from_objects(array: Array) -> Array:
-    """Strings stay strings and numbers stay numbers. Anything else becomes one JSON document per element."""
+    """Strings stay strings and numbers stay numbers. Anything else becomes one JSON document per element.
+
+    None is NaN among numbers, and the text "null" among strings."""
     items = array.ravel().tolist()
-    if items and all(isinstance(item, (numbers.Real, np.bool_)) for item in items):
-        numeric = np.array(items).reshape(array.shape)
+    present = [item for item in items if item is not None]
+    if present and all(isinstance(item, (numbers.Real, np.bool_)) for item in present):
+        numeric = from_numbers([np.nan if item is None else item for item in items]).reshape(array.shape)
         if numeric.dtype.kind != "O":
             return numeric
-    is_flat = all(isinstance(item, (str, bytes, numbers.Real, np.bool_)) for item in items)
+    is_flat = all(isinstance(item, (str, bytes, numbers.Real, np.bool_)) for item in present)
     texts = np.empty(len(items), object)
     texts[:] = [item if is_flat and isinstance(item, (str, bytes)) else to_json(item) for item in items]
     return texts.reshape(array.shape)
@@ -77,12 +90,11 @@ def json_elements(value: Any) -> Array:
 
 
 def from_sequence(value: Any) -> Array:
-    if any(hasattr(item, "detach") for item in value):
-        value = [item.detach().cpu().float().numpy() if "bfloat" in str(item.dtype) else to_array(item) for item in value]
+    value = [cast("", to_array(item), "FP32" if "bfloat" in str(item.dtype) else "") if hasattr(item, "detach") else item for item in value]
     try:
         with warnings.catch_warnings():
             warnings.simplefilter("error")  # NumPy before 1.24 only warns about rows of different lengths.
-            array = np.asarray(value)
+            array = from_numbers(value)
     except (ValueError, Warning):
         return json_elements(value)
     # NumPy's own strings would drop trailing zero bytes.

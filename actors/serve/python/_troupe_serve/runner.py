@@ -26,6 +26,10 @@ from .tensors import Array, SharedMemory
 Message = dict[str, Any]
 
 
+class UndefinedFunction(Exception):
+    """The request is for a route that the model does not have."""
+
+
 @functools.cache
 def event_loop() -> Any:
     """Returns the loop that the model has created, or a new one."""
@@ -112,7 +116,7 @@ class Replica:
 
     def function(self, name: str) -> Any:
         if not hasattr(self.code, name):
-            raise ValueError(f"this model does not define {name}()")
+            raise UndefinedFunction(name)
         return getattr(self.code, name)
 
     def predict(self, request: Message) -> dict[str, Array]:
@@ -171,6 +175,8 @@ class Replica:
         for line in self.messages:
             try:
                 response = self.answer(json.loads(line))
+            except UndefinedFunction as error:
+                response = {"error": f"ValueError: this model does not define {error}()", "is_input": True}
             except Exception as error:  # noqa: BLE001  The client is told about any exception of the model.
                 traceback.print_exc()
                 response = {"error": f"{type(error).__name__}: {error}", "is_input": isinstance(error, ValueError)}

@@ -48,6 +48,30 @@ TEST(Http, AnswersOneRequestAfterTheOther) {
   }
 }
 
+TEST(Http, AcceptsAbsoluteTargetsAndKeywordsInAnyCase) {
+  auto server = serve(echo, {.key = "secret"});
+  RawClient client(server->port());
+  client.send("GET HTTP://host:80/a?b HTTP/1.1\r\nAuthorization: bearer secret\r\n\r\n");
+  EXPECT_THAT(client.read_answer(), EndsWith("GET /a?b "));
+  client.send("GET http://host HTTP/1.1\r\nAuthorization: BEARER secret\r\n\r\n");
+  EXPECT_THAT(client.read_answer(), EndsWith("GET /? "));
+  client.send("POST / HTTP/1.1\r\nExpect: 100-Continue\r\nContent-Length: 1\r\n\r\n");
+  EXPECT_THAT(client.read_answer(), StartsWith("HTTP/1.1 100 "));
+}
+
+TEST(Http, AddedHeadersBelongToOneResponse) {
+  auto server = serve([](const HttpRequest& request, HttpReply reply) {
+    for (const auto& [name, value] : request.headers()) reply.add_header(name, value);
+    reply.send(200, std::string(2000, 'x'));
+  });
+  RawClient client(server->port());
+  client.send("GET / HTTP/1.1\r\nContent-Encoding: identity\r\nAccept-Encoding: gzip\r\n\r\n");
+  EXPECT_THAT(client.read_answer(),
+              HasSubstr("\r\nContent-Encoding: identity\r\nAccept-Encoding: gzip\r\n\r\nxxx"));
+  client.send("GET / HTTP/1.1\r\n\r\n");
+  EXPECT_THAT(client.read_answer(), ::testing::Not(HasSubstr("Encoding")));
+}
+
 TEST(Http, RequestsMayComeAllAtOnceOrByteByByte) {
   auto server = serve(echo);
   RawClient client(server->port());

@@ -11,7 +11,6 @@ from typing import Any
 
 import numpy as np
 
-from .. import results
 from ..environment import require
 from ..tensors import Array
 from .library import LibraryModel, check_names, decode, widen
@@ -124,7 +123,10 @@ class Estimator(TableModel):
                 outputs["probabilities"] = self.estimator.predict_proba(table)
         except TypeError as error:  # For example, numbers in a column of strings.
             raise ValueError(str(error)) from error
-        return results.flatten(outputs, {}, split_sequences=True)
+        # A classifier with several targets returns a list of matrices.
+        if isinstance(matrices := outputs.get("probabilities"), list) and len({np.shape(matrix) for matrix in matrices}) > 1:
+            outputs["probabilities"] = dict(enumerate(matrices))
+        return outputs
 
 
 class Booster(TableModel):

@@ -1,0 +1,147 @@
+"""Warm-up, the replay of recent requests, the rollback after errors, and the time limits."""
+
+import json
+import unittest
+
+import support
+
+ONE = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [1]}]}
+DECLARED = 'INPUTS = {"x": ("FP32", [-1])}\n'
+LOGS = """
+import time
+def note(word):
+    with open(LOG, "a") as file: print(word, file=file)
+def predict(model, inputs):
+    note(inputs["x"][0])
+    time.sleep(inputs["x"][0] // 10)
+    return inputs
+def generate(model, request):
+    note(request["text_input"])
+    while request["text_input"] == "forever":
+        yield "a"
+        time.sleep(0.01)
+    yield "done"
+def handle(model, request):
+    note(request["method"] + request["body"].decode())
+    return "fine"
+"""
+
+
+def serve(name, code, *settings):
+    support.push(name, {"model.py": code})
+    return support.deploy(support.python_plan(name, *settings), "--port", "0")
+
+
+def refuse(name, code, *settings):
+    support.push(name, {"model.py": code})
+    return support.refusal(support.python_plan(name, *settings))
+
+
+def logging_model():
+    log = support.scratch() / "log"
+    return log, f"LOG = {str(log)!r}{LOGS}"
+
+
+def number(value):
+    return {"inputs": [ONE["inputs"][0] | {"data": [value]}]}
+
+
+class Trials(unittest.TestCase):
+    def test_a_broken_version_replaces_no_working_one_on_any_route(self):
+        routes = {
+            "text": ("def generate(model, request):\n    yield 'a'\n    yield RESULT", lambda at: support.ask(at + "/generate", {"text_input": "a"})),
+            "get": ("def handle(model, request): return RESULT", lambda at: support.ask(support.plain(at))),
+            "post": ("def handle(model, request): return RESULT", lambda at: support.ask(support.plain(at), b"body")),
+        }
+        for name, (code, ask) in routes.items():
+            address = serve(name, code.replace("RESULT", "'fine'"))
+            self.assertEqual(ask(address)[0], 200)
+            serve(name, code.replace("RESULT", "'good'"))  # It inherits the samples.
+            self.assertIn("ZeroDivisionError", refuse(name, code.replace("RESULT", "1 / 0")), name)
+            self.assertIn("good", ask(address)[1])
+        support.deploy(support.python_plan("post", "replay: none"))
+
+    def test_requests_with_side_effects_are_replayed_only_on_request(self):
+        log, code = logging_model()
+        support.ask(support.plain(serve("orders", code)), b"-order")
+        serve("orders", code + "# 2")
+        self.assertEqual(log.read_text().split(), ["POST-order", "GET", "Hello"])
+        serve("orders", code + "# 3", "replay: all")
+        self.assertEqual(log.read_text().split(), ["POST-order", "GET", "Hello", "POST-order", "Hello"])
+
+    def test_a_text_model_without_traffic_is_tested_too(self):
+        serve("quiet", "def generate(model, request): yield 'a'")
+        self.assertIn("NameError", refuse("quiet", "def generate(model, request): yield tokenizr"))
+
+    def test_a_rollback_is_not_refused_for_a_route_that_the_newer_version_added(self):
+        serve("grown", "def predict(model, inputs): return 1")
+        address = serve("grown", "def predict(model, inputs): return 2\ndef generate(model, request): yield 'a'")
+        self.assertEqual(support.ask(address + "/generate", {"text_input": ""})[0], 200)
+        support.run("serve", "rollback", "grown")
+        self.assertIn('"data":[1]', support.ask(address + "/infer", ONE)[1])
+
+    def test_the_deadlines_of_clients_cause_no_rollback(self):
+        code = "import time\ndef predict(model, inputs): return time.sleep(0.05) or 1"
+        for version in (1, 2):
+            address = serve("hasty", f"{code}  # {version}", "timeout: 1h") + "/infer"
+        self.assertEqual({support.ask(address, ONE | {"parameters": {"timeout": 1}})[0] for _ in range(20)} - {200, 429}, {504})
+        support.deploy(support.python_plan("hasty", "timeout: 1h", "replicas: 2"))
+        self.assertEqual([one["version"] for one in support.status_of("hasty")["versions"]], [2])
+
+    def test_a_first_deployment_reports_its_trial(self):
+        self.assertIn("NameError", refuse("typo", DECLARED + "def predict(model, inputs): return np.exp(inputs['x'])"))
+        support.push("zero", {"model.py": DECLARED + "def predict(model, inputs): return 1 / float(inputs['x'][0])"})
+        self.assertIn("ZeroDivisionError", support.run("serve", "deploy", support.python_plan("zero"), "--port", "0").stderr)
+        self.assertIn("ZeroDivisionError", support.status_of("zero")["note"])
+
+    def test_each_replica_gets_the_warmup_requests(self):
+        file = support.scratch() / "request.json"
+        file.write_text(json.dumps(number(7)), "utf-8-sig")
+        for placement in ("", "cpus: 0.5"):
+            log, code = logging_model()
+            serve("warm", DECLARED + code, f"warmup: [{file}, {{text_input: hello}}, {{body: '-x'}}]", "replicas: 2", placement)
+            self.assertEqual(log.read_text().split(), ["7.0", "hello", "POST-x"] * 2)
+        self.assertIn("failed warmup request 2", refuse("warm", "def predict(model, inputs): return 1", f"warmup: [{file}, {{text_input: a}}]"))
+
+    def test_a_version_whose_errors_jump_is_rolled_back_once(self):
+        code = "def predict(model, inputs): return 1 / float(inputs['x'][0] - {})"
+        for bad in (2, 3, 3.0):
+            address = serve("flaky", code.format(bad)) + "/infer"
+            self.assertEqual(support.ask(address, ONE)[0], 200)
+        self.assertTrue(support.eventually(lambda: support.ask(address, number(3)) and "rolled back" in support.status_of("flaky")["note"]))
+        self.assertTrue(support.eventually(lambda: '"model_version":"2"' in support.ask(address, ONE)[1]))
+        self.assertEqual({support.ask(address, number(3))[0] for _ in range(200)}, {500})
+        support.run("serve", "scale", "flaky", "2")
+        self.assertTrue(support.eventually(lambda: support.status_of("flaky")["ready"] == 2))
+        self.assertEqual([one["version"] for one in support.status_of("flaky")["versions"]], [2])
+
+    def test_the_load_and_the_warmup_have_their_own_limits(self):
+        self.assertIn("(load_timeout)", refuse("slow", "import time\ntime.sleep(1000)", "load_timeout: 1s"))
+        stuck = DECLARED + "import time\ndef predict(model, inputs): time.sleep(1000)"
+        self.assertIn("(warmup_timeout)", refuse("slow", stuck, "warmup_timeout: 200ms"))
+
+    def test_a_first_call_may_outlast_the_timeout(self):
+        gate = support.scratch() / "gate"
+        code = f"import os, time\ndef predict(model, inputs):\n    while not os.path.exists('{gate}'): time.sleep(0.01)\n    return os.getpid()"
+        loads = support.scratch()
+        address = serve("cold", f"import os\nos.mkdir('{loads}/%d' % os.getpid())\n{code}", "timeout: 200ms", "hang_timeout: 200ms") + "/infer"
+        self.assertEqual([support.ask(address, ONE)[0] for _ in range(5)], [504] * 5)
+        gate.touch()
+        self.assertTrue(support.eventually(lambda: support.ask(address, ONE)[0] == 200))
+        self.assertEqual(len(list(loads.iterdir())), 1)
+
+    def test_a_replica_that_hangs_is_restarted(self):
+        address = serve("hung", DECLARED + logging_model()[1], "timeout: 1s", "hang_timeout: 1s") + "/infer"
+        self.assertIn(support.ask(address, number(10_000))[0], (500, 504))
+        self.assertTrue(support.eventually(lambda: support.ask(address, ONE)[0] == 200))
+
+    def test_an_endless_generation_ends_and_frees_its_replica(self):
+        for placement in ("", "cpus: 0.5"):
+            address = serve("endless", logging_model()[1], "timeout: 1s", "stream_timeout: 2s", placement)
+            self.assertEqual(support.ask(address + "/generate", {"text_input": "forever"})[0], 504)
+            self.assertRegex(support.ask(address + "/generate_stream", {"text_input": "forever"})[1], "timed out[^\n]*\n\n$")
+            self.assertTrue(support.eventually(lambda at=address: "done" in support.ask(at + "/generate", {"text_input": "a"})[1]))
+
+
+if __name__ == "__main__":
+    unittest.main()
