@@ -12,6 +12,7 @@
 #include <fstream>
 #include <future>
 #include <memory>
+#include <optional>
 #include <random>
 #include <sstream>
 #include <stdexcept>
@@ -66,7 +67,7 @@ std::vector<std::string> pictures() {
 
 // `pause`: milliseconds between an answer and the next request.
 Answers ask(const ServeFolder& place, const std::string& address, int connections, int pause = 0,
-            const std::vector<std::string>& inputs = {picture()}) {
+            const std::vector<std::string>& inputs = {picture()}, int seconds = kSeconds) {
   std::ofstream script(place.path("ask.lua"));
   script << "wrk.method='POST'\nlocal all, at = {\n";
   for (const std::string& input : inputs) script << "'{\"inputs\":[" << input << "]}',\n";
@@ -77,17 +78,17 @@ Answers ask(const ServeFolder& place, const std::string& address, int connection
            "function request() at = at % #all + 1 return all[at] end\n";
   if (pause > 0) script << "function delay() return " << pause << " end\n";
   script.close();
-  return run_wrk(place.path("ask.lua"), address, connections, kSeconds);
+  return run_wrk(place.path("ask.lua"), address, connections, seconds);
 }
 
-Answers served(std::vector<std::size_t> sizes, serve::Deployment deployment, int connections, int pause = 0) {
+Answers served(std::vector<std::size_t> sizes, serve::Deployment deployment, int connections) {
   ServeFolder place;
   network(std::move(sizes)).save(place.path("network"));
   Blobs blobs;
   auto version = serve::Registry(blobs).push("bench", place.path("network"), {});
   deployment.name = "bench";
   deployment.versions = {{version.record, 1, 100}};
-  return ask(place, Served(deployment).address("bench"), connections, pause,
+  return ask(place, Served(deployment).address("bench"), connections, 0,
              deployment.batch_rows > 0 ? pictures() : std::vector{picture()});
 }
 
@@ -230,29 +231,53 @@ double failures_while_it_changes() {
   return failures;
 }
 
-// A network so slow that wrk can ask for five times its answers with the other processor.
-Answers queued(int connections, int pause) {
-  serve::Deployment deployment = batches(1);
-  deployment.queue = 8;
-  return served({64, 2048, 2048, 2048, 10}, deployment, connections, pause);
-}
+// A network so slow that wrk can ask for five times its capacity with the other processor. Its speed depends
+// on the memory bandwidth that the host leaves it, so both loads use the same replica, in short turns.
+class Overload {
+ public:
+  Answers at_capacity() { return ask_with(8, 0); }
 
-// With more and more clients, until they do.
-Answers overloaded() {
-  for (int connections = 64; connections <= 512; connections += connections / 4) {
-    Answers out = queued(connections, 10);
-    if (out.refused >= 4 * out.per_second * kSeconds) return out;
+  Answers overloaded() {
+    for (; connections_ <= 512; connections_ += connections_ / 4) {
+      Answers out = ask_with(connections_, 10);
+      if (out.refused >= 4 * out.per_second * kTurnSeconds) return out;
+    }
+    throw std::runtime_error("wrk cannot generate five times the server's capacity");
   }
-  throw std::runtime_error("wrk cannot generate five times the server's capacity");
-}
+
+ private:
+  static constexpr int kTurnSeconds = 1;
+
+  Answers ask_with(int connections, int pause) {
+    if (!gateway_) {
+      place_.emplace();
+      network({64, 2048, 2048, 2048, 10}).save(place_->path("network"));
+      Blobs blobs;
+      serve::Deployment deployment = batches(1);
+      deployment.name = "bench";
+      deployment.queue = 8;
+      deployment.versions = {
+          {serve::Registry(blobs).push("bench", place_->path("network"), {}).record, 1, 100}};
+      gateway_.emplace(deployment);
+      inputs_ = pictures();
+    }
+    return ask(*place_, gateway_->address("bench"), connections, pause, inputs_, kTurnSeconds);
+  }
+
+  std::optional<ServeFolder> place_;
+  std::optional<Served> gateway_;
+  std::vector<std::string> inputs_;
+  int connections_ = 64;
+};
 
 }  // namespace
 
 std::vector<Case> serve_cases() {
   auto each = [](const char* name, const char* unit, const char* what, std::function<double()> value,
-                 std::function<double()> floor) {
-    return Case{name, unit, what, std::move(value), std::move(floor), nullptr, false, false, 3};
+                 std::function<double()> floor, int runs = 3) {
+    return Case{name, unit, what, std::move(value), std::move(floor), nullptr, false, false, runs};
   };
+  auto overload = std::make_shared<Overload>();
   return {
       each(
           "serve_digits", "1/s",
@@ -282,10 +307,11 @@ std::vector<Case> serve_cases() {
       each(
           "serve_overload", "1/s",
           "successful responses under 5x overload; floor: throughput without overload",
-          [] { return overloaded().per_second; }, [] { return queued(8, 0).per_second; }),
+          [overload] { return overload->overloaded().per_second; },
+          [overload] { return overload->at_capacity().per_second; }, 11),
       each(
           "serve_refusals", "µs", "median latency under 5x overload, where most requests are rejected",
-          [] { return overloaded().p50_us; }, nullptr),
+          [overload] { return overload->overloaded().p50_us; }, nullptr),
       each("serve_rollout", "",
            "failed requests during 20 updates, 5 failed updates, 10 scaling changes and 5 canary changes",
            failures_while_it_changes, nullptr),

@@ -72,10 +72,12 @@ Answers run_wrk(const std::string& script, const std::string& address, int conne
     return at == all.npos ? "0" : all.c_str() + at + std::char_traits<char>::length(key);
   };
   double requests = std::atof(after("Requests/sec:"));
-  double refused = std::atof(after("Non-2xx or 3xx responses:")) / seconds;
   if (requests == 0) throw std::runtime_error("wrk received no responses:\n" + all);
-  Answers out{requests - refused, microseconds(after(" 50%")), microseconds(after(" 99%")), 0,
-              std::atof(after("Non-2xx or 3xx responses:"))};
+  // wrk runs up to 100 ms longer than it was asked to, so the rate must come from its own clock.
+  double responses = std::atof(all.c_str() + all.rfind('\n', all.find(" requests in ")) + 1);
+  double refused = std::atof(after("Non-2xx or 3xx responses:"));
+  Answers out{requests * (1 - refused / responses), microseconds(after(" 50%")), microseconds(after(" 99%")),
+              0, refused};
   double connect = 0, read = 0, write = 0, timeout = 0;
   if (std::sscanf(after("Socket errors:"), " connect %lf, read %lf, write %lf, timeout %lf", &connect, &read,
                   &write, &timeout) == 4)
