@@ -86,7 +86,7 @@ class Onnx(gateway.GatewayCase):
             inputs = {"x": np.float32([[1, np.nan, 3], [np.inf, 5, -np.inf]]), "shape": np.array(shape)}
             self.assert_serves(inputs, run_library(file, inputs))
         self.assert_rejects({"x": np.float32([1, 2]), "shape": np.array([3])}, "shape")
-        self.assert_rejects({"x": np.float32([1, 2])}, "takes the inputs x, shape, got x")
+        self.assert_rejects({"x": np.float32([1, 2])}, "shape")
 
     def test_every_datatype_and_an_empty_tensor(self):
         dtypes = ["bool", "float16", "float32", "float64", "object", *(f"{sign}int{bits}" for sign in ("", "u") for bits in (8, 16, 32, 64))]

@@ -113,8 +113,9 @@ def to_array(value: Any) -> Array:
         return np.array(value, object)
     if isinstance(value, Mapping):
         return json_elements(value)
-    if np.ma.isMaskedArray(value) and value.mask.any():
-        return value.filled(np.nan) if value.dtype.kind == "f" else from_objects(np.array(value.tolist(), object))
+    if isinstance(value, np.ma.MaskedArray) and value.mask.any():
+        masked: Array = value
+        return masked.filled(np.nan) if masked.dtype.kind == "f" else from_objects(np.array(masked.tolist(), object))
     array = np.asarray(value.toarray() if hasattr(value, "toarray") else value)  # SciPy's sparse matrices
     if array.dtype.name == "bfloat16":  # ml_dtypes
         return BFloat16(array.view("int16"))
