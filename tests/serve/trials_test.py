@@ -90,6 +90,7 @@ class Trials(unittest.TestCase):
 
     def test_a_first_deployment_reports_its_trial(self):
         self.assertIn("NameError", refuse("typo", DECLARED + "def predict(model, inputs): return np.exp(inputs['x'])"))
+        self.assertIn("must be named `parameters`", refuse("third", "def predict(model, inputs, options): return 1"))
         support.push("zero", {"model.py": DECLARED + "def predict(model, inputs): return 1 / float(inputs['x'][0])"})
         self.assertIn("ZeroDivisionError", support.run("serve", "deploy", support.python_plan("zero"), "--port", "0").stderr)
         self.assertIn("ZeroDivisionError", support.status_of("zero")["note"])

@@ -183,8 +183,17 @@ Recognition recognize(const std::vector<ModelFile>& files, Blobs& blobs) {
     bool is_below = choice.format == "huggingface" ? choice.file != "." : contains(choice.file, "/");
     (has_code || (is_repository && is_below) ? out.alternatives : out.candidates).push_back(choice);
   }
-  auto& others = out.candidates.empty() && out.hint.empty() ? out.candidates : out.alternatives;
-  others.insert(others.end(), possible.begin(), possible.end());
+  // A scaler beside other files belongs to a model that was not recognized.
+  bool has_nothing_else = out.candidates.empty() && out.hint.empty();
+  for (const ModelChoice& choice : possible) {
+    bool is_candidate = has_nothing_else && (choice.format != "python" || files.size() == 1);
+    (is_candidate ? out.candidates : out.alternatives).push_back(choice);
+  }
+  if (out.candidates.empty() && out.hint.empty() && !out.alternatives.empty()) {
+    out.hint = fmt::format(
+        "no file is a model of a supported format; to serve a preprocessor ({}), name it with --file",
+        list_files(out.alternatives));
+  }
   return out;
 }
 

@@ -88,6 +88,15 @@ class Onnx(gateway.GatewayCase):
         self.assert_rejects({"x": np.float32([1, 2]), "shape": np.array([3])}, "shape")
         self.assert_rejects({"x": np.float32([1, 2])}, "shape")
 
+    def test_bf16(self):
+        tensor = helper.make_tensor_value_info
+        nodes = [helper.make_node("Cast", ["x"], ["wide"], to=TensorProto.FLOAT), helper.make_node("Identity", ["x"], ["same"])]
+        outputs = [tensor("wide", TensorProto.FLOAT, ["n"]), tensor("same", TensorProto.BFLOAT16, ["n"])]
+        self.deploy(self.save(nodes, [tensor("x", TensorProto.BFLOAT16, ["n"])], outputs), "backend: python")
+        for protocol in ("http", "grpc"):
+            served = self.infer(protocol, {"x": np.float32([1.5, -2])})
+            self.assertEqual({name: array.tolist() for name, array in served.items()}, {"wide": [1.5, -2], "same": [1.5, -2]})
+
     def test_every_datatype_and_an_empty_tensor(self):
         dtypes = ["bool", "float16", "float32", "float64", "object", *(f"{sign}int{bits}" for sign in ("", "u") for bits in (8, 16, 32, 64))]
         kinds = {name: helper.np_dtype_to_tensor_dtype(np.dtype(name)) for name in dtypes}

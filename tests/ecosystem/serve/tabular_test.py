@@ -45,10 +45,12 @@ class Tabular(gateway.GatewayCase):
         import xgboost
 
         table, labels = people()
-        table["city"] = table["city"].astype("category")
+        table["visits"] = table["visits"] % 3 * 10
+        table = table.astype({"city": "category", "visits": "category"})
         model = xgboost.XGBClassifier(enable_categorical=True, n_estimators=30, early_stopping_rounds=3, min_child_weight=0)
         model.fit(table, labels, eval_set=[(table, 1 - labels)], verbose=False).save_model(self.work / "model.ubj")
         self.deploy(self.work / "model.ubj")
+        self.assertEqual([port["datatype"] for port in self.http.get_model_metadata("m")["inputs"]], ["FP64", "BYTES", "FP64"])
         rows = table[table["city"] != "Köln"][:8], table[:20]
         for some in rows:
             self.assert_serves(columns(some), {"output": model.predict(some), "probabilities": model.predict_proba(some)})

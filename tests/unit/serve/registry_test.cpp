@@ -155,6 +155,9 @@ TEST_F(RegistryTest, AnAmbiguousOrIncompleteModelIsRefused) {
   const std::string scaler = "\x80\x03\x63sklearn.preprocessing._data";
   EXPECT_THAT(choice({{"best.pt", "PK best/data.pkl"}, {"scaler.pkl", scaler}}),
               HasSubstr("was written by torch.save"));
+  EXPECT_THAT(choice({{"model.txt", "tree"}, {"scaler.pkl", scaler}}),
+              HasSubstr("a preprocessor (scaler.pkl)"));
+  EXPECT_EQ(choice({{"scaler.pkl", scaler}}), "python scaler.pkl");
   EXPECT_THAT(choice({{"a.pkl", "\x80\x03\x63imblearn.pipeline"},
                       {"b.pkl", "\x80\x03\x63sklearn.pipeline"},
                       {"c.pkl", scaler}}),

@@ -294,6 +294,7 @@ int deploy(const DeployOptions& options) {
   auto runtime = std::make_unique<Runtime>(program_arguments().count, program_arguments().values, classes<>,
                                            RuntimeOptions().head(options.head.value_or("")));
   auto all = controller();
+  connect_to(all);
   open_gateways(all, options);
   share_files(deployment);
   auto generation = all.call<&Controller::deploy>(deployment).get();

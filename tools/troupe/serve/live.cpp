@@ -8,6 +8,8 @@
 #include <thread>
 
 #include "tools/troupe/cli/table.h"
+#include "troupe/errors.h"
+#include "troupe/runtime.h"
 
 namespace troupe::tools {
 namespace {
@@ -29,7 +31,48 @@ void print_lost(const serve::GatewayStatus& gateway) {
       node.c_str(), node.c_str());
 }
 
+template <class T>
+T await_controller(Future<T> result) {
+  if (!result.wait_for(kGatewayTimeout)) {
+    throw Failed(
+        fmt::format("the serving controller (actor {}) did not respond within 60s; see `troupe list actors`",
+                    serve::kControllerName));
+  }
+  return result.get();
+}
+
+// The controller starts it again, with its own release.
+void restart_gateway(const Handle<serve::Controller>& controller, const serve::GatewayStatus& gateway) {
+  try {
+    await_controller(find<serve::Gateway>(gateway.actor).kill());
+  } catch (const NotFound&) {
+    // It has not been started yet.
+  }
+  for (auto end = std::chrono::steady_clock::now() + kGatewayTimeout;
+       std::chrono::steady_clock::now() < end;) {
+    serve::ControllerView view = await_controller(controller.call<&serve::Controller::view>());
+    auto now = std::ranges::find(view.gateways, gateway.node, &serve::GatewayStatus::node);
+    if (now == view.gateways.end()) return;
+    if (!is_lost(*now) && std::ranges::all_of(view.deployments, &serve::DeploymentStatus::is_live)) return;
+    std::this_thread::sleep_for(20ms);
+  }
+  std::fprintf(stderr, "the gateway on node %s is not ready after 60s\n", one_line(gateway.node).c_str());
+}
+
 }  // namespace
+
+void connect_to(const Handle<serve::Controller>& controller) {
+  try {
+    await_controller(controller.call<&serve::Controller::view>());
+    return;
+  } catch (const Failure& failure) {
+    if (failure.error().kind != ErrorKind::mismatch) throw;
+  }
+  std::fprintf(stderr, "serving runs another release of Troupe; restarting its gateways with this one\n");
+  await_controller(controller.take_over());
+  serve::ControllerView view = await_controller(controller.call<&serve::Controller::view>());
+  for (const serve::GatewayStatus& gateway : view.gateways) restart_gateway(controller, gateway);
+}
 
 serve::ControllerView wait_until_live(const Handle<serve::Controller>& controller, const std::string& name,
                                       std::uint64_t generation) {

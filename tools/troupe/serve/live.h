@@ -12,6 +12,10 @@ namespace troupe::tools {
 
 inline constexpr std::chrono::seconds kGatewayTimeout{60};
 
+// Throws unless the controller responds. If it runs a release with another interface, this restarts it with
+// the current one, and then its gateways, one at a time.
+void connect_to(const Handle<serve::Controller>& controller);
+
 // Waits until the deployment serves on all nodes that respond, and prints its progress and its warnings. The
 // gateways that respond come first in the result.
 serve::ControllerView wait_until_live(const Handle<serve::Controller>& controller, const std::string& name,

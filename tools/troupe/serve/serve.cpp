@@ -3,9 +3,11 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "runtime/worker/heritage.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
@@ -31,12 +33,12 @@ struct Options {
 // For commands that look at what is there: without a cluster there is nothing.
 struct Visit {
   explicit Visit(const Options& options)
-      : runtime(program_arguments().count, program_arguments().values, {},
-                RuntimeOptions().head(options.head.value_or("")).own_cluster(false)) {
-    if (!controller.call<&Controller::view>().wait_for(kGatewayTimeout))
-      throw Failed(fmt::format(
-          "the serving controller (actor {}) did not respond within 60s; see `troupe list actors`",
-          serve::kControllerName));
+      : runtime(program_arguments().count, program_arguments().values, {}, runtime_options(options)) {
+    connect_to(controller);
+  }
+  static RuntimeOptions runtime_options(const Options& options) {
+    ::setenv(kHeritageVariable, "", 1);  // Gateways must not inherit the environment of this command.
+    return RuntimeOptions().head(options.head.value_or("")).own_cluster(false);
   }
   Runtime runtime;
   Handle<Controller> controller = find<Controller>(serve::kControllerName);
@@ -69,8 +71,8 @@ ordered_json to_json(const serve::DeploymentStatus& of, const serve::VersionShar
           {"failed", counts.failed}};
 }
 
-std::string full_note(const serve::DeploymentStatus& of) {
-  return of.note + (of.note.empty() || of.gateway_note.empty() ? "" : "; ") + of.gateway_note;
+std::string join_notes(const std::string& first, const std::string& second) {
+  return first + (first.empty() || second.empty() ? "" : "; ") + second;
 }
 
 // Returns the first and the last line of a message that may contain a traceback.
@@ -78,7 +80,7 @@ std::string summary_of(std::string note) {
   note.erase(note.find_last_not_of("\r\n ") + 1);
   if (std::size_t first = note.find('\n'); first != std::string::npos)
     note = note.substr(0, first) + " " + note.substr(note.rfind('\n') + 1);
-  return note.empty() ? "-" : note;
+  return note;
 }
 
 const char* state_of(const serve::DeploymentStatus& of) {
@@ -117,7 +119,7 @@ int status(const Options& options) {
                                         {"failed", all.failed},
                                         {"addresses", addresses},
                                         {"grpc_addresses", grpc_addresses},
-                                        {"note", full_note(one)}})
+                                        {"note", join_notes(one.note, one.gateway_note)}})
                               .dump(-1, ' ', false, ordered_json::error_handler_t::replace)
                               .c_str());
     }
@@ -135,8 +137,9 @@ int status(const Options& options) {
     serve::VersionCounts all = total(one);
     std::string failed = std::to_string(all.failed);
     if (!one.deployment.shadows.empty()) failed += ", shadows " + std::to_string(total(one, true).failed);
+    std::string note = join_notes(summary_of(one.note), summary_of(one.gateway_note));
     table.add({one.deployment.name, state_of(one), versions, std::to_string(all.replicas),
-               std::to_string(all.answered), failed, summary_of(full_note(one))});
+               std::to_string(all.answered), failed, note.empty() ? "-" : note});
   }
   for (const auto& [name, why] : view.failures)
     table.add({name, "failed", "-", "-", "-", "-", summary_of(why)});

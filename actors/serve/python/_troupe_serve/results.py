@@ -102,6 +102,8 @@ def from_sequence(value: Any) -> Array:
 
 
 def to_array(value: Any) -> Array:
+    if isinstance(value, BFloat16):
+        return value
     if hasattr(value, "detach"):  # PyTorch
         tensor = value.detach().cpu()
         if str(tensor.dtype) == "torch.bfloat16":

@@ -97,6 +97,23 @@ def takes_parameters(code: Any) -> bool:
         return False
 
 
+def check_functions(code: Any) -> None:
+    """Exits unless the model has a function that can be called."""
+    problem = "model.py must define predict(model, inputs), generate(model, request) or handle(model, request)"
+    for name in ("predict", "generate", "handle"):
+        options: dict[str, Any] = {"parameters": {}} if name == "predict" and takes_parameters(code) else {}
+        try:
+            inspect.signature(getattr(code, name), follow_wrapped=False).bind(None, None, **options)
+            return
+        except AttributeError:
+            continue
+        except TypeError as error:
+            problem += f"; {name}() cannot be called that way ({error}), and a third argument must be named `parameters`"
+        except ValueError:  # It is compiled.
+            return
+    sys.exit(problem)
+
+
 class Replica:
     def __init__(self, place: str) -> None:
         link = socket.socket(socket.AF_UNIX)
@@ -105,8 +122,7 @@ class Replica:
         self.memory = SharedMemory(place + "/memory")
         directory = pathlib.Path.cwd()
         self.code = formats.load(os.environ["TROUPE_MODEL_FORMAT"], directory / os.environ["TROUPE_MODEL_FILE"])
-        if not any(hasattr(self.code, name) for name in ("predict", "generate", "handle")):
-            sys.exit("model.py must define predict(model, inputs), generate(model, request) or handle(model, request)")
+        check_functions(self.code)
         self.model = awaited(self.code.load(directory)) if hasattr(self.code, "load") else None
         self.is_informational = isinstance(self.code, formats.LibraryModel)
 
@@ -179,7 +195,8 @@ class Replica:
                 response = {"error": f"ValueError: this model does not define {error}()", "is_input": True}
             except Exception as error:  # noqa: BLE001  The client is told about any exception of the model.
                 traceback.print_exc()
-                response = {"error": f"{type(error).__name__}: {error}", "is_input": isinstance(error, ValueError)}
+                message = str(error).partition("\nStack trace:")[0]  # XGBoost appends that of its C++ code.
+                response = {"error": f"{type(error).__name__}: {message}", "is_input": isinstance(error, ValueError)}
             self.send(response)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 import math
 import mmap
 import os
@@ -22,11 +21,11 @@ ALIGNMENT = 64
 MISSING_TEXT = b"\xff"  # A null in the JSON data of a BYTES input (kMissingText in model/values.h).
 
 
-@dataclasses.dataclass
 class BFloat16:
     """An output of a type that NumPy lacks."""
 
-    bits: Array  # int16
+    def __init__(self, bits: Array) -> None:
+        self.bits = bits  # int16
 
 
 def datatype_of(array: Array) -> str:

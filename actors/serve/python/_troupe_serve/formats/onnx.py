@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import ctypes
 import json
 import os
 import pathlib
 import re
 from typing import Any
 
+import numpy as np
+
 from .. import results
 from ..environment import require
-from ..tensors import DATATYPES, Array, datatype_of
+from ..tensors import DATATYPES, Array, BFloat16, datatype_of
 from .library import LibraryModel, check_names, decode, input_errors, widen
 
 ELEMENT_TYPES = {**DATATYPES, "float": "FP32", "double": "FP64", "string": "BYTES", "bfloat16": "BF16"}
@@ -70,11 +73,26 @@ class OnnxModel(LibraryModel):
         maps = [{to_key(key): value for key, value in item.items()} for item in documents]
         return maps[0] if onnx_type.startswith("map") else maps
 
+    def run(self, feed: dict[str, Any]) -> list[Any]:
+        if all(element_type(output) != "BF16" for output in self.outputs):
+            return list(self.session.run(None, feed))
+        # run() cannot return a type that NumPy lacks.
+        wrap = self.runtime.OrtValue.ortvalue_from_numpy
+        wrapped = {name: wrap(value) if isinstance(value, np.ndarray) else value for name, value in feed.items()}
+        values = []
+        for output, value in zip(self.outputs, self.session.run_with_ort_values(None, wrapped)):
+            if element_type(output) == "BF16":
+                data = ctypes.string_at(value.data_ptr(), value.tensor_size_in_bytes())
+                values.append(BFloat16(np.frombuffer(data, "int16").reshape(value.shape())))
+            else:
+                values.append(value.numpy())
+        return values
+
     def predict(self, _: Any, inputs: dict[str, Array]) -> dict[str, Any]:
         check_names(inputs, self.required, self.optional)
         feed = {name: self.to_library(name, array) for name, array in inputs.items()}
         with input_errors():
-            values = self.session.run(None, feed)
+            values = self.run(feed)
         return {
             output.name: value if element_type(output) and value is not None else results.json_elements(value)
             for output, value in zip(self.outputs, values)

@@ -79,6 +79,15 @@ def categorical_columns(booster: Any) -> set[str]:
     return {name for name, kind in zip(booster.feature_names or [], booster.feature_types or []) if kind == "c"}
 
 
+def string_categories(booster: Any) -> set[str]:
+    """Returns the categorical columns whose categories are not integers."""
+    if not (names := categorical_columns(booster)):
+        return set()
+    trees = json.loads(booster.save_raw("json"))["learner"]["gradient_booster"]
+    encodings = trees.get("gbtree", trees)["model"].get("cats", {}).get("enc", [])
+    return names - {name for name, encoding in zip(booster.feature_names, encodings) if "offsets" not in encoding}
+
+
 def with_categories(table: Any, booster: Any) -> Any:
     """XGBoost reads categorical features from columns of the dtype `category`."""
     names = categorical_columns(booster)
@@ -104,8 +113,9 @@ class Estimator(TableModel):
         self.estimator = estimator
         self.booster = estimator.get_booster() if hasattr(estimator, "get_booster") else None
         columns = [str(name) for name in getattr(estimator, "feature_names_in_", [])]
-        texts = text_columns(estimator, columns) if self.booster is None else categorical_columns(self.booster)
-        super().__init__(columns, getattr(estimator, "n_features_in_", -1), "FP64", texts)
+        texts = text_columns(estimator, columns) if self.booster is None else string_categories(self.booster)
+        width = estimator.num_feature() if hasattr(estimator, "num_feature") else getattr(estimator, "n_features_in_", -1)
+        super().__init__(columns, width, "FP64", texts)
         if reads_documents(estimator):
             self.INPUTS = {"input": ("BYTES", [-1])}
 
@@ -132,7 +142,7 @@ class Estimator(TableModel):
 class Booster(TableModel):
     def __init__(self, booster: Any) -> None:
         self.booster = booster
-        super().__init__(list(booster.feature_names or []), booster.num_features(), "FP32", categorical_columns(booster))
+        super().__init__(list(booster.feature_names or []), booster.num_features(), "FP32", string_categories(booster))
 
     def predict(self, _: Any, inputs: dict[str, Array]) -> dict[str, Any]:
         table = self.read_table(inputs)
@@ -160,6 +170,9 @@ def load_pickle(file: pathlib.Path) -> TableModel:
         return Booster(model)
     if not hasattr(model, "predict") and not hasattr(model, "transform"):
         sys.exit(f"{file.name} contains a {type(model).__name__}, which has neither predict() nor transform(); load it in a model.py")
+    # LightGBM would take the values of such a column for the codes of its categories.
+    if getattr(getattr(model, "booster_", model), "pandas_categorical", None):
+        sys.exit(f"{file.name} is a LightGBM model with categorical columns; build its data frame in a model.py")
     return Estimator(model)
 
 
