@@ -3,6 +3,7 @@
 
 import itertools
 import unittest
+import urllib.request
 from pathlib import Path
 
 from upgrading import CURRENT, ROOT, Upgrading, programs_of
@@ -145,6 +146,24 @@ class Ff7d47d(Mixed):
         self.node("--name", "new")
         self.done("troupe", "job", "wait", str(self.job("queued")["job"]))
         self.assertEqual((self.job("queued")["node"], (ROOT / "seen").read_text()), ("new", "two given unset\n"))
+
+
+class Serving(Mixed):
+    def test_a_running_deployment_is_taken_over_with_its_history(self) -> None:
+        self.head_of("ff7d47d")
+        self.node_of("ff7d47d")
+        old, current = programs_of("ff7d47d") / "troupe", programs_of(CURRENT) / "troupe"
+        (ROOT / "model").mkdir()
+        (ROOT / "model" / "requirements.txt").write_text("no-such-package")  # That release ignored the file.
+        for version in (1, 2):
+            (ROOT / "model" / "model.py").write_text(f"def handle(model, request): return 'version {version}'")
+            self.done(old, "model", "push", "m", "model")
+            address = self.done(old, "serve", "deploy", "m", "--port", "0").split("requests go to ")[1].split(",")[0]
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        for command, version in ((["status"], 2), (["rollback", "m"], 1)):
+            self.done(current, "serve", *command)
+            with direct.open(address, timeout=60) as response:
+                self.assertEqual(response.read().decode(), f"version {version}")
 
 
 if __name__ == "__main__":

@@ -52,6 +52,7 @@ BatchQueue::Decision BatchQueue::next(Time now, std::int64_t idle_workers) {
         // It has counted toward this batch, so it does not wait for another one to fill.
         if (entry->kind == kind) room = 0;  // Later requests must not overtake it.
         (entry++)->came = Time::min();
+        // With two batches waiting, the next one is due anyway.
         is_complete = room <= 0 && rows_ >= 2 * rules_.rows;
       } else {
         is_complete = true;

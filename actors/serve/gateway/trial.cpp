@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <ranges>
 
 #include "actors/serve/model/plain.h"
 #include "actors/serve/protocol/infer.h"
@@ -167,7 +166,8 @@ std::string replay(Host& host, const Served& previous, const std::string& mode) 
   }
   if (std::ranges::find(samples, Route::generate, &Probe::route) == samples.end()) try_default_prompt(host);
   // The next update may come before the next client.
-  for (const Probe& sample : samples | std::views::reverse)
+  std::ranges::reverse(samples);
+  for (const Probe& sample : samples)
     if (sample.route() != Route::infer || !replay.has_other_inputs()) host.samples().add(sample);
   if (!replay.has_other_inputs()) return "";
   return fmt::format("{} does not accept the inputs that the previous version took", host.version().name());

@@ -11,10 +11,10 @@
 namespace troupe::serve {
 namespace {
 
-Values plain_values(std::vector<std::string> texts, Headers headers) {
-  for (auto& [name, value] : headers) {
-    texts.push_back(std::move(name));
-    texts.push_back(std::move(value));
+Values plain_values(std::vector<std::string> texts, const Headers& headers) {
+  for (const auto& [name, value] : headers) {
+    texts.push_back(name);
+    texts.push_back(value);
   }
   Values out(1);
   out[0] = {std::string(kPlainName), {std::ssize(texts)}, {}, std::move(texts)};
@@ -62,13 +62,13 @@ bool is_plain(const Values& values) { return values.size() == 1 && values[0].nam
 Values to_values(Request request) {
   std::vector<std::string> texts = {request.method, request.path, request.query, request.type};
   texts.push_back(std::move(request.body));
-  return plain_values(std::move(texts), std::move(request.headers));
+  return plain_values(std::move(texts), request.headers);
 }
 
 Values to_values(Response response) {
   std::vector<std::string> texts = {"", response.type, std::to_string(response.status)};
   texts[0] = std::move(response.body);
-  return plain_values(std::move(texts), std::move(response.headers));
+  return plain_values(std::move(texts), response.headers);
 }
 
 Request to_request(Values values) {

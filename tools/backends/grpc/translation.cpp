@@ -1,8 +1,12 @@
 #include "tools/backends/grpc/translation.h"
 
+#include <grpcpp/support/status.h>
+
 #include <nlohmann/json.hpp>
 #include <stdexcept>
 #include <utility>
+
+#include "inference.pb.h"
 
 namespace troupe::tools {
 namespace {

@@ -4,13 +4,18 @@
 // Pure; any thread. Errors: std::invalid_argument for a request that has no HTTP form.
 #pragma once
 
-#include <grpcpp/support/status.h>
-
 #include <cstddef>
 #include <string>
 #include <string_view>
 
-#include "inference.pb.h"
+namespace grpc {
+class Status;
+}  // namespace grpc
+
+namespace inference {
+class InferRequest;
+class InferResponse;
+}  // namespace inference
 
 namespace troupe::tools {
 
