@@ -53,7 +53,7 @@ class Operation(unittest.TestCase):
         self.keys.write_text("main\nnew\n")
         self.assertTrue(support.eventually(lambda: self.admitted() == ["main", "new"]))
         elsewhere = support.scratch() / "keys"
-        elsewhere.write_text("main\nother")
+        elsewhere.write_text("main\rother")
         support.deploy(self.plan, "--key-file", str(elsewhere))
         self.assertEqual((self.admitted(), support.pid_of("::Gateway")), (["main", "other"], gateway))
         elsewhere.write_text("main\nnew")

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <fstream>
 #include <sstream>
@@ -14,10 +15,11 @@
 namespace troupe::serve {
 
 std::vector<std::string> parse_keys(std::string_view text) {
-  constexpr const char* kSpace = " \t\r\f\v";
+  constexpr const char* kSpace = " \t\f\v";
   // Without a byte order mark, the bytes are the secret, whatever their encoding.
-  std::istringstream lines(text::detect_encoding(text).bom_size > 0 ? text::to_utf8(text)
-                                                                    : std::string(text));
+  std::string decoded = text::detect_encoding(text).bom_size > 0 ? text::to_utf8(text) : std::string(text);
+  std::ranges::replace(decoded, '\r', '\n');
+  std::istringstream lines(decoded);
   std::vector<std::string> keys;
   for (std::string line; std::getline(lines, line);) {
     line.erase(0, line.find_first_not_of(kSpace));
