@@ -89,10 +89,10 @@ class Environment(unittest.TestCase):
 
     def test_children_end_with_a_replica_that_hangs(self):
         address = support.deploy(support.python_plan("shell", "timeout: 1s", "hang_timeout: 1s"), "--port", "0", "--name", "hung")
-        self.assertTrue(support.eventually(lambda: evaluate(address, "__import__('signal').signal(15, lambda *_: 0) and 0") == 0))
-        child = evaluate(address, "subprocess.Popen(['sleep', '1000'], start_new_session=True).pid")
-        evaluate(address, "__import__('time').sleep(1000)")
-        self.assertTrue(support.eventually(lambda: not is_running(child)))
+        ignore_sigterm = "__import__('signal').signal(15, lambda *_: 0)"
+        start = f"({ignore_sigterm}, subprocess.Popen(['sleep', '1000'], start_new_session=True).pid)[1]"
+        child = next(result for result in (evaluate(address, start) for _ in range(60)) if isinstance(result, int))
+        self.assertTrue(support.eventually(lambda: evaluate(address, "__import__('time').sleep(1000)") and not is_running(child)))
 
     def test_exit_handlers_run_when_a_deployment_is_deleted(self):
         for number, placement in enumerate(("", "cpus: 0.5")):

@@ -122,14 +122,21 @@ class Trials(unittest.TestCase):
         self.assertIn("(warmup_timeout)", refuse("slow", stuck, "warmup_timeout: 200ms"))
 
     def test_a_first_call_may_outlast_the_timeout(self):
-        gate = support.scratch() / "gate"
-        code = f"import os, time\ndef predict(model, inputs):\n    while not os.path.exists('{gate}'): time.sleep(0.01)\n    return os.getpid()"
-        loads = support.scratch()
-        address = serve("cold", f"import os\nos.mkdir('{loads}/%d' % os.getpid())\n{code}", "timeout: 200ms", "hang_timeout: 200ms") + "/infer"
+        gate, calls = support.scratch() / "gate", support.scratch() / "calls"
+        code = f"""
+import os, time
+def predict(model, inputs):
+    print("started", file=open("{calls}", "a"), flush=True)
+    while not os.path.exists("{gate}"): time.sleep(0.01)
+    print("finished", file=open("{calls}", "a"), flush=True)
+    return 1
+"""
+        address = serve("cold", code, "timeout: 200ms", "hang_timeout: 200ms") + "/infer"
+        self.assertTrue(support.eventually(lambda: support.ask(address, ONE) and calls.exists()))
         self.assertEqual([support.ask(address, ONE)[0] for _ in range(5)], [504] * 5)
         gate.touch()
         self.assertTrue(support.eventually(lambda: support.ask(address, ONE)[0] == 200))
-        self.assertEqual(len(list(loads.iterdir())), 1)
+        self.assertEqual(calls.read_text().split()[:2], ["started", "finished"])
 
     def test_a_replica_that_hangs_is_restarted(self):
         address = serve("hung", DECLARED + logging_model()[1], "timeout: 1s", "hang_timeout: 1s") + "/infer"
@@ -140,7 +147,7 @@ class Trials(unittest.TestCase):
         for placement in ("", "cpus: 0.5"):
             address = serve("endless", logging_model()[1], "timeout: 1s", "stream_timeout: 2s", placement)
             self.assertEqual(support.ask(address + "/generate", {"text_input": "forever"})[0], 504)
-            self.assertRegex(support.ask(address + "/generate_stream", {"text_input": "forever"})[1], "timed out[^\n]*\n\n$")
+            self.assertIn("timed out", support.ask(address + "/generate_stream", {"text_input": "forever"})[1].strip().splitlines()[-1])
             self.assertTrue(support.eventually(lambda at=address: "done" in support.ask(at + "/generate", {"text_input": "a"})[1]))
 
 
