@@ -81,12 +81,15 @@ class Trials(unittest.TestCase):
         self.assertIn('"data":[1]', support.ask(address + "/infer", ONE)[1])
 
     def test_the_deadlines_of_clients_cause_no_rollback(self):
-        code = "import time\ndef predict(model, inputs): return time.sleep(0.05) or 1"
+        code = "import time\ndef predict(model, inputs): return time.sleep(0.05) or 1 / float(inputs['x'][0])"
         for version in (1, 2):
             address = serve("hasty", f"{code}  # {version}", "timeout: 1h") + "/infer"
-        self.assertEqual({support.ask(address, ONE | {"parameters": {"timeout": 1}})[0] for _ in range(20)} - {200, 429}, {504})
-        support.deploy(support.python_plan("hasty", "timeout: 1h", "replicas: 2"))
-        self.assertEqual([one["version"] for one in support.status_of("hasty")["versions"]], [2])
+        statuses = [support.ask(address, ONE | {"parameters": {"timeout": 1}})[0] for _ in range(20)]
+        self.assertEqual(set(statuses) - {200, 429}, {504})
+        # Real errors then force a rollback, whose message shows how many errors were counted.
+        self.assertEqual([support.ask(address, number(value))[0] for value in (1, 0, 0, 0, 0, 0)], [200] + [500] * 5)
+        self.assertTrue(support.eventually(lambda: "rolled back" in support.status_of("hasty")["note"]))
+        self.assertIn(f"failed 5 of {6 + statuses.count(200)} requests", support.status_of("hasty")["note"])
 
     def test_a_first_deployment_reports_its_trial(self):
         self.assertIn("NameError", refuse("typo", DECLARED + "def predict(model, inputs): return np.exp(inputs['x'])"))

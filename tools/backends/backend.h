@@ -13,7 +13,7 @@
 namespace troupe::tools {
 
 // The libraries throw the same exceptions for invalid inputs as for other errors, so only the message tells
-// them apart. actors/serve/python/_troupe_serve/formats/library.py has the same list.
+// them apart. actors/serve/python/_troupe_serve/formats/library.py has a superset of this list.
 inline bool is_about_inputs(std::string why) {
   for (char& c : why) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   constexpr const char* kWords[] = {"shape",         "imension",       "size of tensor", "size mismatch",

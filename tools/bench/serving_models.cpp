@@ -44,7 +44,8 @@ double served_rate(const std::string& model) {
   deployment.versions = {{version.record, 1, 100}};
   Served gateway(deployment);
   run_wrk(files.at("script"), gateway.address("bench"), static_cast<int>(deployment.batch_rows), 1);
-  Answers answers = run_wrk(files.at("script"), gateway.address("bench"), kConnections, kMeasuredSeconds);
+  Answers answers = run_wrk(files.at("script"), gateway.address("bench"), kConnections, kMeasuredSeconds,
+                            /*timeout_seconds=*/30);
   return answers.per_second;
 }
 

@@ -63,10 +63,11 @@ std::string output_of(std::vector<std::string> command) {
   return all;
 }
 
-Answers run_wrk(const std::string& script, const std::string& address, int connections, int seconds) {
+Answers run_wrk(const std::string& script, const std::string& address, int connections, int seconds,
+                int timeout_seconds) {
   std::string all =
       output_of({"wrk", "-t1", "-c" + std::to_string(connections), "-d" + std::to_string(seconds),
-                 "--timeout", "30s", "--latency", "-s", script, address});
+                 "--timeout", std::to_string(timeout_seconds) + "s", "--latency", "-s", script, address});
   auto after = [&](const char* key) {
     auto at = all.find(key);
     return at == all.npos ? "0" : all.c_str() + at + std::char_traits<char>::length(key);

@@ -1,4 +1,4 @@
-// What the serving benchmarks share. Thread: one at a time. Errors: std::runtime_error.
+// Helpers for the serving benchmarks. Thread: one at a time. Errors: std::runtime_error.
 #pragma once
 
 #include <cstdint>
@@ -44,7 +44,9 @@ struct Answers {
 
 // Returns the output of a command, and throws if the command fails.
 std::string output_of(std::vector<std::string> command);
-Answers run_wrk(const std::string& script, const std::string& address, int connections, int seconds);
+// A response that takes longer than the timeout counts as lost.
+Answers run_wrk(const std::string& script, const std::string& address, int connections, int seconds,
+                int timeout_seconds = 2);
 
 // These use the `troupe` command and the current cluster.
 double failures_on_a_full_cluster();

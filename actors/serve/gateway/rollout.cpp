@@ -157,7 +157,7 @@ bool Rollout::has_free_resources() const {
   });
 }
 
-// Returns null if the old replicas cannot make room for a new one.
+// Returns null if the old replicas cannot free enough resources for a new replica.
 Rollout::Donor* Rollout::useful_donor() {
   for (Donor& donor : donors_)
     if (ReplicaNeeds::of(donor.host->deployment()) == needs_ && donor.host->replicas() > 0) return &donor;

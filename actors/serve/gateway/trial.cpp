@@ -48,8 +48,10 @@ std::string send_zeros(Host& host) {
   bool is_broken = outcome.status == 200 || outcome.is_lost ||
                    (host.deployment().revision > 1 && is_programming_error(outcome.why));
   if (is_broken) reject(host, "failed its warmup request: " + outcome.why);
-  std::string warning = fmt::format("{} rejected the all-zero warmup request, so set `warmup` to test it: {}",
-                                    host.version().name(), outcome.why);
+  std::string warning = fmt::format(
+      "{} is untested because it rejected the default warmup request (all zeros); set `warmup` to a valid "
+      "request: {}",
+      host.version().name(), outcome.why);
   std::printf("%s\n", warning.c_str());
   return outcome.status >= 500 ? warning : "";
 }

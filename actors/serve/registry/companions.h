@@ -17,7 +17,7 @@ const ModelFile* find_file(const std::vector<ModelFile>& files, const std::strin
 // of the file, and ignores anything that it cannot parse.
 std::set<std::string> external_data_of(const std::string& onnx_path);
 
-// Returns one sentence for each file that is missing or is only a placeholder.
+// Returns one sentence for each file that is missing or is a Git LFS pointer.
 std::vector<std::string> missing_companions(const ModelChoice& choice, const std::vector<ModelFile>& files,
                                             Blobs& blobs);
 

@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kLook = 100ms;
+constexpr auto kPlacementPollInterval = 100ms;
 constexpr auto kUnloading = 10s;
 
 void throw_if_unwanted(const std::stop_token& unwanted) {
@@ -26,7 +26,7 @@ std::unique_ptr<Reservation> reserve(const ReplicaNeeds& needs, SpareReservation
     throw_if_unwanted(unwanted);
     if (auto kept = spare.take(needs)) return kept;
     if (!own) own = std::make_unique<Reservation>(needs);
-    if (own->wait_until_placed(kLook)) return own;
+    if (own->wait_until_placed(kPlacementPollInterval)) return own;
   }
   throw_failure(no_capacity(needs, timeout));
 }
@@ -51,7 +51,7 @@ class PlacedReplica final : public Worker {
     call_timeout_ = options.limits.load + options.limits.warmup + options.limits.hang;
     is_near_ = reservation_->location().machine == this_machine();
     auto loaded = actor().with(CallOptions().deadline(call_timeout_)).call<&Replica::load>(record, options);
-    while (!loaded.wait_for(kLook)) {
+    while (!loaded.wait_for(kPlacementPollInterval)) {
       has_died_ = unwanted.stop_requested();  // Only killing the actor interrupts the load.
       throw_if_unwanted(unwanted);
     }

@@ -57,7 +57,7 @@ std::string read_file(const std::string& path) {
   return std::move(text).str();
 }
 
-// Chosen here, so that a gateway that is made again has it still.
+// The command selects the port so that a restarted gateway keeps it.
 std::uint16_t free_port(const std::string& host) {
   auto probe = HttpServer::start({.host = host}, [](const HttpRequest&, const HttpReply&) {});
   if (!probe) throw Failed(probe.error());
@@ -155,7 +155,7 @@ const serve::GatewayStatus* gateway_on(const ControllerView& view, const std::st
   return nullptr;
 }
 
-// One that has a gateway, else the first.
+// Returns a node that has a gateway, or else the first node.
 std::string usual_node(const ControllerView& view) {
   auto alive = nodes();
   std::erase_if(alive, [](const NodeDescription& node) { return !node.alive; });
@@ -233,7 +233,7 @@ void share_files(const serve::Deployment& deployment) {
   }
 }
 
-// Only that can have a plain route.
+// Only the user's own code can handle plain HTTP requests.
 bool is_own_code(const serve::Deployment& deployment) {
   const serve::VersionShare& version = deployment.versions.front();
   return version.format == "program" || version.file.ends_with(".py");
@@ -258,10 +258,10 @@ bool needs_cluster(const std::optional<std::string>& head) {
 
 constexpr int kEnds[] = {SIGINT, SIGTERM, SIGHUP};
 
-// The user's cluster while it lives: other shells find it.
-class ClusterMeanwhile {
+// A cluster that runs until this command exits. Commands in other shells can connect to it.
+class TemporaryCluster {
  public:
-  ClusterMeanwhile() {
+  TemporaryCluster() {
     sigemptyset(&signals_);
     for (int number : kEnds) sigaddset(&signals_, number);
     sigaddset(&signals_, SIGCHLD);
@@ -270,8 +270,8 @@ class ClusterMeanwhile {
     ::setenv("TROUPE_HEAD", cluster_->address().c_str(), 1);
     ::setenv("TROUPE_TOKEN", cluster_->token().hex().c_str(), 1);
   }
-  // Until somebody asks for the end, or it can do no more.
-  int attend() {
+  // Blocks until a termination signal arrives or the cluster fails.
+  int wait() {
     for (int number = 0;;) {
       ::sigwait(&signals_, &number);
       if (number != SIGCHLD) return kOk;
@@ -288,8 +288,8 @@ class ClusterMeanwhile {
 
 int deploy(const DeployOptions& options) {
   auto deployment = deployment_of(options);
-  std::optional<ClusterMeanwhile> meanwhile;
-  if (needs_cluster(options.head)) meanwhile.emplace();
+  std::optional<TemporaryCluster> temporary;
+  if (needs_cluster(options.head)) temporary.emplace();
   ::setenv(kHeritageVariable, "", 1);  // the gateways that this may start serve everybody's models
   auto runtime = std::make_unique<Runtime>(program_arguments().count, program_arguments().values, classes<>,
                                            RuntimeOptions().head(options.head.value_or("")));
@@ -320,13 +320,13 @@ int deploy(const DeployOptions& options) {
                   view.gateways.front().address.c_str(), encode_url(deployment.name).c_str());
   }
   std::fflush(stdout);
-  if (!meanwhile) return kOk;
+  if (!temporary) return kOk;
   std::fprintf(stderr,
                "no cluster was running, so a temporary one serves the model until this command exits; start "
                "a permanent one with `troupe head` and `troupe node`\n");
   all = {};
   runtime.reset();
-  return meanwhile->attend();
+  return temporary->wait();
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// What the commands of `troupe serve` share. Thread: the main one. Errors: Failed.
+// Helpers for the `troupe serve` commands. Thread: the main one. Errors: Failed.
 #pragma once
 
 #include <chrono>

@@ -30,7 +30,8 @@ using nlohmann::ordered_json;
 using Clock = std::chrono::steady_clock;
 
 constexpr auto kExiting = 3s;  // For its atexit handlers and destructors.
-constexpr auto kLook = 50ms;   // at what it has written meanwhile, so that it never waits for a reader
+// The process's output is read at this interval, so that it does not block on a full pipe.
+constexpr auto kOutputPollInterval = 50ms;
 constexpr std::size_t kMostTold = 4096, kLongestLine = std::size_t{16} << 20;
 
 [[noreturn]] void fail(const std::string& why) { throw_failure(Error(ErrorKind::actor_error, why)); }
@@ -64,7 +65,7 @@ struct ModelProcess::State {
   ~State() {
     // SIGKILL would not let the keeper terminate the processes that have left the group.
     if (program) program->terminate();
-    while (program && runs(kLook)) {
+    while (program && runs(kOutputPollInterval)) {
     }
     for (int one : {listener, link, short_way})
       if (one >= 0) ::close(one);
@@ -109,7 +110,7 @@ struct ModelProcess::State {
   void wait_for(int descriptor, Clock::time_point limit) {
     for (;;) {
       pollfd ready{descriptor, POLLIN, 0};
-      if (::poll(&ready, 1, static_cast<int>(kLook.count())) > 0) return;
+      if (::poll(&ready, 1, static_cast<int>(kOutputPollInterval.count())) > 0) return;
       if (!runs()) ended("the model's process " + program->ending());
       if (unwanted.stop_requested()) fail("the replica is no longer needed");
       if (Clock::now() > limit) {
@@ -155,7 +156,7 @@ struct ModelProcess::State {
       ssize_t got = ::recv(link, part, sizeof part, 0);
       if (got > 0) seen.append(part, static_cast<std::size_t>(got));
       if (got == 0 || seen.size() > kLongestLine) {
-        while (runs(kLook) && Clock::now() < limit) {
+        while (runs(kOutputPollInterval) && Clock::now() < limit) {
         }
         ended("the model's process " + program->ending());
       }
@@ -209,7 +210,7 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
 ModelProcess::~ModelProcess() {
   if (state_->has_ended) return;
   ::shutdown(state_->link, SHUT_RDWR);
-  for (auto end = Clock::now() + kExiting; Clock::now() < end && state_->runs(kLook);) {
+  for (auto end = Clock::now() + kExiting; Clock::now() < end && state_->runs(kOutputPollInterval);) {
   }
 }
 

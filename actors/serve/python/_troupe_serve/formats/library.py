@@ -14,7 +14,7 @@ from ..tensors import MISSING_TEXT, Array, datatype_of
 Ports = dict[str, tuple[str, list[int]]]
 
 # The libraries raise the same exceptions for invalid inputs as for other errors, so only the message tells them apart.
-# tools/backends/backend.h has the same list.
+# tools/backends/backend.h has a subset of this list for the native backends.
 INPUT_ERROR = re.compile(
     "shape|imension|size of tensor|size mismatch|input of size|expected input|dtype|scalar type|input type|broadcast"
     "|out of range|out of bounds|invalid_argument|guard failed|runtime assertion failed",
