@@ -200,8 +200,8 @@ add_test(NAME Lint.Wording COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_wordin
 add_test(NAME Lint.Docs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_docs.py)
 
 # Serving, as its clients see it, and what the guides tell their readers to do.
-foreach(test Batches Capacity Clients Doors Environment Everyday Folders Formats Habits Life Machines Operation Plain
-        Queue Replicas Results Setbacks Trials)
+foreach(test Api Batches Capacity Clients Completions Doors Engines Environment Everyday Folders Formats Habits Life
+        Machines Operation Plain Queue Replicas Results Setbacks Trials)
   string(TOLOWER ${test} file)
   add_test(NAME Serve.${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ${file}_test.py)
   set_tests_properties(Serve.${test} PROPERTIES TIMEOUT ${long_limit} LABELS serve SKIP_RETURN_CODE 77)

@@ -200,7 +200,8 @@ void HttpConnection::note(int status, std::size_t bytes) {
 
 void HttpConnection::refuse(int status, const std::string& why) {
   after_ = HttpEnd::closes;
-  std::string body = error_body(why);
+  std::string body = options_.format_error ? options_.format_error(request_.path(), status, why) : "";
+  if (body.empty()) body = error_body(why);
   note(status, body.size());
   append_http_head(out_, status, "application/json", static_cast<std::int64_t>(body.size()), after_, {});
   out_ += body;
@@ -253,8 +254,8 @@ void HttpConnection::begin_stream(std::string_view type, HttpFields fields) {
   send(std::move(bytes), false);
 }
 
-bool HttpConnection::write_stream(std::string_view part) {
-  if (part.empty() || is_gone()) return !is_unwanted();
+void HttpConnection::append_stream(std::string_view part) {
+  if (part.empty() || is_gone()) return;
   std::string bytes;
   if (is_chunked_) {
     char size[24];
@@ -264,8 +265,13 @@ bool HttpConnection::write_stream(std::string_view part) {
     bytes = part;
   }
   streamed_ += part.size();
-  std::size_t before = unsent_ += bytes.size();
+  unsent_ += bytes.size();
   send(std::move(bytes), false);
+}
+
+bool HttpConnection::write_stream(std::string_view part) {
+  append_stream(part);
+  std::size_t before = unsent_;
   while (HttpLoop::current() != &loop_ && before > kMostUnsent && !is_gone()) {
     unsent_.wait(before);
     before = unsent_;
@@ -376,6 +382,12 @@ HttpStream::~HttpStream() {
 }
 
 bool HttpStream::write(std::string_view part) { return connection_->write_stream(part); }
+
+void HttpStream::append(std::string_view part) { connection_->append_stream(part); }
+
+std::size_t HttpStream::unsent() const { return connection_->unsent(); }
+
+bool HttpStream::is_unwanted() const { return connection_->is_unwanted(); }
 
 HttpReply::~HttpReply() {
   if (connection_)

@@ -58,7 +58,9 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   void add_header(const HttpField& field);
   void answer(int status, std::string_view body, std::string_view type, HttpFields fields);
   void begin_stream(std::string_view type, HttpFields fields);
+  void append_stream(std::string_view part);
   bool write_stream(std::string_view part);
+  std::size_t unsent() const { return unsent_; }
   void end_stream();
   bool is_gone() const { return is_gone_.load(std::memory_order_relaxed); }
   bool is_unwanted() const { return is_gone() || has_left_.load(std::memory_order_relaxed); }

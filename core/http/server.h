@@ -34,6 +34,10 @@ class HttpStream {
   ~HttpStream();
   // Waits while the client has a megabyte to read still. False: it has gone.
   bool write(std::string_view part);
+  // Never waits. The caller limits the memory with unsent().
+  void append(std::string_view part);
+  std::size_t unsent() const;  // The bytes that the operating system has not taken yet.
+  bool is_unwanted() const;    // As in HttpReply.
 
  private:
   std::shared_ptr<HttpConnection> connection_;
@@ -90,6 +94,9 @@ struct HttpOptions {
   std::size_t connections = 10'000;   // at a time; more are answered 503
   std::chrono::seconds idle{75};      // a connection without a request is closed after this
   std::chrono::seconds patience{30};  // with a client that sends or reads nothing, or no end of its header
+  // Returns the JSON for a request that the server itself rejects, or an empty string for {"error": why}. The
+  // path is empty if it has not been read.
+  std::function<std::string(std::string_view path, int status, const std::string& why)> format_error{};
 };
 
 // Owner: whoever serves; the destructor ends all connections at once. Thread: any.

@@ -13,7 +13,7 @@ class Board {
 
  private:
   const std::string gateway_ = std::to_string(telemetry::new_arrow());  // several may have one address
-  std::set<std::string> shown_;
+  std::set<std::pair<std::string, std::string>> shown_;  // The board and the key of each record.
   std::chrono::steady_clock::time_point due_{};
 };
 

@@ -32,6 +32,7 @@ class Exchange {
   // Its capacity exceeds its size by at least kHttpPadding.
   virtual const std::string& body() const = 0;
   virtual std::string_view id() const { return {}; }
+  virtual std::string_view api_key() const { return {}; }  // It is empty unless the gateway has checked it.
   virtual bool is_unwanted() const = 0;
 
   virtual void add_header(std::string_view name, std::string_view value) = 0;

@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <future>
 #include <set>
 
 #include "actors/serve/gateway/rollout.h"
+#include "actors/serve/registry/registry.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
 #include "troupe/gang.h"
@@ -83,9 +85,27 @@ Gateway::~Gateway() {
   }
   has_news_.notify_all();
   for (std::thread& loader : loaders_) loader.join();
-  listeners_.drain(kLastWords);
+  // Streams that do not finish in time end with an error event, which must still be sent.
+  std::future<void> drained = std::async(std::launch::async, [this] { listeners_.drain(kLastWords); });
+  drained.wait_for(kLastWords - std::chrono::seconds(1));
+  abort_dispatched();
+  drained.wait();
+  abort_dispatched();
   std::lock_guard lock(eviction_->mutex);
   eviction_->gateway = nullptr;
+}
+
+// These requests have no thread of the gateway, so they would outlive it.
+void Gateway::abort_dispatched() {
+  std::set<std::shared_ptr<Host>> hosts;
+  {
+    std::lock_guard lock(mutex_);
+    hosts = retired_;
+    for (const auto& table : old_) hosts.merge(table->hosts());
+    hosts.merge(table_->hosts());
+  }
+  for (const auto& host : hosts)
+    if (host->dispatcher() != nullptr) host->dispatcher()->abort_all();
 }
 
 // Load balancers get time to notice the failing readiness check before the port closes.
@@ -121,9 +141,12 @@ GatewayView Gateway::apply(const Wanted& wanted) {
       auto next = std::make_shared<Table>(*table_);
       next->is_told = true;
       next->coming.clear();
+      next->adapter_bases.clear();
       std::set<std::string> names;
       for (const Deployment& deployment : wanted.deployments) {
         names.insert(deployment.name);
+        for (const LoraAdapter& adapter : deployment.engine.adapters)
+          next->adapter_bases[adapter.name] = deployment.name;
         auto& now = wanted_[deployment.name];
         if (now == deployment && states_[deployment.name].failure.empty()) continue;
         now = deployment;
@@ -294,14 +317,15 @@ void Gateway::keep_files(const Loading& done, const Served* served) try {
     std::vector<std::string> needed;
     for (const std::string& blob : done.deployment.warmup_blobs)
       if (blobs.has(blob)) needed.push_back(blob);
-    for (const auto* all : {&served->versions, &served->shadows}) {
-      for (const auto& one : *all) {
-        const ModelVersion& version = one.host->version();
-        needed.push_back(version.record);
-        for (const ModelFile& file : version.files)
-          if (blobs.has(file.blob)) needed.push_back(file.blob);  // else only the replicas' machines have it
-      }
-    }
+    auto keep = [&](const ModelVersion& version) {
+      needed.push_back(version.record);
+      for (const ModelFile& file : version.files)
+        if (blobs.has(file.blob)) needed.push_back(file.blob);  // else only the replicas' machines have it
+    };
+    for (const auto* all : {&served->versions, &served->shadows})
+      for (const auto& one : *all) keep(one.host->version());
+    for (const LoraAdapter& adapter : done.deployment.engine.adapters)
+      keep(Registry(blobs).read(adapter.record));
     char number[24];
     std::snprintf(number, sizeof number, "%020llu", static_cast<unsigned long long>(done.generation));
     blobs.bind(folder + "/" + number, served->versions.front().host->version().record, std::nullopt, needed);
@@ -332,14 +356,8 @@ void Gateway::show(const std::string& name, const Served* served) {
 void Gateway::bury() {
   std::vector<std::shared_ptr<Host>> unused;  // they end after the lock
   std::lock_guard lock(mutex_);
-  auto each_host = [](const Table& table, auto use) {
-    for (const auto& [name, served] : table.served)
-      for (const auto* all : {&served.versions, &served.shadows, &served.leaving})
-        for (const auto& version : *all) use(version.host);
-  };
-  for (const auto& table : std::exchange(old_, {}))
-    each_host(*table, [&](const auto& host) { retired_.insert(host); });
-  each_host(*table_, [&](const auto& host) { retired_.erase(host); });
+  for (const auto& table : std::exchange(old_, {})) retired_.merge(table->hosts());
+  for (const auto& host : table_->hosts()) retired_.erase(host);
   std::erase_if(retired_, [&](const auto& host) {
     bool is_unused = host.use_count() == 1;
     if (is_unused) unused.push_back(host);

@@ -51,6 +51,7 @@ class Gateway {
   struct Eviction;
 
   void leave_node(std::chrono::milliseconds left);
+  void abort_dispatched();
   void load_all();
   std::string roll_out(const Loading& next);  // Returns why it has failed, or an empty string.
   bool is_latest(const Loading& loading) const;

@@ -26,8 +26,6 @@ std::uint64_t ns(std::chrono::nanoseconds time) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(time.count(), 0));
 }
 
-Outcome rerouted() { return {{}, 503, "the model is being updated; retry the request", false, true}; }
-
 }  // namespace
 
 struct Host::Work {
@@ -74,6 +72,33 @@ Host::~Host() {
   if (!waiting_.empty()) traffic_.set_queue_length(0);
 }
 
+std::shared_ptr<Dispatcher> Host::make_dispatcher() {
+  if (pool_ == nullptr || !pool_->has_engines()) return nullptr;
+  return std::make_shared<Dispatcher>(Dispatcher::Options{
+      deployment_.name, deployment_.queue, std::chrono::milliseconds(deployment_.timeout_ms),
+      std::chrono::milliseconds(deployment_.stream_timeout_ms), &traffic_,
+      [this](int status, Clock::duration time) { count(status, time); }});
+}
+
+TokenMeter& Host::tokens() {
+  std::call_once(tokens_created_, [this] {
+    tokens_.emplace(deployment_.name, version_.number);
+    has_tokens_ = true;
+  });
+  return *tokens_;
+}
+
+std::size_t Host::in_progress() const {
+  return waiting_.size() + running_.size() + (dispatcher_ ? dispatcher_->in_progress() : 0);
+}
+
+Host::Load Host::load() const {
+  std::lock_guard lock(mutex_);
+  std::size_t all = in_progress();
+  std::size_t waiting = std::min(all, waiting_.size() + (dispatcher_ ? dispatcher_->waiting() : 0));
+  return {all - waiting, waiting};
+}
+
 void Host::scale(std::uint32_t replicas, const Scaling& scaling) {
   if (computes_here_) return;
   std::lock_guard lock(mutex_);
@@ -98,6 +123,7 @@ void Host::set_rerouting(bool reroutes) {
   {
     std::lock_guard lock(mutex_);
     reroutes_ = reroutes;
+    if (dispatcher_) dispatcher_->set_rerouting(reroutes);
     if (!reroutes) return;
     for (auto& [ticket, work] : std::exchange(waiting_, {})) {
       queue_.remove(ticket, work->priority);
@@ -106,7 +132,7 @@ void Host::set_rerouting(bool reroutes) {
     queue_changed();
   }
   std::ranges::sort(moved, {}, &Work::ticket);
-  for (const auto& work : moved) finish(*work, rerouted());
+  for (const auto& work : moved) finish(*work, rerouted_outcome());
 }
 
 std::uint32_t Host::wanted_replicas() const {
@@ -119,7 +145,7 @@ bool Host::is_unavailable() const {
 }
 
 void Host::adapt() {
-  if (scaler_) wanted_ = scaler_->update(Clock::now(), waiting_.size() + running_.size());
+  if (scaler_) wanted_ = scaler_->update(Clock::now(), in_progress());
   // A model that has failed at zero replicas keeps trying, because a load balancer sends it no requests.
   std::uint32_t target = std::min(std::max(wanted_, is_unavailable() ? 1U : 0U), cap_.value_or(UINT32_MAX));
   std::uint32_t loaded = target;
@@ -131,6 +157,7 @@ void Host::adapt() {
     // Without replicas, one thread tries to load one, and tells the clients if that fails.
     active_ = loaded == 0 && target > 0 && !pool_->is_growing() ? 1 : loaded;
   }
+  if (dispatcher_) dispatcher_->set_engines(pool_->engines(), is_unavailable() && !pool_->is_growing());
   replicas_ = loaded;
   while (threads_.size() < active_)
     threads_.emplace_back(
@@ -201,16 +228,33 @@ void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseco
   enqueue(work, timeout.count() > 0 ? std::min(limit, timeout) : limit);
 }
 
-void Host::generate(std::string request, bool is_stream, OnPiece on_piece, IsUnwanted is_unwanted,
-                    OnOutcome on_outcome) {
-  if (computes_here_) return on_outcome({{}, 400, "this model does not support text generation"});
-  auto task = [this, is_stream, request = std::move(request), on_piece = std::move(on_piece)](Work& work) {
+void Host::generate(std::string request, GenerationClient client, PromptPrefixes prompt) {
+  if (computes_here_) return client.on_outcome({{}, 400, "this model does not support text generation"});
+  if (dispatcher_) {
+    // The host lives as long as the client's function.
+    client.on_outcome = [this, request, on_outcome = std::move(client.on_outcome)](const Outcome& outcome) {
+      if (outcome.status == 200 && samples_.is_due(Route::generate, Clock::now()))
+        samples_.add({{}, request});
+      on_outcome(outcome);
+    };
+    EngineRequest forwarded{.path = "/generate", .body = std::move(request), .is_stream = client.is_stream};
+    return dispatch(std::move(forwarded), std::move(prompt),
+                    std::make_shared<ChunkReader>(std::move(client)));
+  }
+  auto task = [this, is_stream = client.is_stream, request = std::move(request),
+               on_piece = std::move(client.on_piece)](Work& work) {
     model_->generate(request,
                      [&](const std::string& chunk) { return pass_chunk(work, is_stream, on_piece, chunk); });
     if (!work.is_answered && samples_.is_due(Route::generate, Clock::now())) samples_.add({{}, request});
     return 200;
   };
-  enqueue_task(std::move(task), std::move(is_unwanted), std::move(on_outcome));
+  enqueue_task(std::move(task), std::move(client.is_unwanted), std::move(client.on_outcome));
+}
+
+void Host::dispatch(EngineRequest request, PromptPrefixes prompt, std::shared_ptr<ResponseReader> reader) {
+  dispatcher_->submit(std::move(request), std::move(prompt), std::move(reader));
+  // A model at zero replicas starts one at once.
+  if (replicas_ == 0) has_deadline_.notify_one();
 }
 
 // The deadline is suspended while the chunk is passed on, so the timer thread does not answer meanwhile.
@@ -251,7 +295,7 @@ void Host::enqueue_task(Task task, IsUnwanted is_unwanted, OnOutcome on_outcome)
 }
 
 std::optional<Outcome> Host::refusal_of(const Work& work, std::chrono::microseconds timeout) const {
-  if (reroutes_) return rerouted();
+  if (reroutes_) return rerouted_outcome();
   if (deployment_.batch_rows > 0 && work.rows > deployment_.batch_rows) {
     return Outcome{{},
                    400,
@@ -389,7 +433,7 @@ void Host::run_timer_thread() {
   while (!ends_) {
     end_late_ones(lock);
     adapt();
-    bool is_calm = waiting_.empty() && running_.empty() && active_ == wanted_ && (!scaler_ || wanted_ == 0);
+    bool is_calm = in_progress() == 0 && active_ == wanted_ && (!scaler_ || wanted_ == 0);
     wake_at_ = Clock::now() + (is_calm ? kIdleAdaptInterval : kAdaptInterval);
     for (const auto* all : {&waiting_, &running_})
       for (const auto& [ticket, work] : *all)

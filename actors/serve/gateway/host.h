@@ -20,10 +20,12 @@
 
 #include "actors/serve/gateway/autoscaler.h"
 #include "actors/serve/gateway/batch_queue.h"
+#include "actors/serve/gateway/chunk_reader.h"
 #include "actors/serve/gateway/error_watch.h"
 #include "actors/serve/gateway/messages.h"
 #include "actors/serve/gateway/outcome.h"
 #include "actors/serve/gateway/samples.h"
+#include "actors/serve/gateway/token_meter.h"
 #include "actors/serve/gateway/traffic.h"
 #include "actors/serve/model/worker_pool.h"
 
@@ -68,11 +70,22 @@ class Host {
   // one. `is_unwanted` is called before the work starts.
   void predict(Values inputs, std::uint64_t priority, std::chrono::microseconds timeout,
                IsUnwanted is_unwanted, OnOutcome on_outcome);
-  // `on_piece` never runs during or after `on_outcome`.
-  void generate(std::string request, bool is_stream, OnPiece on_piece, IsUnwanted is_unwanted,
-                OnOutcome on_outcome);
+  void generate(std::string request, GenerationClient client, PromptPrefixes prompt = {});
   // `response` is filled in before an outcome with status 200, and must live as long as `on_outcome`.
   void handle(Request request, Response& response, IsUnwanted is_unwanted, OnOutcome on_outcome);
+
+  // Requires a dispatcher. The reader must keep this host alive.
+  void dispatch(EngineRequest request, PromptPrefixes prompt, std::shared_ptr<ResponseReader> reader);
+
+  bool uses_engine() const { return options_.choice.format == kEngineFormat; }
+  bool generates() const { return pool_ != nullptr && pool_->generates(); }
+  // It is null unless the replicas take concurrent requests.
+  Dispatcher* dispatcher() const { return dispatcher_.get(); }
+  struct Load {
+    std::size_t running = 0;
+    std::size_t waiting = 0;
+  };
+  Load load() const;
 
   // If this is true, another request would be refused, so it need not be parsed.
   bool is_full() const { return is_full_.load(std::memory_order_relaxed); }
@@ -91,6 +104,8 @@ class Host {
   ErrorCounts error_counts() const { return {counts_.answered, counts_.errors}; }
   void count_failure() { count(429, {}); }  // For a request that was not admitted.
   Traffic& traffic() { return traffic_; }
+  TokenMeter& tokens();  // It is created on first use, because most models have no tokens.
+  bool has_tokens() const { return uses_engine() || has_tokens_; }
 
  private:
   struct Work;
@@ -100,8 +115,10 @@ class Host {
   void run_replica_thread(std::uint32_t number);
   void run_timer_thread();
   void end_late_ones(std::unique_lock<std::mutex>& lock);
-  void adapt();          // Requires the lock.
-  void queue_changed();  // Requires the lock.
+  void adapt();                     // Requires the lock.
+  void queue_changed();             // Requires the lock.
+  std::size_t in_progress() const;  // Requires the lock.
+  std::shared_ptr<Dispatcher> make_dispatcher();
   void compute(const std::vector<std::shared_ptr<Work>>& batch);
   void run_task(Work& work);
   bool answer_together(std::span<Work* const> alike);
@@ -123,6 +140,10 @@ class Host {
   Counts counts_;
   Traffic traffic_{deployment_.name, version_.number};
   Samples samples_;
+  std::once_flag tokens_created_;
+  std::optional<TokenMeter> tokens_;
+  std::atomic<bool> has_tokens_{false};
+  const std::shared_ptr<Dispatcher> dispatcher_ = make_dispatcher();
   mutable std::mutex mutex_;
   std::condition_variable has_work_, has_deadline_, has_replicas_;
   BatchQueue queue_;

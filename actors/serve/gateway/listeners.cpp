@@ -4,6 +4,8 @@
 #include <future>
 
 #include "actors/serve/gateway/listening.h"
+#include "actors/serve/openai/errors.h"
+#include "actors/serve/openai/request.h"
 #include "actors/serve/protocol/infer.h"
 
 namespace troupe::serve {
@@ -25,6 +27,11 @@ class HttpExchange final : public Exchange {
   std::string_view id() const override { return request_.id(); }
   bool is_unwanted() const override { return reply_.is_unwanted(); }
   HttpReply* http_reply() override { return &reply_; }
+
+  std::string_view api_key() const override {
+    std::string_view authorization = hides_authorization_ ? header("authorization") : "";
+    return authorization.substr(authorization.find(' ') + 1);
+  }
 
   // The body has been decoded, so the headers about its encoding no longer apply.
   std::vector<std::pair<std::string_view, std::string_view>> headers() const override {
@@ -83,6 +90,9 @@ std::string Listeners::start_servers() {
     http.certificate_key = options_.certificate_key;
     http.access_log = options_.access_log;
     http.threads = http_threads(options_.host, std::thread::hardware_concurrency());
+    http.format_error = [](std::string_view path, int status, const std::string& why) {
+      return is_openai_path(path) ? ApiError{status, why}.to_json() : "";
+    };
     auto server = HttpServer::start(
         http, [this](const HttpRequest& request, HttpReply reply) { on_http(request, std::move(reply)); });
     if (!server) return server.error().message;
@@ -132,7 +142,9 @@ bool Listeners::admit(Exchange& exchange) const {
   if (!keys_.is_required() || is_health_check(exchange) || keys_.admits(exchange.header("authorization")))
     return true;
   exchange.add_header("WWW-Authenticate", "Bearer");
-  exchange.send_json(401, error_json("this server requires an API key: send Authorization: Bearer KEY"));
+  ApiError error{401, "this server requires an API key: send Authorization: Bearer KEY", "",
+                 "invalid_api_key"};
+  exchange.send_json(401, is_openai_path(exchange.path()) ? error.to_json() : error_json(error.message));
   return false;
 }
 

@@ -38,6 +38,35 @@ void read(const json& from, const char* key, std::vector<VersionShare>& to) {
   }
 }
 
+json to_json(const EngineOptions& engine) {
+  json adapters = json::array();
+  for (const LoraAdapter& adapter : engine.adapters)
+    adapters.push_back({{"name", adapter.name}, {"record", adapter.record}, {"file", adapter.file}});
+  return {{"name", engine.name},
+          {"executable", engine.executable},
+          {"command", engine.command},
+          {"args", engine.args},
+          {"health", engine.health},
+          {"model_name", engine.model_name},
+          {"stream_usage", engine.stream_usage},
+          {"adapters", adapters}};
+}
+
+void read(const json& all, const char* key, EngineOptions& to) {
+  const json from = all.value(key, json::object());
+  to = {};
+  read(from, "name", to.name);
+  read(from, "executable", to.executable);
+  read(from, "command", to.command);
+  read(from, "args", to.args);
+  read(from, "health", to.health);
+  read(from, "model_name", to.model_name);
+  read(from, "stream_usage", to.stream_usage);
+  for (const json& adapter : from.value("adapters", json::array()))
+    to.adapters.push_back(
+        {adapter.value("name", ""), adapter.value("record", ""), adapter.value("file", "")});
+}
+
 json parse(const std::string& text) {
   json out = json::parse(text, nullptr, false);
   if (!out.is_object()) throw_failure(Error(ErrorKind::mismatch, "cannot parse the serving configuration"));
@@ -92,7 +121,9 @@ std::string Deployment::to_text() const {
               {"rolls_back", rollback.is_enabled},
               {"rollback_increase", rollback.increase},
               {"rollback_min_errors", rollback.min_errors},
-              {"rollback_window_ms", rollback.window_ms}};
+              {"rollback_window_ms", rollback.window_ms},
+              {"engine", to_json(engine)},
+              {"max_concurrency", max_concurrency}};
   return dump(all);
 }
 
@@ -132,6 +163,8 @@ void Deployment::from_text(const std::string& text) {
   read(all, "rollback_increase", rollback.increase);
   read(all, "rollback_min_errors", rollback.min_errors);
   read(all, "rollback_window_ms", rollback.window_ms);
+  read(all, "engine", engine);
+  read(all, "max_concurrency", max_concurrency);
 }
 
 std::string GatewayOptions::to_text() const {

@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "actors/serve/engine/engine_options.h"
+
 namespace troupe::serve {
 
 struct VersionShare {
@@ -62,6 +64,8 @@ struct Deployment {
   std::vector<std::string> warmup_blobs;  // Each has one request as JSON.
   std::string replay = "safe";            // Or "all" or "none".
   RollbackRule rollback;
+  EngineOptions engine;
+  std::uint32_t max_concurrency = 0;  // For each replica. 0 selects the default of its engine.
 
   bool is_placed() const { return cpus > 0 || gpus > 0 || memory > 0 || !node.empty(); }
   // One version in this way need not be loaded again for the other.

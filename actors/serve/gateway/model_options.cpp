@@ -26,8 +26,14 @@ ProcessLimits limits_of(const Deployment& deployment) {
   constexpr std::int64_t kMinDefaultHangMs = 10'000;
   std::int64_t hang = deployment.hang_timeout_ms > 0 ? deployment.hang_timeout_ms
                                                      : std::max(3 * deployment.timeout_ms, kMinDefaultHangMs);
+  HangLimits engine{milliseconds(hang), milliseconds(hang), milliseconds(hang)};
+  if (deployment.hang_timeout_ms == 0) {
+    engine.unhealthy = std::min(engine.unhealthy, HangLimits().unhealthy);
+    engine.stalled = std::min(engine.stalled, HangLimits().stalled);
+  }
   return {milliseconds(deployment.load_timeout_ms), milliseconds(deployment.warmup_timeout_ms),
-          milliseconds(hang)};
+          milliseconds(hang), milliseconds(std::max(deployment.stream_timeout_ms, deployment.timeout_ms)),
+          engine};
 }
 
 }  // namespace
@@ -43,6 +49,10 @@ ModelOptions model_options(const Deployment& deployment, const VersionShare& sha
   out.limits = limits_of(deployment);
   out.warmup.sends_zeros = deployment.warms_up;
   for (const std::string& blob : deployment.warmup_blobs) out.warmup.requests.push_back(blobs.read(blob));
+  out.deployment = deployment.name;
+  out.gpus = deployment.gpus;
+  out.max_concurrency = deployment.max_concurrency;
+  out.engine = deployment.engine;
   return out;
 }
 

@@ -10,6 +10,8 @@
 
 namespace troupe::serve {
 
+Outcome rerouted_outcome() { return {{}, 503, "the model is being updated; retry the request", false, true}; }
+
 Outcome outcome_of(const std::exception& failure) {
   if (const auto* wrong = dynamic_cast<const BadRequest*>(&failure))
     return {{}, wrong->status, wrong->what()};

@@ -19,6 +19,8 @@ struct Outcome {
 };
 using OnOutcome = std::function<void(Outcome)>;
 
+Outcome rerouted_outcome();
+
 // Returns the outcome for an exception of a model.
 Outcome outcome_of(const std::exception& failure);
 

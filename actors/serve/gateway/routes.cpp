@@ -6,8 +6,10 @@
 #include <optional>
 #include <random>
 
+#include "actors/serve/gateway/api_routes.h"
+#include "actors/serve/gateway/call.h"
 #include "actors/serve/gateway/descriptions.h"
-#include "actors/serve/gateway/room.h"
+#include "actors/serve/openai/errors.h"
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/protocol/text.h"
 #include "troupe/http.h"
@@ -18,7 +20,6 @@ namespace {
 constexpr std::string_view kModels = "/v2/models";
 constexpr std::string_view kRepository = "/v2/repository";
 
-constinit Room room_for_bodies(std::size_t{1} << 30);
 constinit Room room_for_shadows(std::size_t{256} << 20);  // their own: no client is refused for them
 
 // The path's next part, decoded where it has to be; "" at its end.
@@ -45,12 +46,7 @@ Target find_target(const Table& table, std::string_view path) {
     out.action = next_part(path);
   }
   if (!path.empty() && path != "/") throw BadRequest("no such route", 404);
-  out.served = table.find(out.model);
-  if (out.served == nullptr && table.failed.count(out.model) > 0)
-    throw BadRequest(
-        fmt::format("model '{}' failed to load on this node; see `troupe serve status`", out.model), 503);
-  if (out.served == nullptr && (!table.is_told || table.coming.count(out.model) > 0))
-    throw BadRequest(fmt::format("model '{}' is loading; retry later", out.model), 503);
+  out.served = find_served(table, out.model);
   if (out.served == nullptr)
     throw BadRequest("Request for unknown model: '" + out.model + "' is not found", 404);
   out.chosen = out.version.empty() ? &out.served->any() : out.served->numbered(out.version);
@@ -59,36 +55,6 @@ Target find_target(const Table& table, std::string_view path) {
         "Request for unknown model: '" + out.model + "' version " + out.version + " is not found", 404);
   return out;
 }
-
-void expect_method(const Exchange& request, std::string_view method) {
-  if (request.method() == method || (method == "GET" && request.method() == "HEAD")) return;
-  throw BadRequest(fmt::format("the method must be {} for this route, got {}", method, request.method()), 405,
-                   method == "GET" ? "GET, HEAD" : "POST");
-}
-
-void send_refusal(Exchange& exchange, const Outcome& outcome) {
-  if (outcome.status == 429 || outcome.status == 503) exchange.add_header("Retry-After", "1");
-  exchange.send_json(outcome.status, error_json(outcome.why));
-}
-
-// A request on its way to a version. It keeps the host alive until the request is answered.
-struct Call {
-  const Router* router;
-  std::shared_ptr<Exchange> exchange;
-  std::shared_ptr<Host> host;
-  std::string model;
-  telemetry::Span span;
-  Room::Share room;
-
-  // Answers or reroutes the request unless the outcome is a success. Returns whether it has done so.
-  bool handle_failure(const Outcome& outcome) const {
-    if (outcome.is_rerouted)
-      router->answer(exchange);
-    else if (outcome.status != 200)
-      send_refusal(*exchange, outcome);
-    return outcome.status != 200;
-  }
-};
 
 void send_answer(Exchange& exchange, const InferRequest& request, const Outcome& outcome,
                  const std::string& model, std::uint32_t version) {
@@ -119,26 +85,6 @@ void ask_shadows(const Served& served, const InferRequest& asked, const std::str
   }
 }
 
-// A client's W3C traceparent is taken over: the span bears it, and its flag "sampled" decides.
-telemetry::Span span_of(const Exchange& request) {
-  if (!telemetry::is_recording()) return {};
-  std::string parent(request.header("traceparent"));
-  char trace[33], from[17];
-  unsigned flags = 0;
-  bool has_parent = parent.size() == 55 &&
-                    std::sscanf(parent.c_str(), "00-%32[0-9a-f]-%16[0-9a-f]-%2x", trace, from, &flags) == 3;
-  if (has_parent && (flags & 1) == 0) return {};
-  telemetry::Span out(request.path(), "request", has_parent);
-  if (out)
-    out.describe("request " + std::string(request.id()) + (has_parent ? ", traceparent " + parent : ""));
-  return out;
-}
-
-Call start_call(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target) {
-  return {&router,      exchange,           target.chosen->host,
-          target.model, span_of(*exchange), room_for_bodies.take(exchange->body().size())};
-}
-
 void infer(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target) {
   expect_method(*exchange, "POST");
   Host& host = *target.chosen->host;
@@ -147,11 +93,12 @@ void infer(const Router& router, const std::shared_ptr<Exchange>& exchange, cons
     return send_refusal(*exchange, {{}, 429, fmt::format("the request queue of {} is full", target.model)});
   }
   struct Inference : Call {
+    using Call::Call;
     InferRequest request;
   };
   std::shared_ptr<Inference> call;
   try {
-    call = std::make_shared<Inference>(Inference{start_call(router, exchange, target), {}});
+    call = std::make_shared<Inference>(router, exchange, target.chosen->host, target.model);
     call->request =
         read_infer(exchange->body(), exchange->header("inference-header-content-length"), host.signature());
     match(call->request, host.signature(), target.model);
@@ -174,35 +121,24 @@ void infer(const Router& router, const std::shared_ptr<Exchange>& exchange, cons
   if (copy) ask_shadows(*target.served, *copy, target.model, bytes);
 }
 
-struct Generation : Call {
+struct Generation : StreamingCall {
+  using StreamingCall::StreamingCall;
   std::string version;
-  bool is_stream;
-  std::optional<HttpStream> stream{};
-  std::vector<std::string> chunks{};
-
-  // nginx buffers a response unless it has the first of these headers.
-  HttpStream& open_stream() {
-    if (!stream) {
-      stream = exchange->http_reply()->stream("text/event-stream",
-                                              {{"X-Accel-Buffering", "no"}, {"Cache-Control", "no-cache"}});
-    }
-    return *stream;
-  }
+  bool is_stream = false;
+  std::vector<std::string> chunks;
 
   bool add(const std::string& chunk) {
-    if (is_stream) return open_stream().write("data: " + with_model(chunk, model, version) + "\n\n");
-    chunks.push_back(chunk);
-    return !exchange->is_unwanted();
+    if (is_stream)
+      write_events("data: " + with_model(chunk, model, version) + "\n\n");
+    else
+      chunks.push_back(chunk);
+    return !is_unwanted();
   }
 
-  // After the first event, the status has been sent, so an error is an event too.
   void finish(const Outcome& outcome) {
-    if (stream && outcome.status != 200) stream->write("data: " + error_json(outcome.why) + "\n\n");
-    if (!stream && handle_failure(outcome)) return;
-    if (is_stream) {
-      open_stream();
-      return stream.reset();
-    }
+    if (has_stream() && outcome.status != 200) write_events("data: " + error_json(outcome.why) + "\n\n");
+    if (!has_stream() && handle_failure(outcome)) return;
+    if (is_stream) return end_stream();
     try {
       exchange->send_json(200, with_model(join_chunks(chunks), model, version));
     } catch (const BadRequest& wrong) {
@@ -214,13 +150,16 @@ struct Generation : Call {
 void generate(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target) {
   expect_method(*exchange, "POST");
   std::string request = check_json(exchange->body());
-  auto call = std::make_shared<Generation>(Generation{start_call(router, exchange, target),
-                                                      std::to_string(target.chosen->number),
-                                                      target.action == "generate_stream"});
-  call->host->generate(
-      std::move(request), call->is_stream, [call](const std::string& chunk) { return call->add(chunk); },
-      [call] { return call->exchange->is_unwanted(); },
-      [call](const Outcome& outcome) { call->finish(outcome); });
+  auto call = std::make_shared<Generation>(router, exchange, target.chosen->host, target.model);
+  call->version = std::to_string(target.chosen->number);
+  call->is_stream = target.action == "generate_stream";
+  GenerationClient client;
+  client.is_stream = call->is_stream;
+  client.on_piece = [call](const std::string& chunk) { return call->add(chunk); };
+  client.is_unwanted = [call] { return call->is_unwanted(); };
+  client.is_congested = [call] { return call->is_congested(); };
+  client.on_outcome = [call](const Outcome& outcome) { call->finish(outcome); };
+  call->host->generate(std::move(request), std::move(client));
 }
 
 Request plain_request(const Exchange& exchange, std::string_view path) {
@@ -240,10 +179,12 @@ void answer_plainly(const Router& router, const std::shared_ptr<Exchange>& excha
   if (table.is_told && table.find(name) == nullptr && table.coming.count(name) == 0)
     throw BadRequest("no such route; see /v2 for server metadata", 404);
   struct Plain : Call {
+    using Call::Call;
     Response response;
   };
-  auto call = std::make_shared<Plain>(
-      Plain{start_call(router, exchange, find_target(table, "/" + encode_url(name))), {}});
+  Target target = find_target(table, "/" + encode_url(name));
+  if (target.chosen->host->uses_engine()) throw BadRequest(std::string(kOnlyOpenAiRoutes), 404);
+  auto call = std::make_shared<Plain>(router, exchange, target.chosen->host, target.model);
   call->host->handle(
       plain_request(*exchange, rest), call->response, [call] { return call->exchange->is_unwanted(); },
       [call](const Outcome& outcome) {
@@ -271,6 +212,8 @@ void answer_for_model(const Router& router, const std::shared_ptr<Exchange>& exc
       return exchange->send_json(503, model_ready_json(name, false));
   }
   Target target = find_target(table, path);
+  bool runs_model = target.action == "infer" || target.action.starts_with("generate");
+  if (runs_model && target.chosen->host->uses_engine()) throw BadRequest(std::string(kOnlyOpenAiRoutes));
   if (target.action == "infer") return infer(router, exchange, target);
   if (target.action == "generate" || target.action == "generate_stream")
     return generate(router, exchange, target);
@@ -332,7 +275,7 @@ void Router::answer(const std::shared_ptr<Exchange>& exchange) const {
     } else if (path == "/v2/health/ready") {
       bool is_ready = table->is_ready();
       exchange->send_json(is_ready ? 200 : 400, is_ready ? R"({"ready":true})" : R"({"ready":false})");
-    } else {
+    } else if (!path.starts_with("/v1/") || !answer_openai(*this, exchange, *table)) {
       answer_plainly(*this, exchange, *table);
     }
   } catch (const BadRequest& wrong) {

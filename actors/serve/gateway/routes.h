@@ -1,4 +1,5 @@
-// Answers requests from the current table: the Open Inference Protocol, generation and plain handlers.
+// Answers requests from the current table: the Open Inference Protocol, the OpenAI API, generation and plain
+// handlers.
 //
 // Owner: the gateway. It must outlive the hosts of its tables. Thread: any.
 #pragma once

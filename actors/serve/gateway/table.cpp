@@ -46,6 +46,14 @@ std::vector<Probe> Served::samples() const {
   return out;
 }
 
+std::set<std::shared_ptr<Host>> Table::hosts() const {
+  std::set<std::shared_ptr<Host>> out;
+  for (const auto& [name, entry] : served)
+    for (const auto* all : {&entry.versions, &entry.shadows, &entry.leaving})
+      for (const Served::Version& version : *all) out.insert(version.host);
+  return out;
+}
+
 bool Table::is_ready() const {
   if (!is_told || is_draining) return false;
   if (served.empty()) return coming.empty();

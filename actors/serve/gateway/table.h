@@ -33,14 +33,16 @@ struct Table {
   std::map<std::string, Served, std::less<>> served;
   std::set<std::string, std::less<>> coming;  // names whose first version is being loaded
   std::set<std::string, std::less<>> failed;  // those of them that are tried again: nobody waits for them
-  bool is_told = false;                       // what it is to serve
-  bool has_started = false;                   // It has served a model without waiting for any other one.
+  std::map<std::string, std::string> adapter_bases;  // The deployment of each adapter, even while it loads.
+  bool is_told = false;                              // what it is to serve
+  bool has_started = false;  // It has served a model without waiting for any other one.
   bool is_draining = false;
 
   bool is_loading() const { return coming.size() > failed.size(); }
   // Returns whether a load balancer should send requests. After its start, a gateway waits for all of its
   // models. From then on, it is ready as long as it can serve any of them.
   bool is_ready() const;
+  std::set<std::shared_ptr<Host>> hosts() const;
   const Served* find(std::string_view name) const {
     auto found = served.find(name);
     return found == served.end() ? nullptr : &found->second;

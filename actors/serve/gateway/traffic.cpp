@@ -16,6 +16,17 @@ std::string value_at(double rank, const telemetry::Sample& of) {
 
 }  // namespace
 
+void RecentObservations::advance() {
+  recent_ = histogram_.read();
+  count_ = 0;
+  for (std::size_t i = 0; i < seen_.size(); ++i) {
+    recent_.counts[i] -= std::exchange(seen_[i], recent_.counts[i]);
+    count_ += static_cast<double>(recent_.counts[i]);
+  }
+}
+
+std::string RecentObservations::quantile(double share) const { return value_at(share * count_, recent_); }
+
 Traffic::Traffic(const std::string& name, std::uint32_t version)
     : Traffic(telemetry::Labels{{"model", name}, {"version", std::to_string(version)}}) {}
 
@@ -30,8 +41,8 @@ Traffic::Traffic(const telemetry::Labels& labels)
           histogram("troupe_request_queue_seconds", "Time that requests waited for a replica.", labels)),
       batch_size_(histogram("troupe_request_batch_size", "Rows in each successful call to the model.", labels,
                             {1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024})),
-      queue_length_(gauge("troupe_request_queue_length", "Requests that are waiting for a replica.", labels)),
-      seen_(answered_.read().counts) {
+      queue_length_(
+          gauge("troupe_request_queue_length", "Requests that are waiting for a replica.", labels)) {
   set_queue_length(0);
 }
 
@@ -47,14 +58,9 @@ void Traffic::count(int status, std::chrono::nanoseconds time) const {
 std::string Traffic::look() {
   auto now = std::chrono::steady_clock::now();
   std::chrono::duration<double> passed = now - std::exchange(looked_, now);
-  telemetry::Sample news = answered_.read();
-  double count = 0;
-  for (std::size_t i = 0; i < seen_.size(); ++i) {
-    news.counts[i] -= std::exchange(seen_[i], news.counts[i]);
-    count += static_cast<double>(news.counts[i]);
-  }
-  history_.push_back("[" + std::to_string(std::llround(count / passed.count())) + "," +
-                     value_at(0.5 * count, news) + "," + value_at(0.99 * count, news) + "]");
+  recent_.advance();
+  history_.push_back("[" + std::to_string(std::llround(recent_.count() / passed.count())) + "," +
+                     recent_.quantile(0.5) + "," + recent_.quantile(0.99) + "]");
   if (history_.size() > kLooks) history_.pop_front();
   std::string out;
   for (const std::string& one : history_) out.append(out.empty() ? "[" : ",").append(one);

@@ -11,6 +11,23 @@
 
 namespace troupe::serve {
 
+// The observations that a histogram has received between the last two calls of advance().
+class RecentObservations {
+ public:
+  explicit RecentObservations(telemetry::Histogram histogram)
+      : histogram_(histogram), seen_(histogram.read().counts) {}
+
+  void advance();
+  double count() const { return count_; }
+  std::string quantile(double share) const;  // As JSON. It is null without observations.
+
+ private:
+  telemetry::Histogram histogram_;
+  std::vector<std::uint64_t> seen_;
+  telemetry::Sample recent_;
+  double count_ = 0;
+};
+
 class Traffic {
  public:
   Traffic(const std::string& name, std::uint32_t version);
@@ -29,7 +46,7 @@ class Traffic {
   telemetry::Counter refused_, failed_;
   telemetry::Histogram queue_time_, batch_size_;
   telemetry::Gauge queue_length_;
-  std::vector<std::uint64_t> seen_;
+  RecentObservations recent_{answered_};
   std::chrono::steady_clock::time_point looked_ = std::chrono::steady_clock::now();
   std::deque<std::string> history_;
 };

@@ -59,7 +59,7 @@ std::string send_zeros(Host& host) {
 // Without a request of a client, only a programming error shows that a generation is broken.
 void try_default_prompt(Host& host) {
   const ModelOptions& options = host.options();
-  if (!options.choice.file.ends_with(".py") || !options.warmup.sends_zeros ||
+  if (host.uses_engine() || !options.choice.file.ends_with(".py") || !options.warmup.sends_zeros ||
       !options.warmup.requests.empty())
     return;
   try {
@@ -153,8 +153,10 @@ std::string warm_up(Host& host) {
 
 std::string replay(Host& host, const Served& previous, const std::string& mode) {
   if (mode == "none" || previous.versions.empty()) return "";
+  // An engine has other routes than any other model, and its requests have no side effects.
+  if (host.uses_engine() != previous.versions.front().host->uses_engine()) return "";
   std::vector<Probe> samples = previous.samples();
-  Replay replay(host, previous, mode == "all");
+  Replay replay(host, previous, mode == "all" || host.uses_engine());
   for (Route route : {Route::infer, Route::generate, Route::plain}) {
     std::string why;
     for (const Probe& sample : samples) {

@@ -1,5 +1,6 @@
 #include <fmt/core.h>
 
+#include "actors/serve/engine/make_engines.h"
 #include "actors/serve/model/dense.h"
 #include "actors/serve/model/process/make_processes.h"
 #include "actors/serve/protocol/bad_request.h"
@@ -24,6 +25,8 @@ std::unique_ptr<Model> load_model(const ModelVersion& version, Blobs& blobs, con
   const ModelFile* file = find_file(version.files, ".", options.choice.file);
   if (options.choice.format == "dense" && file != nullptr)
     return std::make_unique<DenseModel>(DenseNetwork::load(blobs.path(file->blob)));
+  if (options.choice.format == kEngineFormat)
+    return std::make_unique<WorkerPool>(make_engines(version, blobs, options), unwanted, options);
   for (const char* format : {"python", "program", "onnx", "torchscript", "pt2", "huggingface", "xgboost"})
     if (options.choice.format == format)
       return std::make_unique<WorkerPool>(make_processes(version, blobs, options), unwanted, options);

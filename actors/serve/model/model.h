@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "actors/serve/engine/engine_options.h"
+#include "actors/serve/engine/hang_watch.h"
 #include "actors/serve/model/values.h"
 #include "actors/serve/registry/format.h"
 #include "troupe/blob.h"
@@ -18,6 +20,8 @@ struct ProcessLimits {
   std::chrono::milliseconds load{600'000};
   std::chrono::milliseconds warmup{600'000};  // For a call, until the process has answered its warm-up.
   std::chrono::milliseconds hang{90'000};     // For any later call, or one chunk of a generation.
+  std::chrono::milliseconds drain{0};  // For the concurrent requests of a replica that is being stopped.
+  HangLimits engine_hang{};
 };
 
 struct WarmupOptions {
@@ -32,6 +36,11 @@ struct ModelOptions {
   std::vector<std::string> environment;  // NAME=value
   ProcessLimits limits;
   WarmupOptions warmup;
+  // The other members are as in Deployment.
+  std::string deployment;
+  double gpus = 0;
+  std::uint32_t max_concurrency = 0;
+  EngineOptions engine;
 };
 
 // Throws Failure with the reason if the model cannot be loaded.

@@ -1,14 +1,16 @@
 // One replica of a model outside this process: a process on this machine, or an actor that the cluster has
 // placed.
 //
-// Owner: a WorkerPool. Thread: one at a time, except that the pool may call last_start() and node(), under
-// its lock, while another thread uses the worker.
+// Owner: a WorkerPool. Thread: one at a time, except that the pool may call the const functions and
+// last_start(), under its lock, while another thread uses the worker.
 #pragma once
 
 #include <chrono>
+#include <memory>
 #include <optional>
 #include <string>
 
+#include "actors/serve/engine/engine.h"
 #include "troupe/serve.h"
 
 namespace troupe::serve {
@@ -28,7 +30,10 @@ class Worker {
   virtual bool is_near() const { return true; }  // Workers on this machine are preferred.
   // If its node is being drained, returns the last time at which it may start a request.
   virtual std::optional<std::chrono::steady_clock::time_point> last_start() { return std::nullopt; }
-  virtual std::string node() const { return ""; }  // Empty if the cluster has not placed it.
+  virtual std::string node() const { return ""; }   // Empty if the cluster has not placed it.
+  virtual bool generates() const { return false; }  // Whether it has declared a generate() function.
+  // Returns its side for concurrent requests, or null. Those requests do not need the worker itself.
+  virtual std::shared_ptr<Engine> engine() const { return nullptr; }
 };
 
 }  // namespace troupe::serve

@@ -19,6 +19,8 @@ WorkerPool::WorkerPool(Make make, const std::stop_token& unwanted, const ModelOp
     : make_(std::move(make)), warmup_(options.warmup), limits_(options.limits) {
   free_.push_back(make_(unwanted));
   signature_ = free_.back()->signature();
+  generates_ = free_.back()->generates();
+  has_engines_ = free_.back()->engine() != nullptr;
 }
 
 WorkerPool::~WorkerPool() {
@@ -166,6 +168,16 @@ std::vector<std::string> WorkerPool::nodes() const {
   out.reserve(free_.size() + busy_.size());
   for (const auto& worker : free_) out.push_back(worker->node());
   for (const Worker* worker : busy_) out.push_back(worker->node());
+  return out;
+}
+
+std::vector<std::shared_ptr<Engine>> WorkerPool::engines() const {
+  std::lock_guard lock(mutex_);
+  std::vector<std::shared_ptr<Engine>> out;
+  out.reserve(free_.size() + busy_.size());
+  for (const auto& worker : free_) out.push_back(worker->engine());
+  for (const Worker* worker : busy_) out.push_back(worker->engine());
+  std::erase(out, nullptr);
   return out;
 }
 

@@ -40,6 +40,10 @@ class WorkerPool final : public Model {
   bool is_growing() const;
   std::string failure() const;             // Why the last attempt to make a worker failed, or empty.
   std::vector<std::string> nodes() const;  // The node of each loaded worker.
+  // These two are those of the first worker.
+  bool generates() const { return generates_; }
+  bool has_engines() const { return has_engines_; }
+  std::vector<std::shared_ptr<Engine>> engines() const;
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -57,6 +61,8 @@ class WorkerPool final : public Model {
   WarmupOptions warmup_;
   ProcessLimits limits_;
   Signature signature_;
+  bool generates_ = false;
+  bool has_engines_ = false;
   mutable std::mutex mutex_;
   std::stop_source unwanted_;  // Cancels the workers that are being made.
   std::condition_variable changed_;

@@ -10,6 +10,7 @@
 #include <sstream>
 
 #include "actors/serve/model/probe.h"
+#include "actors/serve/plan/engine_plan.h"
 #include "actors/serve/protocol/bad_request.h"
 #include "actors/serve/registry/companions.h"
 #include "actors/support/settings/section.h"
@@ -63,14 +64,6 @@ Scaling read_scaling(const Section& from) {
   check_limit("up", out.up);
   check_limit("down", out.down);
   return out;
-}
-
-// Paths are meant as seen from the file.
-std::string interpreter(const std::string& name, const std::string& file) {
-  const char* home = std::getenv("HOME");
-  if (name.rfind("~/", 0) == 0 && home != nullptr) return home + name.substr(1);
-  if (name.find('/') == name.npos) return name;
-  return (std::filesystem::absolute(file).parent_path() / name).lexically_normal().string();
 }
 
 // Returns nothing for a value that is not true or false.
@@ -165,7 +158,7 @@ std::vector<std::string> read_warmup(const Section& all) {
 
 void read_environment(const Section& all, ServePlan& out) {
   Deployment& to = out.deployment;
-  to.python = interpreter(all.text("python", out.backend == "python" ? "python3" : ""), all.file());
+  to.python = program_path(all.text("python", out.backend == "python" ? "python3" : ""), all.file());
   if (all.has("env")) to.env = read_env(all.section("env", "env"));
   std::optional<bool> installs = truth_at(all, "requirements");
   out.requires_requirements = all.has("requirements") && installs.value_or(true);
@@ -174,7 +167,8 @@ void read_environment(const Section& all, ServePlan& out) {
 }
 
 void check_backend(const ServePlan& plan, const ModelVersion& version, const ModelChoice& choice) {
-  bool python_reads_it = choice.format != "dense" && choice.format != "program";
+  bool python_reads_it =
+      choice.format != "dense" && choice.format != "program" && choice.format != kEngineFormat;
   if (plan.backend.empty() || plan.backend == choice.format || (plan.backend == "python" && python_reads_it))
     return;
   throw_failure(Error(ErrorKind::invalid_argument,
@@ -183,6 +177,13 @@ void check_backend(const ServePlan& plan, const ModelVersion& version, const Mod
 }
 
 }  // namespace
+
+std::string program_path(const std::string& name, const std::string& file) {
+  const char* home = std::getenv("HOME");
+  if (name.rfind("~/", 0) == 0 && home != nullptr) return home + name.substr(1);
+  if (name.find('/') == name.npos) return name;
+  return (std::filesystem::absolute(file).parent_path() / name).lexically_normal().string();
+}
 
 ServePlan read_plan(const std::string& text, const std::string& file) {
   if (text.size() > kLongestFile)
@@ -194,7 +195,8 @@ ServePlan read_plan(const std::string& text, const std::string& file) {
               "autoscaling", "batching",     "queue",          "timeout",      "backend",
               "python",      "cpus",         "gpus",           "memory",       "node",
               "file",        "env",          "requirements",   "warmup",       "replay",
-              "rollback",    "load_timeout", "warmup_timeout", "hang_timeout", "stream_timeout"});
+              "rollback",    "load_timeout", "warmup_timeout", "hang_timeout", "stream_timeout",
+              "engine",      "adapters",     "max_concurrency"});
   ServePlan out;
   out.model = all.text("model");
   if (out.model.empty()) all.fail("model is missing; set the name of the model to serve");
@@ -238,6 +240,8 @@ ServePlan read_plan(const std::string& text, const std::string& file) {
   to.node = all.text("node");
   to.queue = static_cast<std::uint32_t>(all.integer("queue", 1000, 1, 1'000'000));
   read_timeouts(all, to);
+  out.has_timeout = all.has("timeout");
+  read_engine_plan(all, out);
   if (all.has("batching")) {
     Section batching = all.section("batching", "batching");
     batching.expect({"size", "delay"});
@@ -258,7 +262,7 @@ Deployment resolve(const ServePlan& plan, Blobs& blobs) {
   for (const std::string& request : plan.warmup_requests) out.warmup_blobs.push_back(blobs.add(request));
   auto share = [&](const std::string& which, std::uint32_t percent) -> VersionShare {
     ModelVersion version = registry.find(which);
-    ModelChoice choice = choose_model(version, plan.file, blobs);
+    ModelChoice choice = choose_for_plan(plan, version, blobs);
     check_backend(plan, version, choice);
     if (plan.requires_requirements && find_file(version.files, ".", out.requirements) == nullptr) {
       throw_failure(Error(
@@ -281,6 +285,7 @@ Deployment resolve(const ServePlan& plan, Blobs& blobs) {
   };
   add(plan.traffic, out.versions);
   add(plan.shadow, out.shadows);
+  resolve_engine(plan, out, blobs);
   return out;
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -22,7 +23,13 @@ struct ServePlan {
   std::vector<std::string> warmup_requests;  // As JSON.
   using Shares = std::vector<std::pair<std::string, std::uint32_t>>;
   Shares traffic, shadow;  // labels or numbers of versions, and percents
+  bool has_timeout = false;
+  bool names_engine = false;
+  std::map<std::string, std::string> adapters;  // From the name that clients use to the model.
 };
+
+// Resolves the path of a program relative to the deployment file. A name without a slash stays as it is.
+std::string program_path(const std::string& name, const std::string& file);
 
 ServePlan read_plan(const std::string& text, const std::string& file);
 // It adds the warm-up requests to the blobs.

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
+#include "actors/serve/registry/language_model.h"
 #include "troupe/text.h"
 
 namespace troupe::serve {
@@ -194,6 +195,14 @@ const ModelFile* find_file(const std::vector<ModelFile>& files, const std::strin
   return found == files.end() ? nullptr : &*found;
 }
 
+std::string read_part(const ModelFile& file, Blobs& blobs, std::uint64_t offset, std::uint64_t size) {
+  std::ifstream in(blobs.path(file.blob), std::ios::binary);
+  std::string bytes(size, '\0');
+  in.seekg(static_cast<std::streamoff>(offset)).read(bytes.data(), static_cast<std::streamsize>(size));
+  bytes.resize(static_cast<std::size_t>(in.gcount()));
+  return bytes;
+}
+
 std::set<std::string> external_data_of(const std::string& onnx_path) {
   std::error_code error;
   std::uint64_t size = fs::file_size(onnx_path, error);
@@ -208,9 +217,12 @@ std::vector<std::string> missing_companions(const ModelChoice& choice, const std
   if (is_directory)
     check_hugging_face(check);
   else
-    check.require(path.filename(), "the model");
+    for (const std::string& name : gguf_shards(path.filename())) check.require(name, "the model");
   if (const ModelFile* file = check.find(path.filename()); file != nullptr && choice.format == "onnx")
     for (const std::string& name : external_data_of(blobs.path(file->blob))) check.require(name, choice.file);
+  if (const ModelFile* file = check.find(path.filename());
+      choice.format == "gguf" && check.problems.empty() && read_part(*file, blobs, 0, 4) != "GGUF")
+    check.problems.push_back(fmt::format("{} is not a GGUF file; download it again", choice.file));
   return std::move(check.problems);
 }
 

@@ -13,6 +13,9 @@ namespace troupe::serve {
 const ModelFile* find_file(const std::vector<ModelFile>& files, const std::string& directory,
                            const std::string& name);
 
+// Returns at most `size` bytes of the file.
+std::string read_part(const ModelFile& file, Blobs& blobs, std::uint64_t offset, std::uint64_t size);
+
 // Returns the files with the tensors of an ONNX file, relative to its directory. It reads only the structure
 // of the file, and ignores anything that it cannot parse.
 std::set<std::string> external_data_of(const std::string& onnx_path);

@@ -4,10 +4,10 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 
 #include "actors/serve/model/dense.h"
 #include "actors/serve/registry/companions.h"
+#include "actors/serve/registry/language_model.h"
 #include "troupe/errors.h"
 
 namespace troupe::serve {
@@ -25,14 +25,6 @@ bool is_one_of(std::string_view text, std::initializer_list<std::string_view> ch
 }
 
 bool contains(std::string_view text, std::string_view part) { return text.find(part) != text.npos; }
-
-std::string read_part(const ModelFile& file, Blobs& blobs, std::uint64_t offset, std::uint64_t size) {
-  std::ifstream in(blobs.path(file.blob), std::ios::binary);
-  std::string bytes(size, '\0');
-  in.seekg(static_cast<std::streamoff>(offset)).read(bytes.data(), static_cast<std::streamsize>(size));
-  bytes.resize(static_cast<std::size_t>(in.gcount()));
-  return bytes;
-}
 
 // The files of PyTorch are ZIP archives, which end with the names of their entries.
 std::string pytorch_format(const ModelFile& file, Blobs& blobs) {
@@ -80,7 +72,8 @@ FileKind classify_file(const ModelFile& file, Blobs& blobs) {
   std::string extension = fs::path(file.path).extension();
   if (extension == ".onnx") return {"onnx"};
   if (extension == ".pt2") return {"pt2"};
-  if (extension == ".py") return {"python", false};
+  if (extension == ".gguf") return {gguf_kind(file, blobs) == GgufKind::model ? "gguf" : ""};
+  if (extension == ".py") return {};
   if (is_one_of(extension, {".pt", ".pth", ".ts"})) {
     std::string format = pytorch_format(file, blobs);
     return format.empty() ? FileKind{"torchscript", false} : FileKind{format};
@@ -173,7 +166,7 @@ Recognition recognize(const std::vector<ModelFile>& files, Blobs& blobs) {
     if (is_library(file)) continue;
     FileKind kind = classify_file(file, blobs);
     if (out.hint.empty()) out.hint = hint_for(file, kind);
-    if (kind.format.empty() || kind.format == "checkpoint" || file.path.ends_with(".py")) continue;
+    if (kind.format.empty() || kind.format == "checkpoint") continue;
     (kind.is_certain ? certain : possible).push_back({kind.format, file.path});
   }
   // Code takes precedence over the weights beside it, and a Hugging Face repository over the exports and
@@ -189,6 +182,10 @@ Recognition recognize(const std::vector<ModelFile>& files, Blobs& blobs) {
     bool is_candidate = has_nothing_else && (choice.format != "python" || files.size() == 1);
     (is_candidate ? out.candidates : out.alternatives).push_back(choice);
   }
+  if (out.candidates.empty() && !adapters_in(files, blobs).empty()) {
+    out.is_adapter = true;
+    out.hint = "it is a LoRA adapter; list it under `adapters` in the deployment file of its base model";
+  }
   if (out.candidates.empty() && out.hint.empty() && !out.alternatives.empty()) {
     out.hint = fmt::format(
         "no file is a model of a supported format; to serve a preprocessor ({}), name it with --file",
@@ -198,8 +195,9 @@ Recognition recognize(const std::vector<ModelFile>& files, Blobs& blobs) {
 }
 
 std::string format_of(const std::vector<ModelFile>& files, Blobs& blobs) {
-  std::vector<ModelChoice> candidates = recognize(files, blobs).candidates;
-  return candidates.empty() ? "files" : candidates.front().format;
+  Recognition found = recognize(files, blobs);
+  if (found.is_adapter) return "lora";
+  return found.candidates.empty() ? "files" : found.candidates.front().format;
 }
 
 std::string list_files(const std::vector<ModelChoice>& choices) {
@@ -212,11 +210,12 @@ std::string list_files(const std::vector<ModelChoice>& choices) {
 ModelChoice choose_model(const ModelVersion& version, const std::string& file, Blobs& blobs) {
   Recognition found = recognize(version.files, blobs);
   if (file.empty() && found.candidates.empty()) {
-    refuse_version(version, !found.hint.empty()
-                                ? found.hint
-                                : "no file has a supported format (model.py, .onnx, .pt2, TorchScript, a "
-                                  "Hugging Face directory, XGBoost, scikit-learn, a dense network, or a "
-                                  "program that calls troupe::serve::run_model)");
+    refuse_version(version,
+                   !found.hint.empty()
+                       ? found.hint
+                       : "no file has a supported format (model.py, .onnx, .pt2, .gguf, TorchScript, a "
+                         "Hugging Face directory, XGBoost, scikit-learn, a dense network, or a "
+                         "program that calls troupe::serve::run_model)");
   }
   if (file.empty() && found.candidates.size() > 1) {
     refuse_version(version, fmt::format("several files could be the model ({}); choose one with the key "

@@ -13,7 +13,8 @@
 namespace troupe::serve {
 
 struct ModelChoice {
-  // One of dense, program, python, onnx, torchscript, pt2, huggingface and xgboost.
+  // One of dense, program, python, onnx, torchscript, pt2, huggingface, xgboost and gguf. In a deployment, it
+  // is kEngineFormat for a model that an engine serves.
   std::string format;
   // The path in the model's directory. For huggingface it is a directory, and the top one is ".".
   std::string file;
@@ -23,10 +24,11 @@ struct Recognition {
   std::vector<ModelChoice> candidates;    // A version can be deployed as it is if there is exactly one.
   std::vector<ModelChoice> alternatives;  // These are only served if the deployment names them.
   std::string hint;                       // Explains a file that looks like a model, but cannot be served.
+  bool is_adapter = false;
 };
 
 Recognition recognize(const std::vector<ModelFile>& files, Blobs& blobs);
-// Returns the format of the first candidate, or "files".
+// Returns the format of the first candidate, "lora" for an adapter, or "files".
 std::string format_of(const std::vector<ModelFile>& files, Blobs& blobs);
 // Returns the model to serve: `file` if it is not empty, and the only candidate otherwise. Throws with the
 // possible choices if there is no such model, and with their names if it lacks companion files.

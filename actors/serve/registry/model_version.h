@@ -21,7 +21,7 @@ struct ModelVersion {
   std::uint32_t number = 0;  // from 1
   std::string record;        // the blob that says all this
   std::string id;            // 12 digits that follow from the files alone
-  std::string format;        // As in ModelChoice (format.h), or "files".
+  std::string format;        // As in ModelChoice (format.h), "lora" or "files".
   std::int64_t created = 0;  // Unix seconds
   std::vector<ModelFile> files;
   std::vector<std::pair<std::string, std::string>> facts;  // where it comes from, and how good it is

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "actors/serve/protocol/bad_request.h"
+#include "actors/serve/replica/remote_engine.h"
 #include "troupe/errors.h"
 #include "troupe/text.h"
 
@@ -38,6 +39,7 @@ class PlacedReplica final : public Worker {
       : reservation_(std::move(reservation)), spare_(std::move(spare)), request_timeout_(request_timeout) {}
 
   ~PlacedReplica() override {
+    if (engine_) engine_->drain(drain_timeout_, [this] { return reservation_->has_ended(); });
     // The old model must have freed its memory before the actor loads another one.
     bool is_reusable =
         !has_died_ && spare_->is_keeping() && actor().call<&Replica::unload>().wait_for(kUnloading);
@@ -56,10 +58,22 @@ class PlacedReplica final : public Worker {
       throw_if_unwanted(unwanted);
     }
     signature_ = loaded.get();
+    ReplicaState state = actor().with(CallOptions().deadline(call_timeout_)).call<&Replica::state>().get();
+    generates_ = state.generates;
+    drain_timeout_ = options.limits.drain;
+    if (!state.has_engine) return;
+    if (state.max_concurrency == 0)
+      throw_failure(Error(ErrorKind::actor_died, "the engine exited after its start"));
+    engine_ = std::make_shared<RemoteEngine>(actor(), state.max_concurrency);
   }
 
   const Signature& signature() const override { return signature_; }
-  bool has_ended() override { return has_died_ || reservation_->has_ended(); }
+  bool has_ended() override {
+    if (engine_ && !has_died_) poll_engine();
+    return has_died_ || reservation_->has_ended();
+  }
+  bool generates() const override { return generates_; }
+  std::shared_ptr<Engine> engine() const override { return engine_; }
   bool is_near() const override { return is_near_; }
   std::string node() const override { return reservation_->location().node; }
 
@@ -90,6 +104,19 @@ class PlacedReplica final : public Worker {
  private:
   const Handle<Replica>& actor() const { return reservation_->actor(); }
 
+  // The actor restarts its engine, so that the replica keeps its resources.
+  void poll_engine() try {
+    if (state_.valid() && !state_.ready()) return;
+    if (state_.valid()) {
+      ReplicaState state = state_.get();
+      engine_->set_ready(state.max_concurrency > 0);
+      has_died_ = state.has_failed;  // The pool then loads a replica itself, and learns why that fails.
+    }
+    state_ = actor().with(CallOptions().deadline(call_timeout_)).call<&Replica::state>();
+  } catch (const Failure&) {
+    has_died_ = true;
+  }
+
   // Throws the exception that the model has thrown in the actor.
   [[noreturn]] void rethrow() {
     try {
@@ -118,6 +145,10 @@ class PlacedReplica final : public Worker {
   bool has_died_ = false;
   bool is_near_ = false;
   Signature signature_;
+  bool generates_ = false;
+  std::shared_ptr<Engine> engine_;
+  std::chrono::milliseconds drain_timeout_{0};
+  Future<ReplicaState> state_;
 };
 
 }  // namespace

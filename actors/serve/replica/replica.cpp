@@ -18,6 +18,13 @@ namespace {
 
 const LibraryClasses<Replica> known;
 
+Future<EnginePart> next_part(EngineCall& call) {
+  Promise<EnginePart> promise;
+  Future<EnginePart> future = promise.future();
+  call.read([promise](EnginePart part) mutable { promise.set_value(std::move(part)); });
+  return future;
+}
+
 }  // namespace
 
 // A model pushes its pieces, and a stream's reader pulls them: one waits for the other.
@@ -119,6 +126,7 @@ void Replica::stop_generation() {
 
 void Replica::unload() {
   stop_generation();
+  pool_ = nullptr;
   model_.reset();
 }
 
@@ -126,8 +134,42 @@ ReplicaLocation Replica::location() const { return {this_machine(), context().no
 
 Signature Replica::load(const std::string& record, const ModelOptions& options) {
   Blobs blobs;
-  model_ = load_model(Registry(blobs).read(record), blobs, options);
+  ModelOptions here = options;
+  here.limits.drain = {};  // The gateway waits for the requests before it calls unload().
+  model_ = load_model(Registry(blobs).read(record), blobs, here);
+  pool_ = dynamic_cast<WorkerPool*>(model_.get());
   return model_->signature();
+}
+
+std::shared_ptr<Engine> Replica::ready_engine() const {
+  if (pool_ == nullptr) return nullptr;
+  for (std::shared_ptr<Engine>& engine : pool_->engines())
+    if (engine->is_ready()) return engine;
+  return nullptr;
+}
+
+ReplicaState Replica::state() {
+  if (pool_ == nullptr) return {};
+  if (pool_->has_engines()) pool_->resize(1);
+  std::shared_ptr<Engine> engine = ready_engine();
+  return {pool_->generates(), pool_->has_engines(), !pool_->failure().empty(),
+          engine ? engine->max_concurrency() : 0};
+}
+
+Generator<EnginePart> Replica::forward(EngineRequest request) {
+  std::shared_ptr<Engine> engine = ready_engine();
+  EnginePart part;
+  if (!engine) {
+    part.state = EnginePart::State::unreachable;
+    co_yield part;
+    co_return;
+  }
+  std::unique_ptr<EngineCall> call = engine->start(request);
+  request = {};
+  while (part.state == EnginePart::State::more) {
+    part = co_await next_part(*call);
+    co_yield part;
+  }
 }
 
 Values Replica::predict(const Values& inputs) {

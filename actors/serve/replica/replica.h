@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "actors/serve/model/model.h"
+#include "actors/serve/model/worker_pool.h"
 #include "troupe/actor.h"
 #include "troupe/future.h"
 #include "troupe/stream.h"
@@ -19,6 +19,13 @@ std::string this_machine();  // its name
 struct ReplicaLocation {
   std::string machine;
   std::string node;
+};
+
+struct ReplicaState {
+  bool generates = false;
+  bool has_engine = false;
+  bool has_failed = false;            // Its engine has exited, and could not be restarted.
+  std::uint32_t max_concurrency = 0;  // It is 0 while the engine is not ready.
 };
 
 // The actor can load one model after another, so an update keeps its reservation.
@@ -35,6 +42,10 @@ class Replica {
 
   Values predict(const Values& inputs);
   Generator<std::string> generate(std::string request);
+  // Passes a request to the engine. Dropping the stream cancels it.
+  Generator<EnginePart> forward(EngineRequest request);
+  // Restarts an engine that has exited, so it must be called regularly.
+  ReplicaState state();
   ReplicaLocation location() const;
   // Resolves when the node is drained, with the milliseconds that remain. The actor then stays until it is
   // killed or this time is over.
@@ -45,9 +56,11 @@ class Replica {
   class Pieces;
 
   void stop_generation();
+  std::shared_ptr<Engine> ready_engine() const;  // It may return null.
 
   std::shared_ptr<Eviction> eviction_;
   std::unique_ptr<Model> model_;
+  WorkerPool* pool_ = nullptr;  // It is model_, if that runs in a process.
   std::weak_ptr<Pieces> generation_;
 };
 
@@ -56,7 +69,8 @@ class Replica {
 template <>
 inline constexpr auto troupe::actor<troupe::serve::Replica> =
     troupe::describe<troupe::serve::Replica>("troupe::serve::Replica")
-        .concurrent(2)  // The call of eviction() is always in progress.
+        .concurrent(1 << 20)  // The gateway limits the calls of forward().
         .methods<&troupe::serve::Replica::load, &troupe::serve::Replica::predict,
                  &troupe::serve::Replica::generate, &troupe::serve::Replica::location,
-                 &troupe::serve::Replica::unload, &troupe::serve::Replica::eviction>();
+                 &troupe::serve::Replica::unload, &troupe::serve::Replica::eviction,
+                 &troupe::serve::Replica::forward, &troupe::serve::Replica::state>();

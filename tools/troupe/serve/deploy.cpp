@@ -1,9 +1,11 @@
 // troupe serve deploy
+#include <fcntl.h>
 #include <fmt/core.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 
+#include <unistd.h>
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -16,6 +18,7 @@
 #include <thread>
 
 #include "actors/serve/gateway/listening.h"
+#include "actors/serve/plan/engine_plan.h"
 #include "actors/serve/plan/plan.h"
 #include "core/text/encoding.h"
 #include "runtime/process/own_cluster.h"
@@ -224,19 +227,21 @@ void share_files(const serve::Deployment& deployment) {
   serve::Registry registry(blobs);
   for (const std::string& blob : deployment.warmup_blobs)
     blobs.share("serving/" + deployment.name + "/" + blob, {blob});
-  for (const auto* all : {&deployment.versions, &deployment.shadows}) {
-    for (const auto& share : *all) {
-      std::vector<std::string> files = registry.read(share.record).blobs();
-      files.insert(files.begin(), share.record);
-      blobs.share("serving/" + deployment.name + "/" + share.record, files);
-    }
+  std::vector<std::string> records;
+  for (const auto* all : {&deployment.versions, &deployment.shadows})
+    for (const auto& share : *all) records.push_back(share.record);
+  for (const serve::LoraAdapter& adapter : deployment.engine.adapters) records.push_back(adapter.record);
+  for (const std::string& record : records) {
+    std::vector<std::string> files = registry.read(record).blobs();
+    files.insert(files.begin(), record);
+    blobs.share("serving/" + deployment.name + "/" + record, files);
   }
 }
 
 // Only the user's own code can handle plain HTTP requests.
 bool is_own_code(const serve::Deployment& deployment) {
   const serve::VersionShare& version = deployment.versions.front();
-  return version.format == "program" || version.file.ends_with(".py");
+  return version.format == "program" || (version.format == "python" && version.file.ends_with(".py"));
 }
 
 // Whether nobody runs a cluster that this command could use.
@@ -286,7 +291,17 @@ class TemporaryCluster {
   std::optional<LocalCluster> cluster_;
 };
 
+// Workers print to the standard output of the command that has started their gateway. This sends their lines
+// to standard error, and returns the original standard output.
+std::FILE* reserve_standard_output() {
+  std::FILE* original = ::fdopen(::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0), "w");
+  if (original == nullptr) return stdout;
+  ::dup2(STDERR_FILENO, STDOUT_FILENO);
+  return original;
+}
+
 int deploy(const DeployOptions& options) {
+  std::FILE* json_output = options.json ? reserve_standard_output() : nullptr;
   auto deployment = deployment_of(options);
   std::optional<TemporaryCluster> temporary;
   if (needs_cluster(options.head)) temporary.emplace();
@@ -295,6 +310,8 @@ int deploy(const DeployOptions& options) {
                                            RuntimeOptions().head(options.head.value_or("")));
   auto all = controller();
   connect_to(all);
+  ControllerView before = all.call<&Controller::view>().get();
+  for (const auto& other : before.deployments) serve::check_distinct_names(deployment, other.deployment);
   open_gateways(all, options);
   share_files(deployment);
   auto generation = all.call<&Controller::deploy>(deployment).get();
@@ -306,12 +323,21 @@ int deploy(const DeployOptions& options) {
                       deployment.name));
   std::string address = model_address(view.gateways.front().address, deployment.name);
   const std::string& grpc_address = view.gateways.front().grpc_address;
+  std::string base_url = view.gateways.front().address + "/v1";
+  bool uses_engine = deployment.versions.front().format == serve::kEngineFormat;
   if (options.json) {
     ordered_json versions = ordered_json::array();
     for (const auto& version : deployment.versions) versions.push_back(version.number);
     ordered_json out = {{"name", deployment.name}, {"address", address}, {"versions", versions}};
+    out["base_url"] = base_url;
     if (!grpc_address.empty()) out["grpc_address"] = grpc_address;
-    std::printf("%s\n", out.dump().c_str());
+    std::fprintf(json_output, "%s\n", out.dump().c_str());
+    std::fflush(json_output);
+  } else if (uses_engine) {
+    std::printf("%s is serving at %s (the base_url for OpenAI clients)\n", deployment.name.c_str(),
+                base_url.c_str());
+    for (const serve::LoraAdapter& adapter : deployment.engine.adapters)
+      std::printf("its adapter %s is served under that name\n", adapter.name.c_str());
   } else {
     std::printf("%s is serving at %s\n", deployment.name.c_str(), address.c_str());
     if (!grpc_address.empty()) std::printf("gRPC clients connect to %s\n", grpc_address.c_str());

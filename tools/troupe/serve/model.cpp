@@ -62,6 +62,7 @@ void print(const ordered_json& json) {
 // Returns the reasons why the version cannot be deployed as it is.
 std::vector<std::string> problems_of(const serve::ModelVersion& version, const serve::Recognition& found,
                                      Blobs& blobs) {
+  if (found.is_adapter) return {};
   if (found.candidates.size() == 1)
     return serve::missing_companions(found.candidates[0], version.files, blobs);
   if (found.candidates.size() > 1)
@@ -83,7 +84,7 @@ void print_recognition(const serve::ModelVersion& version, const serve::Recognit
   if (!found.alternatives.empty())
     std::printf("--file selects another model: %s\n",
                 one_line(serve::list_files(found.alternatives), 1000).c_str());
-  if (choice.format != "dense" && choice.format != "program" &&
+  if (choice.format != "dense" && choice.format != "program" && choice.format != "gguf" &&
       serve::find_file(version.files, ".", "requirements.txt") != nullptr)
     std::printf("requirements.txt is installed when the model is deployed\n");
 }
@@ -112,7 +113,10 @@ int push(const Options& options) {
                   version.model.c_str());
       command.back() = exact;
     }
-    if (problems.empty()) std::printf("serve it with: %s\n", quoted_command(command).c_str());
+    if (found.is_adapter)
+      std::printf("%s\n", found.hint.c_str());
+    else if (problems.empty())
+      std::printf("serve it with: %s\n", quoted_command(command).c_str());
     if (found.candidates.size() > 1)
       std::printf("serve one of its files with: %s --file FILE\n", quoted_command(command).c_str());
   }

@@ -55,10 +55,30 @@ std::string library_path_of(const ModelVersion& version, const std::string& fold
   return std::string(kName) + copies + (inherits ? inherited + originals : originals.substr(1));
 }
 
-// Returns the options that run the command under a keeper.
+// Returns the commands to try, in order. A native backend may be too old for a file that Python can load.
+std::vector<std::vector<std::string>> commands_for(const ModelOptions& options, const fs::path& directory) {
+  if (options.choice.format == "program") return {{directory / ModelDirectory::kProgram}};
+  std::vector<std::vector<std::string>> out;
+  std::string backend = sibling_program("troupe-" + options.choice.format);
+  if (options.python.empty() && options.requirements.empty() && !backend.empty() &&
+      has_its_libraries(backend))
+    out.push_back({backend});
+  out.push_back(
+      {options.python.empty() ? "python3" : options.python, "-u", directory / ModelDirectory::kPythonScript});
+  return out;
+}
+
+}  // namespace
+
 ProcessOptions process_options(const std::vector<std::string>& command, const ModelVersion& version,
                                const std::string& directory, const ModelOptions& options) {
-  ProcessOptions out{{}, {}, directory, version.model, options.limits, options.warmup.requests.size()};
+  ProcessOptions out{{},
+                     {},
+                     directory,
+                     version.model,
+                     options.limits,
+                     options.warmup.requests.size(),
+                     options.max_concurrency};
   if (std::string keeper = sibling_program("troupe"); !keeper.empty())
     out.command = {keeper, std::string(kKeeperArgument), std::to_string(::getpid())};
   // The variables of the dynamic loader must not apply to the keeper.
@@ -74,21 +94,6 @@ ProcessOptions process_options(const std::vector<std::string>& command, const Mo
   out.environment.push_back("TROUPE_MODEL_REQUIREMENTS=" + options.requirements);
   return out;
 }
-
-// Returns the commands to try, in order. A native backend may be too old for a file that Python can load.
-std::vector<std::vector<std::string>> commands_for(const ModelOptions& options, const fs::path& directory) {
-  if (options.choice.format == "program") return {{directory / ModelDirectory::kProgram}};
-  std::vector<std::vector<std::string>> out;
-  std::string backend = sibling_program("troupe-" + options.choice.format);
-  if (options.python.empty() && options.requirements.empty() && !backend.empty() &&
-      has_its_libraries(backend))
-    out.push_back({backend});
-  out.push_back(
-      {options.python.empty() ? "python3" : options.python, "-u", directory / ModelDirectory::kPythonScript});
-  return out;
-}
-
-}  // namespace
 
 WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const ModelOptions& options) {
   auto directory = std::make_shared<ModelDirectory>(

@@ -18,6 +18,7 @@ class ModelDirectory {
   // Paths in the directory, in addition to the model's own files.
   static constexpr std::string_view kProgram = ".program";
   static constexpr std::string_view kPythonScript = ".troupe/serve_model.py";
+  static constexpr std::string_view kFindEnginesScript = ".troupe/find_engines.py";
 
   // `program` is the file to copy to kProgram. If it is empty, the directory gets the Python runner.
   ModelDirectory(ModelVersion version, Blobs blobs, std::string program);

@@ -12,6 +12,7 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
+#include "actors/serve/engine/local_engine.h"
 #include "actors/serve/model/plain.h"
 #include "actors/serve/model/probe.h"
 #include "actors/serve/model/process/shared_memory.h"
@@ -19,7 +20,6 @@
 #include "actors/support/folders/temporary.h"
 #include "troupe/errors.h"
 #include "troupe/metrics.h"
-#include "troupe/program.h"
 #include "troupe/text.h"
 
 namespace troupe::serve {
@@ -32,7 +32,8 @@ using Clock = std::chrono::steady_clock;
 constexpr auto kExiting = 3s;  // For its atexit handlers and destructors.
 // The process's output is read at this interval, so that it does not block on a full pipe.
 constexpr auto kOutputPollInterval = 50ms;
-constexpr std::size_t kMostTold = 4096, kLongestLine = std::size_t{16} << 20;
+constexpr std::size_t kLongestLine = std::size_t{16} << 20;
+constexpr std::uint32_t kDefaultConcurrency = 1024;
 
 [[noreturn]] void fail(const std::string& why) { throw_failure(Error(ErrorKind::actor_error, why)); }
 
@@ -47,12 +48,15 @@ std::vector<Port> read_ports(const ordered_json& from) {
 struct ModelProcess::State {
   folders::TemporaryFolder folder;  // with the socket and the memory
   std::string place = folder.path();
-  std::string title, line;  // what its output is called, and the last line so far
+  std::string title;
   bool has_begun = false;
   int listener = -1, link = -1, short_way = -1;
   std::unique_ptr<SharedMemory> memory;
-  std::unique_ptr<ChildProgram> program;
-  std::string said, seen;  // the end of what it wrote; words that have come
+  std::unique_ptr<ReplicaProgram> program;
+  std::string seen;  // words that have come
+  bool generates = false;
+  std::shared_ptr<LocalEngine> engine;
+  std::optional<HangWatch> engine_hangs;
   Signature signature;
   ProcessLimits limits;
   // For each route, the number of successful calls that remain until the process counts as warm.
@@ -63,10 +67,7 @@ struct ModelProcess::State {
   bool has_ended = false;
 
   ~State() {
-    // SIGKILL would not let the keeper terminate the processes that have left the group.
-    if (program) program->terminate();
-    while (program && runs(kOutputPollInterval)) {
-    }
+    program.reset();
     for (int one : {listener, link, short_way})
       if (one >= 0) ::close(one);
   }
@@ -88,21 +89,12 @@ struct ModelProcess::State {
     memory = std::make_unique<SharedMemory>(place + "/memory");
   }
 
-  bool runs(std::chrono::milliseconds limit = 0ms) {
-    return program->runs(limit, [this](std::string_view text) {
-      (said += text).erase(0, said.size() - std::min(said.size(), kMostTold));
-      line += text;
-      for (std::size_t end; (end = line.find('\n')) != line.npos || line.size() > kMostTold;) {
-        std::printf("%s: %s\n", title.c_str(), line.substr(0, end).c_str());
-        line.erase(0, end == line.npos ? end : end + 1);
-      }
-      std::fflush(stdout);
-    });
-  }
+  bool runs(std::chrono::milliseconds limit = 0ms) { return program->runs(limit); }
   // What it wrote may be about other clients' requests: only who deploys it is told.
   [[noreturn]] void ended(const std::string& what) {
     has_ended = true;
     if (has_begun) telemetry::tell_end("a replica of " + title, what, true);
+    const std::string& said = program->last_output();
     bool is_told = !has_begun && !said.empty();
     throw_failure(Error(ErrorKind::actor_died, what + (is_told ? ":\n" + said : "")));
   }
@@ -114,7 +106,7 @@ struct ModelProcess::State {
       if (!runs()) ended("the model's process " + program->ending());
       if (unwanted.stop_requested()) fail("the replica is no longer needed");
       if (Clock::now() > limit) {
-        program->end();
+        program->terminate();
         ended(fmt::format("the model's process timed out after {} ({})",
                           text::format_duration(std::chrono::duration<double>(timeout).count()),
                           timeout_key));
@@ -187,10 +179,9 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
   now.cold_calls.fill(std::max<std::size_t>(options.warmup_requests, 1));
   now.title = options.title;
   now.make_place();
-  std::vector<std::string> command = options.command;
-  command.push_back(now.place);
-  now.program = std::make_unique<ChildProgram>(ProgramOptions{
-      .command = std::move(command), .environment = options.environment, .folder = options.folder});
+  ProcessOptions with_place = options;
+  with_place.command.push_back(now.place);
+  now.program = std::make_unique<ReplicaProgram>(with_place);
   auto limit = Clock::now() + now.timeout;
   now.wait_for(now.listener, limit);
   now.link = ::accept4(now.listener, nullptr, nullptr, SOCK_CLOEXEC);
@@ -200,6 +191,13 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
     now.unwanted = {};
     now.signature = {read_ports(begun.at("inputs")), read_ports(begun.at("outputs")),
                      begun.value("parameters", false), begun.value("informational", false)};
+    now.generates = begun.value("generates", false);
+    if (begun.value("concurrent", false)) {
+      now.engine = std::make_shared<LocalEngine>(
+          EngineAddress{0, now.place + "/stream"}, EngineDialect(),
+          options.max_concurrency > 0 ? options.max_concurrency : kDefaultConcurrency);
+      now.engine_hangs.emplace(HangLimits{options.limits.hang, options.limits.hang, options.limits.hang});
+    }
   } catch (const nlohmann::json::exception& error) {
     fail(fmt::format(
         "the model's INPUTS and OUTPUTS must have the form {{\"name\": (\"FP32\", [-1, 64])}}: {}",
@@ -208,6 +206,7 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
 }
 
 ModelProcess::~ModelProcess() {
+  if (state_->engine) state_->engine->drain(state_->limits.drain, [this] { return has_ended(); });
   if (state_->has_ended) return;
   ::shutdown(state_->link, SHUT_RDWR);
   for (auto end = Clock::now() + kExiting; Clock::now() < end && state_->runs(kOutputPollInterval);) {
@@ -215,12 +214,18 @@ ModelProcess::~ModelProcess() {
 }
 
 const Signature& ModelProcess::signature() const { return state_->signature; }
+bool ModelProcess::generates() const { return state_->generates; }
+std::shared_ptr<Engine> ModelProcess::engine() const { return state_->engine; }
+
 bool ModelProcess::has_ended() {
-  if (!state_->has_ended && !state_->runs()) {
-    state_->has_ended = true;
-    telemetry::tell_end("a replica of " + state_->title, "its process " + state_->program->ending(), true);
-  }
-  return state_->has_ended;
+  State& now = *state_;
+  if (now.has_ended) return true;
+  std::string why = now.runs() ? "" : now.program->ending();
+  if (why.empty() && now.engine_hangs)
+    why = now.engine_hangs->update(Clock::now(), now.engine->activity(), true);
+  now.has_ended = !why.empty();
+  if (now.has_ended) telemetry::tell_end("a replica of " + now.title, "its process " + why, true);
+  return now.has_ended;
 }
 
 Values ModelProcess::predict(const Values& inputs) {

@@ -1,29 +1,25 @@
-"""Answers the requests of a gateway, one at a time."""
+"""Answers the requests of a gateway, one at a time. Only the calls of an async generate() run concurrently."""
 
 from __future__ import annotations
 
-import codecs
 import contextlib
 import functools
 import importlib
 import inspect
 import json
-import numbers
 import os
 import pathlib
 import socket
 import sys
-import traceback
 import warnings
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import numpy as np
 
 from . import formats, results
+from .chunks import ChunkEncoder, Message, as_iterable, converting_result, encode, report
 from .tensors import Array, SharedMemory
-
-Message = dict[str, Any]
 
 
 class UndefinedFunction(Exception):
@@ -44,15 +40,6 @@ def awaited(result: Any) -> Any:
     return event_loop().run_until_complete(result) if inspect.isawaitable(result) else result
 
 
-@contextlib.contextmanager
-def converting_result() -> Iterator[None]:
-    """A ValueError while a result is converted is not the client's fault."""
-    try:
-        yield
-    except ValueError as error:
-        raise TypeError(f"cannot convert the model's result: {error}") from error
-
-
 def for_each_chunk(chunks: Any, send: Callable[[Any], bool]) -> None:
     """Stops when `send` returns False."""
 
@@ -65,11 +52,7 @@ def for_each_chunk(chunks: Any, send: Callable[[Any], bool]) -> None:
             if hasattr(chunks, "aclose"):
                 await chunks.aclose()
 
-    if chunks is None:
-        raise TypeError("generate() returned None; it must yield or return text")
-    if isinstance(chunks, (str, bytes, Mapping)):
-        send(chunks)
-    elif hasattr(chunks, "__aiter__"):
+    if hasattr(chunks, "__aiter__"):
         awaited(in_one_task())
     else:
         all(map(send, chunks))
@@ -97,6 +80,10 @@ def takes_parameters(code: Any) -> bool:
         return False
 
 
+def is_async(function: Any) -> bool:
+    return any(inspect.isasyncgenfunction(one) or inspect.iscoroutinefunction(one) for one in (function, inspect.unwrap(function)))
+
+
 def check_functions(code: Any) -> None:
     """Exits unless the model has a function that can be called."""
     problem = "model.py must define predict(model, inputs), generate(model, request) or handle(model, request)"
@@ -116,18 +103,23 @@ def check_functions(code: Any) -> None:
 
 class Replica:
     def __init__(self, place: str) -> None:
-        link = socket.socket(socket.AF_UNIX)
-        link.connect(place + "/socket")
-        self.messages = link.makefile("rwb")
+        self.link = socket.socket(socket.AF_UNIX)
+        self.link.connect(place + "/socket")
+        self.messages = self.link.makefile("rwb")
         self.memory = SharedMemory(place + "/memory")
         directory = pathlib.Path.cwd()
         self.code = formats.load(os.environ["TROUPE_MODEL_FORMAT"], directory / os.environ["TROUPE_MODEL_FILE"])
         check_functions(self.code)
         self.model = awaited(self.code.load(directory)) if hasattr(self.code, "load") else None
         self.is_informational = isinstance(self.code, formats.LibraryModel)
+        self.generations: Any = None
+        if is_async(getattr(self.code, "generate", None)):
+            from .concurrent_generation import GenerationServer  # It imports asyncio.
+
+            self.generations = GenerationServer(functools.partial(self.code.generate, self.model), event_loop(), place + "/stream")
 
     def send(self, message: Message) -> None:
-        self.messages.write(json.dumps(message, ensure_ascii=False).encode(errors="replace") + b"\n")
+        self.messages.write(encode(message))
         self.messages.flush()
 
     def function(self, name: str) -> Any:
@@ -156,25 +148,23 @@ class Replica:
             return {".plain": np.array(to_response(result), object)}
 
     def generate(self, request: Message) -> None:
-        decoder = codecs.getincrementaldecoder("utf-8")()  # A token may end in the middle of a character.
+        encoder = ChunkEncoder()
         is_wanted = True
 
         def send(chunk: Any) -> bool:
             nonlocal is_wanted
-            with converting_result():
-                if isinstance(chunk, Mapping):
-                    piece = json.loads(results.to_json(chunk))
-                elif isinstance(chunk, (str, bytes, numbers.Number)):
-                    piece = {"text_output": decoder.decode(chunk) if isinstance(chunk, bytes) else str(chunk)}
-                else:
-                    raise TypeError(f"generate() must yield str, bytes or dict, got {type(chunk).__name__}")
-            self.send({"piece": piece})
+            self.send(encoder.piece(chunk))
             is_wanted = self.messages.readline() == b"more\n"
             return is_wanted
 
-        for_each_chunk(awaited(self.function("generate")(self.model, request["generate"])), send)
-        with converting_result():
-            decoder.decode(b"", final=is_wanted)
+        for_each_chunk(as_iterable(awaited(self.function("generate")(self.model, request["generate"]))), send)
+        if is_wanted:
+            encoder.check_complete()
+
+    def next_request(self) -> bytes:
+        if self.generations:
+            self.generations.run_until_readable(self.link)
+        return self.messages.readline()
 
     def answer(self, request: Message) -> Message:
         if "generate" in request:
@@ -187,16 +177,15 @@ class Replica:
 
     def run(self) -> None:
         ports = {"inputs": getattr(self.code, "INPUTS", {}), "outputs": getattr(self.code, "OUTPUTS", {})}
-        self.send({**ports, "parameters": takes_parameters(self.code), "informational": self.is_informational})
-        for line in self.messages:
+        generation = {"generates": hasattr(self.code, "generate"), "concurrent": self.generations is not None}
+        self.send({**ports, **generation, "parameters": takes_parameters(self.code), "informational": self.is_informational})
+        while line := self.next_request():
             try:
                 response = self.answer(json.loads(line))
             except UndefinedFunction as error:
                 response = {"error": f"ValueError: this model does not define {error}()", "is_input": True}
             except Exception as error:  # noqa: BLE001  The client is told about any exception of the model.
-                traceback.print_exc()
-                message = str(error).partition("\nStack trace:")[0]  # XGBoost appends that of its C++ code.
-                response = {"error": f"{type(error).__name__}: {message}", "is_input": isinstance(error, ValueError)}
+                response = report(error)
             self.send(response)
 
 

@@ -70,14 +70,22 @@ const timeChart = (title, seconds, paths) => {
   return { title, inputs: [seconds, paths], figure };
 };
 
+// Each entry of a history is one second.
+const pathOf = (history, column, factor, look) => {
+  const points = withValues(history.map((entry, i) => [i + 1 - history.length, entry[column]]));
+  return { points: points.map(([second, value]) => [second, factor * value]), look };
+};
+
+export const tokenCharts = (all) =>
+  all.slice(0, 4).flatMap(({ name, version, history }) => [
+    timeChart(`${name}, version ${version}: tokens/s over time (s)`, history.length, [pathOf(history, 0, 1, THICK)]),
+    timeChart("p50 time (ms) to the first token (thick line) and between tokens", history.length, [pathOf(history, 2, 1000, THIN), pathOf(history, 1, 1000, THICK)]),
+  ]);
+
 export const trafficCharts = (all) =>
   all.slice(0, 4).flatMap(({ name, version, history }) => {
-    const pathOf = (column, factor, look) => {
-      const points = withValues(history.map((entry, i) => [i + 1 - history.length, entry[column]]));
-      return { points: points.map(([second, value]) => [second, factor * value]), look };
-    };
     return [
-      timeChart(`${name}, version ${version}: throughput (requests/s) over time (s)`, history.length, [pathOf(0, 1, THICK)]),
-      timeChart("Latency (ms): p50 (thick line) and p99", history.length, [pathOf(2, 1000, THIN), pathOf(1, 1000, THICK)]),
+      timeChart(`${name}, version ${version}: throughput (requests/s) over time (s)`, history.length, [pathOf(history, 0, 1, THICK)]),
+      timeChart("Latency (ms): p50 (thick line) and p99", history.length, [pathOf(history, 2, 1000, THIN), pathOf(history, 1, 1000, THICK)]),
     ];
   });

@@ -1,5 +1,5 @@
 // The lists of sweeps and deployments, as in lists.js, made of boards.
-import { trafficCharts, trialCharts } from "/figures.js";
+import { tokenCharts, trafficCharts, trialCharts } from "/figures.js";
 import { board } from "/head.js";
 import { formatValue } from "/text.js";
 
@@ -23,6 +23,9 @@ const trials = async (query) => {
 };
 
 const milliseconds = (seconds) => (seconds === null ? "" : `${formatValue(1000 * seconds)} ms`);
+
+// A second without requests has no latency.
+const latest = (history, column) => history.findLast((entry) => entry[column] !== null)?.[column] ?? null;
 
 export const work = {
   sweeps: {
@@ -48,5 +51,19 @@ export const work = {
     charts: trafficCharts,
     columns: [["name", "Name"], ["version", "Version"], ["percent", "Traffic", (percent, row) => `${percent} %${row.shadow ? ", shadow" : ""}`], ["replicas", "Replicas"],
       ["rate", "Requests/s"], ["median", "p50 latency", milliseconds], ["tail", "p99 latency", milliseconds], ["answered", "Succeeded"], ["failed", "Failed"], ["address", "Gateway"]],
+  },
+  language_models: {
+    title: "Language models",
+    rows: async () => (await board("language_models")).map((one) => ({ ...one, rate: one.history.at(-1)[0], first: latest(one.history, 1), between: latest(one.history, 2) })),
+    charts: tokenCharts,
+    columns: [["name", "Name"], ["version", "Version"], ["replicas", "Replicas"], ["running", "Running"], ["waiting", "Queued"], ["rate", "Tokens/s"],
+      ["first", "p50 time to first token", milliseconds], ["between", "p50 time between tokens", milliseconds],
+      ["cached", "Cached prompt tokens", (share) => (share === null ? "" : `${Math.round(100 * share)} %`)], ["address", "Gateway"]],
+    links: () => [["Tokens per key", "key_usage", {}]],
+  },
+  key_usage: {
+    below: "language_models",
+    rows: () => board("key_usage"),
+    columns: [["fingerprint", "API key (SHA-256)"], ["name", "Model"], ["requests", "Requests"], ["prompt", "Prompt tokens"], ["completion", "Completion tokens"], ["address", "Gateway"]],
   },
 };

@@ -36,6 +36,11 @@ def check_parameters(parameters: dict[str, Any], known: tuple[str, ...]) -> dict
     return parameters
 
 
+def check_length(tokens: int, maximum: int) -> None:
+    if tokens > maximum:
+        raise ValueError(f"a text has {tokens} tokens, but the maximum is {maximum}; shorten it, or set the parameter truncation to true")
+
+
 class Transformer(LibraryModel):
     """A request has either text or an image, or the tensors that the model's forward() takes, such as input_ids."""
 
@@ -68,8 +73,7 @@ class Transformer(LibraryModel):
         texts = [read_texts(inputs, name) for name in ("text", "text_pair") if name in inputs]
         limit = {"truncation": True, "max_length": self.max_length} if truncation else {}
         tokens = self.tokenizer(*texts, padding=len(texts[0]) > 1, return_tensors="pt", **limit)
-        if (length := tokens["input_ids"].shape[1]) > self.max_length:
-            raise ValueError(f"a text has {length} tokens, but the maximum is {self.max_length}; set the parameter truncation to true")
+        check_length(tokens["input_ids"].shape[1], self.max_length)
         return tokens
 
     def read_images(self, inputs: dict[str, Array]) -> Any:
@@ -168,8 +172,8 @@ class Encoder(Transformer):
         require("sentence_transformers", "sentence-transformers")
 
     def predict(self, _: Any, inputs: dict[str, Array], parameters: dict[str, Any]) -> dict[str, Any]:
-        check_parameters(parameters, ())
-        tensors = self.encode(inputs, truncation=True)
+        check_parameters(parameters, ("truncation", "count_tokens"))
+        tensors = self.encode(inputs, truncation=parameters.get("truncation", True))
         result = self.forward(tensors)
         if "text" not in inputs:
             return name_outputs(result)
@@ -180,7 +184,8 @@ class Encoder(Transformer):
             pooled = states.masked_fill(mask == 0, -self.torch.inf).amax(1)
         else:
             pooled = (states * mask).sum(1) / mask.sum(1).clamp(min=1)
-        return {"embedding": self.torch.nn.functional.normalize(pooled, dim=1) if self.normalizes else pooled}
+        counts = {"token_count": tensors["attention_mask"].sum(1)} if parameters.get("count_tokens") else {}
+        return {"embedding": self.torch.nn.functional.normalize(pooled, dim=1) if self.normalizes else pooled, **counts}
 
 
 class SentenceEncoder(LibraryModel):
@@ -191,14 +196,23 @@ class SentenceEncoder(LibraryModel):
         self.OUTPUTS = {"embedding": ("FP32", [-1, self.model.encode([""], show_progress_bar=False).shape[1]])}
 
     def predict(self, _: Any, inputs: dict[str, Array], parameters: dict[str, Any]) -> dict[str, Any]:
-        check_parameters(parameters, ("prompt", "prompt_name", "normalize_embeddings"))
+        check_parameters(parameters, ("prompt", "prompt_name", "normalize_embeddings", "truncation", "count_tokens"))
         if "input_ids" in inputs:
             check_names(inputs, ["input_ids"], ["attention_mask", "token_type_ids", "position_ids"])
             tensors = {name: to_tensor(self.torch, name, array, self.model.device) for name, array in inputs.items()}
             with self.torch.inference_mode(), input_errors():
                 return name_outputs(self.model[0].auto_model(**tensors))
         check_names(inputs, ["text"])
-        return {"embedding": self.model.encode(read_texts(inputs, "text"), show_progress_bar=False, **parameters)}
+        texts, truncates, counts_tokens = read_texts(inputs, "text"), parameters.pop("truncation", True), parameters.pop("count_tokens", False)
+        counts = self.count_tokens(texts, parameters) if counts_tokens or not truncates else []
+        if not truncates:
+            check_length(max(counts), self.model.max_seq_length or sys.maxsize)
+        embeddings = self.model.encode(texts, show_progress_bar=False, **parameters)
+        return {"embedding": embeddings, **({"token_count": self.torch.tensor(counts)} if counts_tokens else {})}
+
+    def count_tokens(self, texts: list[str], parameters: dict[str, Any]) -> list[int]:
+        prompt = parameters.get("prompt") or self.model.prompts.get(parameters.get("prompt_name", self.model.default_prompt_name)) or ""
+        return [len(self.model.tokenizer.encode(prompt + text)) for text in texts]
 
 
 def load(directory: pathlib.Path) -> LibraryModel:

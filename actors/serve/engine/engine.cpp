@@ -1,0 +1,44 @@
+#include "actors/serve/engine/engine.h"
+
+#include <future>
+#include <thread>
+
+namespace troupe::serve {
+namespace {
+
+constexpr auto kEnginePollInterval = std::chrono::milliseconds(20);
+
+}  // namespace
+
+std::unique_ptr<EngineCall> Engine::start(const EngineRequest& request) {
+  std::unique_ptr<EngineCall> call = open(request);
+  call->in_progress_ = calls_;
+  return call;
+}
+
+void Engine::drain(std::chrono::milliseconds limit, const std::function<bool()>& has_ended) {
+  auto end = std::chrono::steady_clock::now() + limit;
+  set_ready(false);
+  while (calls_.use_count() > 1 && std::chrono::steady_clock::now() < end && !has_ended())
+    std::this_thread::sleep_for(kEnginePollInterval);
+}
+
+EnginePart read_whole(EngineCall& call, std::chrono::milliseconds limit,
+                      const std::function<bool()>& gives_up) {
+  auto end = std::chrono::steady_clock::now() + limit;
+  EnginePart whole;
+  while (whole.state == EnginePart::State::more) {
+    auto promise = std::make_shared<std::promise<EnginePart>>();
+    std::future<EnginePart> next = promise->get_future();
+    call.read([promise](EnginePart part) { promise->set_value(std::move(part)); });
+    do {
+      if (std::chrono::steady_clock::now() > end || gives_up()) return whole;
+    } while (next.wait_for(kEnginePollInterval) != std::future_status::ready);
+    EnginePart part = next.get();
+    part.data = std::move(whole.data) + part.data;
+    whole = std::move(part);
+  }
+  return whole;
+}
+
+}  // namespace troupe::serve

@@ -1,0 +1,41 @@
+#include "actors/serve/engine/event_loop.h"
+
+#include <signal.h>
+
+#include <asio/executor_work_guard.hpp>
+#include <asio/io_context.hpp>
+#include <asio/post.hpp>
+#include <asio/steady_timer.hpp>
+#include <memory>
+#include <thread>
+
+namespace troupe::serve {
+namespace {
+
+asio::io_context* start_engine_loop() {
+  auto* loop = new asio::io_context(1);
+  std::thread([loop] {
+    sigset_t all;
+    sigfillset(&all);
+    ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
+    auto keep_running = asio::make_work_guard(*loop);
+    loop->run();
+  }).detach();
+  return loop;
+}
+
+}  // namespace
+
+asio::io_context& engine_loop() {
+  static asio::io_context* const loop = start_engine_loop();
+  return *loop;
+}
+
+void post_to_engine_loop(std::function<void()> function) { asio::post(engine_loop(), std::move(function)); }
+
+void post_to_engine_loop(std::chrono::milliseconds delay, std::function<void()> function) {
+  auto timer = std::make_shared<asio::steady_timer>(engine_loop(), delay);
+  timer->async_wait([timer, function = std::move(function)](std::error_code) { function(); });
+}
+
+}  // namespace troupe::serve

@@ -1,0 +1,21 @@
+// The thread on which a process exchanges requests and responses with engines. It starts on first use and
+// runs until the process exits.
+//
+// Thread: any. The functions that run on it must not block or throw.
+#pragma once
+
+#include <chrono>
+#include <functional>
+
+namespace asio {
+class io_context;
+}  // namespace asio
+
+namespace troupe::serve {
+
+asio::io_context& engine_loop();
+// Runs the function after the work that is already pending.
+void post_to_engine_loop(std::function<void()> function);
+void post_to_engine_loop(std::chrono::milliseconds delay, std::function<void()> function);
+
+}  // namespace troupe::serve

@@ -1,0 +1,223 @@
+#include "actors/serve/engine/presets.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <cstdlib>
+
+#include "troupe/errors.h"
+
+namespace troupe::serve {
+namespace {
+
+using Words = std::vector<std::string>;
+
+constexpr std::uint32_t kLlamaSlots = 8;
+constexpr std::uint32_t kGpuEngineConcurrency = 256;  // The default of vLLM's --max-num-seqs.
+constexpr std::uint32_t kTransformersConcurrency = 32;
+constexpr std::uint32_t kCommandConcurrency = 2048;
+constexpr double kUsableGpuMemory = 0.9;  // The default of vLLM's --gpu-memory-utilization.
+
+[[noreturn]] void refuse_engine(const std::string& why) {
+  throw_failure(Error(ErrorKind::invalid_argument, why));
+}
+
+void append(Words& to, const Words& more) { to.insert(to.end(), more.begin(), more.end()); }
+
+std::string installation_of(const std::string& preset) {
+  if (preset == "llama-server")
+    return "llama-server (`conda install -c conda-forge llama.cpp`, or a release of llama.cpp)";
+  if (preset == "vllm") return "vLLM (`pip install vllm`)";
+  if (preset == "sglang") return "SGLang (`pip install sglang`)";
+  return "transformers 5 or later (`pip install 'transformers[serving]'`)";
+}
+
+Words suitable_presets(const EngineModel& model) {
+  if (model.is_gguf) return {"llama-server"};
+  if (!model.adapters.empty()) return {"vllm", "sglang"};
+  return model.sees_gpu ? Words{"vllm", "sglang", "transformers"} : Words{"transformers", "vllm", "sglang"};
+}
+
+std::string replace_all(std::string text, std::string_view placeholder, const std::string& value) {
+  for (std::size_t at = 0; (at = text.find(placeholder, at)) != std::string::npos; at += value.size())
+    text.replace(at, placeholder.size(), value);
+  return text;
+}
+
+Words named_adapters(const EngineModel& model) {
+  Words out;
+  for (const EngineModel::Adapter& adapter : model.adapters) out.push_back(adapter.name + "=" + adapter.path);
+  return out;
+}
+
+std::string fill_in(const std::string& word, const EngineModel& model, std::uint16_t port) {
+  std::string out = replace_all(word, "${port}", std::to_string(port));
+  return replace_all(replace_all(out, "${name}", model.name), "${model}", model.path);
+}
+
+Words fill_in(const Words& words, const EngineModel& model, std::uint16_t port) {
+  Words out;
+  for (const std::string& word : words)
+    append(out, word == "${adapters}" ? named_adapters(model) : Words{fill_in(word, model, port)});
+  return out;
+}
+
+// The server has `base` for the model, and this prefix before the name of each adapter.
+void select_by_name(EngineLaunch& launch, const EngineModel& model, const std::string& base,
+                    const std::string& prefix = "") {
+  launch.dialect.selections[""] = {base};
+  for (const EngineModel::Adapter& adapter : model.adapters)
+    launch.dialect.selections[adapter.name] = {prefix + adapter.name};
+}
+
+// An adapter that a request does not list may keep its default scale, so all are listed.
+std::string llama_scales(const EngineModel& model, const std::string& active) {
+  Words scales;
+  for (const EngineModel::Adapter& adapter : model.adapters)
+    scales.push_back(fmt::format(R"({{"id":{},"scale":{}}})", scales.size(), adapter.name == active ? 1 : 0));
+  return scales.empty() ? "" : fmt::format("[{}]", fmt::join(scales, ","));
+}
+
+void plan_llama_server(EngineLaunch& launch, const EngineOptions& options, const EngineModel& model) {
+  append(launch.command, {"--model", model.path, "--alias", model.name});
+  auto sets_slots = [](const std::string& word) { return word == "-np" || word == "--parallel"; };
+  auto slots = std::ranges::find_if(options.args, sets_slots);
+  int given = options.args.end() - slots >= 2 ? std::atoi(slots[1].c_str()) : 0;
+  // Without the second option, each slot would get only a fraction of the context.
+  if (slots == options.args.end())
+    append(launch.command, {"--parallel", std::to_string(kLlamaSlots), "--kv-unified"});
+  // The surplus waits in the server, so that a slot is never idle.
+  if (launch.max_concurrency == 0)
+    launch.max_concurrency = 2 * (given > 0 ? static_cast<std::uint32_t>(given) : kLlamaSlots);
+  // Each request holds a thread, and the health check needs one too.
+  append(launch.command, {"--threads-http", std::to_string(launch.max_concurrency + 2)});
+  if (!model.threads.empty()) append(launch.command, {"--threads", model.threads});
+  if (!model.projector.empty()) append(launch.command, {"--mmproj", model.projector});
+  if (model.is_embedding) launch.command.emplace_back("--embeddings");
+  Words paths;
+  launch.dialect.selections[""] = {model.name, llama_scales(model, "")};
+  for (const EngineModel::Adapter& adapter : model.adapters) {
+    paths.push_back(adapter.path);
+    launch.dialect.selections[adapter.name] = {model.name, llama_scales(model, adapter.name)};
+  }
+  if (!paths.empty()) append(launch.command, {"--lora", fmt::format("{}", fmt::join(paths, ","))});
+}
+
+void add_gpu_options(Words& command, double gpus, const char* count_option, const char* fraction_option) {
+  if (gpus > 1 && count_option != nullptr) append(command, {count_option, std::to_string(std::lround(gpus))});
+  if (gpus > 0 && gpus < 1)
+    append(command, {fraction_option, fmt::format("{:.4g}", kUsableGpuMemory * gpus)});
+}
+
+void plan_vllm(EngineLaunch& launch, const EngineModel& model) {
+  append(launch.command, {model.path, "--served-model-name", model.name, "--enable-prompt-tokens-details"});
+  add_gpu_options(launch.command, model.gpus, "--tensor-parallel-size", "--gpu-memory-utilization");
+  select_by_name(launch, model, model.name);
+  if (model.adapters.empty()) return;
+  int max_rank = 16;  // vLLM takes only certain values.
+  for (const EngineModel::Adapter& adapter : model.adapters)
+    while (max_rank < std::min(adapter.rank, 512)) max_rank *= 2;
+  append(launch.command, {"--enable-lora", "--max-lora-rank", std::to_string(max_rank), "--lora-modules"});
+  append(launch.command, named_adapters(model));
+}
+
+void plan_sglang(EngineLaunch& launch, const EngineModel& model) {
+  append(launch.command,
+         {"--model-path", model.path, "--served-model-name", model.name, "--enable-cache-report"});
+  add_gpu_options(launch.command, model.gpus, "--tp-size", "--mem-fraction-static");
+  select_by_name(launch, model, model.name, model.name + ":");
+  if (model.adapters.empty()) return;
+  append(launch.command, {"--enable-lora", "--lora-paths"});
+  append(launch.command, named_adapters(model));
+}
+
+void plan_transformers(EngineLaunch& launch, const EngineModel& model) {
+  append(launch.command, {model.path, "--continuous-batching"});
+  add_gpu_options(launch.command, model.gpus, nullptr, "--cb-max-memory-percent");
+  // On a CPU, the cache would otherwise take most of the machine's memory.
+  if (!model.sees_gpu)
+    append(launch.command,
+           {"--cb-block-size", "32", "--cb-num-blocks", "512", "--cb-max-batch-tokens", "256"});
+  select_by_name(launch, model, model.path);
+  if (launch.max_concurrency == 0) launch.max_concurrency = kTransformersConcurrency;
+}
+
+void plan_preset(EngineLaunch& launch, const EngineOptions& options, const EngineModel& model,
+                 const InstalledEngines& installed, std::uint16_t port) {
+  launch.name = choose_preset(options, model, installed);
+  launch.command = installed.at(launch.name);
+  if (launch.name == "llama-server") plan_llama_server(launch, options, model);
+  if (launch.name == "vllm") plan_vllm(launch, model);
+  if (launch.name == "sglang") plan_sglang(launch, model);
+  if (launch.name == "transformers") plan_transformers(launch, model);
+  append(launch.command, {"--host", "127.0.0.1", "--port", std::to_string(port)});
+  if (launch.max_concurrency == 0) launch.max_concurrency = kGpuEngineConcurrency;
+  launch.warmup = model.is_embedding
+                      ? EngineRequest{"/v1/embeddings", R"({"input":"Hello"})"}
+                      : EngineRequest{"/v1/completions", R"({"prompt":"Hello","max_tokens":1})"};
+}
+
+}  // namespace
+
+std::string choose_preset(const EngineOptions& options, const EngineModel& model,
+                          const InstalledEngines& installed) {
+  Words advice;
+  for (const std::string& preset : options.name.empty() ? suitable_presets(model) : Words{options.name}) {
+    if (installed.contains(preset)) return preset;
+    advice.push_back(installation_of(preset));
+  }
+  refuse_engine(fmt::format(
+      "no engine for {}{} is installed; install {} on the node, or give its location in the deployment file "
+      "with {}`engine: {{name: NAME, executable: PATH}}`",
+      model.name, model.adapters.empty() ? "" : " and its LoRA adapters", fmt::join(advice, " or "),
+      model.is_gguf ? "" : "`python: PATH` or "));
+}
+
+void check_engine(const EngineOptions& options, bool is_gguf) {
+  if (options.name == "llama-server" && !is_gguf) {
+    refuse_engine(
+        "the engine llama-server needs a .gguf file; convert the model with convert_hf_to_gguf.py of "
+        "llama.cpp, or use vllm, sglang or transformers");
+  }
+  if (options.name == "transformers" && is_gguf)
+    refuse_engine(
+        "the engine transformers needs a Hugging Face directory; use llama-server for a .gguf file");
+  if (options.adapters.empty()) return;
+  if (options.name == "transformers")
+    refuse_engine("the engine transformers does not serve LoRA adapters; use vllm, sglang or llama-server");
+  if (!options.command.empty()) {
+    if (std::ranges::count(options.command, "${adapters}") + std::ranges::count(options.args, "${adapters}") >
+        0)
+      return;
+    refuse_engine("the engine's command must have the argument ${adapters} if `adapters` is set");
+  }
+  bool needs_gguf = is_gguf && (options.name.empty() || options.name == "llama-server");
+  for (const LoraAdapter& adapter : options.adapters) {
+    if (adapter.file.ends_with(".gguf") == needs_gguf) continue;
+    refuse_engine(fmt::format("the adapter {} must be {}", adapter.name,
+                              needs_gguf ? "a .gguf file, as the model is; convert it with "
+                                           "convert_lora_to_gguf.py of llama.cpp"
+                                         : "a PEFT directory with adapter_config.json for this engine"));
+  }
+}
+
+EngineLaunch plan_launch(const EngineOptions& options, const EngineModel& model,
+                         const InstalledEngines& installed, std::uint16_t port) {
+  EngineLaunch launch;
+  launch.dialect.stream_usage = options.stream_usage;
+  launch.max_concurrency = model.max_concurrency;
+  if (options.command.empty()) {
+    plan_preset(launch, options, model, installed, port);
+  } else {
+    launch.command = fill_in(options.command, model, port);
+    launch.name = launch.command.front();
+    select_by_name(launch, model,
+                   options.model_name.empty() ? model.name : fill_in(options.model_name, model, port));
+    if (launch.max_concurrency == 0) launch.max_concurrency = kCommandConcurrency;
+  }
+  append(launch.command, fill_in(options.args, model, port));
+  return launch;
+}
+
+}  // namespace troupe::serve

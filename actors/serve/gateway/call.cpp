@@ -1,0 +1,90 @@
+#include "actors/serve/gateway/call.h"
+
+#include <fmt/core.h>
+
+#include <cstdio>
+
+#include "actors/serve/protocol/infer.h"
+
+namespace troupe::serve {
+namespace {
+
+constinit Room room_for_bodies(std::size_t{1} << 30);
+
+// A client's W3C traceparent is taken over: the span bears it, and its flag "sampled" decides.
+telemetry::Span span_of(const Exchange& request) {
+  if (!telemetry::is_recording()) return {};
+  std::string parent(request.header("traceparent"));
+  char trace[33], from[17];
+  unsigned flags = 0;
+  bool has_parent = parent.size() == 55 &&
+                    std::sscanf(parent.c_str(), "00-%32[0-9a-f]-%16[0-9a-f]-%2x", trace, from, &flags) == 3;
+  if (has_parent && (flags & 1) == 0) return {};
+  telemetry::Span out(request.path(), "request", has_parent);
+  if (out)
+    out.describe("request " + std::string(request.id()) + (has_parent ? ", traceparent " + parent : ""));
+  return out;
+}
+
+}  // namespace
+
+Call::Call(const Router& by, std::shared_ptr<Exchange> of, std::shared_ptr<Host> to, std::string name)
+    : router(&by),
+      exchange(std::move(of)),
+      host(std::move(to)),
+      model(std::move(name)),
+      span(span_of(*exchange)),
+      room(room_for_bodies.take(exchange->body().size())) {}
+
+bool Call::handle_failure(const Outcome& outcome) const {
+  if (outcome.is_rerouted)
+    router->answer(exchange);
+  else if (outcome.status != 200)
+    send_refusal(*exchange, outcome);
+  return outcome.status != 200;
+}
+
+void StreamingCall::write_events(std::string_view events) {
+  if (!stream_) {
+    // nginx buffers a response unless it has the first of these headers.
+    stream_ = exchange->http_reply()->stream("text/event-stream",
+                                             {{"X-Accel-Buffering", "no"}, {"Cache-Control", "no-cache"}});
+  }
+  if (host->dispatcher() != nullptr)
+    stream_->append(events);
+  else
+    stream_->write(events);
+}
+
+void StreamingCall::end_stream() {
+  write_events("");
+  stream_.reset();
+}
+
+bool StreamingCall::is_congested() const {
+  constexpr std::size_t kMaxUnsentBytes = std::size_t{16} << 10;
+  return stream_ && stream_->unsent() > kMaxUnsentBytes;
+}
+
+const Served* find_served(const Table& table, const std::string& name) {
+  const Served* served = table.find(name);
+  if (served == nullptr && table.failed.contains(name))
+    throw BadRequest(fmt::format("model '{}' failed to load on this node; see `troupe serve status`", name),
+                     503);
+  if (served == nullptr && (!table.is_told || table.coming.contains(name)))
+    throw BadRequest(fmt::format("model '{}' is loading; retry later", name), 503);
+  return served;
+}
+
+void expect_method(const Exchange& request, std::string_view method) {
+  if (request.method() == method || (method == "GET" && request.method() == "HEAD")) return;
+  throw BadRequest(fmt::format("the method must be {} for this route, got {}", method, request.method()), 405,
+                   method == "GET" ? "GET, HEAD" : "POST");
+}
+
+void send_refusal(Exchange& exchange, const Outcome& outcome) {
+  if (outcome.status == 429 || outcome.status == 503) exchange.add_header("Retry-After", "1");
+  exchange.send_json(outcome.status, error_json(outcome.why));
+}
+
+}  // namespace troupe::serve

@@ -1,0 +1,52 @@
+// A request on its way to a version. It keeps the host alive until the request is answered.
+//
+// Owner: the functions that wait for its outcome. Thread: any, one at a time. Errors: BadRequest.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "actors/serve/gateway/room.h"
+#include "actors/serve/gateway/routes.h"
+#include "troupe/http.h"
+
+namespace troupe::serve {
+
+struct Call {
+  Call(const Router& by, std::shared_ptr<Exchange> of, std::shared_ptr<Host> to, std::string name);
+
+  // Answers or reroutes the request unless the outcome is a success. Returns whether it has done so.
+  bool handle_failure(const Outcome& outcome) const;
+
+  const Router* router;
+  std::shared_ptr<Exchange> exchange;
+  std::shared_ptr<Host> host;
+  std::string model;
+  telemetry::Span span;
+  Room::Share room;
+};
+
+// A call whose response may be a stream of server-sent events.
+class StreamingCall : public Call {
+ public:
+  using Call::Call;
+
+  // Starts the stream if necessary. On the engine loop it never waits, and is_congested() applies instead.
+  void write_events(std::string_view events);
+  void end_stream();
+  // Once this is true, the status has been sent, so an error must be an event too.
+  bool has_stream() const { return stream_.has_value(); }
+  bool is_unwanted() const { return stream_ ? stream_->is_unwanted() : exchange->is_unwanted(); }
+  bool is_congested() const;
+
+ private:
+  std::optional<HttpStream> stream_;
+};
+
+// Throws with status 503 while the deployment loads, and returns null if there is none.
+const Served* find_served(const Table& table, const std::string& name);
+void expect_method(const Exchange& request, std::string_view method);
+void send_refusal(Exchange& exchange, const Outcome& outcome);
+
+}  // namespace troupe::serve

@@ -1,0 +1,59 @@
+#include "actors/serve/openai/errors.h"
+
+#include <fmt/core.h>
+
+#include <nlohmann/json.hpp>
+
+#include "actors/serve/openai/json_object.h"
+#include "troupe/text.h"
+
+namespace troupe::serve {
+namespace {
+
+constexpr std::size_t kMaxEngineMessage = 4000;
+
+const char* error_type_of(int status) {
+  if (status == 429) return "rate_limit_error";
+  return status < 500 ? "invalid_request_error" : "server_error";
+}
+
+std::string string_or_null(const std::string& text) { return text.empty() ? "null" : text::quote_json(text); }
+
+// Returns an empty string for any other JSON value.
+std::string decode_string(std::string_view json) {
+  if (!json.starts_with('"')) return "";
+  auto value = nlohmann::json::parse(json, nullptr, false);
+  return value.is_string() ? value.get<std::string>() : std::string(json);
+}
+
+}  // namespace
+
+std::string ApiError::to_json() const {
+  return fmt::format(R"({{"error":{{"message":{},"type":{},"param":{},"code":{}}}}})",
+                     text::quote_json(message), text::quote_json(type.empty() ? error_type_of(status) : type),
+                     string_or_null(param), string_or_null(code));
+}
+
+// llama-server and vLLM nest an object under "error", SGLang has its fields at the top, and FastAPI uses
+// "detail".
+ApiError read_engine_error(int status, std::string_view body) {
+  JsonObject top = JsonObject::parse(body).value_or(JsonObject());
+  JsonObject fields = JsonObject::parse(top.get("error")).value_or(top);
+  std::string_view message = body;
+  for (const char* name : {"detail", "error", "message"})
+    if (fields.has(name)) message = fields.get(name);
+  ApiError out{status, message.starts_with('"') ? decode_string(message) : std::string(message),
+               decode_string(fields.get("param")), decode_string(fields.get("code")),
+               decode_string(fields.get("type"))};
+  if (out.message.size() > kMaxEngineMessage) out.message.resize(kMaxEngineMessage);
+  if (out.message.empty()) out.message = fmt::format("the engine responded with status {}", status);
+  if (status == 0)
+    out.status = static_cast<int>(std::min<std::uint64_t>(fields.get_count("code").value_or(500), 600));
+  // Status 501 means that the client has asked for something that this model cannot do.
+  if (out.status == 501) out.status = 400;
+  if (out.status < 400 || out.status > 599) out.status = 502;
+  if (out.type == "exceed_context_size_error" && out.code.empty()) out.code = "context_length_exceeded";
+  return out;
+}
+
+}  // namespace troupe::serve

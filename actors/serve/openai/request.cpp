@@ -1,0 +1,124 @@
+#include "actors/serve/openai/request.h"
+
+#include <fmt/core.h>
+#include <simdjson.h>
+
+#include "actors/serve/openai/errors.h"
+
+namespace troupe::serve {
+namespace {
+
+using JsonValue = simdjson::dom::element;
+
+// Parsing takes a thread that also serves other clients.
+constexpr std::size_t kMaxApiBodyBytes = std::size_t{64} << 20;
+constexpr std::size_t kMaxApiDepth = 100;
+
+// A null counts as absent.
+std::optional<JsonValue> field_of(const JsonValue& object, std::string_view name) {
+  JsonValue value;
+  if (object.at_key(name).get(value) != simdjson::SUCCESS || value.is_null()) return std::nullopt;
+  return value;
+}
+
+[[noreturn]] void refuse_field(const std::string& name, const char* expected,
+                               const std::optional<JsonValue>& value) {
+  constexpr std::size_t kMaxQuoted = 100;
+  if (!value) throw ApiError{400, fmt::format("{} is missing; it must be {}", name, expected), name};
+  throw ApiError{
+      400,
+      fmt::format("{} must be {}, got {}", name, expected, simdjson::minify(*value).substr(0, kMaxQuoted)),
+      name};
+}
+
+bool read_flag(const JsonValue& object, const char* name) {
+  std::optional<JsonValue> value = field_of(object, name);
+  if (value && !value->is_bool()) refuse_field(name, "true or false", value);
+  return value && value->get_bool().value_unsafe();
+}
+
+void add_to_prompt(PromptPrefixes& prefixes, const std::optional<JsonValue>& value) {
+  if (value && value->is_string())
+    prefixes.add_text(value->get_string().value_unsafe());
+  else if (value)
+    prefixes.add_text(simdjson::minify(*value));
+}
+
+// Some engines respond with status 500 to these mistakes, which could cause an automatic rollback.
+void read_messages(const JsonValue& body, PromptPrefixes& prefixes) {
+  std::optional<JsonValue> field = field_of(body, "messages");
+  simdjson::dom::array messages;
+  if (!field || field->get(messages) != simdjson::SUCCESS || messages.size() == 0)
+    refuse_field("messages", "an array with at least one message", field);
+  add_to_prompt(prefixes, field_of(body, "tools"));  // Chat templates put them first.
+  std::size_t index = 0;
+  for (JsonValue message : messages) {
+    if (!message.is_object()) refuse_field(fmt::format("messages[{}]", index), "an object", message);
+    std::optional<JsonValue> role = field_of(message, "role");
+    if (!role || !role->is_string()) refuse_field(fmt::format("messages[{}].role", index), "a string", role);
+    std::optional<JsonValue> content = field_of(message, "content");
+    if (content && !content->is_string() && !content->is_array())
+      refuse_field(fmt::format("messages[{}].content", index), "a string or an array of parts", content);
+    prefixes.add_label(role->get_string().value_unsafe());
+    add_to_prompt(prefixes, content);
+    ++index;
+  }
+}
+
+JsonValue read_text_or_array(const JsonValue& body, const char* name) {
+  std::optional<JsonValue> value = field_of(body, name);
+  if (!value || (!value->is_string() && !value->is_array()))
+    refuse_field(name, "a string or an array", value);
+  return *value;
+}
+
+}  // namespace
+
+const char* path_of(ApiRoute route) {
+  if (route == ApiRoute::chat) return "/v1/chat/completions";
+  return route == ApiRoute::completion ? "/v1/completions" : "/v1/embeddings";
+}
+
+std::optional<ApiRoute> api_route_of(std::string_view path) {
+  for (ApiRoute route : {ApiRoute::chat, ApiRoute::completion, ApiRoute::embedding})
+    if (path == path_of(route)) return route;
+  return std::nullopt;
+}
+
+bool is_openai_path(std::string_view path) {
+  return api_route_of(path) || path == "/v1/models" || path.starts_with("/v1/models/");
+}
+
+ApiRequest read_api_request(ApiRoute route, const std::string& body) {
+  if (body.size() > kMaxApiBodyBytes)
+    throw ApiError{413, fmt::format("the body must be at most 64MiB, got {} bytes", body.size())};
+  simdjson::dom::parser parser;
+  JsonValue top;
+  simdjson::error_code error = parser.allocate(body.size(), kMaxApiDepth);
+  if (error == simdjson::SUCCESS) error = parser.parse(body.data(), body.size(), false).get(top);
+  if (error != simdjson::SUCCESS)
+    throw ApiError{400, fmt::format("the body is not valid JSON: {}", simdjson::error_message(error))};
+  if (!top.is_object()) throw ApiError{400, "the body must be a JSON object"};
+  std::optional<JsonValue> model = field_of(top, "model");
+  if (!model || !model->is_string()) refuse_field("model", "the name of a model in /v1/models", model);
+  ApiRequest out;
+  out.route = route;
+  out.model = model->get_string().value_unsafe();
+  if (route == ApiRoute::embedding) {
+    read_text_or_array(top, "input");
+    return out;
+  }
+  out.is_stream = read_flag(top, "stream");
+  if (std::optional<JsonValue> options = field_of(top, "stream_options")) {
+    if (!options->is_object()) refuse_field("stream_options", "an object", options);
+    out.includes_usage = read_flag(*options, "include_usage");
+  }
+  out.prefixes.add_label(out.model);  // An adapter does not share the cache of its base model.
+  if (route == ApiRoute::chat)
+    read_messages(top, out.prefixes);
+  else
+    add_to_prompt(out.prefixes, read_text_or_array(top, "prompt"));
+  return out;
+}
+
+}  // namespace troupe::serve

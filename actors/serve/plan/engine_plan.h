@@ -1,0 +1,18 @@
+// The keys `engine` and `adapters` of a deployment file. Thread and errors: as in plan.h.
+#pragma once
+
+#include "actors/serve/plan/plan.h"
+#include "actors/serve/registry/format.h"
+#include "actors/support/settings/section.h"
+
+namespace troupe::serve {
+
+void read_engine_plan(const settings::Section& all, ServePlan& plan);
+// Returns the model to serve. Its format is kEngineFormat if an engine serves it.
+ModelChoice choose_for_plan(const ServePlan& plan, const ModelVersion& version, Blobs& blobs);
+// Adds the adapters and the defaults of engines to a deployment that has its versions.
+void resolve_engine(const ServePlan& plan, Deployment& deployment, Blobs& blobs);
+// Throws if clients could not tell a name or an adapter of the deployment from those of the other one.
+void check_distinct_names(const Deployment& deployment, const Deployment& other);
+
+}  // namespace troupe::serve

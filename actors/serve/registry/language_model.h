@@ -1,0 +1,31 @@
+// Recognizes the files that engines serve: GGUF files, generative Hugging Face models and LoRA adapters.
+//
+// Thread: any. Errors: NotFound for a blob that this machine cannot fetch. `file` is as in ModelChoice.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "actors/serve/registry/model_version.h"
+#include "troupe/blob.h"
+
+namespace troupe::serve {
+
+enum class GgufKind : unsigned char { model, later_shard, projector, adapter };
+GgufKind gguf_kind(const ModelFile& file, Blobs& blobs);
+// Returns the names of all files of a GGUF model, given the name of its first file.
+std::vector<std::string> gguf_shards(const std::string& name);
+// Returns the only multimodal projector beside a GGUF file, or an empty string.
+std::string projector_of(const std::vector<ModelFile>& files, const std::string& file);
+
+// Returns whether the Hugging Face directory has a decoder that generates text.
+bool generates_text(const std::vector<ModelFile>& files, const std::string& directory, Blobs& blobs);
+bool is_embedding_model(const std::vector<ModelFile>& files, const std::string& file, Blobs& blobs);
+
+// Returns the LoRA adapters: GGUF files and PEFT directories. One in the top directory hides the checkpoints
+// below it.
+std::vector<std::string> adapters_in(const std::vector<ModelFile>& files, Blobs& blobs);
+// Returns the highest rank of a PEFT adapter, or 0.
+int adapter_rank(const std::vector<ModelFile>& files, const std::string& file, Blobs& blobs);
+
+}  // namespace troupe::serve

@@ -1,0 +1,26 @@
+// An engine in a Replica actor. The engine listens only on its node's loopback interface, so requests and
+// responses travel as a streaming call to the actor.
+//
+// Owner and thread: as in engine.h.
+#pragma once
+
+#include <utility>
+
+#include "actors/serve/engine/engine.h"
+#include "actors/serve/replica/replica.h"
+#include "troupe/handle.h"
+
+namespace troupe::serve {
+
+class RemoteEngine final : public Engine {
+ public:
+  RemoteEngine(Handle<Replica> actor, std::uint32_t max_concurrency)
+      : Engine(max_concurrency), actor_(std::move(actor)) {}
+
+ private:
+  std::unique_ptr<EngineCall> open(const EngineRequest& request) override;
+
+  const Handle<Replica> actor_;
+};
+
+}  // namespace troupe::serve
