@@ -206,6 +206,8 @@ foreach(test Api Batches Capacity Clients Completions Doors Engines Environment 
   add_test(NAME Serve.${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ${file}_test.py)
   set_tests_properties(Serve.${test} PROPERTIES TIMEOUT ${long_limit} LABELS serve SKIP_RETURN_CODE 77)
 endforeach()
+add_test(NAME Serve.ManyStreams COMMAND troupe bench serve_llm_streams --runs 1)
+set_tests_properties(Serve.ManyStreams PROPERTIES TIMEOUT ${long_limit} LABELS serve)
 add_test(NAME Examples.ServeDigits COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ../../examples/serve_digits/update.py)
 set_tests_properties(Examples.ServeDigits PROPERTIES TIMEOUT ${long_limit} LABELS serve)
 add_executable(crashes train/crashes.cpp)

@@ -117,6 +117,17 @@ class Browser(InBrowser):
         self.view("deployments", f"\t{requests}\t0\thttp")
         self.soon(lambda: [chart["points"] > 0 for chart in self.browser.execute_script(CHARTS)] == [True, True])
 
+    def language_models_have_their_tokens(self) -> None:
+        support.push("echo", {"model.py": "def generate(model, request):\n    yield from 'abc'"})
+        root = support.deploy(support.python_plan("echo")).split("/v2/")[0]
+        self.assertEqual(support.ask(root + "/v1/completions", {"model": "echo", "prompt": "two words", "stream": True})[0], 200)
+        self.go("language_models")
+        self.shows("echo\t1\t1\t0\t0\t")
+        self.shows(" ms\t")
+        self.soon(lambda: [chart["points"] > 0 for chart in self.browser.execute_script(CHARTS)] == [True, True])
+        self.click("td a")
+        self.shows("none\techo\t1\t2\t3\t")
+
     def trials_show_how_they_ended(self) -> None:
         Path("uneven.sh").write_text(UNEVEN_TRIAL)
         Path("uneven.yaml").write_text(
@@ -141,6 +152,7 @@ class Browser(InBrowser):
         self.a_job_has_a_page()
         self.sweeps_have_their_curves()
         self.deployments_have_their_requests()
+        self.language_models_have_their_tokens()
         self.failures_are_explained()
         self.trials_show_how_they_ended()
         self.assertEqual([entry for entry in self.browser.get_log("browser") if entry["level"] == "SEVERE"], [])

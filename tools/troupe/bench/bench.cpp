@@ -1,5 +1,6 @@
 // troupe bench CASE…: runs the benchmark program, which lies beside this one, on a local cluster of its own.
-// Cases between hosts run between network namespaces. The script `jobs` runs the cases of batch jobs.
+// Cases between hosts run between network namespaces. Scripts run the cases of batch jobs and language
+// models.
 #include <unistd.h>
 
 #include <algorithm>
@@ -26,7 +27,11 @@ namespace {
   throw Failed("cannot run " + arguments[0] + ": " + std::strerror(errno));
 }
 
-bool is_job_case(const std::string& name) { return name.starts_with("job_"); }
+// Returns the script that runs the case, or an empty string.
+std::string script_of_case(const std::string& name) {
+  if (name.starts_with("job_")) return "jobs";
+  return name.starts_with("serve_llm") ? "serve_llm" : "";
+}
 
 }  // namespace
 
@@ -48,14 +53,16 @@ Run add_bench(CLI::App& app) {
     namespace fs = std::filesystem;
     fs::path folder = fs::read_symlink("/proc/self/exe").parent_path();
     std::string troupe = folder / "troupe", bench = folder / "troupe-bench", hosts = folder / "hosts";
-    std::string jobs = folder / "jobs";
     if (!fs::exists(bench))
       throw Failed("the benchmark is not built: cmake --build build/release --target troupe-bench");
-    if (options->list) become({"/bin/sh", "-c", R"("$0" --list && exec "$1" --list)", bench, jobs});
+    if (options->list)
+      become({"/bin/sh", "-c", R"("$0" --list && "$1" --list && exec "$2" --list)", bench, folder / "jobs",
+              folder / "serve_llm"});
     if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
-    bool runs_jobs = std::ranges::any_of(options->cases, is_job_case);
-    if (runs_jobs && !std::ranges::all_of(options->cases, is_job_case))
-      throw UsageError("the job_ cases need their own cluster; run them separately from the other cases");
+    std::string script = script_of_case(options->cases.front());
+    if (std::ranges::any_of(options->cases, [&](const auto& name) { return script_of_case(name) != script; }))
+      throw UsageError(
+          "the job_ and serve_llm cases need their own cluster; run them separately from the other cases");
     // How many far hosts a case needs, and the rate of each host's link.
     static const std::map<std::string, std::string> remote = {
         {"actor_remote_sync", "1"}, {"actor_remote_async", "1"},     {"silent_host", "1"},
@@ -70,8 +77,8 @@ Run add_bench(CLI::App& app) {
     const std::string& far = *places.begin();
     // Polling is set for a whole cluster: a case that needs it otherwise comes alone.
     std::vector<std::string> line;
-    if (runs_jobs)
-      line = {jobs};
+    if (!script.empty())
+      line = {folder / script};
     else if (!far.empty())
       line = {hosts, far, troupe, bench, bench};
     else
