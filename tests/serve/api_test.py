@@ -43,6 +43,7 @@ class Requests(ApiCase):
             (self.body(model="other"), 404, f"this server has {self.name}"),
             (self.body(messages=[]), 400, "messages must be an array"),
             (self.body(5), 400, "messages[0].content must be"),
+            (b'{"model": "a", "stream": false, "stream": true}', 400, "stream occurs twice"),
             (self.body(stream="yes"), 400, "stream must be true or false"),
             (self.body("x" * (65 << 20)), 413, "at most 64MiB"),
             (self.body(fake={"status": 400, "body": {"detail": "too long"}}, stream=True), 400, "too long"),

@@ -7,7 +7,7 @@ import signal
 import struct
 import unittest
 
-from openai_support import ApiCase, Stream, text_of
+from openai_support import ApiCase, Stream, is_running, text_of
 from support import ask, eventually, push, python_plan
 
 ECHO = """
@@ -41,6 +41,22 @@ async def generate(model, request):
             open(parameters["marker"], "w").close()
 async def handle(model, request):
     return "set" if model.is_set() else "clear"
+"""
+
+EVENTFUL = """
+import asyncio, os
+async def generate(model, request):
+    parameters = request["parameters"]
+    with open(parameters["log"], "a") as log:
+        log.write("call\\n")
+    await asyncio.sleep(parameters.get("work", 0))
+    if parameters.get("fail"):
+        raise KeyError("gone")
+    yield str(os.getpid())
+    while parameters.get("endless"):
+        yield await asyncio.sleep(0.01, "more")
+    if parameters.get("crash") and os.path.getsize(parameters["log"]) == 5:
+        os._exit(1)
 """
 
 EMBEDDING = """
@@ -110,6 +126,17 @@ class PythonModels(ApiCase):
             self.assertEqual(other.all()[-1]["text_output"], " done")
             os.kill(int(pid), signal.SIGKILL)
             self.assertNotIn(pid, self.chat(release=True)["choices"][0]["message"]["content"].split())
+
+    def test_async_retries_and_timeouts(self):
+        self.deploy_code(EVENTFUL, "replicas: 2", "timeout: 5s", "hang_timeout: 10m")
+        self.assertTrue(is_running(self.chat(log=str(self.log), crash=True)["choices"][0]["message"]["content"]))
+        self.assert_error(self.post(self.body(log=str(self.log), fail=True)), 500, "KeyError")
+        self.assertEqual(self.log.read_text().split(), ["call"] * 3)
+        self.assert_error(self.post(self.body(log=str(self.log), endless=True)), 504, "timed out")
+
+    def test_short_async_answers_count_as_progress(self):
+        self.deploy_code(EVENTFUL, "timeout: 5s", "hang_timeout: 5s")
+        self.assertEqual(len({self.chat(log=str(self.log), work=0.7)["choices"][0]["message"]["content"] for _ in range(10)}), 1)
 
     def test_embeddings(self):
         self.deploy_code(EMBEDDING)

@@ -1,6 +1,7 @@
 // The settings of a deployment whose replicas are inference servers. Plain data; any thread.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,8 +24,9 @@ struct EngineOptions {
   std::vector<std::string> command;  // Replaces the preset.
   std::vector<std::string> args;     // They are appended to the command.
   std::string health = "/health";
-  std::string model_name;    // The name under which a command serves the model (default: the deployment's).
-  bool stream_usage = true;  // The engine is asked for token counts at the end of each stream.
+  std::string model_name;  // The name under which a command serves the model (default: the deployment's).
+  std::uint32_t context_length = 0;  // The tokens of one request. 0 selects the preset's default.
+  bool stream_usage = true;          // The engine is asked for token counts at the end of each stream.
   std::vector<LoraAdapter> adapters;
 
   bool has_adapter(std::string_view adapter) const {

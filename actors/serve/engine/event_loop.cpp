@@ -6,6 +6,7 @@
 #include <asio/io_context.hpp>
 #include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
+#include <cstdio>
 #include <memory>
 #include <thread>
 
@@ -19,7 +20,14 @@ asio::io_context* start_engine_loop() {
     sigfillset(&all);
     ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
     auto keep_running = asio::make_work_guard(*loop);
-    loop->run();
+    for (;;) {
+      try {
+        loop->run();
+      } catch (const std::exception& error) {
+        // For example, memory has run out. The affected request ends with its timeout.
+        std::fprintf(stderr, "a request to an engine failed: %s\n", error.what());
+      }
+    }
   }).detach();
   return loop;
 }

@@ -2,10 +2,23 @@
 
 #include <atomic>
 
+#include "actors/serve/openai/event_relay.h"
 #include "actors/serve/openai/json_object.h"
 #include "troupe/text.h"
 
 namespace troupe::serve {
+namespace {
+
+// The server in front of a deadlocked model can still reject requests and send the role of an answer.
+bool shows_progress(const EnginePart& part, bool is_first) {
+  if (part.status != 200 || part.data.empty()) return false;
+  if (!is_first || !part.type.starts_with("text/event-stream")) return true;
+  EventRelay events("", false);
+  events.feed(part.data);
+  return events.has_started();
+}
+
+}  // namespace
 
 std::string EngineDialect::adapt(const EngineRequest& request) const {
   auto selection = selections.find(request.adapter);
@@ -47,9 +60,7 @@ class LocalEngine::WatchedCall final : public EngineCall {
                                        [owner = counters_, waiting](Counters*) { --*waiting; });
     call_->read([counters = std::move(counters), is_first = reads_ == 1,
                  on_part = std::move(on_part)](EnginePart part) {
-      // The server in front of a deadlocked model can still reject requests and send the role.
-      bool is_complete = part.state == EnginePart::State::complete;
-      if (part.status == 200 && (is_complete || (!is_first && !part.data.empty()))) ++counters->parts;
+      if (shows_progress(part, is_first)) ++counters->parts;
       on_part(std::move(part));
     });
   }

@@ -9,6 +9,7 @@
 #include "actors/serve/engine/installed.h"
 #include "actors/serve/model/process/make_processes.h"
 #include "actors/serve/model/process/model_directory.h"
+#include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/language_model.h"
 #include "actors/serve/registry/registry.h"
 #include "troupe/errors.h"
@@ -36,6 +37,7 @@ class EngineStarter {
     model_.name = options.deployment;
     model_.path = path_in(directory_, file);
     model_.is_gguf = file.ends_with(".gguf");
+    if (model_.is_gguf) model_.context = gguf_context(*find_file(version.files, ".", file), blobs);
     model_.is_embedding = is_embedding_model(version.files, file, blobs);
     if (std::string projector = projector_of(version.files, file); !projector.empty())
       model_.projector = path_in(directory_, projector);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
+#include <optional>
 
 #include "troupe/errors.h"
 
@@ -13,8 +14,10 @@ namespace {
 
 using Words = std::vector<std::string>;
 
-constexpr std::uint32_t kLlamaSlots = 8;
-constexpr std::uint32_t kGpuEngineConcurrency = 256;  // The default of vLLM's --max-num-seqs.
+constexpr std::uint64_t kMaxLlamaSlots = 8;
+constexpr std::uint64_t kDefaultLlamaContext = 8192;
+constexpr std::uint64_t kLlamaCacheBytes = std::uint64_t{4} << 30;  // It decides the default number of slots.
+constexpr std::uint32_t kGpuEngineConcurrency = 256;                // The default of vLLM's --max-num-seqs.
 constexpr std::uint32_t kTransformersConcurrency = 32;
 constexpr std::uint32_t kCommandConcurrency = 2048;
 constexpr double kUsableGpuMemory = 0.9;  // The default of vLLM's --gpu-memory-utilization.
@@ -35,7 +38,7 @@ std::string installation_of(const std::string& preset) {
 
 Words suitable_presets(const EngineModel& model) {
   if (model.is_gguf) return {"llama-server"};
-  if (!model.adapters.empty()) return {"vllm", "sglang"};
+  if (!model.adapters.empty() || model.is_embedding) return {"vllm", "sglang"};
   return model.sees_gpu ? Words{"vllm", "sglang", "transformers"} : Words{"transformers", "vllm", "sglang"};
 }
 
@@ -79,17 +82,38 @@ std::string llama_scales(const EngineModel& model, const std::string& active) {
   return scales.empty() ? "" : fmt::format("[{}]", fmt::join(scales, ","));
 }
 
+// Returns the number that follows one of these options, if the user has passed it.
+std::optional<std::uint64_t> given_number(const Words& args, std::string_view name, std::string_view alias) {
+  for (std::size_t i = 0; i + 1 < args.size(); ++i)
+    if (args[i] == name || args[i] == alias) return std::max(std::atoll(args[i + 1].c_str()), 0LL);
+  return std::nullopt;
+}
+
+// By default, the slots of llama-server share one context, and all of their requests fail when it is full.
+// Returns the number of slots.
+std::uint64_t add_llama_context(Words& command, const EngineOptions& options, const EngineModel& model) {
+  std::uint64_t slots = given_number(options.args, "--parallel", "-np").value_or(0);
+  if (given_number(options.args, "--ctx-size", "-c")) return slots > 0 ? slots : kMaxLlamaSlots;
+  std::uint64_t context = options.context_length > 0 ? options.context_length : kDefaultLlamaContext;
+  if (options.context_length == 0 && model.context.max_tokens > 0)
+    context = std::min(context, model.context.max_tokens);
+  if (slots == 0) {
+    slots = kLlamaCacheBytes / std::max<std::uint64_t>(context * model.context.bytes_per_token, 1);
+    slots = std::clamp<std::uint64_t>(slots, 1, kMaxLlamaSlots);
+    append(command, {"--parallel", std::to_string(slots)});
+  }
+  append(command, {"--ctx-size", std::to_string(slots * context)});
+  // The text of an embedding must fit into one batch.
+  if (model.is_embedding)
+    append(command, {"--batch-size", std::to_string(context), "--ubatch-size", std::to_string(context)});
+  return slots;
+}
+
 void plan_llama_server(EngineLaunch& launch, const EngineOptions& options, const EngineModel& model) {
   append(launch.command, {"--model", model.path, "--alias", model.name});
-  auto sets_slots = [](const std::string& word) { return word == "-np" || word == "--parallel"; };
-  auto slots = std::ranges::find_if(options.args, sets_slots);
-  int given = options.args.end() - slots >= 2 ? std::atoi(slots[1].c_str()) : 0;
-  // Without the second option, each slot would get only a fraction of the context.
-  if (slots == options.args.end())
-    append(launch.command, {"--parallel", std::to_string(kLlamaSlots), "--kv-unified"});
+  std::uint64_t slots = add_llama_context(launch.command, options, model);
   // The surplus waits in the server, so that a slot is never idle.
-  if (launch.max_concurrency == 0)
-    launch.max_concurrency = 2 * (given > 0 ? static_cast<std::uint32_t>(given) : kLlamaSlots);
+  if (launch.max_concurrency == 0) launch.max_concurrency = static_cast<std::uint32_t>(2 * slots);
   // Each request holds a thread, and the health check needs one too.
   append(launch.command, {"--threads-http", std::to_string(launch.max_concurrency + 2)});
   if (!model.threads.empty()) append(launch.command, {"--threads", model.threads});
@@ -126,19 +150,24 @@ void plan_sglang(EngineLaunch& launch, const EngineModel& model) {
   append(launch.command,
          {"--model-path", model.path, "--served-model-name", model.name, "--enable-cache-report"});
   add_gpu_options(launch.command, model.gpus, "--tp-size", "--mem-fraction-static");
+  if (model.is_embedding) launch.command.emplace_back("--is-embedding");
   select_by_name(launch, model, model.name, model.name + ":");
   if (model.adapters.empty()) return;
   append(launch.command, {"--enable-lora", "--lora-paths"});
   append(launch.command, named_adapters(model));
 }
 
-void plan_transformers(EngineLaunch& launch, const EngineModel& model) {
+void plan_transformers(EngineLaunch& launch, const EngineOptions& options, const EngineModel& model) {
+  constexpr std::uint32_t kBlockTokens = 32;
+  constexpr std::uint32_t kMinCacheTokens = 16'384;
   append(launch.command, {model.path, "--continuous-batching"});
   add_gpu_options(launch.command, model.gpus, nullptr, "--cb-max-memory-percent");
   // On a CPU, the cache would otherwise take most of the machine's memory.
-  if (!model.sees_gpu)
-    append(launch.command,
-           {"--cb-block-size", "32", "--cb-num-blocks", "512", "--cb-max-batch-tokens", "256"});
+  if (!model.sees_gpu) {
+    std::uint32_t blocks = std::max(kMinCacheTokens, 2 * options.context_length) / kBlockTokens;
+    append(launch.command, {"--cb-block-size", std::to_string(kBlockTokens), "--cb-num-blocks",
+                            std::to_string(blocks), "--cb-max-batch-tokens", "256"});
+  }
   select_by_name(launch, model, model.path);
   if (launch.max_concurrency == 0) launch.max_concurrency = kTransformersConcurrency;
 }
@@ -150,7 +179,11 @@ void plan_preset(EngineLaunch& launch, const EngineOptions& options, const Engin
   if (launch.name == "llama-server") plan_llama_server(launch, options, model);
   if (launch.name == "vllm") plan_vllm(launch, model);
   if (launch.name == "sglang") plan_sglang(launch, model);
-  if (launch.name == "transformers") plan_transformers(launch, model);
+  if (launch.name == "transformers") plan_transformers(launch, options, model);
+  if (options.context_length > 0 && launch.name != "llama-server") {
+    append(launch.command, {launch.name == "sglang" ? "--context-length" : "--max-model-len",
+                            std::to_string(options.context_length)});
+  }
   append(launch.command, {"--host", "127.0.0.1", "--port", std::to_string(port)});
   if (launch.max_concurrency == 0) launch.max_concurrency = kGpuEngineConcurrency;
   launch.warmup = model.is_embedding

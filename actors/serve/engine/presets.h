@@ -10,6 +10,7 @@
 
 #include "actors/serve/engine/engine_options.h"
 #include "actors/serve/engine/local_engine.h"
+#include "actors/serve/registry/language_model.h"
 
 namespace troupe::serve {
 
@@ -24,6 +25,7 @@ struct EngineModel {
   std::string path;  // Of the GGUF file or the directory.
   bool is_gguf = false;
   bool is_embedding = false;
+  GgufContext context{};
   std::string projector{};  // The path of the GGUF file for images, or empty.
   std::vector<Adapter> adapters{};
   double gpus = 0;                    // The reserved amount.

@@ -16,46 +16,47 @@ std::string new_completion_id() {
   return fmt::format("{:016x}", random());
 }
 
-class GeneratedCompletion : public std::enable_shared_from_this<GeneratedCompletion> {
+class GeneratedCompletion final : public GenerationClient,
+                                  public std::enable_shared_from_this<GeneratedCompletion> {
  public:
   GeneratedCompletion(std::shared_ptr<ApiCall> call, bool is_retry)
-      : call_(std::move(call)),
-        completion_(call_->request, call_->exchange->body(), new_completion_id(), std::time(nullptr)),
-        is_retry_(is_retry) {}
+      : call_(std::move(call)), completion_(new_completion()), is_retry_(is_retry) {}
 
   void start() {
-    auto self = shared_from_this();
-    GenerationClient client;
-    client.is_stream = call_->request.is_stream;
-    client.on_piece = [self](const std::string& chunk) { return self->add(chunk); };
-    client.is_unwanted = [self] { return self->call_->is_unwanted(); };
-    client.is_congested = [self] { return self->call_->is_congested(); };
-    client.on_outcome = [self](const Outcome& outcome) { self->finish(outcome); };
-    call_->host->generate(completion_.model_request(), std::move(client), call_->request.prefixes);
+    call_->host->generate(completion_->model_request(), shared_from_this(), call_->request.prefixes);
   }
 
- private:
-  bool add(const std::string& chunk) {
+  bool is_stream() const override { return call_->request.is_stream; }
+  void restart() override { completion_ = new_completion(); }
+  const StreamingCall& call() const override { return *call_; }
+
+  bool add(const std::string& chunk) override {
     try {
-      call_->send_events(completion_.add(chunk), 1);
+      call_->send_events(completion_->add(chunk), 1);
     } catch (const ApiError& error) {
       error_ = error;
     }
-    return !error_ && !completion_.is_complete() && !call_->is_unwanted();
+    return !error_ && !completion_->is_complete() && !call_->is_unwanted();
   }
 
-  void finish(const Outcome& outcome) {
+  void finish(const Outcome& outcome) override {
     // A dispatcher retries by itself.
     if (outcome.is_lost && !call_->has_stream() && !is_retry_ && call_->host->dispatcher() == nullptr)
       return std::make_shared<GeneratedCompletion>(call_, true)->start();
-    if (error_) return call_->fail(*error_, completion_.usage());
-    if (outcome.status != 200) return call_->fail(outcome, completion_.usage());
-    std::string last = completion_.finish();
-    call_->succeed(last, completion_.usage());
+    if (error_) return call_->fail(*error_, completion_->usage());
+    if (outcome.status != 200) return call_->fail(outcome, completion_->usage());
+    std::string last = completion_->finish();
+    call_->succeed(last, completion_->usage());
+  }
+
+ private:
+  std::unique_ptr<Completion> new_completion() const {
+    return std::make_unique<Completion>(call_->request, call_->exchange->body(), new_completion_id(),
+                                        std::time(nullptr));
   }
 
   const std::shared_ptr<ApiCall> call_;
-  Completion completion_;
+  std::unique_ptr<Completion> completion_;
   const bool is_retry_;
   std::optional<ApiError> error_;
 };

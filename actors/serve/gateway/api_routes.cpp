@@ -138,6 +138,8 @@ bool answer_openai(const Router& router, const std::shared_ptr<Exchange>& exchan
   } catch (const BadRequest& wrong) {
     if (wrong.allowed_methods != nullptr) exchange->add_header("Allow", wrong.allowed_methods);
     send_api_error(*exchange, {wrong.status, wrong.what()});
+  } catch (const std::exception& failure) {
+    send_api_error(*exchange, {500, failure.what()});
   }
   return true;
 }

@@ -6,38 +6,50 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "actors/serve/gateway/dispatcher.h"
 
 namespace troupe::serve {
 
-// The client of a generation. `on_piece` never runs during or after `on_outcome`.
-struct GenerationClient {
-  bool is_stream = false;
-  OnPiece on_piece;
-  std::function<bool()> is_unwanted;
-  std::function<bool()> is_congested;
-  OnOutcome on_outcome;
+class StreamingCall;
+
+// The client of a generation. One thread at a time calls add(), restart() and finish().
+class GenerationClient {
+ public:
+  GenerationClient() = default;
+  virtual ~GenerationClient() = default;
+  GenerationClient(const GenerationClient&) = delete;
+  GenerationClient& operator=(const GenerationClient&) = delete;
+
+  virtual bool is_stream() const = 0;
+  virtual bool add(const std::string& chunk) = 0;  // Returns false to stop the generation.
+  virtual void restart() = 0;                      // Discards the chunks that have not been sent.
+  virtual void finish(const Outcome& outcome) = 0;
+  virtual const StreamingCall& call() const = 0;
 };
 
 class ChunkReader final : public ResponseReader {
  public:
-  explicit ChunkReader(GenerationClient client) : client_(std::move(client)) {}
+  // `on_success` runs before the client's finish().
+  ChunkReader(std::shared_ptr<GenerationClient> client, std::function<void()> on_success)
+      : client_(std::move(client)), on_success_(std::move(on_success)) {}
 
-  void start_attempt() override { unread_.clear(); }
+  void start_attempt() override;
   std::optional<Outcome> read(const EnginePart& part) override;
-  void finish(const Outcome& outcome) override { client_.on_outcome(outcome); }
-  bool has_output() const override { return has_output_; }
-  bool is_unwanted() const override { return client_.is_unwanted(); }
-  bool is_congested() const override { return client_.is_congested(); }
+  void finish(const Outcome& outcome) override;
+  bool has_output() const override;
+  bool is_unwanted() const override;
+  bool is_congested() const override;
 
  private:
   std::optional<Outcome> read_line(std::string_view line);
 
-  GenerationClient client_;
+  std::shared_ptr<GenerationClient> client_;
+  std::function<void()> on_success_;
   std::string unread_;
-  bool has_output_ = false;
+  bool has_chunks_ = false;
 };
 
 }  // namespace troupe::serve

@@ -164,7 +164,8 @@ void Dispatcher::on_failure(const JobPointer& job, const EnginePart& part,
   if (auto target = targets_.find(job->replica); target != targets_.end() && !outcome)
     target->second.avoided_until = Clock::now() + kAvoidFailedReplica;
   if (part.state != EnginePart::State::unreachable) ++job->retries;
-  if (job->reader->has_output() || job->retries > kMaxRetries || (outcome && !has_untried_replica(*job)))
+  if (job->reader->has_output() || job->retries > kMaxRetries ||
+      (outcome && !(options_.retries_errors && has_untried_replica(*job))))
     return finish(
         job, outcome.value_or(Outcome{{}, 502, "the replica exited before its response was complete", true}));
   end_attempt(*job);

@@ -50,6 +50,7 @@ class Dispatcher : public std::enable_shared_from_this<Dispatcher> {
     std::size_t queue = 0;
     std::chrono::milliseconds timeout{0};
     std::chrono::milliseconds stream_timeout{0};
+    bool retries_errors = false;  // An error response is retried too, and not only a lost connection.
     // The reader of a request keeps these two valid.
     const Traffic* traffic = nullptr;
     std::function<void(int status, Clock::duration)> count;

@@ -6,6 +6,7 @@
 #include <ctime>
 #include <numeric>
 
+#include "actors/serve/gateway/call.h"
 #include "actors/serve/gateway/model_options.h"
 #include "actors/serve/gateway/rows.h"
 #include "actors/serve/model/plain.h"
@@ -76,7 +77,7 @@ std::shared_ptr<Dispatcher> Host::make_dispatcher() {
   if (pool_ == nullptr || !pool_->has_engines()) return nullptr;
   return std::make_shared<Dispatcher>(Dispatcher::Options{
       deployment_.name, deployment_.queue, std::chrono::milliseconds(deployment_.timeout_ms),
-      std::chrono::milliseconds(deployment_.stream_timeout_ms), &traffic_,
+      std::chrono::milliseconds(deployment_.stream_timeout_ms), uses_engine(), &traffic_,
       [this](int status, Clock::duration time) { count(status, time); }});
 }
 
@@ -228,27 +229,24 @@ void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseco
   enqueue(work, timeout.count() > 0 ? std::min(limit, timeout) : limit);
 }
 
-void Host::generate(std::string request, GenerationClient client, PromptPrefixes prompt) {
-  if (computes_here_) return client.on_outcome({{}, 400, "this model does not support text generation"});
+void Host::generate(std::string request, const std::shared_ptr<GenerationClient>& client,
+                    PromptPrefixes prompt) {
+  if (computes_here_) return client->finish({{}, 400, "this model does not support text generation"});
+  auto keep_sample = [this, request] {
+    if (samples_.is_due(Route::generate, Clock::now())) samples_.add({{}, request});
+  };
   if (dispatcher_) {
-    // The host lives as long as the client's function.
-    client.on_outcome = [this, request, on_outcome = std::move(client.on_outcome)](const Outcome& outcome) {
-      if (outcome.status == 200 && samples_.is_due(Route::generate, Clock::now()))
-        samples_.add({{}, request});
-      on_outcome(outcome);
-    };
-    EngineRequest forwarded{.path = "/generate", .body = std::move(request), .is_stream = client.is_stream};
-    return dispatch(std::move(forwarded), std::move(prompt),
-                    std::make_shared<ChunkReader>(std::move(client)));
+    return dispatch({.path = "/generate", .body = std::move(request), .is_stream = client->is_stream()},
+                    std::move(prompt), std::make_shared<ChunkReader>(client, std::move(keep_sample)));
   }
-  auto task = [this, is_stream = client.is_stream, request = std::move(request),
-               on_piece = std::move(client.on_piece)](Work& work) {
-    model_->generate(request,
-                     [&](const std::string& chunk) { return pass_chunk(work, is_stream, on_piece, chunk); });
-    if (!work.is_answered && samples_.is_due(Route::generate, Clock::now())) samples_.add({{}, request});
+  auto task = [this, client, keep_sample = std::move(keep_sample), request = std::move(request)](Work& work) {
+    model_->generate(request, [&](const std::string& chunk) { return pass_chunk(work, *client, chunk); });
+    if (!work.is_answered) keep_sample();
     return 200;
   };
-  enqueue_task(std::move(task), std::move(client.is_unwanted), std::move(client.on_outcome));
+  enqueue_task(
+      std::move(task), [client] { return client->call().is_unwanted(); },
+      [client](const Outcome& outcome) { client->finish(outcome); });
 }
 
 void Host::dispatch(EngineRequest request, PromptPrefixes prompt, std::shared_ptr<ResponseReader> reader) {
@@ -258,13 +256,13 @@ void Host::dispatch(EngineRequest request, PromptPrefixes prompt, std::shared_pt
 }
 
 // The deadline is suspended while the chunk is passed on, so the timer thread does not answer meanwhile.
-bool Host::pass_chunk(Work& work, bool is_stream, const OnPiece& on_piece, const std::string& chunk) {
+bool Host::pass_chunk(Work& work, GenerationClient& client, const std::string& chunk) {
   std::unique_lock lock(mutex_);
   if (work.is_late) return false;
   Clock::time_point deadline = std::exchange(work.deadline, Clock::time_point::max());
   lock.unlock();
-  bool wants_more = on_piece(chunk);
-  if (is_stream) {
+  bool wants_more = client.add(chunk);
+  if (client.is_stream()) {
     deadline = std::min(Clock::now() + std::chrono::milliseconds(deployment_.timeout_ms),
                         work.came + std::chrono::milliseconds(deployment_.stream_timeout_ms));
   }

@@ -70,7 +70,9 @@ class Host {
   // one. `is_unwanted` is called before the work starts.
   void predict(Values inputs, std::uint64_t priority, std::chrono::microseconds timeout,
                IsUnwanted is_unwanted, OnOutcome on_outcome);
-  void generate(std::string request, GenerationClient client, PromptPrefixes prompt = {});
+  // The client must keep this host alive. It gets no chunk during or after its finish().
+  void generate(std::string request, const std::shared_ptr<GenerationClient>& client,
+                PromptPrefixes prompt = {});
   // `response` is filled in before an outcome with status 200, and must live as long as `on_outcome`.
   void handle(Request request, Response& response, IsUnwanted is_unwanted, OnOutcome on_outcome);
 
@@ -123,7 +125,7 @@ class Host {
   void run_task(Work& work);
   bool answer_together(std::span<Work* const> alike);
   Outcome run(const Values& inputs);
-  bool pass_chunk(Work& work, bool is_stream, const OnPiece& on_piece, const std::string& chunk);
+  bool pass_chunk(Work& work, GenerationClient& client, const std::string& chunk);
   void set_deadline(Work& work, Clock::time_point deadline);  // Requires the lock.
   void finish(Work& work, Outcome outcome, std::optional<int> counted_status = std::nullopt);
   void enqueue_task(Task task, IsUnwanted is_unwanted, OnOutcome on_outcome);

@@ -48,6 +48,7 @@ json to_json(const EngineOptions& engine) {
           {"args", engine.args},
           {"health", engine.health},
           {"model_name", engine.model_name},
+          {"context_length", engine.context_length},
           {"stream_usage", engine.stream_usage},
           {"adapters", adapters}};
 }
@@ -61,6 +62,7 @@ void read(const json& all, const char* key, EngineOptions& to) {
   read(from, "args", to.args);
   read(from, "health", to.health);
   read(from, "model_name", to.model_name);
+  read(from, "context_length", to.context_length);
   read(from, "stream_usage", to.stream_usage);
   for (const json& adapter : from.value("adapters", json::array()))
     to.adapters.push_back(

@@ -179,13 +179,15 @@ Rollout::Donor* Rollout::useful_donor() {
 // Waits until the replica has finished its request and has unloaded its model.
 void Rollout::take_replica(Donor& donor) {
   callbacks_.report(
-      fmt::format("stopping a replica of version {} to free its resources", donor.host->version().number));
+      fmt::format("stopping a replica of version {} to free its resources, after its requests have finished",
+                  donor.host->version().number));
   if (is_tested_) publish_both();
   std::uint64_t received = spare_->received();
   donor.cap = std::max<std::uint32_t>(donor.host->replicas(), 1) - 1;
   donor.host->limit_replicas(donor.cap);
   if (is_published_ && donor.cap == 0U) donor.host->set_rerouting(true);
   auto timeout = std::chrono::milliseconds(deployment_.load_timeout_ms);
+  if (donor.host->dispatcher() != nullptr) timeout += donor.host->options().limits.drain;
   for (auto end = Host::Clock::now() + timeout; spare_->received() == received;) {
     throw_if_unwanted();
     if (Host::Clock::now() > end) throw_failure(no_capacity(needs_, timeout));

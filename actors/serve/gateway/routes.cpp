@@ -121,45 +121,48 @@ void infer(const Router& router, const std::shared_ptr<Exchange>& exchange, cons
   if (copy) ask_shadows(*target.served, *copy, target.model, bytes);
 }
 
-struct Generation : StreamingCall {
-  using StreamingCall::StreamingCall;
-  std::string version;
-  bool is_stream = false;
-  std::vector<std::string> chunks;
+class Generation final : public GenerationClient {
+ public:
+  Generation(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target)
+      : call_(router, exchange, target.chosen->host, target.model),
+        version_(std::to_string(target.chosen->number)),
+        is_stream_(target.action == "generate_stream") {}
 
-  bool add(const std::string& chunk) {
-    if (is_stream)
-      write_events("data: " + with_model(chunk, model, version) + "\n\n");
+  bool is_stream() const override { return is_stream_; }
+  void restart() override { chunks_.clear(); }
+  const StreamingCall& call() const override { return call_; }
+
+  bool add(const std::string& chunk) override {
+    if (is_stream_)
+      call_.write_events("data: " + with_model(chunk, call_.model, version_) + "\n\n");
     else
-      chunks.push_back(chunk);
-    return !is_unwanted();
+      chunks_.push_back(chunk);
+    return !call_.is_unwanted();
   }
 
-  void finish(const Outcome& outcome) {
-    if (has_stream() && outcome.status != 200) write_events("data: " + error_json(outcome.why) + "\n\n");
-    if (!has_stream() && handle_failure(outcome)) return;
-    if (is_stream) return end_stream();
+  void finish(const Outcome& outcome) override {
+    if (call_.has_stream() && outcome.status != 200)
+      call_.write_events("data: " + error_json(outcome.why) + "\n\n");
+    if (!call_.has_stream() && call_.handle_failure(outcome)) return;
+    if (is_stream_) return call_.end_stream();
     try {
-      exchange->send_json(200, with_model(join_chunks(chunks), model, version));
+      call_.exchange->send_json(200, with_model(join_chunks(chunks_), call_.model, version_));
     } catch (const BadRequest& wrong) {
-      send_refusal(*exchange, {{}, wrong.status, wrong.what()});
+      send_refusal(*call_.exchange, {{}, wrong.status, wrong.what()});
     }
   }
+
+ private:
+  StreamingCall call_;
+  const std::string version_;
+  const bool is_stream_;
+  std::vector<std::string> chunks_;
 };
 
 void generate(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target) {
   expect_method(*exchange, "POST");
   std::string request = check_json(exchange->body());
-  auto call = std::make_shared<Generation>(router, exchange, target.chosen->host, target.model);
-  call->version = std::to_string(target.chosen->number);
-  call->is_stream = target.action == "generate_stream";
-  GenerationClient client;
-  client.is_stream = call->is_stream;
-  client.on_piece = [call](const std::string& chunk) { return call->add(chunk); };
-  client.is_unwanted = [call] { return call->is_unwanted(); };
-  client.is_congested = [call] { return call->is_congested(); };
-  client.on_outcome = [call](const Outcome& outcome) { call->finish(outcome); };
-  call->host->generate(std::move(request), std::move(client));
+  target.chosen->host->generate(std::move(request), std::make_shared<Generation>(router, exchange, target));
 }
 
 Request plain_request(const Exchange& exchange, std::string_view path) {

@@ -153,6 +153,8 @@ bool WorkerPool::is_growing() const {
 }
 
 bool WorkerPool::is_ready() const {
+  if (auto all = has_engines_ ? engines() : std::vector<std::shared_ptr<Engine>>(); !all.empty())
+    return std::ranges::any_of(all, &Engine::is_ready);
   std::lock_guard lock(mutex_);
   return free_.size() + busy_.size() > 0 || (making_ == 0 && failure_.empty());
 }

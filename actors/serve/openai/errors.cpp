@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include <algorithm>
 #include "actors/serve/openai/json_object.h"
 #include "troupe/text.h"
 
@@ -24,6 +25,17 @@ std::string decode_string(std::string_view json) {
   if (!json.starts_with('"')) return "";
   auto value = nlohmann::json::parse(json, nullptr, false);
   return value.is_string() ? value.get<std::string>() : std::string(json);
+}
+
+// Status 501 means that the model cannot do what the client has asked for. llama-server also reports some
+// invalid requests with status 500, which would be retried and could cause an automatic rollback.
+bool is_client_mistake(const ApiError& error) {
+  constexpr std::string_view kSigns[] = {
+      "input is not supported",  "Failed to parse tools",         "Failed to parse messages",
+      "Failed to parse grammar", "JSON schema conversion failed", "Jinja Exception",
+      "[json.exception.",        "too large to process"};
+  auto is_present = [&](std::string_view sign) { return error.message.find(sign) != std::string::npos; };
+  return error.status == 501 || (error.status == 500 && std::ranges::any_of(kSigns, is_present));
 }
 
 }  // namespace
@@ -49,8 +61,7 @@ ApiError read_engine_error(int status, std::string_view body) {
   if (out.message.empty()) out.message = fmt::format("the engine responded with status {}", status);
   if (status == 0)
     out.status = static_cast<int>(std::min<std::uint64_t>(fields.get_count("code").value_or(500), 600));
-  // Status 501 means that the client has asked for something that this model cannot do.
-  if (out.status == 501) out.status = 400;
+  if (is_client_mistake(out)) out = {400, out.message, out.param};
   if (out.status < 400 || out.status > 599) out.status = 502;
   if (out.type == "exceed_context_size_error" && out.code.empty()) out.code = "context_length_exceeded";
   return out;

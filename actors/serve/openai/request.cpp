@@ -3,6 +3,9 @@
 #include <fmt/core.h>
 #include <simdjson.h>
 
+#include <algorithm>
+#include <vector>
+
 #include "actors/serve/openai/errors.h"
 
 namespace troupe::serve {
@@ -31,6 +34,16 @@ std::optional<JsonValue> field_of(const JsonValue& object, std::string_view name
       name};
 }
 
+// Parsers disagree on which of two fields with one name counts.
+void check_unique_fields(const JsonValue& object) {
+  std::vector<std::string_view> names;
+  simdjson::dom::object fields = object.get_object().value_unsafe();
+  for (simdjson::dom::key_value_pair field : fields) names.push_back(field.key);
+  std::ranges::sort(names);
+  if (auto twice = std::ranges::adjacent_find(names); twice != names.end())
+    throw ApiError{400, fmt::format("the field {:.100} occurs twice", *twice)};
+}
+
 bool read_flag(const JsonValue& object, const char* name) {
   std::optional<JsonValue> value = field_of(object, name);
   if (value && !value->is_bool()) refuse_field(name, "true or false", value);
@@ -54,6 +67,7 @@ void read_messages(const JsonValue& body, PromptPrefixes& prefixes) {
   std::size_t index = 0;
   for (JsonValue message : messages) {
     if (!message.is_object()) refuse_field(fmt::format("messages[{}]", index), "an object", message);
+    check_unique_fields(message);
     std::optional<JsonValue> role = field_of(message, "role");
     if (!role || !role->is_string()) refuse_field(fmt::format("messages[{}].role", index), "a string", role);
     std::optional<JsonValue> content = field_of(message, "content");
@@ -99,6 +113,7 @@ ApiRequest read_api_request(ApiRoute route, const std::string& body) {
   if (error != simdjson::SUCCESS)
     throw ApiError{400, fmt::format("the body is not valid JSON: {}", simdjson::error_message(error))};
   if (!top.is_object()) throw ApiError{400, "the body must be a JSON object"};
+  check_unique_fields(top);
   std::optional<JsonValue> model = field_of(top, "model");
   if (!model || !model->is_string()) refuse_field("model", "the name of a model in /v1/models", model);
   ApiRequest out;

@@ -54,8 +54,9 @@ void check_preset_arguments(const Section& from, const EngineOptions& engine) {
 }
 
 void check_command(const Section& from, const EngineOptions& engine, const Deployment& deployment) {
-  if (!engine.name.empty() || !engine.executable.empty())
-    from.fail("command replaces the preset, so name and executable must not be set", from.node("command"));
+  if (!engine.name.empty() || !engine.executable.empty() || engine.context_length > 0)
+    from.fail("command replaces the preset, so name, executable and context_length must not be set",
+              from.node("command"));
   auto has_port = [](const std::string& word) { return word.find("${port}") != std::string::npos; };
   if (std::ranges::none_of(engine.command, has_port) && std::ranges::none_of(engine.args, has_port)) {
     from.fail(
@@ -72,7 +73,8 @@ EngineOptions read_engine(const Section& all, const Deployment& deployment) {
     return out;
   }
   Section from = all.section("engine", "engine");
-  from.expect({"name", "executable", "args", "command", "health", "model_name", "stream_usage"});
+  from.expect(
+      {"name", "executable", "args", "command", "health", "model_name", "context_length", "stream_usage"});
   out.name = read_preset(from, "name");
   out.executable = program_path(from.text("executable"), all.file());
   out.args = read_words(from, "args");
@@ -82,6 +84,7 @@ EngineOptions read_engine(const Section& all, const Deployment& deployment) {
     from.fail(fmt::format("health must be a path such as /health, got \"{}\"", out.health),
               from.node("health"));
   out.model_name = from.text("model_name");
+  out.context_length = static_cast<std::uint32_t>(from.integer("context_length", 0, 1, 100'000'000));
   out.stream_usage = from.truth("stream_usage", true);
   if (from.has("command"))
     check_command(from, out, deployment);

@@ -17,10 +17,23 @@ constexpr std::string_view kFirstShard = "-00001-of-";
 constexpr std::string_view kShardSuffix = "-00001-of-00002.gguf";  // Only its length matters.
 
 // The keys that describe a GGUF model precede its vocabulary.
-bool has_gguf_key(const ModelFile& file, Blobs& blobs, std::string_view suffix) {
+std::string gguf_metadata(const ModelFile& file, Blobs& blobs) {
   constexpr std::uint64_t kInspectedBytes = 64 << 10;
   std::string head = read_part(file, blobs, 0, kInspectedBytes);
-  return head.substr(0, head.find("tokenizer.ggml.tokens")).find(suffix) != std::string::npos;
+  return head.substr(0, head.find("tokenizer.ggml.tokens"));
+}
+
+bool has_gguf_key(const ModelFile& file, Blobs& blobs, std::string_view suffix) {
+  return gguf_metadata(file, blobs).find(suffix) != std::string::npos;
+}
+
+// A key is followed by the type of its value, which is 4 for a 32-bit integer, and then by the value.
+std::uint64_t gguf_integer(std::string_view metadata, std::string suffix) {
+  suffix.append("\4\0\0\0", 4);
+  std::uint32_t value = 0;
+  if (std::size_t at = metadata.find(suffix); at != std::string_view::npos)
+    metadata.substr(at + suffix.size()).copy(reinterpret_cast<char*>(&value), sizeof value);
+  return value;
 }
 
 bool is_projector(const ModelFile& file) {
@@ -63,6 +76,18 @@ std::vector<std::string> gguf_shards(const std::string& name) {
     out.push_back(
         fmt::format("{}-{:05}-of-{:05}.gguf", name.substr(0, name.size() - suffix.size()), shard, count));
   return out;
+}
+
+GgufContext gguf_context(const ModelFile& file, Blobs& blobs) {
+  constexpr std::uint64_t kBytesPerKeyAndValue = 4;
+  std::string metadata = gguf_metadata(file, blobs);
+  std::uint64_t heads = std::max<std::uint64_t>(gguf_integer(metadata, ".attention.head_count"), 1);
+  std::uint64_t cached_heads = gguf_integer(metadata, ".attention.head_count_kv");
+  std::uint64_t head_size = gguf_integer(metadata, ".attention.key_length");
+  if (head_size == 0) head_size = gguf_integer(metadata, ".embedding_length") / heads;
+  return {gguf_integer(metadata, ".context_length"),
+          kBytesPerKeyAndValue * gguf_integer(metadata, ".block_count") *
+              (cached_heads > 0 ? cached_heads : heads) * head_size};
 }
 
 std::string projector_of(const std::vector<ModelFile>& files, const std::string& file) {

@@ -3,6 +3,7 @@
 // Thread: any. Errors: NotFound for a blob that this machine cannot fetch. `file` is as in ModelChoice.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,12 @@ enum class GgufKind : unsigned char { model, later_shard, projector, adapter };
 GgufKind gguf_kind(const ModelFile& file, Blobs& blobs);
 // Returns the names of all files of a GGUF model, given the name of its first file.
 std::vector<std::string> gguf_shards(const std::string& name);
+// A value is 0 if the file does not state it.
+struct GgufContext {
+  std::uint64_t max_tokens = 0;
+  std::uint64_t bytes_per_token = 0;  // Of a 16-bit key-value cache.
+};
+GgufContext gguf_context(const ModelFile& file, Blobs& blobs);
 // Returns the only multimodal projector beside a GGUF file, or an empty string.
 std::string projector_of(const std::vector<ModelFile>& files, const std::string& file);
 

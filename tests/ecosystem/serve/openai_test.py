@@ -134,6 +134,19 @@ class LlamaServer(OpenAiCase):
         self.assertIn(json.loads(answer.choices[0].message.content)["city"], ("Paris", "Rome"))
         self.assertEqual(len(answer.choices[0].logprobs.content[0].top_logprobs), 2)
         self.assertGreater(answer.usage.prompt_tokens_details.cached_tokens, 0)
+        image = [{"role": "user", "content": [{"type": "image_url", "image_url": {"url": "data:image/png;base64,AAAA"}}]}]
+        for fields in ({"messages": image}, {"messages": QUESTION, "tools": [{"type": "function"}]}):
+            with self.assertRaises(openai.BadRequestError):
+                self.client.chat.completions.create(model="chat", **fields)
+
+    @support.needs_model(SMOL)
+    def test_each_request_has_the_whole_context(self):
+        def ask(index):
+            return self.client.completions.create(model="chat", prompt=f"{index}" + " word" * 200, max_tokens=8, extra_body={"ignore_eos": True})
+
+        self.serve(self.convert(), "engine: {context_length: 256}")
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            self.assertEqual([answer.usage.total_tokens for answer in pool.map(ask, range(4))], [209] * 4)
 
     @support.needs_model(SMOL)
     def test_adapters_equal_those_of_the_engine(self):

@@ -47,6 +47,20 @@ TEST(Presets, UseTheReservedGpus) {
   EXPECT_THAT(command_line(options, model), HasSubstr("--gpu-memory-utilization 0.45 "));
 }
 
+TEST(Presets, GiveEachLlamaSlotItsOwnContext) {
+  EngineOptions options;
+  EngineModel model{.name = "chat", .path = "/m", .is_gguf = true, .context = {2048, 1000}};
+  EXPECT_THAT(command_line(options, model), HasSubstr("--parallel 8 --ctx-size 16384 "));
+  model.context = {131072, 128 << 10};
+  EXPECT_THAT(command_line(options, model), HasSubstr("--parallel 4 --ctx-size 32768 "));
+  options.context_length = 65536;
+  EXPECT_THAT(command_line(options, model), HasSubstr("--parallel 1 --ctx-size 65536 "));
+  options.args = {"-np", "3"};
+  EXPECT_THAT(command_line(options, model), HasSubstr("chat --ctx-size 196608 "));
+  options.args = {"-c", "512"};
+  EXPECT_THAT(command_line(options, model), testing::Not(HasSubstr("--ctx-size")));
+}
+
 TEST(Presets, SelectAdaptersAsEachEngineExpects) {
   EngineOptions options;
   EngineModel model{.name = "chat", .path = "/m", .adapters = {{"a", "/a"}, {"b", "/b"}}};
