@@ -106,6 +106,17 @@ class PythonModels(ApiCase):
         events = self.stream(chunks=reported, max_tokens=1, stream_options={"include_usage": True}).all()
         self.assertEqual(events[-2]["usage"], {"prompt_tokens": 7, "completion_tokens": 1, "total_tokens": 8})
 
+    def test_chunks_keep_their_fields(self):
+        self.deploy_code(ECHO)
+        first = {"index": 0, "id": "c", "type": "function", "function": {"name": "weather", "arguments": '{"ci'}}
+        chunks = [{"tool_calls": [first]}, {"tool_calls": [{"index": 0, "function": {"arguments": 'ty": 1}'}}]}, {"score": 2}]
+        response = self.chat(chunks=chunks)
+        call = {"id": "c", "type": "function", "function": {"name": "weather", "arguments": '{"city": 1}'}}
+        self.assertEqual((response["choices"][0]["message"]["tool_calls"], response["model_outputs"]), ([call], [{"score": 2}]))
+        stream = self.stream(chunks=chunks)
+        self.assertEqual([event["choices"][0]["delta"]["tool_calls"] for event in stream.all()[:2]], [chunk["tool_calls"] for chunk in chunks[:2]])
+        self.assertEqual(stream.response.headers["X-Model-Version"], "1")
+
     def test_async_generations_overlap(self):
         for lines in ((), ("cpus: 0.5",)):
             self.deploy_code(WAITING, "replay: none", *lines)

@@ -159,6 +159,7 @@ class Presets(ApiCase):
         message = refusal(python_plan(self.name, 'engine: {command: [sh, -c, "echo no kernel for ${port}; exit 3"]}'))
         self.assertIn("exited with status 3", message)
         self.assertIn("no kernel for 2", message)
+        self.assertIn("did you mean model", refusal(python_plan(self.name, 'engine: {command: [server, "${modle}", "${port}"]}')))
 
     def test_adapters_of_the_installed_engine(self):
         self.install("vllm")

@@ -18,7 +18,7 @@ constexpr std::uint64_t kMaxLlamaSlots = 8;
 constexpr std::uint64_t kDefaultLlamaContext = 8192;
 constexpr std::uint64_t kLlamaCacheBytes = std::uint64_t{4} << 30;  // It decides the default number of slots.
 constexpr std::uint32_t kGpuEngineConcurrency = 256;                // The default of vLLM's --max-num-seqs.
-constexpr std::uint32_t kTransformersConcurrency = 32;
+constexpr std::uint32_t kTransformersConcurrency = 8;
 constexpr std::uint32_t kCommandConcurrency = 2048;
 constexpr double kUsableGpuMemory = 0.9;  // The default of vLLM's --gpu-memory-utilization.
 
@@ -129,7 +129,7 @@ void plan_llama_server(EngineLaunch& launch, const EngineOptions& options, const
 }
 
 void add_gpu_options(Words& command, double gpus, const char* count_option, const char* fraction_option) {
-  if (gpus > 1 && count_option != nullptr) append(command, {count_option, std::to_string(std::lround(gpus))});
+  if (gpus > 1) append(command, {count_option, std::to_string(std::lround(gpus))});
   if (gpus > 0 && gpus < 1)
     append(command, {fraction_option, fmt::format("{:.4g}", kUsableGpuMemory * gpus)});
 }
@@ -157,17 +157,9 @@ void plan_sglang(EngineLaunch& launch, const EngineModel& model) {
   append(launch.command, named_adapters(model));
 }
 
-void plan_transformers(EngineLaunch& launch, const EngineOptions& options, const EngineModel& model) {
-  constexpr std::uint32_t kBlockTokens = 32;
-  constexpr std::uint32_t kMinCacheTokens = 16'384;
-  append(launch.command, {model.path, "--continuous-batching"});
-  add_gpu_options(launch.command, model.gpus, nullptr, "--cb-max-memory-percent");
-  // On a CPU, the cache would otherwise take most of the machine's memory.
-  if (!model.sees_gpu) {
-    std::uint32_t blocks = std::max(kMinCacheTokens, 2 * options.context_length) / kBlockTokens;
-    append(launch.command, {"--cb-block-size", std::to_string(kBlockTokens), "--cb-num-blocks",
-                            std::to_string(blocks), "--cb-max-batch-tokens", "256"});
-  }
+// With --continuous-batching, the server would ignore stop sequences.
+void plan_transformers(EngineLaunch& launch, const EngineModel& model) {
+  launch.command.push_back(model.path);
   select_by_name(launch, model, model.path);
   if (launch.max_concurrency == 0) launch.max_concurrency = kTransformersConcurrency;
 }
@@ -179,7 +171,7 @@ void plan_preset(EngineLaunch& launch, const EngineOptions& options, const Engin
   if (launch.name == "llama-server") plan_llama_server(launch, options, model);
   if (launch.name == "vllm") plan_vllm(launch, model);
   if (launch.name == "sglang") plan_sglang(launch, model);
-  if (launch.name == "transformers") plan_transformers(launch, options, model);
+  if (launch.name == "transformers") plan_transformers(launch, model);
   if (options.context_length > 0 && launch.name != "llama-server") {
     append(launch.command, {launch.name == "sglang" ? "--context-length" : "--max-model-len",
                             std::to_string(options.context_length)});
@@ -200,11 +192,14 @@ std::string choose_preset(const EngineOptions& options, const EngineModel& model
     if (installed.contains(preset)) return preset;
     advice.push_back(installation_of(preset));
   }
-  refuse_engine(fmt::format(
-      "no engine for {}{} is installed; install {} on the node, or give its location in the deployment file "
-      "with {}`engine: {{name: NAME, executable: PATH}}`",
-      model.name, model.adapters.empty() ? "" : " and its LoRA adapters", fmt::join(advice, " or "),
-      model.is_gguf ? "" : "`python: PATH` or "));
+  std::string problem = options.name.empty()
+                            ? fmt::format("no engine for {}{} is installed", model.name,
+                                          model.adapters.empty() ? "" : " and its LoRA adapters")
+                            : fmt::format("the engine {} is not installed", options.name);
+  refuse_engine(
+      fmt::format("{}; install {} on the node, or give its location in the deployment file with {}`engine: "
+                  "{{name: NAME, executable: PATH}}`",
+                  problem, fmt::join(advice, " or "), model.is_gguf ? "" : "`python: PATH` or "));
 }
 
 void check_engine(const EngineOptions& options, bool is_gguf) {

@@ -12,8 +12,14 @@ ApiCall::ApiCall(const Router& by, const std::shared_ptr<Exchange>& of, std::sha
       request(std::move(asked)),
       key_(key_fingerprint(of->api_key())) {}
 
+// It waits until now, because a request may be routed again.
+void ApiCall::start_response() {
+  if (!has_stream()) exchange->add_header("X-Model-Version", std::to_string(host->version().number));
+}
+
 void ApiCall::send_events(std::string_view events, std::uint64_t tokens) {
   if (events.empty()) return;
+  start_response();
   write_events(events);
   if (tokens == 0) return;
   auto now = std::chrono::steady_clock::now();
@@ -35,6 +41,7 @@ void ApiCall::count_usage(const std::optional<TokenUsage>& usage) {
 
 void ApiCall::succeed(std::string_view body, const std::optional<TokenUsage>& usage) {
   count_usage(usage);
+  start_response();
   if (!request.is_stream) return exchange->send_json(200, body);
   write_events(std::string(body) + "data: [DONE]\n\n");
   end_stream();

@@ -29,6 +29,7 @@ class ApiCall : public StreamingCall {
   ApiRequest request;
 
  private:
+  void start_response();
   void count_usage(const std::optional<TokenUsage>& usage);
 
   std::string key_;

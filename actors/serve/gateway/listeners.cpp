@@ -144,6 +144,8 @@ bool Listeners::admit(Exchange& exchange) const {
   exchange.add_header("WWW-Authenticate", "Bearer");
   ApiError error{401, "this server requires an API key: send Authorization: Bearer KEY", "",
                  "invalid_api_key"};
+  if (exchange.header("authorization").starts_with("Bearer "))
+    error.message = "the API key is not valid for this server";
   exchange.send_json(401, is_openai_path(exchange.path()) ? error.to_json() : error_json(error.message));
   return false;
 }

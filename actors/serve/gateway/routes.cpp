@@ -180,7 +180,8 @@ void answer_plainly(const Router& router, const std::shared_ptr<Exchange>& excha
   std::string_view rest = exchange->path();
   std::string name = next_part(rest);
   if (table.is_told && table.find(name) == nullptr && table.coming.count(name) == 0)
-    throw BadRequest("no such route; see /v2 for server metadata", 404);
+    throw BadRequest(
+        "no such route; see /v2 for server metadata, or end the base URL of an OpenAI client with /v1", 404);
   struct Plain : Call {
     using Call::Call;
     Response response;

@@ -38,7 +38,7 @@ std::string transcript_of(const Json& messages) {
   if (messages.size() == 1) return text_of_message(messages[0]);
   std::string text;
   for (const Json& message : messages)
-    text += fmt::format("{}: {}\n", message["role"].get<std::string>(), text_of_message(message));
+    text += fmt::format("{}: {}\n", message.at("role").get<std::string>(), text_of_message(message));
   return text + "assistant:";
 }
 
@@ -92,6 +92,7 @@ struct Completion::State {
   std::uint64_t chunks = 0;  // Those with text.
   std::string text;          // For a stream, only the part that has not been sent.
   Json tool_calls = Json::array();
+  Json other_fields = Json::array();  // Of the chunks that have not been sent.
   Json reported_usage;
   std::string finish_reason;
   bool is_complete = false;
@@ -106,6 +107,26 @@ struct Completion::State {
     if (end == std::string::npos) return;
     text.resize(end);
     complete("stop");
+  }
+
+  // A call with the index of an earlier one continues its arguments. Returns the call with its index.
+  Json add_tool_call(Json call) {
+    auto index = call.is_object() ? call.value("index", Json(tool_calls.size())) : Json();
+    if (!index.is_number_unsigned() || index > tool_calls.size() || !call["function"].is_object() ||
+        !call["function"].value("arguments", Json("")).is_string()) {
+      throw ApiError{500,
+                     "the model failed: tool_calls must be a list of objects with a `function` whose "
+                     "`arguments` are a string, and with consecutive indices"};
+    }
+    call.erase("index");
+    if (index == tool_calls.size()) {
+      tool_calls.push_back(call);
+    } else {
+      Json& function = tool_calls[index.get<std::size_t>()]["function"];
+      function["arguments"] = function.value("arguments", "") + call["function"].value("arguments", "");
+    }
+    call["index"] = index;
+    return call;
   }
 
   void complete(const char* reason) {
@@ -138,6 +159,7 @@ struct Completion::State {
     }
     Json out = head;
     out["choices"] = Json::array({choice});
+    if (!other_fields.empty()) out["model_outputs"] = std::exchange(other_fields, Json::array());
     return out;
   }
 
@@ -203,15 +225,14 @@ std::string Completion::add(const std::string& chunk) {
   else if (!text.is_null() && text != "")
     state.append(text);
   Json calls = Json::array();
-  for (Json& call : fields["tool_calls"]) {
-    if (!call.is_object()) throw ApiError{500, "the model failed: tool_calls must be a list of objects"};
-    state.tool_calls.push_back(call);
-    call["index"] = state.tool_calls.size() - 1;
-    calls.push_back(call);
-  }
+  for (const Json& call : fields["tool_calls"]) calls.push_back(state.add_tool_call(call));
+  for (const char* known : {"text_output", "usage", "finish_reason", "tool_calls"}) fields.erase(known);
+  if (!fields.empty()) state.other_fields.push_back(std::move(fields));
   if (!state.is_stream) return "";
   std::string sendable = state.take_sendable();
-  return sendable.empty() && calls.empty() ? "" : State::event(state.with_choice(sendable, calls, nullptr));
+  return sendable.empty() && calls.empty() && state.other_fields.empty()
+             ? ""
+             : State::event(state.with_choice(sendable, calls, nullptr));
 }
 
 bool Completion::is_complete() const { return state_->is_complete; }
@@ -226,6 +247,7 @@ std::string Completion::finish() {
   last["usage"] = state.usage();
   if (!state.is_stream) return dump_compact(last);
   last["choices"] = Json::array();
+  last.erase("model_outputs");
   return state.includes_usage ? events + State::event(last) : events;
 }
 

@@ -40,6 +40,20 @@ std::string read_preset(const Section& from, const char* key) {
   return from.has(key) ? from.choice(key, {"llama-server", "vllm", "sglang", "transformers"}) : "";
 }
 
+// Names in capital letters are left to a shell.
+void check_placeholders(const Section& from, const std::vector<std::string>& words) {
+  const std::vector<std::string> known = {"model", "port", "name", "adapters"};
+  for (const std::string& word : words) {
+    for (std::size_t at = 0; (at = word.find("${", at)) != std::string::npos; at += 2) {
+      std::string name = word.substr(at + 2, word.find('}', at) - at - 2);
+      std::string advice = settings::suggestion(name, known);
+      if (std::ranges::count(known, name) == 0 && !advice.empty() &&
+          std::ranges::all_of(name, [](char c) { return c >= 'a' && c <= 'z'; }))
+        from.fail(fmt::format("${{{}}} is not a placeholder{}", name, advice));
+    }
+  }
+}
+
 void check_preset_arguments(const Section& from, const EngineOptions& engine) {
   for (const std::string& argument : engine.args) {
     for (std::string_view reserved : {"--host", "--port", "--api-key", "--served-model-name"}) {
@@ -79,6 +93,8 @@ EngineOptions read_engine(const Section& all, const Deployment& deployment) {
   out.executable = program_path(from.text("executable"), all.file());
   out.args = read_words(from, "args");
   out.command = read_words(from, "command");
+  check_placeholders(from, out.args);
+  check_placeholders(from, out.command);
   out.health = from.text("health", out.health);
   if (!out.health.starts_with('/') || !std::ranges::all_of(out.health, [](char c) { return c > ' '; }))
     from.fail(fmt::format("health must be a path such as /health, got \"{}\"", out.health),

@@ -64,6 +64,9 @@ class OpenAiCase(gateway.GatewayCase):
             chunks = [event.chunk for event in stream if event.type == "chunk"]
         self.assertEqual((streamed_text(chunks[:-1]), chunks[-1].usage.total_tokens), (expected.choices[0].message.content, expected.usage.total_tokens))
         self.assertEqual(streamed_text(self.client.chat.completions.create(model="chat", messages=QUESTION, stream=True, **GREEDY)), streamed_text(chunks[:-1]))
+        stopped = engine.chat.completions.create(model=model, messages=QUESTION, stop=["of"], **GREEDY).choices
+        self.assertNotIn("Paris", stopped[0].message.content)
+        self.assertEqual(self.client.chat.completions.create(model="chat", messages=QUESTION, stop=["of"], **GREEDY).choices, stopped)
         text = engine.completions.create(model=model, prompt="1, 2, 3,", **GREEDY).choices[0].text
         self.assertEqual(self.client.completions.create(model="chat", prompt="1, 2, 3,", **GREEDY).choices[0].text, text)
         self.assertEqual("".join(chunk.choices[0].text for chunk in self.client.completions.create(model="chat", prompt="1, 2, 3,", stream=True, **GREEDY)), text)

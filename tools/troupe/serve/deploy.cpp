@@ -341,6 +341,8 @@ int deploy(const DeployOptions& options) {
   } else {
     std::printf("%s is serving at %s\n", deployment.name.c_str(), address.c_str());
     if (!grpc_address.empty()) std::printf("gRPC clients connect to %s\n", grpc_address.c_str());
+    if (is_own_code(deployment) && deployment.name != "v1")
+      std::printf("OpenAI clients use the base_url %s, if the model generates text\n", base_url.c_str());
     if (is_own_code(deployment) && deployment.name != "metrics" && deployment.name != "v2")
       std::printf("plain HTTP requests go to %s/%s, if the model handles them\n",
                   view.gateways.front().address.c_str(), encode_url(deployment.name).c_str());
