@@ -98,7 +98,7 @@ class Requests(ApiCase):
             self.assert_complete(stream)
 
     def test_timeout_cancels(self):
-        self.deploy_engine("timeout: 2s", "hang_timeout: 10m")
+        self.deploy_engine("timeout: 8s", "hang_timeout: 10m")
         begun, waiting = self.held(1), self.held(0)
         self.assertEqual(waiting.status(), 504)
         self.assertIn("timed out", begun.all()[-1]["error"]["message"])

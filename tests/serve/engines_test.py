@@ -89,7 +89,7 @@ class PlacedReplicas(Replicas):
 class Lifecycle(ApiCase):
     def test_hung_engines_are_restarted(self):
         self.deploy_engine("timeout: 3s", "hang_timeout: 3s")
-        stopped = self.chat()["pid"]
+        stopped = self.wait_for("listening", 1)[0]["pid"]
         os.kill(stopped, signal.SIGSTOP)
         deadlocked = self.wait_for("listening", 2)[-1]["pid"]
         self.assertFalse(is_running(stopped))

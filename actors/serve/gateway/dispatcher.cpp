@@ -140,7 +140,7 @@ void Dispatcher::read_next(const JobPointer& job) {
   job->is_paused = job->reader->is_congested();
   if (job->is_paused) return;
   job->call->read(
-      [self = shared_from_this(), weak = std::weak_ptr(job), attempt = job->attempt](EnginePart part) {
+      [self = shared_from_this(), weak = std::weak_ptr(job), attempt = job->attempt](const EnginePart& part) {
         if (JobPointer same = weak.lock(); same && same->call && same->attempt == attempt)
           self->on_part(same, part);
       });

@@ -158,7 +158,8 @@ void Host::adapt() {
     // Without replicas, one thread tries to load one, and tells the clients if that fails.
     active_ = loaded == 0 && target > 0 && !pool_->is_growing() ? 1 : loaded;
   }
-  if (dispatcher_) dispatcher_->set_engines(pool_->engines(), is_unavailable() && !pool_->is_growing());
+  if (pool_ != nullptr && dispatcher_)
+    dispatcher_->set_engines(pool_->engines(), is_unavailable() && !pool_->is_growing());
   replicas_ = loaded;
   while (threads_.size() < active_)
     threads_.emplace_back(

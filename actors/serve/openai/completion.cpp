@@ -66,7 +66,7 @@ std::vector<std::string> stops_of(const Json& body) {
     if (!stop.is_string() || stop.get_ref<const std::string&>().size() > kMaxStopBytes ||
         out.size() == kMaxStops)
       throw ApiError{400, "stop must be a string or up to 16 strings, of at most 1024 bytes each", "stop"};
-    if (stop != "") out.push_back(stop);
+    if (!stop.get_ref<const std::string&>().empty()) out.push_back(stop);
   }
   return out;
 }
@@ -219,10 +219,11 @@ std::string Completion::add(const std::string& chunk) {
                    fmt::format("the model failed: text_output must be a string, got {}", text.type_name())};
   if (fields["usage"].is_object()) state.reported_usage = fields["usage"];
   if (fields["finish_reason"].is_string()) state.finish_reason = fields["finish_reason"];
+  bool has_text = text.is_string() && !text.get_ref<const std::string&>().empty();
   // Each chunk has at least one token. A model that obeys the limit can still report its usage afterward.
-  if (!text.is_null() && text != "" && state.chunks == state.max_tokens)
+  if (has_text && state.chunks == state.max_tokens)
     state.complete("length");
-  else if (!text.is_null() && text != "")
+  else if (has_text)
     state.append(text);
   Json calls = Json::array();
   for (const Json& call : fields["tool_calls"]) calls.push_back(state.add_tool_call(call));

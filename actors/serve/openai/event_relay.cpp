@@ -24,7 +24,9 @@ bool has_finish_reason(std::string_view choices) {
 
 // Returns whether the choices only announce the role of the answer.
 bool has_only_role(std::string_view choices) {
-  auto is_empty = [](const nlohmann::json& value) { return value.empty() || value == ""; };
+  auto is_empty = [](const nlohmann::json& value) {
+    return value.is_string() ? value.get_ref<const std::string&>().empty() : value.empty();
+  };
   auto all = nlohmann::json::parse(choices, nullptr, false);
   return all.is_array() && std::all_of(all.begin(), all.end(), [&](nlohmann::json& choice) {
            if (!choice.is_object() || !choice["delta"].is_object()) return false;

@@ -28,9 +28,13 @@ class GenerationServer:
     def run_until_readable(self, link: socket.socket) -> None:
         """Serves generations until the gateway sends another kind of request."""
         readable = self.loop.create_future()
-        self.loop.add_reader(link, lambda: readable.done() or readable.set_result(None))
+
+        def on_readable() -> None:
+            self.loop.remove_reader(link)
+            readable.set_result(None)
+
+        self.loop.add_reader(link, on_readable)
         self.loop.run_until_complete(readable)
-        self.loop.remove_reader(link)
 
     async def send_chunks(self, request: Any, writer: asyncio.StreamWriter) -> None:
         encoder = chunks.ChunkEncoder()
