@@ -44,6 +44,16 @@ class Replicas(ApiCase):
         self.assert_error(self.post(self.body(fake={"end": "exit"})), 502, "exited")
         self.assertEqual(len(self.logged("started")), 4)
 
+    def test_restarting_engine_is_not_ready(self):
+        self.gate.touch()
+        self.deploy_engine(args=("--healthy-if", self.gate))
+        self.gate.unlink()
+        os.kill(self.wait_for("listening", 1)[0]["pid"], signal.SIGKILL)
+        self.wait_for("listening", 2)
+        self.assertTrue(eventually(lambda: status_of(self.name)["ready"] == 0))
+        self.gate.touch()
+        self.assertTrue(eventually(lambda: status_of(self.name)["ready"] == 1))
+
     def test_update_keeps_streams(self):
         self.deploy_engine("replicas: 2")
         streams = [self.held(1, str(index)) for index in range(8)]

@@ -158,8 +158,12 @@ void Host::adapt() {
     // Without replicas, one thread tries to load one, and tells the clients if that fails.
     active_ = loaded == 0 && target > 0 && !pool_->is_growing() ? 1 : loaded;
   }
-  if (pool_ != nullptr && dispatcher_)
-    dispatcher_->set_engines(pool_->engines(), is_unavailable() && !pool_->is_growing());
+  if (pool_ != nullptr && dispatcher_) {
+    std::vector<std::shared_ptr<Engine>> engines = pool_->engines();
+    // A placed replica stays in the pool while it restarts its engine.
+    loaded = std::min(loaded, static_cast<std::uint32_t>(std::ranges::count_if(engines, &Engine::is_ready)));
+    dispatcher_->set_engines(std::move(engines), is_unavailable() && !pool_->is_growing());
+  }
   replicas_ = loaded;
   while (threads_.size() < active_)
     threads_.emplace_back(
