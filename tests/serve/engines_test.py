@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 import unittest
+from pathlib import Path
 
 from openai_support import FAKE_ENGINE, ApiCase, is_running
 from support import eventually, pid_of, push, python_plan, refusal, run, status_of
@@ -107,8 +108,10 @@ class Lifecycle(ApiCase):
         self.assertTrue(eventually(lambda: "hang_timeout" in run("events").stdout))
 
     def test_traffic_starts_when_healthy(self):
-        plan = self.engine_plan("load_timeout: 2s", args=("--healthy-if", self.gate))
-        self.assertIn("was not healthy", refusal(plan))
+        plan = Path(self.engine_plan("load_timeout: 2s", args=("--healthy-if", self.gate)))
+        # The timeout would also apply to the inspection of an interpreter.
+        plan.write_text(plan.read_text().replace(f"python: {sys.executable}\n", ""))
+        self.assertIn("was not healthy", refusal(str(plan)))
         self.assertFalse(any(is_running(entry["pid"]) for entry in self.logged("listening")[:1]))
 
     def test_broken_version_is_not_deployed(self):

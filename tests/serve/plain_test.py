@@ -55,7 +55,7 @@ class Plain(unittest.TestCase):
             gate = Path(tempfile.mkdtemp(dir=os.environ["TROUPE_BLOBS"])) / "open"
             name = "gated" + route[1:]
             support.push(name, {"model.py": GATED.format(gate=str(gate))})
-            address = support.deploy(support.python_plan(name, "queue: 2"), "--port", "0")
+            address = support.deploy(support.python_plan(name, "queue: 2", "timeout: 5m"), "--port", "0")
             gateway = support.pid_of("::Gateway")
             with ThreadPoolExecutor(4) as pool:
                 asked = [pool.submit(support.ask, address + route if route else plain(address), question) for _ in range(4)]

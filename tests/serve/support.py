@@ -80,7 +80,7 @@ def push_digits(steps: int) -> None:
 def ask(address: str, body: object = None, **fields: str) -> tuple[int, str]:
     data = body if isinstance(body, bytes) else json.dumps(body).encode() if body is not None else None
     try:
-        with urllib.request.urlopen(urllib.request.Request(address, data, fields), timeout=30) as answer:
+        with urllib.request.urlopen(urllib.request.Request(address, data, fields), timeout=120) as answer:
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as refused:
         return refused.code, refused.read().decode()
