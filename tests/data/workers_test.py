@@ -19,6 +19,15 @@ def workers(kind: str) -> list[int]:
     return [actor["pid"] for actor in json.loads(listed) if actor["class"].endswith(kind) and actor["phase"] == "alive"]
 
 
+def kill(pid):
+    """Returns False if the worker has exited since it was listed."""
+    try:
+        os.kill(pid, signal.SIGKILL)
+    except ProcessLookupError:
+        return False
+    return True
+
+
 class Workers(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = Path(tempfile.mkdtemp())
@@ -37,9 +46,7 @@ class Workers(unittest.TestCase):
                 lines.append(json.loads(line))
                 if len(lines) in (1, LINES, 2 * LINES, 3 * LINES):
                     for kind in killed:
-                        for pid in workers(kind)[:1]:
-                            os.kill(pid, signal.SIGKILL)
-                            killed[kind] += 1
+                        killed[kind] += any(kill(pid) for pid in workers(kind))
         self.assertEqual(program.returncode, 0)
         self.assertGreater(killed["Reader"], 0)
         self.assertGreater(killed["functions"], 0)

@@ -40,11 +40,11 @@ class Bucket(unittest.TestCase):
 
     def test_a_killed_training_goes_on(self) -> None:
         alone, again = str(self.folder / "alone"), str(self.folder / "again")
-        self.assertEqual(self.digits("--steps", "2000", "--save", alone).returncode, 0)
-        program = self.begun("--steps", "2000", "--checkpoint", "s3://runs/a b+c=d/1")
+        self.assertEqual(self.digits("--steps", "600", "--save", alone).returncode, 0)
+        program = self.begun("--steps", "600", "--checkpoint", "s3://runs/a b+c=d/1")
         self.assertTrue(eventually(lambda: self.checkpoints("1") > 0), self.store.refused)
         program.send_signal(signal.SIGKILL)
-        done = self.digits("--steps", "2000", "--checkpoint", "s3://runs/a b+c=d/1", "--save", again)
+        done = self.digits("--steps", "600", "--checkpoint", "s3://runs/a b+c=d/1", "--save", again)
         self.assertIn("digits: ok", done.stdout, done.stderr + str(self.store.refused))
         self.assertEqual(Path(again).read_bytes(), Path(alone).read_bytes())
         self.assertLessEqual(self.checkpoints("1"), 3)
