@@ -66,15 +66,16 @@ class Timeline(Watching):
         self.sweep(100_000)
         parent = f"00-{'ab' * 16}-{'cd' * 8}-0"
 
-        def record() -> bool:
-            with subprocess.Popen(["troupe", "timeline", "--record", "2s"]) as recording:
+        def record(seconds: int) -> bool:
+            with subprocess.Popen(["troupe", "timeline", "--record", f"{seconds}s"]) as recording:
                 while recording.poll() is None:
                     for sampled in "01":
                         support.ask(address, PICTURE, traceparent=parent + sampled)
                     time.sleep(0.05)
             return recording.returncode == 0 and all(self.read()[kind] for kind in ("request", "serve", "sweep"))
 
-        self.soon(record)
+        # A recording must be longer than a trial, whose duration depends on the machine.
+        self.assertTrue(any(record(seconds) for seconds in (2, 4, 8, 16, 32, 64)))
         self.assertEqual({one["args"]["detail"].split()[-1] for one in self.read()["request"]}, {parent + "1"})
 
 
