@@ -128,6 +128,13 @@ Result<void> World::place_durable(ActorId id, std::uint32_t incarnation, const C
   if (!made) return made;
   ActorNews news = news_of(id, incarnation, ActorPhase::alive, table.name, worker);
   news.durable = true;
+  if (options_.join != Join::local) {
+    // Each incarnation has its own process. Otherwise the driver could reach it over a link that was cut, and
+    // take the loss of that link for the end of the new incarnation.
+    auto place = std::make_shared<Endpoint>(*news.place);
+    place->process.value += std::uint64_t{1000} * incarnation;
+    news.place = place;
+  }
   tell(std::move(news));
   return {};
 }
