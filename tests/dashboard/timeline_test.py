@@ -63,7 +63,7 @@ class Timeline(Watching):
     def test_what_works_now_is_recorded_with_its_clients_trace(self) -> None:
         support.push_digits(5)
         address = support.deploy(support.python_plan("digits", "batching: {size: 4}"), "--port", "0") + "/infer"
-        self.sweep(100_000)
+        self.sweep(100_000, "--set", "parameters.layers.max=2", "--set", "parameters.width.max=9")  # Short trials.
         parent = f"00-{'ab' * 16}-{'cd' * 8}-0"
 
         def record(seconds: int) -> bool:

@@ -64,10 +64,10 @@ class Watching(unittest.TestCase):
         own = ["--name", name, "--state", str(self.folder / name), "--object-memory", "64M"]
         return self.start("troupe", "node", *own, *words, until="joined", **variables)
 
-    def sweep(self, trials: int) -> subprocess.Popen[str]:
+    def sweep(self, trials: int, *options: str) -> subprocess.Popen[str]:
         """Of the digits, in the folder `sweep`."""
         file, program = support.TOP / "examples/sweep_digits/sweep.yaml", shutil.which("sweep_digits")
         words = ["troupe", "sweep", "run", file, "--out", "sweep", "--trials", str(trials), "--concurrency", "1", "--set", f"program={program}"]
-        process = self.enterContext(subprocess.Popen(words, stdout=subprocess.DEVNULL))
+        process = self.enterContext(subprocess.Popen([*words, *options], stdout=subprocess.DEVNULL))
         self.addCleanup(process.terminate)
         return process
