@@ -83,7 +83,15 @@ void anywhere() {
 
 void in_a_gang() {
   troupe::Gang gang(2, troupe::Bundle().cpus(1), troupe::GangOptions().strict_spread());
-  print_reports({troupe::spawn<Reporter>(gang.bundle(0)), troupe::spawn<Reporter>(gang.bundle(1))});
+  // A member that is alive before another node refuses the program is restarted when the gang moves.
+  std::vector members = {troupe::spawn<Reporter>(gang.bundle(0).max_restarts(1)),
+                         troupe::spawn<Reporter>(gang.bundle(1).max_restarts(1))};
+  // The placement is final after the first round, and each member has been reached there after the second.
+  for (int round = 0; round < 2; ++round) {
+    for (const auto& member : members)
+      member.with(troupe::CallOptions().retries(2)).call<&Reporter::report>().get();
+  }
+  print_reports(members);
 }
 
 void service() {
