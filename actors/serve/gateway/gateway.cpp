@@ -48,10 +48,10 @@ void describe_replicas(const Served& served, DeploymentState& state) {
     if (!failure.empty()) {
       state.note =
           fmt::format("a replica of version {} failed to load and is retried: {}", version.number, failure);
-    } else if (host.replicas() < wanted && state.note.empty()) {
+    } else if (host.ready_replicas() < wanted && state.note.empty()) {
       std::string needs = ReplicaNeeds::of(host.deployment()).describe();
       state.note = fmt::format("{} of {} replicas of version {} are ready; the others are loading{}",
-                               host.replicas(), wanted, version.number,
+                               host.ready_replicas(), wanted, version.number,
                                needs.empty() ? "" : " or waiting for resources (" + needs + ")");
     }
   }
@@ -381,7 +381,7 @@ GatewayView Gateway::view() const {
     for (const auto* all : {&served.versions, &served.shadows, &served.leaving}) {
       for (const auto& version : *all) {
         const Host::Counts& counts = version.host->counts();
-        out.counts.push_back({name, version.number, all == &served.shadows, version.host->replicas(),
+        out.counts.push_back({name, version.number, all == &served.shadows, version.host->ready_replicas(),
                               counts.answered, counts.failed});
       }
     }

@@ -136,6 +136,12 @@ void Host::set_rerouting(bool reroutes) {
   for (const auto& work : moved) finish(*work, rerouted_outcome());
 }
 
+std::uint32_t Host::ready_replicas() const {
+  if (pool_ == nullptr || !pool_->has_engines()) return replicas();
+  auto ready = std::ranges::count_if(pool_->engines(), &Engine::is_ready);
+  return std::min(replicas(), static_cast<std::uint32_t>(ready));
+}
+
 std::uint32_t Host::wanted_replicas() const {
   std::lock_guard lock(mutex_);
   return wanted_;
@@ -158,12 +164,8 @@ void Host::adapt() {
     // Without replicas, one thread tries to load one, and tells the clients if that fails.
     active_ = loaded == 0 && target > 0 && !pool_->is_growing() ? 1 : loaded;
   }
-  if (pool_ != nullptr && dispatcher_) {
-    std::vector<std::shared_ptr<Engine>> engines = pool_->engines();
-    // A placed replica stays in the pool while it restarts its engine.
-    loaded = std::min(loaded, static_cast<std::uint32_t>(std::ranges::count_if(engines, &Engine::is_ready)));
-    dispatcher_->set_engines(std::move(engines), is_unavailable() && !pool_->is_growing());
-  }
+  if (pool_ != nullptr && dispatcher_)
+    dispatcher_->set_engines(pool_->engines(), is_unavailable() && !pool_->is_growing());
   replicas_ = loaded;
   while (threads_.size() < active_)
     threads_.emplace_back(

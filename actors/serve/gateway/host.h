@@ -60,8 +60,9 @@ class Host {
   void set_rerouting(bool reroutes);
   bool is_rerouting() const { return reroutes_; }
   std::uint32_t replicas() const { return replicas_; }  // The number of loaded replicas.
-  std::uint32_t wanted_replicas() const;                // Without the cap.
-  const WorkerPool* pool() const { return pool_; }      // It is null if the model runs in this process.
+  std::uint32_t ready_replicas() const;             // Without the replicas that are restarting their engine.
+  std::uint32_t wanted_replicas() const;            // Without the cap.
+  const WorkerPool* pool() const { return pool_; }  // It is null if the model runs in this process.
   bool is_ready() const { return model_->is_ready(); }
   // Returns whether it has no replica and the last attempt to load one has failed.
   bool is_unavailable() const;
