@@ -86,7 +86,7 @@ void in_a_gang() {
   // A member that is alive before another node refuses the program is restarted when the gang moves.
   std::vector members = {troupe::spawn<Reporter>(gang.bundle(0).max_restarts(1)),
                          troupe::spawn<Reporter>(gang.bundle(1).max_restarts(1))};
-  // The placement is final after the first round, and each member has been reached there after the second.
+  // The first round of calls waits for the gang to move. The second round reconnects to restarted members.
   for (int round = 0; round < 2; ++round) {
     for (const auto& member : members)
       member.with(troupe::CallOptions().retries(2)).call<&Reporter::report>().get();

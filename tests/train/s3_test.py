@@ -44,6 +44,7 @@ class Bucket(unittest.TestCase):
         program = self.begun("--steps", "600", "--checkpoint", "s3://runs/a b+c=d/1")
         self.assertTrue(eventually(lambda: self.checkpoints("1") > 0), self.store.refused)
         program.send_signal(signal.SIGKILL)
+        self.assertEqual(program.wait(), -signal.SIGKILL, "the training finished before it was killed")
         done = self.digits("--steps", "600", "--checkpoint", "s3://runs/a b+c=d/1", "--save", again)
         self.assertIn("digits: ok", done.stdout, done.stderr + str(self.store.refused))
         self.assertEqual(Path(again).read_bytes(), Path(alone).read_bytes())
