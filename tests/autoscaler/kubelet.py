@@ -12,7 +12,7 @@ from api_server import ApiServer
 
 
 class Kubelet(threading.Thread):
-    """It has the image troupe:1 alone, and no machine for pods with a nodeSelector."""
+    """It has only the images troupe:1 and troupe-gpu:1, and no machine for pods with a nodeSelector."""
 
     def __init__(self, api: ApiServer) -> None:
         super().__init__()
@@ -46,7 +46,7 @@ class Kubelet(threading.Thread):
                 process.terminate()
         elif "nodeName" not in pod["spec"]:
             self.api.ask("POST", f"pods/{name}/binding", {"metadata": {"name": name}, "target": {"name": "here"}})
-        elif container["image"] != "troupe:1":
+        elif container["image"] not in ("troupe:1", "troupe-gpu:1"):
             self.report(name, "Pending", {"waiting": {"reason": "ErrImagePull", "message": f"no image {container['image']}"}})
         elif process is None:
             self.begin(name, container)

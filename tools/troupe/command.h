@@ -64,6 +64,7 @@ Run add_serve(CLI::App& app);
 Run add_job(CLI::App& app);
 Run add_queue(CLI::App& app);
 Run add_drain(CLI::App& app);
+Run add_doctor(CLI::App& app);
 Run add_simulate(CLI::App& app);
 
 // A command that has commands of its own, which throw Failure too.

@@ -18,6 +18,7 @@
 #include "runtime/worker/worker_start.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/command.h"
+#include "tools/troupe/doctor/cluster_checks.h"
 #include "tools/troupe/observe/commands.h"
 #include "tools/troupe/serve/keeper.h"
 #include "tools/troupe/supervisor/supervise.h"
@@ -47,6 +48,7 @@ const Command kCommands[] = {
     {"kill", "terminate an actor, a job or a node", add_kill},
     {"drain", "stop scheduling work on a node, and optionally evict its work", add_drain},
     {"down", "shut down the cluster", add_down},
+    {"doctor", "check the GPU, system and network setup of a machine or cluster", add_doctor},
     {"bench", "run Troupe's benchmarks on this machine", add_bench},
     {"simulate", "replay a job trace under different scheduling policies", add_simulate},
     {"completion", "print a shell completion script", add_completion},
@@ -238,6 +240,7 @@ int main(int argc, char** argv) {
       std::getenv(troupe::kRoleVariable) != nullptr && std::getenv(troupe::kLauncherVariable) == nullptr;
   if (is_worker && (command == "sweep" || command == "serve" || command == "job"))
     troupe::Runtime(argc, argv);
+  if (is_worker && command == "doctor") troupe::tools::host_doctor_actors(argc, argv);
   // The node agent starts workers of programs that cannot be forked through this executable.
   if (troupe::enter_worker_role()) return troupe::tools::kUsage;
   if (command != "run") troupe::allow_many_open_files();  // whose program may be anything

@@ -1,0 +1,170 @@
+#include "tools/troupe/doctor/checks.h"
+
+#include <fmt/format.h>
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <sstream>
+#include <utility>
+
+#include "core/text/units.h"
+
+namespace troupe::tools {
+namespace {
+
+using Status = CheckResult::Status;
+
+constexpr std::uint64_t kMinShm = std::uint64_t{1} << 30;  // From NCCL's troubleshooting guide.
+constexpr std::uint64_t kMinOpenFiles = 4096;
+
+std::string size_text(std::uint64_t bytes) {
+  return bytes == RLIM_INFINITY ? "unlimited" : text::format_size(static_cast<double>(bytes));
+}
+
+bool expects_gpus(const MachineFacts& facts) {
+  return facts.offered_gpus > 0 || facts.has_gpu_device_files || facts.gpu.has_driver;
+}
+
+CheckResult check_gpu_count(const MachineFacts& facts) {
+  std::map<std::string, int> models;
+  for (const GpuInventory::Gpu& gpu : facts.gpu.gpus)
+    ++models[fmt::format("{} ({})", gpu.name, size_text(gpu.memory))];
+  std::vector<std::string> entries;
+  entries.reserve(models.size());
+  for (const auto& [model, count] : models) entries.push_back(fmt::format("{} x {}", count, model));
+  std::string detail = fmt::format("{}", fmt::join(entries, ", "));
+  if (std::cmp_greater_equal(facts.gpu.gpus.size(), facts.offered_gpus)) return {"GPUs", Status::ok, detail};
+  return {"GPUs", Status::error,
+          fmt::format("the node offers {} GPUs, but CUDA sees {}", facts.offered_gpus, detail),
+          "restart the node without --gpus, or check dmesg for Xid errors of the missing GPUs"};
+}
+
+CheckResult check_peer_access(const GpuInventory& gpu) {
+  if (gpu.gpus.size() < 2) return {"peer access", Status::skipped, "there is only one GPU"};
+  if (gpu.pairs_without_peer_access.empty()) return {"peer access", Status::ok, "between all GPUs"};
+  auto [first, second] = gpu.pairs_without_peer_access.front();
+  return {
+      "peer access", Status::warning,
+      fmt::format(
+          "missing for {} of {} pairs, such as cuda:{} and cuda:{}, so NCCL copies through host memory",
+          gpu.pairs_without_peer_access.size(), gpu.gpus.size() * (gpu.gpus.size() - 1) / 2, first, second),
+      "check `nvidia-smi topo -p2p r`; GeForce cards and many virtual machines do not support peer access"};
+}
+
+std::vector<CheckResult> check_gpus(const MachineFacts& facts) {
+  const GpuInventory& gpu = facts.gpu;
+  if (!expects_gpus(facts)) return {{"CUDA", Status::skipped, "no GPU was found: " + gpu.cuda_problem}};
+  std::vector<CheckResult> results;
+  if (!gpu.driver_version.empty()) {
+    results.push_back({"driver", Status::ok, "supports CUDA " + gpu.driver_version});
+    results.push_back(
+        {"CUDA runtime", Status::ok, fmt::format("{} ({})", gpu.runtime_version, gpu.runtime_path)});
+  }
+  if (!gpu.cuda_problem.empty()) {
+    results.push_back({"CUDA", Status::error, gpu.cuda_problem});
+  } else {
+    results.push_back(check_gpu_count(facts));
+    results.push_back(check_peer_access(gpu));
+  }
+  if (!gpu.nccl_problem.empty()) results.push_back({"NCCL", Status::error, gpu.nccl_problem});
+  if (!gpu.nccl_version.empty())
+    results.push_back({"NCCL", Status::ok, fmt::format("{} ({})", gpu.nccl_version, gpu.nccl_path)});
+  return results;
+}
+
+CheckResult check_shm(const MachineFacts& facts) {
+  std::string detail = size_text(facts.shm_free) + " free";
+  if (facts.shm_free >= kMinShm || !expects_gpus(facts)) return {"/dev/shm", Status::ok, detail};
+  return {"/dev/shm", Status::warning, detail + ", but NCCL may need " + size_text(kMinShm),
+          "start the container with --shm-size=1g or more, or enlarge the tmpfs that is mounted at /dev/shm"};
+}
+
+CheckResult check_open_files(const MachineFacts& facts) {
+  std::string detail = fmt::format("at most {}", facts.max_open_files);
+  if (facts.max_open_files >= kMinOpenFiles) return {"open files", Status::ok, detail};
+  return {"open files", Status::warning, detail + ", but groups need a connection for each pair of ranks",
+          "raise the hard limit to 65536 (ulimit -Hn, or LimitNOFILE in systemd)"};
+}
+
+CheckResult check_locked_memory(const MachineFacts& facts) {
+  std::string detail = size_text(facts.max_locked_memory);
+  if (facts.max_locked_memory == RLIM_INFINITY) return {"locked memory", Status::ok, detail};
+  if (!facts.has_infiniband) return {"locked memory", Status::ok, detail + "; only InfiniBand needs more"};
+  return {"locked memory", Status::warning, detail + ", but NCCL locks its InfiniBand buffers in memory",
+          "remove the limit (ulimit -l unlimited, LimitMEMLOCK=infinity in systemd, or --ulimit memlock=-1 "
+          "in Docker)"};
+}
+
+// NCCL_SOCKET_IFNAME is a list of prefixes. A leading "^" excludes them, and a leading "=" asks for exact
+// names.
+bool nccl_selects(std::string list, const std::string& interface) {
+  bool excludes = list.starts_with('^');
+  if (excludes) list.erase(0, 1);
+  bool is_exact = list.starts_with('=');
+  std::istringstream entries(list.substr(is_exact ? 1 : 0));
+  for (std::string entry; std::getline(entries, entry, ',');) {
+    if (is_exact ? interface == entry : interface.starts_with(entry)) return !excludes;
+  }
+  return excludes;
+}
+
+CheckResult check_interfaces(const MachineFacts& facts) {
+  std::vector<std::string> entries;
+  bool is_selection_valid = facts.nccl_interfaces.empty();
+  for (const NetworkAddress& one : facts.addresses) {
+    if (!one.is_loopback) entries.push_back(one.interface + " " + one.address);
+    is_selection_valid = is_selection_valid || nccl_selects(facts.nccl_interfaces, one.interface);
+  }
+  std::string detail = entries.empty() ? "only loopback" : fmt::format("{}", fmt::join(entries, ", "));
+  if (!is_selection_valid)
+    return {"network", Status::error,
+            fmt::format("NCCL_SOCKET_IFNAME is \"{}\", which matches no interface: {}", facts.nccl_interfaces,
+                        detail),
+            "unset NCCL_SOCKET_IFNAME, or set it to one of these interfaces"};
+  if (!facts.nccl_interfaces.empty()) detail += "; NCCL_SOCKET_IFNAME is " + facts.nccl_interfaces;
+  if (!facts.node_interface.empty())
+    detail += fmt::format("; the node uses {} on {}", facts.node_host, facts.node_interface);
+  return {"network", Status::ok, detail};
+}
+
+}  // namespace
+
+const char* name_of(Status status) {
+  switch (status) {
+    case Status::ok:
+      return "ok";
+    case Status::skipped:
+      return "skipped";
+    case Status::warning:
+      return "warning";
+    case Status::error:
+      break;
+  }
+  return "error";
+}
+
+std::vector<CheckResult> check_machine(const MachineFacts& facts) {
+  std::vector<CheckResult> results = check_gpus(facts);
+  results.insert(results.end(), {check_shm(facts), check_open_files(facts), check_locked_memory(facts),
+                                 check_interfaces(facts)});
+  return results;
+}
+
+CheckResult check_nccl_versions(const std::map<std::string, MachineFacts>& nodes) {
+  std::map<std::string, std::vector<std::string>> nodes_by_version;
+  for (const auto& [name, facts] : nodes) {
+    if (facts.offered_gpus > 0 && !facts.gpu.nccl_version.empty())
+      nodes_by_version[facts.gpu.nccl_version].push_back(name);
+  }
+  if (nodes_by_version.empty()) return {"NCCL versions", Status::skipped, "no node has GPUs and NCCL"};
+  if (nodes_by_version.size() == 1)
+    return {"NCCL versions", Status::ok, nodes_by_version.begin()->first + " on all GPU nodes"};
+  std::vector<std::string> entries;
+  entries.reserve(nodes_by_version.size());
+  for (const auto& [version, names] : nodes_by_version)
+    entries.push_back(fmt::format("{} on {}", version, fmt::join(names, ", ")));
+  return {"NCCL versions", Status::error, fmt::format("{}", fmt::join(entries, "; ")),
+          "install the same version of NCCL on all nodes"};
+}
+
+}  // namespace troupe::tools

@@ -1,0 +1,26 @@
+// Judges the facts of machines. Pure functions.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "tools/troupe/doctor/facts.h"
+
+namespace troupe::tools {
+
+struct CheckResult {
+  enum class Status { ok, skipped, warning, error };
+
+  std::string check;
+  Status status = Status::ok;
+  std::string detail;
+  std::string fix;  // Empty if there is nothing to fix, or if `detail` says what to do.
+};
+const char* name_of(CheckResult::Status status);
+
+std::vector<CheckResult> check_machine(const MachineFacts& facts);
+// `nodes` is keyed by the node's name.
+CheckResult check_nccl_versions(const std::map<std::string, MachineFacts>& nodes);
+
+}  // namespace troupe::tools

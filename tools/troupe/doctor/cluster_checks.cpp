@@ -1,0 +1,163 @@
+#include "tools/troupe/doctor/cluster_checks.h"
+
+#include <fmt/format.h>
+#include <troupe/troupe.h>
+
+#include <cstdlib>
+
+#include "core/config/host_id.h"
+#include "core/os/network_interface.h"
+#include "runtime/process/process.h"
+#include "tools/troupe/command.h"
+#include "tools/troupe/doctor/reachability.h"
+
+namespace troupe::tools {
+
+class NodeExaminer {
+ public:
+  MachineFacts facts() {
+    ::unsetenv("CUDA_VISIBLE_DEVICES");  // This actor reserves no GPU, so that it can run on a busy node.
+    MachineFacts facts = gather_machine_facts();
+    facts.node_host = Process::get().tcp_host();
+    facts.node_interface = interface_of_host(facts.node_host);
+    facts.machine_id = host_id();
+    return facts;
+  }
+  // Groups and links between actors use ephemeral ports too.
+  int listen() { return listen_on_any_port(Process::get().tcp_host(), listener_); }
+  std::vector<std::string> connect(const std::vector<std::pair<std::string, int>>& targets) {
+    return connection_errors(targets);
+  }
+
+ private:
+  UniqueFd listener_;
+};
+
+}  // namespace troupe::tools
+
+template <>
+inline constexpr auto troupe::actor<troupe::tools::NodeExaminer> =
+    troupe::describe<troupe::tools::NodeExaminer>("troupe.NodeExaminer")
+        .methods<&troupe::tools::NodeExaminer::facts, &troupe::tools::NodeExaminer::listen,
+                 &troupe::tools::NodeExaminer::connect>();
+
+namespace troupe::tools {
+namespace {
+
+constexpr std::chrono::seconds kExaminerTimeout{30};
+
+struct ExaminedNode {
+  NodeDescription description;
+  Handle<NodeExaminer> examiner;
+  Future<MachineFacts> pending_facts;
+  Future<int> pending_port;
+  std::optional<MachineFacts> facts;
+  int port = 0;
+  std::vector<CheckResult> results;
+  std::vector<const ExaminedNode*> targets;
+  std::vector<std::string> unreachable;
+  Future<std::vector<std::string>> pending_errors;
+};
+
+CallOptions examiner_call() { return CallOptions().timeout(kExaminerTimeout); }
+
+CheckResult examiner_failure(const Failure& failure) {
+  return {
+      "node", CheckResult::Status::error, "cannot call an actor on this node: " + failure.error().message,
+      "check that the node is not draining, that it was started with a --host address that this machine can "
+      "reach, and that no firewall blocks its TCP ports"};
+}
+
+void collect_facts(ExaminedNode& node) {
+  try {
+    MachineFacts facts = node.pending_facts.get();
+    node.port = node.pending_port.get();
+    facts.offered_gpus = static_cast<int>(node.description.total.amount("gpu"));
+    node.results = check_machine(facts);
+    node.facts = std::move(facts);
+  } catch (const Failure& failure) {
+    node.results.push_back(examiner_failure(failure));
+  }
+}
+
+bool listens_on_loopback(const MachineFacts& facts) {
+  return std::any_of(facts.addresses.begin(), facts.addresses.end(), [&](const NetworkAddress& one) {
+    return one.is_loopback && one.interface == facts.node_interface;
+  });
+}
+
+void start_connecting(ExaminedNode& node, const std::vector<ExaminedNode>& all) {
+  std::vector<std::pair<std::string, int>> targets;
+  for (const ExaminedNode& other : all) {
+    if (&other == &node || !other.facts) continue;
+    if (listens_on_loopback(*other.facts) && other.facts->machine_id != node.facts->machine_id) {
+      node.unreachable.push_back(other.description.name + " (it listens on loopback only)");
+      continue;
+    }
+    node.targets.push_back(&other);
+    targets.emplace_back(other.facts->node_host, other.port);
+  }
+  node.pending_errors = node.examiner.with(examiner_call()).call<&NodeExaminer::connect>(targets);
+}
+
+CheckResult check_reachability(ExaminedNode& node) {
+  try {
+    std::vector<std::string> errors = node.pending_errors.get();
+    for (std::size_t i = 0; i < errors.size(); ++i) {
+      const ExaminedNode& other = *node.targets.at(i);
+      if (!errors[i].empty())
+        node.unreachable.push_back(
+            fmt::format("{} at {} ({})", other.description.name, other.facts->node_host, errors[i]));
+    }
+  } catch (const Failure& failure) {
+    return examiner_failure(failure);
+  }
+  if (!node.unreachable.empty())
+    return {"reachability", CheckResult::Status::error,
+            fmt::format("cannot connect to {}", fmt::join(node.unreachable, ", ")),
+            "start each node with a --host address that all other nodes can reach, and allow all TCP ports "
+            "between "
+            "the nodes"};
+  if (node.targets.empty())
+    return {"reachability", CheckResult::Status::skipped, "there is no other node to connect to"};
+  return {"reachability", CheckResult::Status::ok,
+          fmt::format("connected to {0} of {0} other nodes", node.targets.size())};
+}
+
+}  // namespace
+
+void host_doctor_actors(int argc, char** argv) { Runtime worker(argc, argv, classes<NodeExaminer>); }
+
+std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head) {
+  Runtime runtime(program_arguments().count, program_arguments().values, classes<NodeExaminer>,
+                  RuntimeOptions().head(head.value_or("")).own_cluster(false));
+  std::vector<ExaminedNode> all;
+  for (const NodeDescription& description : nodes()) {
+    if (!description.alive) continue;
+    auto examiner =
+        spawn<NodeExaminer>(ActorOptions().node(description.name).on_failure([](const ActorFailure&) {}));
+    all.push_back({description, examiner, examiner.with(examiner_call()).call<&NodeExaminer::facts>(),
+                   examiner.with(examiner_call()).call<&NodeExaminer::listen>()});
+  }
+  if (all.empty())
+    return {{"",
+             {{"nodes", CheckResult::Status::warning, "the cluster has no nodes",
+               "add a node with `troupe node`"}}}};
+  for (ExaminedNode& node : all) collect_facts(node);
+  for (ExaminedNode& node : all) {
+    if (node.facts) start_connecting(node, all);
+  }
+  std::vector<CheckedPlace> places;
+  std::map<std::string, MachineFacts> facts_by_node;
+  for (ExaminedNode& node : all) {
+    if (node.facts) {
+      node.results.push_back(check_reachability(node));
+      facts_by_node.emplace(node.description.name, *node.facts);
+    }
+    places.push_back({node.description.name, node.results});
+  }
+  places.push_back({"", {check_nccl_versions(facts_by_node)}});
+  return places;
+}
+
+}  // namespace troupe::tools

@@ -1,0 +1,23 @@
+// Runs the checks of `troupe doctor` on all nodes, with one actor on each node.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/troupe/doctor/checks.h"
+
+namespace troupe::tools {
+
+struct CheckedPlace {
+  std::string node;  // Empty for this machine, or for the cluster as a whole.
+  std::vector<CheckResult> results;
+};
+
+// Throws Failure if the head cannot be reached.
+std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head);
+
+// In a worker process of `troupe doctor`, hosts its actors and does not return.
+void host_doctor_actors(int argc, char** argv);
+
+}  // namespace troupe::tools

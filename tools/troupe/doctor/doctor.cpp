@@ -1,0 +1,90 @@
+// troupe doctor
+#include <fmt/core.h>
+#include <troupe/errors.h>
+
+#include <nlohmann/json.hpp>
+
+#include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/table.h"
+#include "tools/troupe/client/head_client.h"
+#include "tools/troupe/doctor/cluster_checks.h"
+
+namespace troupe::tools {
+namespace {
+
+struct DoctorOptions {
+  std::optional<std::string> head;
+  bool cluster = false;
+  bool json = false;
+};
+
+std::size_t count_results(const std::vector<CheckedPlace>& places, CheckResult::Status status) {
+  std::size_t count = 0;
+  for (const CheckedPlace& place : places) {
+    for (const CheckResult& result : place.results) count += result.status == status ? 1 : 0;
+  }
+  return count;
+}
+
+void print_results(const std::vector<CheckedPlace>& places, bool is_cluster) {
+  constexpr std::size_t kMaxLine = 2000;
+  for (const CheckedPlace& place : places) {
+    std::string title = is_cluster ? "cluster" : "this machine";
+    fmt::print("{}:\n", place.node.empty() ? title : "node " + one_line(place.node));
+    for (const CheckResult& result : place.results) {
+      fmt::print("  {:<8} {:<14} {}\n", name_of(result.status), result.check,
+                 one_line(result.detail, kMaxLine));
+      if (!result.fix.empty()) fmt::print("  {:<8} {:<14} fix: {}\n", "", "", result.fix);
+    }
+  }
+  fmt::print("{}, {}\n", count_of(count_results(places, CheckResult::Status::error), "error", "errors"),
+             count_of(count_results(places, CheckResult::Status::warning), "warning", "warnings"));
+}
+
+void print_results_as_json(const std::vector<CheckedPlace>& places) {
+  auto text_or_null = [](const std::string& text) {
+    return text.empty() ? nlohmann::json() : nlohmann::json(text);
+  };
+  auto rows = nlohmann::json::array();
+  for (const CheckedPlace& place : places) {
+    for (const CheckResult& result : place.results)
+      rows.push_back({{"node", text_or_null(place.node)},
+                      {"check", result.check},
+                      {"status", name_of(result.status)},
+                      {"detail", result.detail},
+                      {"fix", text_or_null(result.fix)}});
+  }
+  fmt::print("{}\n", rows.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
+}
+
+int run_doctor(const DoctorOptions& options) {
+  bool is_cluster = options.cluster || options.head.has_value();
+  std::vector<CheckedPlace> places;
+  try {
+    places = is_cluster ? check_cluster(options.head)
+                        : std::vector<CheckedPlace>{{"", check_machine(gather_machine_facts())}};
+  } catch (const Failure& failure) {
+    throw Failed(failure.error());
+  }
+  if (options.json)
+    print_results_as_json(places);
+  else
+    print_results(places, is_cluster);
+  return count_results(places, CheckResult::Status::error) == 0 ? kOk : kFailed;
+}
+
+}  // namespace
+
+Run add_doctor(CLI::App& app) {
+  auto options = std::make_shared<DoctorOptions>();
+  app.add_flag(
+      "--cluster", options->cluster,
+      "check every node and the connections between nodes, instead of this machine; --head implies it");
+  app.add_flag("--json", options->json, "print the results as JSON");
+  add_head_option(app, options->head);
+  set_help(app, {.notes = {"The exit status is 1 if a check reports an error. Warnings do not change it."},
+                 .examples = {"troupe doctor", "troupe doctor --cluster"}});
+  return [options] { return run_doctor(*options); };
+}
+
+}  // namespace troupe::tools

@@ -1,0 +1,34 @@
+// What `troupe doctor` observes on a machine, before it judges anything.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "runtime/group/gpu_inventory.h"
+
+namespace troupe::tools {
+
+struct NetworkAddress {
+  std::string interface, address;
+  bool is_loopback = false;
+};
+
+struct MachineFacts {
+  GpuInventory gpu;
+  bool has_gpu_device_files = false;
+  bool has_infiniband = false;
+  std::uint64_t shm_free = 0;  // bytes
+  std::uint64_t max_open_files = 0, max_locked_memory = 0;
+  std::vector<NetworkAddress> addresses;  // of the interfaces that are up
+  std::string nccl_interfaces;            // NCCL_SOCKET_IFNAME
+
+  // Only for the nodes of a cluster.
+  std::string node_host, node_interface, machine_id;
+  int offered_gpus = 0;
+};
+
+// Thread-safe.
+MachineFacts gather_machine_facts();
+
+}  // namespace troupe::tools
