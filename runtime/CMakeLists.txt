@@ -14,7 +14,7 @@ endif()
 if(TROUPE_HAS_CUDA)
   # Headers only: the libraries are opened when they are needed.
   set_source_files_properties(group/cuda/nccl_path.cpp group/cuda/nccl_library.cpp device/cuda/cuda_library.cpp
-    group/cuda/nccl_end.cpp device/cuda/cuda_driver.cpp PROPERTIES
+    group/cuda/nccl_end.cpp group/cuda/nccl_inventory.cpp device/cuda/cuda_driver.cpp PROPERTIES
     COMPILE_OPTIONS "-isystem;${CUDA_INCLUDE};-isystem;${NCCL_INCLUDE}" SKIP_PRECOMPILE_HEADERS ON)
 endif()
 troupe_batches(troupe_runtime)

@@ -41,11 +41,16 @@ endfunction()
 troupe_tests(unit/core TIMEOUT ${short_limit} DEPENDS troupe_core)
 target_include_directories(test_unit_core SYSTEM PRIVATE ${DLPACK_INCLUDE})
 troupe_tests(unit/gcs TIMEOUT ${short_limit} DEPENDS troupe_gcs)
-# GPUs that are none, for tests only.
-add_library(fake_device STATIC fake_device/fake_device.cpp)
-target_link_libraries(fake_device PUBLIC troupe_runtime)
 troupe_tests(unit/runtime TIMEOUT ${short_limit} DEPENDS troupe_runtime)
-target_link_libraries(test_unit_runtime PRIVATE fake_device)
+if(TROUPE_HAS_CUDA)
+  # The tests of groups once more, on emulated GPUs. NCCL rounds 16-bit floats at each step, and Gloo is for CPUs.
+  set(group_suites Ranks/Abort Ranks/Collectives Ranks/Leave Ranks/Messages Ranks/Mismatch Ranks/Processes Ranks/Split
+                   Abort Deadline Leave MessagesDeadline MessagesLost MessagesOf64MiB Processes Queue SendRecv)
+  list(JOIN group_suites ".*:" group_filter)
+  gtest_discover_tests(test_unit_runtime TEST_PREFIX EmulatedGpu. DISCOVERY_TIMEOUT 60
+    TEST_FILTER "${group_filter}.*-*OverGloo*:*ShortFloatsAreRoundedOnce*"
+    PROPERTIES TIMEOUT ${short_limit} LABELS unit_runtime ENVIRONMENT TROUPE_TEST_ON_GPU=1)
+endif()
 troupe_tests(unit/actors TIMEOUT ${short_limit} DEPENDS troupe_actors)
 troupe_tests(unit/sweep TIMEOUT ${short_limit} DEPENDS troupe_sweep)
 troupe_tests(unit/serve TIMEOUT ${short_limit} DEPENDS troupe_serve)
@@ -66,7 +71,7 @@ add_executable(probe integration/probe/main.cpp integration/probe/actors.cpp int
                      integration/probe/objects.cpp
                      integration/probe/devices.cpp integration/probe/store.cpp
                      integration/probe/surroundings.cpp)
-target_link_libraries(probe PRIVATE troupe_actors fake_device)
+target_link_libraries(probe PRIVATE troupe_actors)
 add_executable(odd integration/odd/main.cpp integration/odd/odd.cpp)
 target_link_libraries(odd PRIVATE troupe_actors)
 # Two builds of one service.
@@ -97,7 +102,6 @@ if(TROUPE_HAS_TORCH)
   set_tests_properties(Conv.ReachesItsAccuracy Snippets.TorchTraining PROPERTIES TIMEOUT ${long_limit} LABELS torch)
   set_tests_properties(Examples.LanguageModel PROPERTIES TIMEOUT ${chaos_limit} LABELS torch)
 endif()
-add_subdirectory(gpu)
 
 # The simulator: a library, its command (tools/sim) and its tests.
 file(GLOB sim_sources CONFIGURE_DEPENDS sim/*.cpp)
@@ -296,6 +300,7 @@ endforeach()
 add_test(NAME Compatibility.samples COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/stored_test.py)
 set_tests_properties(Compatibility.samples PROPERTIES TIMEOUT ${long_limit} LABELS compatibility)
 
+add_subdirectory(gpu)
 add_subdirectory(shipping)
 add_test(NAME Shipping COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/shipping/shipping_test.py)
 set_tests_properties(Shipping PROPERTIES TIMEOUT ${long_limit} LABELS shipping SKIP_RETURN_CODE 77

@@ -1,6 +1,7 @@
 #include "troupe/device.h"
 
 #include "core/base/clock.h"
+#include "runtime/device/current_stream.h"
 #include "runtime/device/tensor_copies.h"
 #include "runtime/objects/device_tensors.h"
 
@@ -55,5 +56,12 @@ Tensor to_cpu(const Tensor& tensor, std::chrono::milliseconds limit) {
   check(tensor);
   return value_of(copy_to_cpu(devices(), tensor, until(limit)));
 }
+
+CudaStreamGuard::CudaStreamGuard(Device device, void* stream) {
+  if (auto visible = devices().memory().check(device); !visible) throw_failure(visible.error());
+  push_current_stream(device.index, stream);
+}
+
+CudaStreamGuard::~CudaStreamGuard() { pop_current_stream(*device_driver()); }
 
 }  // namespace troupe

@@ -162,6 +162,14 @@ int Group::size() const { return communicator()->size(); }
 std::uint64_t Group::generation() const { return member().generation(); }
 std::vector<ActorId> Group::ranks() const { return sub_ ? sub_->ranks : member().ranks(); }
 
+Device Group::device() const { return communicator()->device(); }
+
+void Group::block_current_stream() const {
+  auto group = communicator();
+  result_of(group, group->launched()).get();
+  if (auto queued = group->block_current_stream(); !queued) throw_failure(queued.error());
+}
+
 Future<void> Group::run(Operation operation) const {
   auto group = communicator();
   return result_of(group, group->submit(std::move(operation)));

@@ -8,10 +8,12 @@
 // Memory is accounted against the actor's share of its GPU: half of the card for ActorOptions().gpus(0.5),
 // all of it for whole GPUs and for programs that are no actor. What other libraries allocate is not counted.
 //
-// A GPU's tensor in a call is shared, not copied, where receiver and sender are in one process or on one
-// node; elsewhere its elements are copied to the receiver's first GPU. So neither side writes to it, unless
-// both know that. What wrote it has to be finished before the call is made, and before a copy: work on
-// streams of your own is yours to wait for. What is given back here is complete. See
+// A GPU tensor in a call is shared, not copied, if the receiver is on the same node and can see that GPU.
+// Otherwise it is copied to the receiver's first GPU. Treat it as read-only unless both sides expect writes.
+//
+// Copies, calls and collectives wait for the work that is queued on the calling thread's current CUDA stream:
+// the stream of the innermost CudaStreamGuard, else libtorch's current stream, else the default stream.
+// Tensors that are returned by copies or received in calls are ready to use on any stream. See
 // docs/concepts/devices.md.
 //
 // Any thread. Errors: WrongDevice (no such GPU in this process), DeviceMemoryExceeded, DeadlineExceeded (the
@@ -42,5 +44,17 @@ Tensor empty_on(Device device, DType dtype, const Dims& shape);
 // The tensor itself where it is there already; else a packed copy. From the CPU or another GPU.
 Tensor to_device(const Tensor& tensor, Device device, std::chrono::milliseconds limit = kDevicePatience);
 Tensor to_cpu(const Tensor& tensor, std::chrono::milliseconds limit = kDevicePatience);
+
+// Makes a cudaStream_t of `device` this thread's current stream for Troupe, until the guard is destroyed.
+// Later operations also wait for the work that was queued on the stream when the guard was destroyed, so a
+// method can return a tensor that it produced under a guard. The stream must outlive the guard. Destroy
+// guards on the thread that created them, in reverse order, and do not keep a guard across co_await.
+class CudaStreamGuard {
+ public:
+  CudaStreamGuard(Device device, void* stream);
+  ~CudaStreamGuard();
+  CudaStreamGuard(const CudaStreamGuard&) = delete;
+  CudaStreamGuard& operator=(const CudaStreamGuard&) = delete;
+};
 
 }  // namespace troupe

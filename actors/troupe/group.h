@@ -83,6 +83,15 @@ class Group {
   int size() const;
   std::uint64_t generation() const;  // 1 for the first
   std::vector<ActorId> ranks() const;
+  // The device on which this rank's tensors must be. It is cuda:0 for the actors of a GPU group. The program
+  // gets the first GPU that no other rank uses.
+  Device device() const;
+
+  // Makes the current CUDA stream (see troupe/device.h) wait for all operations that were called on this
+  // group so far, so that later kernels can use their results. The thread waits only until the operations are
+  // launched, which requires the other ranks to call them too. The futures still report whether the
+  // operations succeeded. In a CPU group, the thread waits until the operations have finished.
+  void block_current_stream() const;
 
   Future<void> barrier() const;
   // From the root's tensor to those of all.

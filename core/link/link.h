@@ -9,8 +9,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
+#include <utility>
 
 namespace troupe {
 
@@ -69,8 +71,13 @@ class Link {
     close(reason);
   }
 
+  // The GPUs that are visible to the peer process, if it announced them in the handshake.
+  const std::optional<std::string>& peer_gpus() const { return peer_gpus_; }
+  void set_peer_gpus(std::string gpus) { peer_gpus_ = std::move(gpus); }
+
  private:
   bool peer_at_fault_ = false;
+  std::optional<std::string> peer_gpus_;
 };
 
 }  // namespace troupe

@@ -57,10 +57,12 @@ struct LinkHello {
   shared @5 :Bool;          # rings in shared memory follow as file descriptors
   lane @6 :UInt16;          # which lane of the callee
   release @7 :UInt32;       # Release.protocol; releases f7f83ad and ff7d47d send 0
+  gpus @8 :Text;            # CUDA_VISIBLE_DEVICES, or "all"; not set by releases f7f83ad and ff7d47d
 }
 
 struct LinkWelcome {
   accepted @0 :Bool;
   failure @1 :Common.Failure;
   classes @2 :Data;         # to another build: the shared classes of this one (runtime/call/interface.h)
+  gpus @3 :Text;            # as in LinkHello
 }

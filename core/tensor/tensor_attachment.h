@@ -37,11 +37,15 @@ class TensorAttachment : public Attachment {
 };
 
 // The tensor itself, on the sender's side. No other kind of TensorAttachment is ever sent.
-class HeldTensor final : public TensorAttachment {
+class HeldTensor : public TensorAttachment {
  public:
   explicit HeldTensor(Tensor tensor) : tensor(std::move(tensor)) {}
   Tensor open(const TensorLayout&) override { return tensor; }
   const Tensor tensor;
 };
+
+// Replaces the function that creates the HeldTensor when a GPU tensor is encoded. The runtime uses it to
+// record the work that produces the tensor. The function runs on the encoding thread.
+void install_tensor_holder(HeldTensor* (*hold)(const Tensor& tensor));
 
 }  // namespace troupe

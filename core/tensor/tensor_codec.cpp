@@ -13,6 +13,7 @@ namespace {
 enum class Form : std::uint8_t { undefined = 0, bytes = 1, shared = 2, device = 3 };
 
 std::atomic<const TensorSharing*> the_sharing{nullptr};
+std::atomic<HeldTensor* (*)(const Tensor&)> the_holder{nullptr};
 
 template <class T>
 T get(Reader& from) {
@@ -24,6 +25,7 @@ T get(Reader& from) {
 }  // namespace
 
 void install_tensor_sharing(const TensorSharing* sharing) { the_sharing = sharing; }
+void install_tensor_holder(HeldTensor* (*hold)(const Tensor&)) { the_holder = hold; }
 
 void encode_tensor(Writer& to, const Tensor& tensor) {
   if (to.surveys()) {
@@ -34,7 +36,8 @@ void encode_tensor(Writer& to, const Tensor& tensor) {
   Ref<Attachment> shared;
   if (tensor.defined() && !tensor.device().is_cpu()) {
     form = Form::device;
-    shared = Ref<Attachment>::adopt(new HeldTensor(tensor));
+    auto* hold = the_holder.load(std::memory_order_acquire);
+    shared = Ref<Attachment>::adopt(hold != nullptr ? hold(tensor) : new HeldTensor(tensor));
   } else if (tensor.defined()) {
     const TensorSharing* sharing = the_sharing.load(std::memory_order_acquire);
     if (to.sharing() && sharing != nullptr && tensor.nbytes() >= TensorSharing::kSmallest)

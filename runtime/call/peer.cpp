@@ -174,7 +174,7 @@ bool Peer::call(Route& route, const CallRequest& request, std::span<const std::b
   std::vector<std::byte> with_refs;
   if (attachments != nullptr) {
     header.extras.refs = true;
-    auto packed = with_travellers(args, *attachments, channel(), header.shares, lent_);
+    auto packed = with_travellers(args, *attachments, channel(), header.shares, link_->peer_gpus(), lent_);
     if (!packed) {
       refuse(packed.error());
       return true;

@@ -139,7 +139,7 @@ void Peer::write_value(FrameKind kind, Invocation& call, std::span<const std::by
   }
   if (attachments) {
     extras.refs = true;
-    auto packed = with_travellers(bytes, *attachments, channel(), call.shares, lent_);
+    auto packed = with_travellers(bytes, *attachments, channel(), call.shares, link_->peer_gpus(), lent_);
     if (!packed) return not_sent(kind, call, packed.error());
     with_refs = std::move(*packed);
     bytes = with_refs;

@@ -1,6 +1,8 @@
 #include "runtime/device/background.h"
 
+#include <algorithm>
 #include <condition_variable>
+#include <future>
 #include <map>
 #include <mutex>
 #include <thread>
@@ -51,11 +53,33 @@ class Background {
   bool started_ = false;
 };
 
+void poll_and_release(std::function<bool()> is_unused, std::shared_ptr<const void> memory,
+                      std::chrono::milliseconds pause) {
+  static constexpr std::chrono::milliseconds kMaxPause{64};
+  auto poll = [is_unused = std::move(is_unused), memory = std::move(memory), pause]() mutable {
+    if (is_unused()) return;
+    poll_and_release(std::move(is_unused), std::move(memory),
+                     std::clamp(2 * pause, std::chrono::milliseconds(1), kMaxPause));
+  };
+  in_background(std::move(poll), pause);
+}
+
 }  // namespace
 
 void in_background(std::function<void()> work, std::chrono::milliseconds after) {
   static auto* one = new Background;  // outlives every thread
   one->post(std::move(work), Clock::now() + after);
+}
+
+void release_when(std::function<bool()> is_unused, std::shared_ptr<const void> memory) {
+  poll_and_release(std::move(is_unused), std::move(memory), {});
+}
+
+void wait_for_background(std::chrono::milliseconds timeout) {
+  auto reached = std::make_shared<std::promise<void>>();
+  auto future = reached->get_future();
+  in_background([reached] { reached->set_value(); });
+  future.wait_for(timeout);
 }
 
 }  // namespace troupe

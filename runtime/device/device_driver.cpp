@@ -8,27 +8,30 @@
 #include <thread>
 
 #include "core/base/clock.h"
-#include "core/base/log.h"
 
 namespace troupe {
 namespace {
 
 std::atomic<DeviceDriver*> installed{nullptr};
 
-DeviceDriver* load_cuda() {
+struct LoadedCuda {
   std::string why;
   DeviceDriver* driver = cuda_device_driver(why);
-  if (driver == nullptr) log(Level::debug, fmt::format("GPUs are not available: {}", why));
-  return driver;
+};
+
+const LoadedCuda& loaded_cuda() {
+  static const auto* cuda = new LoadedCuda;
+  return *cuda;
 }
 
 }  // namespace
 
 DeviceDriver* device_driver() {
   if (auto* driver = installed.load(std::memory_order_acquire)) return driver;
-  static DeviceDriver* const cuda = load_cuda();
-  return cuda;
+  return loaded_cuda().driver;
 }
+
+const std::string& why_no_device_driver() { return loaded_cuda().why; }
 
 void install_device_driver(DeviceDriver* driver) { installed.store(driver, std::memory_order_release); }
 

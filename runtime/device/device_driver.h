@@ -1,5 +1,5 @@
-// DeviceDriver: what this house needs of GPUs, so that everything above it is tested without one. The CUDA
-// driver (cuda/) stands behind it where this machine has CUDA's libraries and a GPU; tests bring their own.
+// DeviceDriver is the interface to GPUs. The CUDA driver (cuda/) implements it on machines that have CUDA's
+// libraries and a GPU.
 //
 // Devices are numbered as this process sees them. Streams and events are opaque; copies and records on one
 // stream are done in order. Nothing here waits for a device, but what a vendor's allocation and release may.
@@ -50,16 +50,21 @@ class DeviceDriver {
   virtual void release_host(void* memory) = 0;
 
   virtual Result<Stream> make_stream(int device) = 0;
-  virtual void drop_stream(int device, Stream stream) = 0;  // of which nothing is under way
+  virtual void drop_stream(int device, Stream stream) = 0;  // queued work still runs
   virtual Result<Event> make_event(int device) = 0;
   virtual void drop_event(int device, Event event) = 0;
   virtual Result<void> record(int device, Event event, Stream stream) = 0;
   virtual Result<bool> done(int device, Event event) = 0;  // what was recorded last
+  // Later work on the stream waits for the event's last record. The event may belong to another device.
+  virtual Result<void> wait(int device, Stream stream, Event event) = 0;
   virtual Result<void> copy(int device, const Rows& rows, Stream stream) = 0;
 
   virtual Result<Exported> export_memory(int device, const void* pointer) = 0;
   virtual Result<void*> open(int device, const Handle& handle) = 0;  // the allocation's begin
   virtual void close(int device, void* begin) = 0;
+  // An event that other processes of the machine can open with `handle`. Both sides call drop_event().
+  virtual Result<Event> make_shared_event(int device, Handle& handle) = 0;
+  virtual Result<Event> open_event(int device, const Handle& handle) = 0;
 
  protected:
   ~DeviceDriver() = default;
@@ -67,6 +72,8 @@ class DeviceDriver {
 
 // The one of this process: what was installed, else CUDA's, which is loaded by the first call; null: none.
 DeviceDriver* device_driver();
+// The reason why device_driver() returns null.
+const std::string& why_no_device_driver();
 // Before the first use of a device; it lives for ever. For tests.
 void install_device_driver(DeviceDriver* driver);
 

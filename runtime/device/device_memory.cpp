@@ -6,6 +6,8 @@
 #include <mutex>
 #include <vector>
 
+#include "runtime/device/background.h"
+
 namespace troupe {
 
 struct DeviceMemory::State {
@@ -53,6 +55,16 @@ Result<std::uint64_t> DeviceMemory::limit(int device) {
 }
 
 Result<Tensor> DeviceMemory::empty(Device device, DType dtype, const Dims& shape) {
+  {
+    auto tensor = allocate(device, dtype, shape);
+    if (tensor || tensor.error().kind != ErrorKind::device_memory_exceeded) return tensor;
+  }
+  // The tensors of finished collectives and calls are released in the background.
+  wait_for_background(std::chrono::seconds(1));
+  return allocate(device, dtype, shape);
+}
+
+Result<Tensor> DeviceMemory::allocate(Device device, DType dtype, const Dims& shape) {
   auto bytes = static_cast<std::uint64_t>(elements(shape, size_of(dtype))) * size_of(dtype);
   if (auto good = check(device); !good) return good.error();
   auto limit = this->limit(device.index);

@@ -32,6 +32,7 @@ class DeviceMemory {
  private:
   struct State;
   Result<std::uint64_t> limit(int device);
+  Result<Tensor> allocate(Device device, DType dtype, const Dims& shape);
   std::shared_ptr<State> state_;
 };
 

@@ -20,7 +20,7 @@ class Devices {
   explicit Devices(DeviceDriver& driver, double share = 1)
       : driver_(driver), memory_(driver, share), pinned_(driver), streams_(driver) {}
 
-  // wrong_device when this process sees no GPU.
+  // wrong_device, with the reason, when this process cannot use a GPU.
   static Result<Devices*> get();
   // This process's share of each card it sees, at most 1; before the first get(). Programs that are no actor
   // have all.

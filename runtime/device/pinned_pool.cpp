@@ -104,7 +104,8 @@ Result<PinnedPool::Buffer> PinnedPool::take(std::size_t wanted, std::int64_t dea
       s.changed.wait_for(lock, std::chrono::nanoseconds(left));
     }
   }
-  s.free_all(gone);
+  // Freeing page-locked memory waits for the device, which may hang.
+  if (!gone.empty()) in_background([state = state_, gone] { state->free_all(gone); });
   out.state_ = state_;
   if (out.bytes_ != nullptr) return out;
   auto made = s.driver.allocate_host(size);

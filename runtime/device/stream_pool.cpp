@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "runtime/device/background.h"
+
 namespace troupe {
 
 // What never ended is left as it is: giving it back would wait for the device.
@@ -87,7 +89,10 @@ void StreamPool::collect() {
       at = aside_.erase(at);
     }
   }
-  for (const Aside& one : over) give_back(one.lane);
+  for (Aside& one : over) {
+    give_back(one.lane);
+    in_background([memory = std::move(one.memory)] {});  // Freeing it waits for the whole device.
+  }
 }
 
 }  // namespace troupe

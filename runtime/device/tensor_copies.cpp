@@ -5,6 +5,8 @@
 #include <optional>
 
 #include "core/base/clock.h"
+#include "runtime/device/background.h"
+#include "runtime/device/current_stream.h"
 #include "runtime/device/piece_walk.h"
 
 namespace troupe {
@@ -39,6 +41,9 @@ class Copy {
   std::size_t half() const { return buffer_.size() / 2; }
   std::byte* bytes(int side) const { return buffer_.bytes() + static_cast<std::size_t>(side) * half(); }
 
+  Result<void> start_after(const StreamFence& producer) {
+    return producer.block(lane_->device, lane_->stream);
+  }
   Result<void> submit(const DeviceDriver::Rows& rows) {
     under_way_ = true;
     return driver().copy(lane_->device, rows, lane_->stream);
@@ -72,14 +77,39 @@ class Copy {
 
 std::size_t staging_for(std::size_t bytes) { return std::min(bytes, PinnedPool::kLargest / 2) * 2; }
 
+// Nothing is staged here. The source is kept beside the target while it is under way.
+Result<void> copy_between_devices(Devices& devices, const Tensor& out, const Tensor& tensor,
+                                  std::int64_t deadline) {
+  if (tensor.nbytes() == 0) return {};
+  if (auto good = devices.memory().check(tensor.device()); !good) return good;
+  Tensor both = Tensor::over(out.data(), out.dtype(), out.shape(), out.strides(), out.device(),
+                             std::make_shared<const std::pair<Tensor, Tensor>>(out, tensor));
+  auto begun = Copy::begin(devices, both, 0, deadline);
+  if (!begun) return begun.error();
+  Copy& copy = **begun;
+  if (auto queued = copy.start_after(current_work(devices.driver(), tensor.device().index)); !queued)
+    return queued;
+  PieceWalk walk(tensor.shape(), tensor.strides(), size_of(tensor.dtype()));
+  auto* to = static_cast<std::byte*>(out.data());
+  for (PieceWalk::Piece piece; walk.next(tensor.nbytes(), piece); to += piece.bytes()) {
+    const auto* from = static_cast<const std::byte*>(tensor.data()) + piece.offset;
+    if (auto done = copy.submit({to, from, piece.width, piece.rows, piece.width, piece.pitch}); !done)
+      return done;
+  }
+  if (auto done = copy.record(0); !done) return done;
+  return copy.wait(0);
+}
+
 }  // namespace
 
-Result<void> copy_out(Devices& devices, const Tensor& from, std::byte* to, std::int64_t deadline) {
+Result<void> copy_out(Devices& devices, const Tensor& from, const StreamFence& producer, std::byte* to,
+                      std::int64_t deadline) {
   std::size_t bytes = from.nbytes();
   if (bytes == 0) return devices.memory().check(from.device());
   auto begun = Copy::begin(devices, from, staging_for(bytes), deadline);
   if (!begun) return begun.error();
   Copy& copy = **begun;
+  if (auto queued = copy.start_after(producer); !queued) return queued;
   PieceWalk walk(from.shape(), from.strides(), size_of(from.dtype()));
   const auto* base = static_cast<const std::byte*>(from.data());
   std::size_t filled[2] = {0, 0};
@@ -131,8 +161,10 @@ Result<void> copy_in(Devices& devices, const Tensor& to, const std::byte* from, 
 
 Result<Tensor> copy_to_cpu(Devices& devices, const Tensor& tensor, std::int64_t deadline) {
   if (tensor.device().is_cpu()) return tensor;
+  if (auto good = devices.memory().check(tensor.device()); !good) return good.error();
   Tensor out = Tensor::empty(tensor.dtype(), tensor.shape());
-  if (auto done = copy_out(devices, tensor, static_cast<std::byte*>(out.data()), deadline); !done)
+  StreamFence producer = current_work(devices.driver(), tensor.device().index);
+  if (auto done = copy_out(devices, tensor, producer, static_cast<std::byte*>(out.data()), deadline); !done)
     return done.error();
   return out;
 }
@@ -142,29 +174,14 @@ Result<Tensor> copy_to_device(Devices& devices, const Tensor& tensor, Device dev
   if (tensor.device() == device) return tensor;
   auto out = devices.memory().empty(device, tensor.dtype(), tensor.shape());
   if (!out) return out;
-  if (tensor.device().is_cpu()) {
-    Tensor packed = tensor.contiguous();
-    auto done = copy_in(devices, *out, static_cast<const std::byte*>(packed.data()), deadline);
-    if (!done) return done.error();
-    return out;
-  }
-  if (tensor.nbytes() == 0) return out;
-  // Between two devices: nothing is staged here. The source is kept beside the target while it is under way.
-  if (auto good = devices.memory().check(tensor.device()); !good) return good.error();
-  Tensor both = Tensor::over(out->data(), out->dtype(), out->shape(), out->strides(), device,
-                             std::make_shared<const std::pair<Tensor, Tensor>>(*out, tensor));
-  auto begun = Copy::begin(devices, both, 0, deadline);
-  if (!begun) return begun.error();
-  PieceWalk walk(tensor.shape(), tensor.strides(), size_of(tensor.dtype()));
-  auto* to = static_cast<std::byte*>(out->data());
-  for (PieceWalk::Piece piece; walk.next(tensor.nbytes(), piece); to += piece.bytes()) {
-    const auto* from = static_cast<const std::byte*>(tensor.data()) + piece.offset;
-    if (auto done = (*begun)->submit({to, from, piece.width, piece.rows, piece.width, piece.pitch}); !done)
-      return done.error();
-  }
-  if (auto done = (*begun)->record(0); !done) return done.error();
-  if (auto done = (*begun)->wait(0); !done) return done.error();
-  return out;
+  auto done =
+      tensor.device().is_cpu()
+          ? copy_in(devices, *out, static_cast<const std::byte*>(tensor.contiguous().data()), deadline)
+          : copy_between_devices(devices, *out, tensor, deadline);
+  if (done) return out;
+  // Freeing device memory waits for the device, which may hang.
+  in_background([unused = std::move(*out)] {});
+  return done.error();
 }
 
 }  // namespace troupe

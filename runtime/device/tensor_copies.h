@@ -2,8 +2,8 @@
 // halves of a page-locked buffer, so that the device moves one while the other is filled or emptied; gaps are
 // left out on the way. The caller waits for the end, or for the deadline.
 //
-// What wrote a tensor has to be finished before it is given here, and what is given back is complete: work on
-// streams of the user's own is the user's to wait for.
+// A copy from a GPU waits for the calling thread's current work (current_stream.h). Its result is complete
+// when the function returns.
 //
 // Any thread. Deadlines as of steady_ns(). Errors: deadline_exceeded (the device, or the staging buffers;
 // what is under way keeps the memory it needs), wrong_device, device_memory_exceeded, what the driver says.
@@ -13,6 +13,7 @@
 
 #include "core/tensor/tensor.h"
 #include "runtime/device/devices.h"
+#include "runtime/device/stream_fence.h"
 
 namespace troupe {
 
@@ -20,8 +21,9 @@ namespace troupe {
 Result<Tensor> copy_to_device(Devices& devices, const Tensor& tensor, Device device, std::int64_t deadline);
 Result<Tensor> copy_to_cpu(Devices& devices, const Tensor& tensor, std::int64_t deadline);
 
-// The elements of a GPU's tensor, packed, into memory of the CPU.
-Result<void> copy_out(Devices& devices, const Tensor& from, std::byte* to, std::int64_t deadline);
+// The elements of a GPU's tensor, packed, into memory of the CPU. The copy starts after `producer`.
+Result<void> copy_out(Devices& devices, const Tensor& from, const StreamFence& producer, std::byte* to,
+                      std::int64_t deadline);
 // Packed elements into a contiguous tensor of a GPU.
 Result<void> copy_in(Devices& devices, const Tensor& to, const std::byte* from, std::int64_t deadline);
 

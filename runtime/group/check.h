@@ -21,6 +21,8 @@ struct CheckHeader {
   static constexpr std::uint8_t kFault = 1;     // a text: the call is wrong on this rank
   static constexpr std::uint8_t kCounts = 2;    // the send counts of an all_to_all, 8 bytes a rank
   static constexpr std::uint8_t kElements = 4;  // the rank's elements
+  // Nothing follows: `in_count` is a proposal for a message's place in the launch order (messages.h).
+  static constexpr std::uint8_t kOrder = 8;
 
   std::uint64_t sequence = 0;
   OpKind kind = OpKind::barrier;

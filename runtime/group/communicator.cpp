@@ -8,7 +8,9 @@
 #include "core/base/clock.h"
 #include "core/base/throws_error.h"
 #include "core/os/signals.h"
+#include "runtime/device/background.h"
 #include "runtime/group/gloo_mesh.h"
+#include "runtime/group/nccl_path.h"
 #include "runtime/group/socket_mesh.h"
 
 namespace troupe {
@@ -35,10 +37,11 @@ Communicator::Communicator(CommunicatorOptions options, std::shared_ptr<Exchange
     : options_(std::move(options)),
       exchange_(std::move(exchange)),
       recorder_(options_.rank),
-      mesh_(options_.transport == Transport::gloo
+      mesh_(options_.transport == Transport::gloo && options_.device.is_cpu()
                 ? make_gloo_mesh(options_.rank, options_.size, options_.host)
                 : make_socket_mesh(options_.rank, options_.size, options_.host, options_.token)),
       open_mesh_(dynamic_cast<OpenMesh*>(mesh_.get())),
+      device_index_(options_.device.index),
       sent_(static_cast<std::size_t>(std::max(options_.size, 0))),
       received_(sent_.size()) {
   ignore_broken_pipes();
@@ -57,6 +60,8 @@ Communicator::~Communicator() {
   std::unique_lock lock(mutex_);
   // Without an operation nothing has to be aborted, and the connections are not reset.
   bool idle = !busy_ && !has_work();
+  if (!broken_) leaving_ = true;
+  parts_.clear();  // They have owners of their own.
   if (idle && !broken_) broken_ = why;
   lock.unlock();
   if (!idle) abort(why);
@@ -67,6 +72,12 @@ Communicator::~Communicator() {
   changed_.notify_all();
   lock.unlock();
   thread_.join();
+  if (!watcher_.joinable()) return;
+  lock.lock();
+  stops_watching_ = true;
+  launched_changed_.notify_all();
+  lock.unlock();
+  watcher_.join();
 }
 
 Work Communicator::connect(Limit limit) { return submit(make(OpKind::connect, {}, {}, limit)); }
@@ -130,13 +141,27 @@ Work Communicator::recv(Tensor tensor, int from, Limit limit) {
 }
 
 Work Communicator::send_recv(Tensor in, int to, Tensor out, int from, Limit limit) {
-  if (to == options_.rank && from == to) return copy(in, out);
+  bool is_to_self = to == options_.rank && from == to;
+  if (is_to_self && options_.device.is_cpu()) return copy(in, out);
+  if (is_to_self) {
+    Operation operation = make(OpKind::send, std::move(in), std::move(out), limit);
+    operation.root = to;
+    record_producer(operation);
+    std::lock_guard lock(mutex_);
+    if (auto refused = refuse(1)) return *refused;
+    enqueue(std::move(operation), false, Item::Local::self_copy);
+    return queue_.back().work;
+  }
   // Elements arrive while others have yet to leave.
-  if (options_.device.is_cpu() && in.defined() && out.defined() && in.overlaps(out)) in = in.clone();
+  bool overlaps = in.defined() && out.defined() && in.overlaps(out);
+  if (overlaps && options_.device.is_cpu() && in.device().is_cpu()) in = in.clone();
   Operation give = make(OpKind::send, std::move(in), {}, limit);
   give.root = to;
   Operation take = make(OpKind::recv, {}, std::move(out), limit);
   take.root = from;
+  give.copies_input = overlaps;
+  record_producer(give);
+  record_producer(take);
   std::lock_guard lock(mutex_);
   if (auto refused = refuse(2)) return *refused;
   enqueue(std::move(give), true);
@@ -160,9 +185,17 @@ Work Communicator::copy(const Tensor& in, const Tensor& out) {
 }
 
 // Under the lock: sequence numbers are those of the submissions' order.
-Communicator::Item Communicator::make_item(Operation operation) {
+Communicator::Item Communicator::make_item(Operation operation, Item::Local local) {
   Item item;
   if (operation.deadline_ns == 0) operation.deadline_ns = deadline_after(options_.limit);
+  bool moves_data = operation.kind != OpKind::connect && operation.kind != OpKind::split &&
+                    operation.kind != OpKind::barrier;
+  if (!options_.device.is_cpu() && moves_data) item.ticket = LaunchQueue::of(device_index_).take_ticket(this);
+  item.local = local;
+  if (local != Item::Local::no) {
+    item.operation = std::move(operation);
+    return item;
+  }
   bool peer_exists = operation.root >= 0 && operation.root < options_.size;
   auto peer = static_cast<std::size_t>(operation.root);
   if (is_collective(operation.kind))
@@ -186,35 +219,60 @@ Communicator::Item Communicator::make_item(Operation operation) {
 }
 
 std::optional<Work> Communicator::refuse(std::size_t more) const {
-  if (queue_.size() + more <= options_.most_queued) return std::nullopt;
+  std::size_t queued = queue_.size() + launched_.size();
+  if (queued + more <= options_.most_queued) return std::nullopt;
   Work work;
   work.finish(
       Error(ErrorKind::overloaded,
             fmt::format("rank {} has too many queued group operations ({}); wait for some of them to finish",
-                        options_.rank, queue_.size())));
+                        options_.rank, queued)));
   return work;
 }
 
+Work Communicator::launched() {
+  std::lock_guard lock(mutex_);
+  enqueue(make(OpKind::barrier, {}, {}, {}), false, Item::Local::marker);
+  return queue_.back().work;
+}
+
 Work Communicator::submit(Operation operation) {
+  record_producer(operation);
   std::lock_guard lock(mutex_);
   if (auto refused = refuse(1)) return *refused;
   enqueue(std::move(operation));
   return queue_.back().work;
 }
 
+void Communicator::leave(const Error& why) {
+  {
+    std::lock_guard lock(mutex_);
+    if (broken_) return;
+    leaving_ = true;
+  }
+  abort(why);
+}
+
+void Communicator::announce_destruction() {
+  std::lock_guard lock(mutex_);
+  if (gpu_ != nullptr) gpu_->expect_close();
+}
+
 void Communicator::abort(const Error& why) {
   std::vector<Part> parts;
+  bool leaves = false;
   {
     std::lock_guard lock(mutex_);
     if (broken_) return;
     broken_ = why;
     mesh_->abort(why);
-    if (path_) path_->abort();
+    leaves = leaving_;
+    if (path_ && !leaves) path_->abort();
+    if (gpu_ != nullptr) gpu_->expect_close();
     parts = std::move(parts_);
     changed_.notify_all();
   }
   for (const Part& one : parts)
-    if (auto part = one.communicator.lock()) part->abort(why);
+    if (auto part = one.communicator.lock()) leaves ? part->leave(why) : part->abort(why);
   exchange_->cancel(why);
 }
 
@@ -229,18 +287,36 @@ std::int64_t Communicator::earliest_deadline(std::int64_t earliest) const {
 }
 
 void Communicator::conclude(Item& item, Outcome outcome) {
+  if (outcome.is_launched) return;
   int waiting_for = -1;
   if (outcome.breaks) {
     if (auto failure = mesh_->failure(); failure && !failure->ranks.empty())
       waiting_for = failure->ranks.front();
+    // A rank that this operation misses may have done its part in those that are still on the GPU.
+    if (outcome.error->kind != ErrorKind::deadline_exceeded) wait_for_launched(false);
     abort(*outcome.error);
     outcome.error = broken();  // an abort() may have come first
   }
-  end(item.operation);
-  recorder_.finish(item.record, !outcome.error, waiting_for);
-  item.operation.in.reset();
-  item.operation.out.reset();
-  item.work.finish(std::move(outcome.error));
+  if (item.local == Item::Local::no) end(item.operation);
+  finish(item, std::move(outcome.error), waiting_for);
+}
+
+void Communicator::finish(Item& item, std::optional<Error> error, int waiting_for) {
+  if (item.local == Item::Local::no) recorder_.finish(item.record, !error, waiting_for);
+  item.ticket = {};
+  Operation& operation = item.operation;
+  if (!options_.device.is_cpu() && (operation.in.defined() || operation.out.defined())) {
+    // The last view of a tensor frees its memory, which waits for the whole GPU.
+    auto tensors =
+        std::make_shared<std::pair<Tensor, Tensor>>(std::move(operation.in), std::move(operation.out));
+    if (item.is_on_stream)
+      gpu_->retire(std::move(tensors));
+    else
+      in_background([unused = std::move(tensors)] {});
+  }
+  operation.in.reset();
+  operation.out.reset();
+  item.work.finish(std::move(error));
 }
 
 }  // namespace troupe

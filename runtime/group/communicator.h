@@ -11,8 +11,10 @@
 //
 // A collective begins when all that was submitted before has ended, and what comes after waits for it. Sends
 // and receives between two collectives are under way at once, so all ranks may submit theirs in any order
-// before they wait for one. On a GPU, and over Gloo, these too follow one another, but for the two of a
-// send_recv.
+// before they wait for one. Over Gloo these too follow one another, but for the two of a send_recv.
+//
+// On a GPU, operations are queued on a stream after the caller's current work, in call order with those of
+// all other communicators of that GPU (launch_queue.h). A second thread reports their completion.
 //
 // Everything else that fails breaks the communicator for good: a deadline that passed, a lost connection,
 // abort(). The operation under way and all others, now and later, end with that error. After a deadline the
@@ -26,9 +28,11 @@
 // must not be touched meanwhile. After an error outputs hold anything. The destructor aborts and waits.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <thread>
@@ -57,8 +61,9 @@ struct CommunicatorOptions {
   std::string host = "127.0.0.1";  // the address of this machine that the other ranks reach
   std::optional<Token> token;      // the cluster's: proves the connections between several ranks
   Transport transport = Transport::sockets;
-  Device device;      // of its tensors: the CPU, or one GPU (NCCL)
-  std::string place;  // that no other rank may share, as a GPU of a machine; empty: none
+  Device device;           // of its tensors: the CPU, or one GPU (NCCL)
+  bool picks_gpu = false;  // Uses the first GPU that no other rank uses, instead of `device`'s index.
+  std::string place;       // that no other rank may share; empty: none on a CPU, else the GPU's identity
   std::chrono::nanoseconds limit = std::chrono::minutes(5);  // of operations that give none
   // After a lost connection: how long abort() may take to bring a better reason than that.
   std::chrono::nanoseconds grace = std::chrono::milliseconds(100);
@@ -70,6 +75,7 @@ struct CommunicatorOptions {
 };
 
 class Communicator;
+class StreamPath;
 
 // What split() makes of a rank: its communicator in the part, none where it is in no part, and the part's
 // ranks as the whole group numbers them.
@@ -89,6 +95,8 @@ class Communicator {
   int rank() const { return options_.rank; }
   int size() const { return options_.size; }
   const CommunicatorOptions& options() const { return options_; }
+  // It is final when connect() has ended.
+  Device device() const { return {options_.device.kind, device_index_.load()}; }
 
   // The first operation: meets the other ranks and connects to them.
   Work connect(Limit limit = {});
@@ -124,6 +132,11 @@ class Communicator {
   Work submit(Operation operation);       // with a deadline of its own, or 0
   Result<void> run(Operation operation);  // the same, and waits; the quickest way for small ones
 
+  // Ends when all earlier operations have been launched on the GPU, or have ended.
+  Work launched();
+  // Makes the calling thread's current stream wait for the launched operations. Does nothing on a CPU.
+  Result<void> block_current_stream();
+
   // For a thread that is about to wait for `work`, one of this communicator's: carries it out itself, if it
   // is small, until `limit` (steady nanoseconds, 0: none) and for a short time at most.
   void help(const Work& work, std::int64_t limit);
@@ -131,9 +144,16 @@ class Communicator {
   // Ends the operation under way and all others with `why`. Any thread; returns at once; the first one
   // counts.
   void abort(const Error& why);
+  // Like abort(), but launched GPU operations may finish, and their data still reaches the other ranks.
+  void leave(const Error& why);
+  // For an owner that has another thread destroy the communicator: the process will not exit before NCCL has
+  // flushed its data.
+  void announce_destruction();
   // That rank has ended, or has left. Operations that need it end with `why`, here and in the parts; the one
   // under way, unless it still succeeds: the rank may have done its part. Any thread; returns at once.
   void lose(int rank, const Error& why);
+  // Whether the reason of a loss says that the rank left by itself.
+  static bool has_left_in_order(const Error& why);
   // Why it is broken; nothing while it is not.
   std::optional<Error> broken() const;
   RankReport report() const { return recorder_.report(); }
@@ -143,13 +163,15 @@ class Communicator {
   struct Outcome {
     std::optional<Error> error;
     bool breaks = false;
+    bool is_launched = false;  // It has been handed to the thread that watches the GPU.
   };
 
   Work copy(const Tensor& in, const Tensor& out);
-  Item make_item(Operation operation);
+  Item make_item(Operation operation, Item::Local local = Item::Local::no);
   std::optional<Work> refuse(std::size_t more) const;           // under the lock, as the next
   std::int64_t earliest_deadline(std::int64_t earliest) const;  // `earliest` or that of one queued
   void conclude(Item& item, Outcome outcome);
+  void finish(Item& item, std::optional<Error> error, int waiting_for);
 
   // communicator_drive.cpp. Who is busy drives what is queued and under way:
   struct Turn {
@@ -163,7 +185,7 @@ class Communicator {
   void fail_all();
   bool is_small(const Operation& operation) const;  // under the lock, as the next
   bool has_work() const;                            // when nobody is busy
-  void enqueue(Operation operation, bool joined = false);
+  void enqueue(Operation operation, bool joined = false, Item::Local local = Item::Local::no);
   void call_thread();
 
   // communicator_run.cpp
@@ -183,6 +205,22 @@ class Communicator {
   Result<std::unique_ptr<DataPath>> make_path();
   Outcome connect_all(Item& item);  // communicator_connect.cpp
   Outcome split(Item& item);        // split.cpp
+  // communicator_gpu.cpp
+  struct Launched {
+    Item item;
+    StreamFence started, finished;
+  };
+  void record_producer(Operation& operation) const;
+  bool may_wait(const char* timeout_message);
+  bool wait_for_turn(const Item& item);
+  bool wait_for_nccl();
+  bool wait_for_launched(bool until_deadline);
+  Outcome launch(Item& item, const std::function<bool()>& queue, const Tensor& packed_out);
+  Outcome launch_message(Item& item, const Tensor& packed);
+  Outcome launch_self_copy(Item& item);
+  void watch_launched();
+  Outcome await_completion(const Launched& launched);
+  std::optional<Error> missing_peer(const Item& item, bool& may_have_finished);
   // communicator_messages.cpp
   void begin_messages();
   void begin_message(Item item);
@@ -198,9 +236,12 @@ class Communicator {
   void end(const Operation& operation);
   const Error* lost_to(int needed) const;  // under the lock, as the next
   const Error* lost_to_needed() const;
+  const Error* likely_cause() const;  // of a peer's failure
   Outcome mesh_failure(const Item& item);
   Outcome path_failure(const Item& item);
+  Outcome nccl_failure();
   Error late(const Item& item, const MeshFailure& failure);
+  static Outcome outcome_of_exception(const Item& item);  // in a handler
   void fail_queued();
 
   const CommunicatorOptions options_;
@@ -210,6 +251,8 @@ class Communicator {
   OpenMesh* const open_mesh_;  // the same, or null
   // Of whoever carries out an operation.
   std::unique_ptr<DataPath> path_;
+  StreamPath* gpu_ = nullptr;  // the same, or null; set under the lock
+  std::atomic<int> device_index_;
   std::unique_ptr<Agreement> agreement_;
   std::unique_ptr<Messages> messages_;    // null where they follow one another
   std::optional<Collective> collective_;  // under way
@@ -233,6 +276,7 @@ class Communicator {
     Error why;
   };
   std::vector<Loss> lost_;
+  std::optional<Error> death_in_parent_;  // of a rank outside of this part, which may make its peers give up
   static constexpr int kEveryRank = -1;
   std::vector<int> needed_;       // by the operations under way
   std::int64_t deadline_ns_ = 0;  // of the operations under way, or an earlier one of those queued
@@ -245,6 +289,14 @@ class Communicator {
   int wary_ = 0, wariness_ = 1;   // so many helps before it dozes again, and how many the last mistake cost
   bool connected_ = false;
   bool stopping_ = false;
+  bool leaving_ = false;  // `broken_` was set by leave() or by the destructor
+  std::deque<Launched> launched_;
+  std::int64_t launched_deadline_ns_ = INT64_MAX;  // not later than the earliest of `launched_`
+  std::condition_variable launched_changed_;
+  bool stops_watching_ = false;
+  std::thread watcher_;
+  std::mutex late_mutex_;  // The ranks exchange their records only once.
+  std::optional<Error> late_;
   std::thread thread_;
 };
 

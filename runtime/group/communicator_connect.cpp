@@ -2,10 +2,15 @@
 // are of one generation. A rank that cannot take part tells the others why, so that they do not wait for it.
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <map>
+#include <sstream>
+#include <utility>
 
 #include "core/base/clock.h"
 #include "core/codec/archive.h"
+#include "core/os/signals.h"
+#include "runtime/device/devices.h"
 #include "runtime/group/communicator.h"
 #include "runtime/group/host_path.h"
 #include "runtime/group/nccl_path.h"
@@ -39,6 +44,39 @@ Greeting read(const std::string& bytes) {
   return greeting;
 }
 
+// The identities of the GPUs that a rank may use, separated by commas.
+Result<std::string> usable_gpus(const CommunicatorOptions& options) {
+  auto devices = Devices::get();
+  if (!devices) return devices.error();
+  if (auto visible = (*devices)->memory().check(options.device); !visible)
+    return Error(ErrorKind::infeasible, visible.error().message);
+  DeviceDriver& driver = (*devices)->driver();
+  if (!options.picks_gpu) return driver.identity(options.device.index);
+  std::string all;
+  for (int index = 0; index < driver.count(); ++index) {
+    auto identity = driver.identity(index);
+    if (!identity) return identity;
+    all += (index == 0 ? "" : ",") + *identity;
+  }
+  return all;
+}
+
+// Replaces a list of places with the first place that no other rank has, or else with the first place.
+// Returns its position in the list.
+int choose_place(std::vector<Greeting>& greetings, Greeting& chooser) {
+  std::istringstream list(chooser.place);
+  std::string first = chooser.place.substr(0, chooser.place.find(','));
+  int position = 0;
+  for (std::string place; std::getline(list, place, ','); ++position) {
+    auto has_it = [&](const Greeting& other) { return &other != &chooser && other.place == place; };
+    if (std::any_of(greetings.begin(), greetings.end(), has_it)) continue;
+    chooser.place = place;
+    return position;
+  }
+  chooser.place = first;
+  return 0;
+}
+
 // Why these ranks cannot be a group.
 std::optional<Error> why_not(const std::vector<Greeting>& greetings, int size) {
   if (greetings.size() != static_cast<std::size_t>(size))
@@ -62,8 +100,10 @@ std::optional<Error> why_not(const std::vector<Greeting>& greetings, int size) {
 }  // namespace
 
 Result<std::unique_ptr<DataPath>> Communicator::make_path() {
-  if (!options_.device.is_cpu()) return make_nccl_path(options_.rank, options_.size, options_.device, *mesh_);
-  return make_host_path(*mesh_, options_.rank, options_.size);
+  if (options_.device.is_cpu()) return make_host_path(*mesh_, options_.rank, options_.size);
+  auto path = make_nccl_path(options_.rank, options_.size, options_.host);
+  if (!path) return path.error();
+  return std::unique_ptr<DataPath>(std::move(*path));
 }
 
 Communicator::Outcome Communicator::connect_all(Item& item) {
@@ -81,6 +121,7 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
   };
   auto path = make_path();
   if (!path) fault = path.error();
+  if (!fault && !options_.device.is_cpu() && mine.place.empty()) keep(usable_gpus(options_), mine.place);
   if (!fault) keep(mesh_->address(), mine.mesh);
   if (!fault) keep((*path)->address(), mine.path);
   if (fault) {
@@ -92,6 +133,11 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
   if (!theirs) return {theirs.error(), true};
   std::vector<Greeting> greetings;
   for (const std::string& bytes : *theirs) greetings.push_back(read(bytes));
+  for (std::size_t rank = 0; rank < greetings.size(); ++rank) {
+    if (greetings[rank].place.find(',') == std::string::npos) continue;
+    int position = choose_place(greetings, greetings[rank]);
+    if (options_.picks_gpu && std::cmp_equal(rank, options_.rank)) device_index_ = position;
+  }
   if (auto wrong = why_not(greetings, options_.size)) return {*wrong, true};
   std::vector<std::string> mesh_addresses, path_addresses;
   for (Greeting& one : greetings) {
@@ -100,9 +146,15 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
   }
   if (!mesh_->connect(mesh_addresses)) return mesh_failure(item);
   agreement_ = std::make_unique<Agreement>(*mesh_, options_.rank, options_.size);
+  auto* gpu = dynamic_cast<StreamPath*>(path->get());
+  if (gpu != nullptr) {
+    if (auto selected = gpu->set_device(device()); !selected) return {selected.error(), true};
+    watcher_ = thread_without_signals([this] { watch_launched(); });
+  }
   {
     std::lock_guard lock(mutex_);
     path_ = std::move(*path);
+    gpu_ = gpu;
     if (broken_) return {*broken_, true};
   }
   // All have connected, and are of one generation.
@@ -111,10 +163,14 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
   if (!agreement_->exchange(header, {}, contributions_)) return mesh_failure(item);
   if (auto wrong = check(contributions_)) return {*wrong, true};
   if (auto done = path_->connect(path_addresses); !done) return {done.error(), true};
-  if (open_mesh_ != nullptr && path_->device().is_cpu())
-    messages_ = std::make_unique<Messages>(*open_mesh_, options_.rank, options_.size);
+  if (gpu_ != nullptr && !wait_for_nccl()) {
+    gpu_->abort();
+    return path_failure(item);
+  }
+  if (open_mesh_ != nullptr)
+    messages_ = std::make_unique<Messages>(*open_mesh_, options_.rank, options_.size, gpu_);
   std::lock_guard lock(mutex_);
-  if (messages_) small_ = agreement_->small();
+  if (messages_ && gpu_ == nullptr) small_ = agreement_->small();
   connected_ = true;
   return {};
 }

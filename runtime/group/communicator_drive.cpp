@@ -6,6 +6,7 @@
 
 #include "core/base/clock.h"
 #include "runtime/group/communicator.h"
+#include "runtime/group/nccl_path.h"
 
 namespace troupe {
 namespace {
@@ -28,9 +29,9 @@ bool Communicator::has_work() const {
   return !queue_.empty() || collective_ || (messages_ && !messages_->empty());
 }
 
-void Communicator::enqueue(Operation operation, bool joined) {
+void Communicator::enqueue(Operation operation, bool joined, Item::Local local) {
   bool small = is_small(operation);
-  queue_.push_back(make_item(std::move(operation)));
+  queue_.push_back(make_item(std::move(operation), local));
   queue_.back().joined = joined;
   deadline_ns_ = std::min(deadline_ns_, queue_.back().operation.deadline_ns);
   if (busy_) mesh_->set_deadline(deadline_ns_);
@@ -47,7 +48,7 @@ void Communicator::call_thread() {
 
 Result<void> Communicator::run(Operation operation) {
   std::unique_lock lock(mutex_);
-  if (busy_ || !connected_ || broken_ || has_work()) {
+  if (busy_ || !connected_ || broken_ || has_work() || gpu_ != nullptr) {
     lock.unlock();
     return submit(std::move(operation)).wait();
   }
@@ -108,6 +109,8 @@ void Communicator::loop() {
     if (broken()) {
       fail_all();
       if (!closed) {
+        wait_for_launched(false);
+        if (gpu_ != nullptr) gpu_->close();
         // Not before the callers know: closing many connections takes a while.
         agreement_.reset();
         mesh_->close();
@@ -139,12 +142,19 @@ void Communicator::drive(const Turn& turn) {
 bool Communicator::begin_next(bool may_block) {
   std::unique_lock lock(mutex_);
   if (broken_ || queue_.empty() || !(may_block || is_small(queue_.front().operation))) return false;
-  if (messages_ && !is_collective(queue_.front().operation.kind)) return true;
+  bool is_message = messages_ && !is_collective(queue_.front().operation.kind);
+  if (is_message && queue_.front().ticket.is_next()) return true;
   Item item = std::move(queue_.front());
   queue_.pop_front();
   mesh_->set_deadline(deadline_ns_ = earliest_deadline(item.operation.deadline_ns));
   lock.unlock();
-  if (is_collective(item.operation.kind) || !path_)
+  if (item.local == Item::Local::marker)
+    conclude(item, {});
+  else if (is_message && wait_for_turn(item))
+    begin_message(std::move(item));
+  else if (is_message)
+    conclude(item, mesh_failure(item));
+  else if (is_collective(item.operation.kind) || !path_)
     collective_.emplace(std::move(item));
   else
     carry_out_halves(std::move(item));

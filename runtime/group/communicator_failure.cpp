@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "core/base/clock.h"
+#include "core/base/throws_error.h"
 #include "runtime/group/communicator.h"
 #include "runtime/group/diagnosis.h"
 
@@ -17,6 +18,13 @@ void Communicator::lose(int rank, const Error& why) {
     std::unique_lock lock(mutex_);
     if (broken_ || lost_to(rank) != nullptr) return;
     // Before this rank has met the others none of them can have ended anything.
+    if (!path_ && rank != options_.rank && has_left_in_order(why) && !options_.device.is_cpu()) {
+      // It may have left because of an error that this rank is about to find too, such as a shared GPU.
+      lost_.push_back({rank, why});
+      mesh_->abort(why);
+      lock.unlock();
+      return exchange_->cancel(why);
+    }
     if (!path_ || rank == options_.rank) {
       lock.unlock();
       return abort(why);
@@ -32,7 +40,21 @@ void Communicator::lose(int rank, const Error& why) {
 void Communicator::Part::lose(int rank, const Error& why) const {
   auto at = std::find(ranks.begin(), ranks.end(), rank);
   auto part = communicator.lock();
-  if (part && at != ranks.end()) part->lose(static_cast<int>(at - ranks.begin()), why);
+  if (!part) return;
+  if (at != ranks.end()) return part->lose(static_cast<int>(at - ranks.begin()), why);
+  if (has_left_in_order(why)) return;
+  std::lock_guard lock(part->mutex_);
+  if (!part->death_in_parent_) part->death_in_parent_ = why;
+  part->changed_.notify_all();
+}
+
+bool Communicator::has_left_in_order(const Error& why) {
+  return why.cause && why.cause->kind == ErrorKind::cancelled;
+}
+
+const Error* Communicator::likely_cause() const {
+  if (const Error* why = lost_to(kEveryRank)) return why;
+  return death_in_parent_ ? &*death_in_parent_ : nullptr;
 }
 
 const Error* Communicator::lost_to(int needed) const {
@@ -72,11 +94,12 @@ Communicator::Outcome Communicator::mesh_failure(const Item& item) {
     std::unique_lock lock(mutex_);
     // Who watches over the ranks knows why a connection is lost; give it the time to say so.
     if (failure->connection_lost)
-      changed_.wait_for(lock, options_.grace, [&] { return broken_ || lost_to_needed() != nullptr; });
+      changed_.wait_for(lock, options_.grace, [&] {
+        return broken_ || lost_to_needed() != nullptr || (gpu_ != nullptr && death_in_parent_);
+      });
     if (broken_) return {*broken_, true};
     // Of a message: its peer may have ended because of another rank.
-    if (const Error* why = failure->connection_lost ? lost_to(kEveryRank) : lost_to_needed())
-      return {*why, true};
+    if (const Error* why = failure->connection_lost ? likely_cause() : lost_to_needed()) return {*why, true};
   }
   // A neighbour whose deadline passed first has closed its connections.
   bool late_too = failure->connection_lost && steady_ns() >= item.operation.deadline_ns;
@@ -89,12 +112,26 @@ Communicator::Outcome Communicator::mesh_failure(const Item& item) {
 
 Communicator::Outcome Communicator::path_failure(const Item& item) {
   if (mesh_->failed()) return mesh_failure(item);
+  if (gpu_ != nullptr) return nccl_failure();
   std::lock_guard lock(mutex_);
   const Error* why = lost_to_needed();
   return {why != nullptr ? *why : path_->failure(), true};
 }
 
+// NCCL notices a dead rank before the head does, and does not name it.
+Communicator::Outcome Communicator::nccl_failure() {
+  Error failure = path_->failure();
+  std::unique_lock lock(mutex_);
+  changed_.wait_for(lock, options_.grace, [&] { return broken_ || likely_cause() != nullptr; });
+  if (likely_cause() == nullptr) return {failure, true};
+  Error why = *likely_cause();
+  if (has_left_in_order(why)) why.message += "; " + failure.message;
+  return {why, true};
+}
+
 Error Communicator::late(const Item& item, const MeshFailure& failure) {
+  std::lock_guard lock(late_mutex_);
+  if (late_) return *late_;
   RankReport mine = recorder_.report();
   auto all = exchange_->collect(mine, deadline_after(options_.collecting));
   Error error(ErrorKind::deadline_exceeded,
@@ -102,10 +139,29 @@ Error Communicator::late(const Item& item, const MeshFailure& failure) {
                   " of a group of " + std::to_string(options_.size) + " ranks, generation " +
                   std::to_string(options_.generation) + ": " + failure.error.message);
   if (auto finding = diagnose(all, options_.size)) error.message += "; " + finding->text;
+  if (!options_.device.is_cpu() && LaunchQueue::of(device_index_).has_tickets_of_others(this))
+    error.message +=
+        "; other groups of this process have pending operations, and on GPUs all ranks must call the "
+        "operations "
+        "of different groups in the same order";
   error.because(
       Error(ErrorKind::deadline_exceeded,
             "the last operations of rank " + std::to_string(options_.rank) + ":\n" + to_text(mine, 8)));
+  late_ = error;
   return error;
+}
+
+Communicator::Outcome Communicator::outcome_of_exception(const Item& item) {
+  std::string prefix = std::string(to_string(item.operation.kind)) + " failed: ";
+  try {
+    throw;
+  } catch (const ThrowsError& thrown) {
+    bool is_of_gpu =
+        thrown.kind() == ErrorKind::device_memory_exceeded || thrown.kind() == ErrorKind::unavailable;
+    return {Error(is_of_gpu ? thrown.kind() : ErrorKind::internal, prefix + thrown.error().message), true};
+  } catch (const std::exception& thrown) {
+    return {Error(ErrorKind::internal, prefix + thrown.what()), true};
+  }
 }
 
 }  // namespace troupe

@@ -1,5 +1,5 @@
-// Messages where they follow one another: on GPUs, whose library needs an order that the ranks agree on, and
-// over Gloo. The two halves of a send_recv go together, so that a ring of them moves on.
+// Messages where they follow one another: over Gloo. The two halves of a send_recv go together, so that a
+// ring of them moves on.
 #include <cstring>
 
 #include "runtime/group/communicator.h"

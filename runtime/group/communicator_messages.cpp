@@ -8,7 +8,8 @@ namespace troupe {
 void Communicator::begin_messages() {
   if (!messages_) return;
   std::unique_lock lock(mutex_);
-  while (!broken_ && !queue_.empty() && !is_collective(queue_.front().operation.kind)) {
+  while (!broken_ && !queue_.empty() && !is_collective(queue_.front().operation.kind) &&
+         queue_.front().ticket.is_next()) {
     Item item = std::move(queue_.front());
     queue_.pop_front();
     lock.unlock();
@@ -20,14 +21,13 @@ void Communicator::begin_messages() {
 }
 
 void Communicator::begin_message(Item item) {
+  if (item.local == Item::Local::self_copy) return conclude(item, launch_self_copy(item));
   recorder_.start(item.record);
   Outcome outcome{begin(item.operation), true};
   try {
     if (!outcome.error) outcome = {messages_->begin(item), false};
-  } catch (const std::exception& error) {
-    outcome = {
-        Error(ErrorKind::internal, std::string(to_string(item.operation.kind)) + " failed: " + error.what()),
-        true};
+  } catch (const std::exception&) {
+    outcome = outcome_of_exception(item);
   }
   if (outcome.error) conclude(item, std::move(outcome));
 }
@@ -36,7 +36,9 @@ void Communicator::begin_message(Item item) {
 bool Communicator::go_on_with_messages(const Turn& turn) {
   std::vector<Messages::Ended> ended;
   if (messages_->take_ended(ended)) {
-    for (Messages::Ended& one : ended) conclude(one.what, {std::move(one.error), false});
+    for (Messages::Ended& one : ended)
+      conclude(one.what, one.to_launch.defined() ? launch_message(one.what, one.to_launch)
+                                                 : Outcome{std::move(one.error), false});
     return true;
   }
   if (steady_ns() >= turn.until) return false;

@@ -8,6 +8,7 @@
 #include "core/base/clock.h"
 #include "runtime/group/communicator.h"
 #include "runtime/group/host_path.h"
+#include "runtime/group/nccl_path.h"
 
 namespace troupe {
 namespace {
@@ -29,10 +30,8 @@ bool Communicator::go_on(const Turn& turn) {
   Item& item = collective_->item;
   try {
     outcome = execute(*collective_, turn);
-  } catch (const std::exception& error) {
-    outcome = {
-        Error(ErrorKind::internal, std::string(to_string(item.operation.kind)) + " failed: " + error.what()),
-        true};
+  } catch (const std::exception&) {
+    outcome = outcome_of_exception(item);
   }
   if (!outcome) return false;
   Item ended = std::move(item);
@@ -44,8 +43,13 @@ bool Communicator::go_on(const Turn& turn) {
 std::optional<Communicator::Outcome> Communicator::execute(Collective& one, const Turn& turn) {
   Item& item = one.item;
   if (!std::exchange(one.begun, true)) {
-    recorder_.start(item.record);
     if (auto why = begin(item.operation)) return Outcome{*why, true};
+    if (gpu_ != nullptr) {
+      // Ranks agree only on an operation that each of them can launch at once.
+      bool drains = item.operation.kind == OpKind::barrier || item.operation.kind == OpKind::split;
+      if (!(drains ? wait_for_launched(true) : wait_for_turn(item))) return mesh_failure(item);
+    }
+    recorder_.start(item.record);
     if (item.operation.kind == OpKind::connect) return connect_all(item);
     if (!path_)
       return Outcome{
@@ -73,6 +77,10 @@ void Communicator::begin_collective(Collective& one) {
   if (fault.empty()) fault = path_->fault(operation);
   std::span<const std::byte> payload;
   plan.operation = &operation;
+  if (gpu_ != nullptr && fault.empty() && operation.kind != OpKind::barrier) {
+    gpu_->stream().wait_for(operation.producer);
+    item.is_on_stream = true;
+  }
   if (!fault.empty()) {
     header.flags = CheckHeader::kFault;
     payload = std::as_bytes(std::span(fault.data(), fault.size()));
@@ -109,7 +117,8 @@ Communicator::Outcome Communicator::finish_collective(Collective& one) {
   Operation& operation = item.operation;
   plan.dtype = header.dtype;
   plan.tag = plan.recv_tag = Agreement::tag(item.sequence);
-  bool small = elements_ride();
+  if (gpu_ != nullptr && operation.kind == OpKind::barrier) return {};
+  bool small = gpu_ == nullptr && elements_ride();
   int r = 0;
   for (const Contribution& c : contributions_) {
     plan.in_counts.push_back(std::max<std::int64_t>(c.header.in_count, 0));
@@ -128,9 +137,13 @@ Communicator::Outcome Communicator::finish_collective(Collective& one) {
     plan.out = static_cast<std::byte*>(out.data());
   }
   // Elements arrive while others have yet to leave.
-  if (operation.kind == OpKind::all_to_all && !small && in.overlaps(out)) {
+  if (!small && in.defined() && out.defined() && in.overlaps(out) && !path_->allows_overlap(plan)) {
     in = path_->pack(in);
     plan.in = static_cast<const std::byte*>(in.data());
+  }
+  if (gpu_ != nullptr) {
+    auto queue = [this, &one] { return gpu_->run(one.plan); };
+    return launch(item, queue, out);
   }
   if (small)
     finish_small(plan, options_.rank, contributions_);

@@ -42,6 +42,9 @@ class DataPath {
   virtual Tensor pack(const Tensor& from) = 0;           // a packed copy on the device
   virtual Tensor packed_like(const Tensor& tensor) = 0;  // packed memory of that shape
   virtual void unpack(const Tensor& to, const Tensor& packed) = 0;
+  // Whether run() accepts this plan although its input and output overlap. Otherwise the input is copied
+  // first.
+  virtual bool allows_overlap(const Plan& plan) const { return plan.operation->kind != OpKind::all_to_all; }
   // False: it has failed; the mesh knows why, or failure() does.
   virtual bool run(const Plan& plan) = 0;
   virtual Error failure() const {

@@ -92,6 +92,8 @@ class OpenMesh : public Mesh {
   // nanoseconds). False: the mesh has failed.
   virtual bool advance(std::int64_t until) = 0;
   virtual void wake() = 0;  // any thread
+  // The ranks that have closed their connections. Any thread, between connect() and close().
+  virtual std::vector<int> closed_peers() const = 0;
 };
 
 }  // namespace troupe

@@ -4,8 +4,11 @@
 
 #include <algorithm>
 #include <cstring>
+#include <tuple>
+#include <utility>
 
 #include "runtime/group/agreement.h"
+#include "runtime/group/nccl_path.h"
 
 namespace troupe {
 
@@ -18,6 +21,10 @@ struct Messages::Message {
   Tensor packed;                // the elements, in one piece
   OpenMesh::Transfers telling, moving;
   std::optional<Error> wrong;
+  bool listens = true;
+  CheckHeader proposal;
+  std::int64_t timestamp = 0;
+  bool is_timestamp_final = false;
 
   const Tensor& tensor() const { return sends ? what.operation.in : what.operation.out; }
 };
@@ -39,10 +46,11 @@ bool read_note(const std::vector<std::byte>& note, Contribution& out) {
 
 }  // namespace
 
-Messages::Messages(OpenMesh& mesh, int rank, int size)
+Messages::Messages(OpenMesh& mesh, int rank, int size, StreamPath* gpu)
     : mesh_(mesh),
       rank_(rank),
       size_(size),
+      gpu_(gpu),
       directions_(2 * static_cast<std::size_t>(size)),
       with_(static_cast<std::size_t>(size)) {}
 
@@ -51,7 +59,7 @@ Messages::~Messages() = default;
 std::optional<Error> Messages::begin(Submission& what) {
   const Operation& operation = what.operation;
   int peer = operation.root;
-  std::string fault = find_fault(operation, rank_, size_, Device::cpu());
+  std::string fault = find_fault(operation, rank_, size_, gpu_ != nullptr ? gpu_->device() : Device::cpu());
   if (peer < 0 || peer >= size_ || peer == rank_)
     return Error(ErrorKind::invalid_argument,
                  "rank " + std::to_string(rank_) + " called " + to_string(operation.kind) + ", and " + fault);
@@ -63,6 +71,14 @@ std::optional<Error> Messages::begin(Submission& what) {
   if (!fault.empty()) {
     message->header.flags = CheckHeader::kFault;
     payload = std::as_bytes(std::span(fault.data(), fault.size()));
+  } else if (gpu_ != nullptr) {
+    gpu_->stream().wait_for(operation.producer);
+    what.is_on_stream = true;
+    const Tensor& tensor = message->sends ? operation.in : operation.out;
+    if (tensor.is_contiguous() && !operation.copies_input)
+      message->packed = tensor;
+    else
+      message->packed = message->sends ? gpu_->pack(tensor) : gpu_->packed_like(tensor);
   } else if (message->sends) {
     message->packed = operation.in.contiguous();
     if (message->packed.nbytes() <= kMostBytes) {
@@ -106,6 +122,10 @@ void Messages::announce(Direction& direction) {
 void Messages::arrived(OpenMesh::Note note) {
   Contribution theirs;
   bool good = read_note(note.bytes, theirs);
+  if (good && (theirs.header.flags & CheckHeader::kOrder) != 0) {
+    if (accept_order(note.from, theirs.header)) return;
+    good = false;
+  }
   // What the other one receives is what this rank sends.
   Direction& direction = this->direction(good && theirs.header.kind == OpKind::recv, note.from);
   if (good && !direction.announced.empty()) return meet(direction, note.bytes);
@@ -135,6 +155,7 @@ void Messages::meet(Direction& direction, const std::vector<std::byte>& note) {
       message->sends ? check_message(mine, rank_, theirs, peer) : check_message(theirs, peer, mine, rank_);
   const Contribution& sender = message->sends ? mine : theirs;
   std::size_t bytes = message->wrong ? 0 : message->packed.nbytes();
+  if (gpu_ != nullptr && bytes != 0) return propose_order(std::move(message));
   auto* elements = static_cast<std::byte*>(message->packed.defined() ? message->packed.data() : nullptr);
   std::uint64_t tag = Agreement::message_tag(message->what.sequence);
   if (bytes == 0) {
@@ -148,8 +169,67 @@ void Messages::meet(Direction& direction, const std::vector<std::byte>& note) {
   met_.push_back(std::move(message));
 }
 
-bool Messages::take_ended(std::vector<Ended>& out) {
+void Messages::propose_order(Owned message) {
+  message->timestamp = ++clock_;
+  CheckHeader& proposal = message->proposal = message->header;
+  proposal.flags = CheckHeader::kOrder;
+  proposal.in_count = message->timestamp;
+  mesh_.send(message->peer, OpenMesh::kNote, reinterpret_cast<const std::byte*>(&proposal), sizeof proposal,
+             message->telling);
+  unlaunched_.push_back(std::move(message));
+}
+
+bool Messages::accept_order(int peer, const CheckHeader& proposal) {
+  for (const Owned& message : unlaunched_) {
+    if (message->peer != peer || message->header.kind == proposal.kind ||
+        message->header.sequence != proposal.sequence)
+      continue;
+    message->timestamp = std::max(message->timestamp, proposal.in_count);
+    message->is_timestamp_final = true;
+    clock_ = std::max(clock_, message->timestamp);
+    stop_listening(*message);  // A sender may leave before the receiver has launched.
+    return true;
+  }
+  return false;
+}
+
+bool Messages::take_next_launch(std::vector<Ended>& out) {
+  auto key = [this](const Owned& one) {
+    return std::tuple(one->timestamp, one->sends ? rank_ : one->peer, one->sends ? one->peer : rank_,
+                      one->header.sequence);
+  };
+  auto first = std::min_element(unlaunched_.begin(), unlaunched_.end(),
+                                [&](const Owned& a, const Owned& b) { return key(a) < key(b); });
+  if (first == unlaunched_.end() || !(*first)->is_timestamp_final || (*first)->telling.under_way != 0)
+    return false;
+  Owned message = std::move(*first);
+  unlaunched_.erase(first);
+  Tensor packed = message->packed;
+  retire(std::move(message), std::move(packed), out);
+  return true;
+}
+
+void Messages::stop_listening(Message& message) {
+  if (std::exchange(message.listens, false) && --with_[static_cast<std::size_t>(message.peer)] == 0)
+    mesh_.listen(message.peer, false);
+}
+
+void Messages::retire(Owned message, Tensor to_launch, std::vector<Ended>& out) {
+  --open_;
+  deadlines_.erase(deadlines_.find(message->what.operation.deadline_ns));
+  stop_listening(*message);
+  Direction& direction = this->direction(message->sends, message->peer);
+  --direction.open;
+  out.push_back({std::move(message->what), std::move(message->wrong), std::move(to_launch)});
+  announce(direction);
+}
+
+void Messages::read_notes() {
   while (auto note = mesh_.take_note()) arrived(std::move(*note));
+}
+
+bool Messages::take_ended(std::vector<Ended>& out) {
+  read_notes();
   bool any = false;
   // What ends makes room for others, which may end at once.
   for (std::size_t i = 0; i < met_.size();) {
@@ -163,23 +243,19 @@ bool Messages::take_ended(std::vector<Ended>& out) {
     met_[i] = std::move(met_.back());
     met_.pop_back();
     const Tensor& tensor = ended->tensor();
-    if (!ended->wrong && !ended->sends && ended->packed.data() != tensor.data())
+    if (gpu_ == nullptr && !ended->wrong && !ended->sends && ended->packed.data() != tensor.data())
       tensor.copy_from(ended->packed);
     any = true;
-    --open_;
-    deadlines_.erase(deadlines_.find(ended->what.operation.deadline_ns));
-    if (--with_[static_cast<std::size_t>(ended->peer)] == 0) mesh_.listen(ended->peer, false);
-    Direction& direction = this->direction(ended->sends, ended->peer);
-    --direction.open;
-    out.push_back({std::move(ended->what), std::move(ended->wrong)});
-    announce(direction);
+    retire(std::move(ended), {}, out);
   }
+  while (take_next_launch(out)) any = true;
   return any;
 }
 
 template <class F>
 void Messages::each(F f) const {
   for (const Owned& one : met_) f(one);
+  for (const Owned& one : unlaunched_) f(one);
   for (const Direction& direction : directions_) {
     for (const Owned& one : direction.announced) f(one);
     for (const Owned& one : direction.waiting) f(one);
@@ -204,6 +280,7 @@ std::vector<Submission> Messages::give_up() {
   std::vector<Submission> all;
   each([&](const Owned& one) { all.push_back(std::move(one->what)); });
   met_.clear();
+  unlaunched_.clear();
   directions_.clear();
   open_ = 0;
   return all;

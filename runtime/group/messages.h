@@ -5,6 +5,11 @@
 // need no place at the receiver, so no order of calls keeps a connection from moving on. When a rank has both
 // notes it knows whether the two calls fit, as its peer does; then the elements of large ones are sent.
 //
+// On GPUs, a send or receive blocks the stream until its peer runs too, so all ranks must launch their
+// messages in one global order. They find it with Skeen's algorithm: both sides of a matched message propose
+// a timestamp, the larger one is final, and a message is launched when no other message of this rank can get
+// a smaller timestamp.
+//
 // Owner and thread: the communicator's. When the mesh has failed, give_up() is all that is left to do.
 #pragma once
 
@@ -20,6 +25,8 @@
 
 namespace troupe {
 
+class StreamPath;
+
 class Messages {
  public:
   // Elements that travel with the note.
@@ -28,7 +35,8 @@ class Messages {
   // bounded by it.
   static constexpr std::size_t kMostAnnounced = 16;
 
-  Messages(OpenMesh& mesh, int rank, int size);
+  // `gpu` is null for CPU tensors.
+  Messages(OpenMesh& mesh, int rank, int size, StreamPath* gpu = nullptr);
   ~Messages();
 
   // Announces it. The error is one of this rank alone: there is no such peer.
@@ -37,8 +45,11 @@ class Messages {
   struct Ended {
     Submission what;
     std::optional<Error> error;
+    Tensor to_launch;  // On a GPU: the contiguous elements. The caller launches the messages in this order.
   };
   bool take_ended(std::vector<Ended>& out);
+  // Answers the notes that have arrived, without ending any message.
+  void read_notes();
 
   bool empty() const { return open_ == 0; }
   std::int64_t deadline() const { return *deadlines_.begin(); }  // the earliest; of none: not defined
@@ -62,11 +73,19 @@ class Messages {
   void announce(Direction& direction);
   void arrived(OpenMesh::Note note);
   void meet(Direction& direction, const std::vector<std::byte>& note);
+  void propose_order(Owned message);
+  bool accept_order(int peer, const CheckHeader& proposal);
+  bool take_next_launch(std::vector<Ended>& out);
+  void stop_listening(Message& message);
+  void retire(Owned message, Tensor to_launch, std::vector<Ended>& out);
   template <class F>
   void each(F f) const;
 
   OpenMesh& mesh_;
   const int rank_, size_;
+  StreamPath* const gpu_;
+  std::vector<Owned> unlaunched_;  // matched messages on a GPU
+  std::int64_t clock_ = 0;         // the largest timestamp so far
   std::vector<Direction> directions_;
   std::vector<int> with_;                  // messages that have not ended, by peer
   std::vector<Owned> met_;                 // both sides are known

@@ -73,7 +73,8 @@ bool Operation::takes(int rank) const {
 }
 
 std::string find_fault(const Operation& operation, int rank, int size, Device device) {
-  const auto& [kind, op, root, in, out, send_counts, deadline, color, key, sub] = operation;
+  const auto& [kind, op, root, in, out, send_counts, deadline, color, key, sub, producer, copies_input] =
+      operation;
   if ((has_root(kind) || !is_collective(kind)) && (root < 0 || root >= size))
     return (is_collective(kind) ? "its root is rank " : "its peer is rank ") + std::to_string(root) +
            ", but the ranks are 0.." + std::to_string(size - 1);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/tensor/tensor.h"
+#include "runtime/device/stream_fence.h"
 #include "runtime/group/reduce_op.h"
 
 namespace troupe {
@@ -48,6 +49,9 @@ struct Operation {
   // split: the part that this rank goes to, none when negative, and the order in it; and where it is put.
   int color = 0, key = 0;
   std::shared_ptr<SubGroup> sub;
+  // The communicator sets these on GPUs.
+  StreamFence producer;       // The caller's work that the operation waits for.
+  bool copies_input = false;  // A send whose tensor is overwritten by the receive of the same send_recv.
 
   bool gives(int rank) const;  // whether that rank's `in` is needed
   bool takes(int rank) const;  // whether it has an `out`

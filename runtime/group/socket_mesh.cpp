@@ -1,6 +1,7 @@
 #include "runtime/group/socket_mesh.h"
 
 #include <fmt/core.h>
+#include <poll.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -61,6 +62,7 @@ class SocketMesh final : public OpenMesh {
     std::uint64_t one = 1;
     static_cast<void>(!::write(wake_.get(), &one, sizeof one));
   }
+  std::vector<int> closed_peers() const override;
 
   // What was begun for it leaves now, if nothing is before it.
   void flush(int to) {
@@ -329,6 +331,15 @@ bool SocketMesh::checked(const RankSocket& peer, bool moved) {
           {peer.rank},
           false});
   return moved;
+}
+
+std::vector<int> SocketMesh::closed_peers() const {
+  std::vector<int> closed;
+  for (const RankSocket& p : peers_) {
+    pollfd socket{p.socket.get(), POLLRDHUP, 0};
+    if (p.socket && ::poll(&socket, 1, 0) > 0) closed.push_back(p.rank);
+  }
+  return closed;
 }
 
 // Names all whose connections have ended by now: one of them may be the cause of the others.

@@ -88,6 +88,8 @@ Communicator::Outcome Communicator::split(Item& item) {
   std::optional<std::string> mine = "";
   if (operation.color >= 0) {
     CommunicatorOptions options = options_;
+    options.device = device();
+    options.picks_gpu = false;
     options.size = static_cast<int>(members.size());
     for (auto [key, rank] : members) {
       if (rank == options_.rank) options.rank = static_cast<int>(made.ranks.size());

@@ -2,6 +2,7 @@
 
 #include "core/tensor/tensor_codec.h"
 #include "runtime/objects/object_client.h"
+#include "runtime/objects/pending_tensor.h"
 
 namespace troupe {
 namespace {
@@ -42,6 +43,9 @@ constexpr TensorSharing kSharing{&place, &view};
 
 }  // namespace
 
-void share_tensors() { install_tensor_sharing(&kSharing); }
+void share_tensors() {
+  install_tensor_sharing(&kSharing);
+  install_tensor_holder(&PendingTensor::hold);
+}
 
 }  // namespace troupe

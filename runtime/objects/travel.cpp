@@ -11,8 +11,9 @@ namespace troupe {
 namespace {
 
 constexpr std::int64_t kOutsideMs = 30'000;
+constexpr std::size_t kSmallestStoredTensor = 1 << 20;
 
-enum class Kind : std::uint32_t { object = 0, exported = 1, lent = 2, staged = 3 };
+enum class Kind : std::uint32_t { object = 0, exported = 1, lent = 2, staged = 3, stored = 4 };
 
 // In memory order: both sides run the same program on the same kind of machine.
 struct Block {
@@ -32,7 +33,7 @@ bool read_block(std::span<const std::byte> bytes, std::vector<Block>& out, std::
   std::memcpy(out.data(), bytes.data() + bytes.size() - size, n * sizeof(Block));
   std::size_t staged = 0, room = bytes.size() - size;
   for (const Block& block : out) {
-    if (block.kind > Kind::staged || (block.kind != Kind::staged && block.number == 0)) return false;
+    if (block.kind > Kind::stored || (block.kind != Kind::staged && block.number == 0)) return false;
     if (block.kind != Kind::staged) continue;
     if (block.size > room - staged) return false;
     staged += block.size;
@@ -40,9 +41,8 @@ bool read_block(std::span<const std::byte> bytes, std::vector<Block>& out, std::
   return true;
 }
 
-const Tensor& tensor_in(const Attachment& attachment) {
-  return static_cast<const HeldTensor&>(attachment).tensor;
-}
+const HeldTensor& held_in(const Attachment& attachment) { return static_cast<const HeldTensor&>(attachment); }
+const Tensor& tensor_in(const Attachment& attachment) { return held_in(attachment).tensor; }
 
 Block block_of(const ObjectClient::Traveller& one, Kind kind = Kind::object) {
   Block block{};
@@ -72,17 +72,26 @@ Ref<ObjectHandle> receive(const Block& block) { return ObjectClient::get().recei
 
 Result<std::vector<std::byte>> with_travellers(std::span<const std::byte> bytes,
                                                const Attachments& attachments, std::uint64_t channel,
-                                               bool sharing, LentMemory& lent) {
+                                               bool sharing, const std::optional<std::string>& receiver_gpus,
+                                               LentMemory& lent) {
   auto n = static_cast<std::uint32_t>(attachments.size());
   std::vector<ExportedTensor> exported(n);
+  std::vector<bool> is_stored(n);
   std::size_t staged = 0;
   for (std::uint32_t i = 0; i < n; ++i) {
     if (attachments[i]->kind() != Attachment::Kind::tensor) continue;
     const Tensor& tensor = tensor_in(*attachments[i]);
     if (sharing) {
-      auto done = export_tensor(tensor);
+      auto done = export_tensor(held_in(*attachments[i]), receiver_gpus);
       if (!done) return done.error();
       if (*done) exported[i] = std::move(**done);
+    }
+    // A receiver that does not announce its GPUs is of a release that does not know stored tensors.
+    if (sharing && receiver_gpus && !exported[i].object && tensor.nbytes() >= kSmallestStoredTensor) {
+      auto stored = store_tensor(held_in(*attachments[i]));
+      if (!stored) return stored.error();
+      exported[i].object = std::move(*stored);
+      is_stored[i] = true;
     }
     if (!exported[i].object) staged += tensor.nbytes();
   }
@@ -90,8 +99,11 @@ Result<std::vector<std::byte>> with_travellers(std::span<const std::byte> bytes,
   if (staged > 0 && bytes.size() + staged + block_bytes > kMaxFrame)
     return Error(ErrorKind::invalid_argument,
                  fmt::format("a message with {} bytes of GPU tensors exceeds the limit of {} bytes for one "
-                             "message to another node; split it into chunks",
-                             staged, kMaxFrame));
+                             "message {}",
+                             staged, kMaxFrame,
+                             sharing ? "whose tensors cannot be shared and do not fit into the object store; "
+                                       "split it into chunks, or raise --object-memory"
+                                     : "to another node; split it into chunks"));
   std::vector<std::byte> out;
   out.reserve(bytes.size() + staged + block_bytes);
   out.assign(bytes.begin(), bytes.end());
@@ -101,7 +113,7 @@ Result<std::vector<std::byte>> with_travellers(std::span<const std::byte> bytes,
   for (std::uint32_t i = 0; i < n && staged > 0; ++i) {
     if (attachments[i]->kind() != Attachment::Kind::tensor || exported[i].object) continue;
     const Tensor& tensor = tensor_in(*attachments[i]);
-    if (auto done = stage_tensor(tensor, out.data() + at); !done) return done.error();
+    if (auto done = stage_tensor(held_in(*attachments[i]), out.data() + at); !done) return done.error();
     at += tensor.nbytes();
   }
   for (std::uint32_t i = 0; i < n; ++i) {
@@ -112,7 +124,8 @@ Result<std::vector<std::byte>> with_travellers(std::span<const std::byte> bytes,
       else
         blocks[i] = block_of(ObjectClient::get().send(object, channel));
     } else if (exported[i].object) {
-      blocks[i] = block_of(ObjectClient::get().send(*exported[i].object, channel), Kind::exported);
+      blocks[i] = block_of(ObjectClient::get().send(*exported[i].object, channel),
+                           is_stored[i] ? Kind::stored : Kind::exported);
       blocks[i].offset = exported[i].offset;
     } else {
       blocks[i].kind = Kind::staged;
@@ -157,6 +170,8 @@ bool receive_travellers(std::span<const std::byte>& bytes, Attachments& attachme
       elements = elements.subspan(one.size);
     } else if (one.kind == Kind::exported) {
       arrived = new ImportedTensor(receive(one), one.offset);
+    } else if (one.kind == Kind::stored) {
+      arrived = new StoredTensor(receive(one));
     } else if (one.kind == Kind::lent) {
       arrived = ObjectClient::get().borrow(traveller(one), lender).leave();
     } else {

@@ -10,7 +10,9 @@
 // limit.
 #pragma once
 
+#include <optional>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "core/base/error.h"
@@ -23,10 +25,12 @@ inline constexpr std::size_t kMostTravellers = 1 << 16;
 
 // The message's bytes with their block; `sharing`: the receiver uses this process's store. What is sent is on
 // its way from now on: a message that is not sent after all goes back through take_back. Memory made for the
-// message is lent where `lent` takes it. Errors are those of tensors of a GPU; nothing is on its way then.
+// message is lent where `lent` takes it. `receiver_gpus` is Link::peer_gpus(). Errors are those of tensors of
+// a GPU; nothing is on its way then.
 Result<std::vector<std::byte>> with_travellers(std::span<const std::byte> bytes,
                                                const Attachments& attachments, std::uint64_t channel,
-                                               bool sharing, LentMemory& lent);
+                                               bool sharing, const std::optional<std::string>& receiver_gpus,
+                                               LentMemory& lent);
 void take_back(std::span<const std::byte> with_block, LentMemory& lent);
 
 // Takes the references over and the block off; false: the block is none. Memory that was lent goes back to

@@ -7,7 +7,7 @@
 #include <map>
 #include <thread>
 
-#include "core/config/host_id.h"
+#include "core/base/program_id.h"
 #include "core/os/signals.h"
 #include "runtime/process/head_exchange.h"
 #include "runtime/process/process.h"
@@ -56,17 +56,13 @@ class Reaper {
   std::vector<std::shared_ptr<void>> dead_;
 };
 
+// Ranks that abort NCCL are slower to report a loss than ranks on CPUs.
+constexpr std::chrono::seconds kGpuGrace{2};
+
 // For comparison, where nobody else reaches the machine.
 Transport transport() {
   const char* name = std::getenv("TROUPE_GROUP_TRANSPORT");
   return name != nullptr && std::strcmp(name, "gloo") == 0 ? Transport::gloo : Transport::sockets;
-}
-
-// The first that CUDA sees here, as all processes of the machine call it.
-std::string gpu_of_this_process() {
-  const char* visible = std::getenv("CUDA_VISIBLE_DEVICES");
-  std::string first = visible != nullptr ? visible : "0";
-  return "GPU " + first.substr(0, first.find(',')) + " of host " + host_id();
 }
 
 Registry& registry() {
@@ -76,7 +72,10 @@ Registry& registry() {
 
 }  // namespace
 
-SubGroupMember::~SubGroupMember() { Reaper::end(std::move(communicator)); }
+SubGroupMember::~SubGroupMember() {
+  if (communicator) communicator->announce_destruction();
+  Reaper::end(std::move(communicator));
+}
 
 std::shared_ptr<GroupMember> GroupMember::of(const GroupDescription& description, ActorId actor,
                                              std::uint32_t incarnation) {
@@ -108,7 +107,7 @@ GroupMember::~GroupMember() {
       if (Process::running()) Process::get().leave_group(description_.id, actor_, incarnation_);
     }
   }
-  if (communicator_) communicator_->abort(Error(ErrorKind::cancelled, "the actor has left the group"));
+  if (communicator_) communicator_->leave(Error(ErrorKind::cancelled, "the actor has left the group"));
   Reaper::end(std::move(communicator_));
 }
 
@@ -126,7 +125,7 @@ void GroupMember::join(bool reform, Done done) {
     before = std::exchange(communicator_, nullptr);
     request.after = formed_.generation;
   }
-  if (before) before->abort(Error(ErrorKind::cancelled, "the group is being re-formed"));
+  if (before) before->leave(Error(ErrorKind::cancelled, "the group is being re-formed"));
   Reaper::end(std::move(before));
   request.group = description_.id;
   for (auto member : description_.members) request.members.push_back({member});
@@ -178,7 +177,8 @@ void GroupMember::formed(GroupFormed formed, const Done& done) {
   options.transport = transport();
   if (description_.gpu) {
     options.device = Device::cuda(0);
-    options.place = gpu_of_this_process();
+    options.picks_gpu = is_program(actor_);
+    options.grace = kGpuGrace;
   }
   options.limit = std::chrono::milliseconds(description_.limit_ms);
   auto exchange =
@@ -193,7 +193,10 @@ void GroupMember::formed(GroupFormed formed, const Done& done) {
     if (lost_generation_ == generation) lost = why_lost_;
   }
   if (lost) communicator->abort(*lost);
-  communicator->connect(std::chrono::milliseconds(description_.patience_ms))
+  // All members have joined by now. Loading and starting NCCL can take minutes on a large cluster.
+  std::uint32_t timeout_ms =
+      description_.gpu ? std::max(description_.patience_ms, description_.limit_ms) : description_.patience_ms;
+  communicator->connect(std::chrono::milliseconds(timeout_ms))
       .then([weak = weak_from_this(), generation, done](const Result<void>& result) {
         if (auto self = weak.lock()) return self->connected(generation, result, done);
         done(Error(ErrorKind::cancelled, "the actor has left the group"));
@@ -207,7 +210,9 @@ void GroupMember::connected(std::uint64_t generation, const Result<void>& result
     joining_ = false;
     if (!result) why = result.error();
     // The head's reason is better than that of a connection.
-    if (!result && lost_generation_ == generation && why_lost_) why = why_lost_;
+    // A GPU rank that cannot start leaves, which says less than the error that all ranks have found.
+    bool is_explained = description_.gpu && why_lost_ && Communicator::has_left_in_order(*why_lost_);
+    if (!result && !is_explained && lost_generation_ == generation && why_lost_) why = why_lost_;
   }
   if (why)
     done(std::move(*why));

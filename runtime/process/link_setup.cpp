@@ -12,6 +12,7 @@
 #include "core/link/tcp_link.h"
 #include "core/protocol/call.capnp.h"
 #include "runtime/call/class_table.h"
+#include "runtime/device/visible_devices.h"
 
 namespace troupe {
 namespace {
@@ -116,6 +117,7 @@ kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Endpoint& pl
         hello.setShared(shared);
         hello.setLane(place.lane);
         hello.setRelease(Release::current().protocol);
+        if (shared) hello.setGpus(visible_devices());
         UniqueFd memory;
         if (shared) {
           auto created = create_ring_memory();
@@ -143,6 +145,7 @@ kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Endpoint& pl
             opened.theirs = std::make_shared<const Interfaces>(std::move(*theirs));
           }
           opened.link = finish(stream, shared, std::move(*memory), RingSide::creator);
+          if (welcome.hasGpus()) opened.link->set_peer_gpus(welcome.getGpus());
           return kj::heap(kj::mv(opened));
         });
         return within(loop, kHelloMs, kj::mv(done),
@@ -182,10 +185,13 @@ kj::Promise<void> serve_link(ControlLoop& loop, kj::Own<SocketStream> stream, co
     else if (!classes.empty())
       welcome.setClasses({reinterpret_cast<const kj::byte*>(classes.data()), classes.size()});
     bool shared = hello.getShared();
+    if (shared) welcome.setGpus(visible_devices());
     std::string bytes = framed(message);
     if (accepted && shared) {
       send(stream, bytes, {doorbell});
-      on_link(hello.getLane(), finish(stream, true, UniqueFd(), RingSide::joiner));
+      auto link = finish(stream, true, UniqueFd(), RingSide::joiner);
+      if (hello.hasGpus()) link->set_peer_gpus(hello.getGpus());
+      on_link(hello.getLane(), std::move(link));
       return kj::Promise<void>(kj::READY_NOW);
     }
     auto sent = stream.write(bytes.data(), bytes.size());

@@ -11,6 +11,7 @@
 #include "runtime/call/peer.h"
 #include "runtime/call/route.h"
 #include "runtime/durable/durable_actor.h"
+#include "runtime/group/nccl_path.h"
 #include "runtime/lane/lane.h"
 #include "runtime/process/supervisor.h"
 #include "runtime/process/wire_types.h"
@@ -272,9 +273,15 @@ kj::Promise<void> WorkerServant::end_all() {
   return farewell_->done().then([this]() -> kj::Promise<void> {
     std::cout.flush();
     std::fflush(nullptr);
-    if (last_words) return last_words();
-    return kj::READY_NOW;
+    kj::Promise<void> said = last_words ? last_words() : kj::Promise<void>(kj::READY_NOW);
+    return said.then([this] { return wait_for_gpu_groups(); });
   });
+}
+
+// Other ranks may still need data that NCCL has not sent. The node agent limits this wait.
+kj::Promise<void> WorkerServant::wait_for_gpu_groups() {
+  if (!gpu_groups_are_closing()) return kj::READY_NOW;
+  return loop_.timer().afterDelay(2 * kj::MILLISECONDS).then([this] { return wait_for_gpu_groups(); });
 }
 
 // With in_process(), actors that would have their own processes get their own lanes while there are enough.

@@ -46,6 +46,7 @@ class WorkerServant {
   void lose(ActorId actor, std::uint32_t incarnation, const Error& why);
   void destroy(ActorId actor, std::uint32_t incarnation);
   kj::Promise<void> end_all();
+  kj::Promise<void> wait_for_gpu_groups();
   void report_alive(ActorId actor, std::uint32_t incarnation, std::uint16_t lane);
   void report_failed(ActorId actor, std::uint32_t incarnation, const Error& error);
   void report_later();

@@ -1,6 +1,6 @@
 // Device memory, staged copies and memory shared between processes, on the GPUs of this machine: what
-// tests/unit/runtime/device and tests/integration/cluster/devices_test.cpp show with fake ones. Skipped where
-// no GPU is seen.
+// tests/unit/runtime/device and tests/integration/cluster/devices_test.cpp show with emulated ones. Skipped
+// where no GPU is seen.
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <sys/wait.h>
@@ -14,7 +14,7 @@
 
 #include "core/base/clock.h"
 #include "runtime/device/tensor_copies.h"
-#include "tests/fake_device/tensors.h"
+#include "tests/gpu/tensors.h"
 
 namespace troupe::test {
 namespace {
@@ -57,7 +57,7 @@ TEST(Gpu, StagedCopies) {
   ASSERT_TRUE(copy_in(*devices(), there, static_cast<std::byte*>(large.data()), soon()));
   row("staged, host to device", 256.0 / 1024 * 1.073741824 / seconds_since(begin), "GB/s", "256 MiB");
   begin = steady_ns();
-  ASSERT_TRUE(copy_out(*devices(), there, static_cast<std::byte*>(large.data()), soon()));
+  ASSERT_TRUE(copy_out(*devices(), there, {}, static_cast<std::byte*>(large.data()), soon()));
   row("staged, device to host", 256.0 / 1024 * 1.073741824 / seconds_since(begin), "GB/s", "256 MiB");
   int count = devices()->driver().count();
   if (count > 1) {

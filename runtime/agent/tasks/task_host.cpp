@@ -11,12 +11,12 @@
 
 #include "core/base/clock.h"
 #include "core/base/log.h"
+#include "core/os/network_interface.h"
 #include "core/os/port.h"
 #include "runtime/agent/machine.h"
 #include "runtime/agent/tasks/attached_process.h"
 #include "runtime/agent/tasks/launch_plan.h"
 #include "runtime/agent/tasks/lost_task.h"
-#include "runtime/agent/tasks/network_interface.h"
 
 namespace troupe::node_tasks {
 namespace {

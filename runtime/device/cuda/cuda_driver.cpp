@@ -2,6 +2,7 @@
 // it may be the user's choice.
 #include <fmt/core.h>
 
+#include <cstdlib>
 #include <cstring>
 
 #include "runtime/device/cuda/cuda_library.h"
@@ -11,6 +12,7 @@ namespace troupe {
 namespace {
 
 static_assert(sizeof(cudaIpcMemHandle_t) == sizeof(DeviceDriver::Handle));
+static_assert(sizeof(cudaIpcEventHandle_t) == sizeof(DeviceDriver::Handle));
 
 // cudaMalloc serves small requests from common blocks of this size, and an IPC handle opens the whole block.
 // So large tensors get whole blocks, and only those are shared; a block for each small one would fill the
@@ -25,12 +27,14 @@ class CudaDriver final : public DeviceDriver {
   int count() override { return count_; }
 
   Result<std::string> identity(int device) override {
-    cudaDeviceProp properties;
-    if (auto bad = cuda_.properties(&properties, device); bad != cudaSuccess)
-      return error(bad, "cudaGetDeviceProperties", device);
+    CUdevice handle = 0;
+    CUuuid uuid;
+    CUresult bad = cuda_.get_handle(&handle, device);
+    if (bad == CUDA_SUCCESS) bad = cuda_.device_uuid(&uuid, handle);
+    if (bad != CUDA_SUCCESS) return driver_error(bad, "cuDeviceGetUuid", device);
     std::string text = "GPU-";
     constexpr const char* kDigits = "0123456789abcdef";
-    for (char byte : properties.uuid.bytes) {
+    for (char byte : uuid.bytes) {
       text += kDigits[static_cast<unsigned char>(byte) >> 4];
       text += kDigits[static_cast<unsigned char>(byte) & 15];
     }
@@ -88,6 +92,11 @@ class CudaDriver final : public DeviceDriver {
     if (state == cudaErrorNotReady) return false;
     return error(state, "cudaEventQuery", device);
   }
+  Result<void> wait(int device, Stream stream, Event event) override {
+    return nothing(device, "cudaStreamWaitEvent", [&] {
+      return cuda_.stream_wait(static_cast<cudaStream_t>(stream), static_cast<cudaEvent_t>(event), 0);
+    });
+  }
   Result<void> copy(int device, const Rows& rows, Stream on) override {
     auto stream = static_cast<cudaStream_t>(on);
     return nothing(device, "cudaMemcpyAsync", [&] {
@@ -102,9 +111,10 @@ class CudaDriver final : public DeviceDriver {
     Exported out;
     std::size_t size = 0;
     auto at = reinterpret_cast<CUdeviceptr>(pointer);
+    On on(*this, device);
+    if (on.bad != cudaSuccess) return error(on.bad, "cudaSetDevice", device);
     if (auto bad = cuda_.address_range(&begin, &size, at); bad != CUDA_SUCCESS)
-      return Error(ErrorKind::unavailable, "cuMemGetAddressRange on cuda:" + std::to_string(device) +
-                                               ": error " + std::to_string(static_cast<int>(bad)));
+      return driver_error(bad, "cuMemGetAddressRange", device);
     if (begin % kBlock != 0 || size % kBlock != 0)
       return Error(ErrorKind::invalid_argument,
                    fmt::format("memory on cuda:{} shares its 2 MiB block with other allocations; pass a copy",
@@ -134,13 +144,37 @@ class CudaDriver final : public DeviceDriver {
     On on(*this, device);
     cuda_.ipc_close(begin);
   }
+  Result<Event> make_shared_event(int device, Handle& to) override {
+    cudaEvent_t event = nullptr;
+    cudaIpcEventHandle_t handle;
+    auto made = on_device<Event>(device, "cudaIpcGetEventHandle", event, [&] {
+      cudaError_t bad = cuda_.event_create(&event, cudaEventDisableTiming | cudaEventInterprocess);
+      return bad == cudaSuccess ? cuda_.ipc_event_handle(&handle, event) : bad;
+    });
+    if (made)
+      std::memcpy(to.data(), &handle, sizeof handle);
+    else if (event != nullptr)
+      cuda_.event_destroy(event);
+    return made;
+  }
+  Result<Event> open_event(int device, const Handle& from) override {
+    cudaIpcEventHandle_t handle;
+    std::memcpy(&handle, from.data(), sizeof handle);
+    cudaEvent_t event = nullptr;
+    auto opened = on_device<Event>(device, "cudaIpcOpenEventHandle", event,
+                                   [&] { return cuda_.ipc_open_event(&event, handle); });
+    if (!opened && opened.error().kind == ErrorKind::invalid_argument)
+      opened.error().kind = ErrorKind::object_lost;
+    return opened;
+  }
 
  private:
-  // The device, for the calls that use the current one.
+  // Selects the device. cudaGetDevice reports device 0 for a thread without a context, and only cudaSetDevice
+  // gives the thread the context that the driver's functions need.
   struct On {
     On(const CudaDriver& driver, int device) : cuda(driver.cuda_) {
       bad = cuda.get_device(&before);
-      if (bad == cudaSuccess && before != device) bad = cuda.set_device(device);
+      if (bad == cudaSuccess) bad = cuda.set_device(device);
       changed = bad == cudaSuccess && before != device;
     }
     ~On() {
@@ -161,6 +195,10 @@ class CudaDriver final : public DeviceDriver {
       kind = ErrorKind::invalid_argument;
     return Error(kind,
                  std::string(what) + " on cuda:" + std::to_string(device) + ": " + cuda_.error_text(bad));
+  }
+  static Error driver_error(CUresult bad, const char* what, int device) {
+    return Error(bad == CUDA_ERROR_INVALID_DEVICE ? ErrorKind::wrong_device : ErrorKind::unavailable,
+                 fmt::format("{} on cuda:{}: CUDA driver error {}", what, device, static_cast<int>(bad)));
   }
   template <class F>
   Result<void> nothing(int device, const char* what, F f) const {
@@ -191,6 +229,8 @@ DeviceDriver* cuda_device_driver(std::string& why) {
   cudaError_t bad = (*library)->device_count(&count);
   if (bad != cudaSuccess || count <= 0) {
     why = bad == cudaSuccess ? "no GPU is visible to CUDA" : (*library)->error_text(bad);
+    if (const char* visible = std::getenv("CUDA_VISIBLE_DEVICES"))
+      why += fmt::format(" (CUDA_VISIBLE_DEVICES is \"{}\")", visible);
     return nullptr;
   }
   return new CudaDriver(**library, count);  // to the end of the process

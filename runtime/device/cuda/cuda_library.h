@@ -7,6 +7,7 @@
 #include <cuda_runtime_api.h>
 
 #include <string>
+#include <vector>
 
 #include "core/base/error.h"
 
@@ -16,7 +17,7 @@ struct CudaLibrary {
   decltype(&::cudaSetDevice) set_device;
   decltype(&::cudaGetDevice) get_device;
   decltype(&::cudaGetDeviceCount) device_count;
-  decltype(&::cudaGetDeviceProperties) properties;
+  decltype(&::cudaDeviceCanAccessPeer) can_access_peer;
   decltype(&::cudaRuntimeGetVersion) runtime_version;
   decltype(&::cudaMemGetInfo) memory_info;
   cudaError_t (*allocate)(void**, std::size_t);
@@ -26,6 +27,7 @@ struct CudaLibrary {
   decltype(&::cudaStreamCreateWithFlags) stream_create;
   decltype(&::cudaStreamDestroy) stream_destroy;
   decltype(&::cudaStreamQuery) stream_query;
+  cudaError_t (*stream_wait)(cudaStream_t, cudaEvent_t, unsigned);
   cudaError_t (*event_create)(cudaEvent_t*, unsigned);
   decltype(&::cudaEventDestroy) event_destroy;
   decltype(&::cudaEventRecord) event_record;
@@ -35,24 +37,38 @@ struct CudaLibrary {
   decltype(&::cudaIpcGetMemHandle) ipc_handle;
   decltype(&::cudaIpcOpenMemHandle) ipc_open;
   decltype(&::cudaIpcCloseMemHandle) ipc_close;
+  decltype(&::cudaIpcGetEventHandle) ipc_event_handle;
+  decltype(&::cudaIpcOpenEventHandle) ipc_open_event;
   decltype(&::cudaGetLastError) last_error;
   decltype(&::cudaGetErrorString) error_text;
-  decltype(&::cuMemGetAddressRange) address_range;  // of the driver's library
+  // Functions of the driver's library. They replace cudaGetDeviceProperties, whose result has a different
+  // layout in each major version.
+  decltype(&::cuMemGetAddressRange) address_range;
+  CUresult (*driver_version)(int*);
+  CUresult (*get_handle)(CUdevice*, int);
+  CUresult (*device_uuid)(CUuuid*, CUdevice);
+  CUresult (*device_name)(char*, int, CUdevice);
+  CUresult (*device_memory)(std::size_t*, CUdevice);
+
+  std::string runtime_path;
 
   // The error, kind infeasible, names the library or function that is missing, or the version that differs.
   static Result<const CudaLibrary*> get();
 };
 
+// Formats a CUDA version such as 12040 as "12.4".
+std::string cuda_version_text(int version);
+
 // Opens libraries and finds functions in them; keeps the first problem.
 class LibraryLoader {
  public:
-  // By the name with the version that this was compiled with, then by the plain one.
-  void* open(const std::string& name, int version);
+  // Returns the first candidate that can be loaded, or null. `load_error` then has the loader's message.
+  void* open(const std::vector<std::string>& candidates);
   template <class F>
   void find(void* library, const char* name, F& function) {
     function = reinterpret_cast<F>(address(library, name));
   }
-  std::string problem;
+  std::string problem, load_error;
 
  private:
   void* address(void* library, const char* name);

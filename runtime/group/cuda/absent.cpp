@@ -1,15 +1,18 @@
-// In place of nccl_path.cpp in builds without CUDA.
+// In place of the NCCL sources in builds without CUDA.
+#include "runtime/device/device_driver.h"
+#include "runtime/group/gpu_inventory.h"
 #include "runtime/group/nccl_path.h"
-
-#include <fmt/core.h>
 
 namespace troupe {
 
-Result<std::unique_ptr<DataPath>> make_nccl_path(int, int, Device device, Mesh&) {
+Result<std::unique_ptr<StreamPath>> make_nccl_path(int, int, const std::string&) {
   return Error(ErrorKind::infeasible,
-               fmt::format("a group on {} requires a build with CUDA and NCCL: install both and configure "
-                           "with -DTROUPE_CUDA=ON, or use CPU tensors",
-                           to_string(device)));
+               "a GPU group requires a build with CUDA and NCCL: install both and configure with "
+               "-DTROUPE_CUDA=ON, or use CPU tensors");
 }
+
+bool gpu_groups_are_closing() { return false; }
+
+GpuInventory take_gpu_inventory() { return {.cuda_problem = why_no_device_driver()}; }
 
 }  // namespace troupe

@@ -7,11 +7,12 @@
 #include <thread>
 
 #include "core/os/signals.h"
+#include "runtime/group/nccl_path.h"
 
 namespace troupe {
 namespace {
 
-constexpr std::chrono::seconds kForPeers{30}, kAtExit{1};
+constexpr std::chrono::seconds kForPeers{30}, kAtExit{5};
 
 std::atomic<int> under_way{0};
 std::atomic<bool> cuda_ends{false};
@@ -34,29 +35,36 @@ bool finalize(const NcclEnd& end) {
   return state == ncclSuccess;
 }
 
-void finish(NcclEnd end) {
+void finish(NcclEnd& end) {
   end.cuda.set_device(end.device);
   if (end.is_healthy && finalize(end))
     end.nccl.destroy(end.communicator);
   else
     end.nccl.abort(end.communicator);
   end.stream.reset();
-  --under_way;
+  end.closing.reset();
 }
 
 }  // namespace
 
-void end_in_background(const NcclEnd& end) {
+bool gpu_groups_are_closing() { return under_way != 0; }
+
+std::shared_ptr<void> begin_closing() {
   // CUDA's own handler, which runs after this one, takes away what these threads use.
   [[maybe_unused]] static const int once = std::atexit([] {
     wait_until(kAtExit, [] { return under_way == 0; });
     cuda_ends = true;
   });
   ++under_way;
+  return {&under_way, [](void*) { --under_way; }};
+}
+
+void end_in_background(NcclEnd end) {
+  auto shared = std::make_shared<NcclEnd>(std::move(end));
   try {
-    thread_without_signals([end] { finish(end); }).detach();
+    thread_without_signals([shared] { finish(*shared); }).detach();
   } catch (const std::system_error&) {
-    finish(end);  // better late than with kernels that never end
+    finish(*shared);  // better late than with kernels that never end
   }
 }
 

@@ -14,10 +14,14 @@ struct NcclEnd {
   const NcclLibrary& nccl;
   int device;
   ncclComm_t communicator;
-  std::shared_ptr<void> stream;  // that it has worked on: kept until it is gone
-  bool is_healthy;               // then what its peers still need of it is flushed; else it is aborted
+  std::shared_ptr<void> stream;   // that it has worked on: kept until it is gone
+  bool is_healthy;                // then what its peers still need of it is flushed; else it is aborted
+  std::shared_ptr<void> closing;  // from begin_closing(); dropped when the communicator is gone
 };
 
-void end_in_background(const NcclEnd& end);
+// gpu_groups_are_closing() is true, and exit() waits for a few seconds, while the returned token exists.
+std::shared_ptr<void> begin_closing();
+
+void end_in_background(NcclEnd end);
 
 }  // namespace troupe

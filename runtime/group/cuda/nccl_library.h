@@ -6,6 +6,8 @@
 
 #include "core/base/error.h"
 
+#include <string>
+
 namespace troupe {
 
 struct NcclLibrary {
@@ -17,6 +19,7 @@ struct NcclLibrary {
   decltype(&ncclCommAbort) abort;
   decltype(&ncclCommGetAsyncError) async_error;
   decltype(&ncclGetErrorString) error_text;
+  decltype(&ncclGetLastError) last_error;
   decltype(&ncclGroupStart) group_start;
   decltype(&ncclGroupEnd) group_end;
   decltype(&ncclAllReduce) all_reduce;
@@ -27,7 +30,10 @@ struct NcclLibrary {
   decltype(&ncclSend) send;
   decltype(&ncclRecv) recv;
 
-  // The error, kind infeasible, names the library or function that is missing.
+  std::string path, version;
+
+  // The error, kind infeasible, names the library or function that is missing, a version that is too old, or
+  // the copies of NCCL if the process has loaded several.
   static Result<const NcclLibrary*> get();
 };
 

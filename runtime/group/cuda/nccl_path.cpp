@@ -1,5 +1,4 @@
-// Nothing here blocks: the communicator of NCCL is a non-blocking one, work goes to a stream of its own, and
-// the communicator's thread looks after both until they are done, the deadline passes or abort() was called.
+// The NCCL communicator is non-blocking, and its work goes to the process's collective stream.
 #include "runtime/group/nccl_path.h"
 
 #include <fmt/core.h>
@@ -8,22 +7,24 @@
 #include <atomic>
 #include <chrono>
 #include <cstring>
+#include <mutex>
 #include <optional>
-#include <stdexcept>
 #include <thread>
 #include <utility>
 
 #include "core/base/clock.h"
+#include "runtime/device/background.h"
 #include "runtime/device/cuda/cuda_library.h"
+#include "runtime/device/devices.h"
 #include "runtime/group/cuda/nccl_end.h"
 #include "runtime/group/cuda/nccl_library.h"
+#include "runtime/group/nccl_interface.h"
 #include "runtime/group/ring.h"
 
 namespace troupe {
 namespace {
 
-constexpr auto kFirstPause = std::chrono::microseconds(5), kLongestPause = std::chrono::microseconds(500);
-constexpr std::int64_t kKernelsEndNs = 2'000'000'000;
+constexpr std::int64_t kKernelsEndNs = 5'000'000'000;
 
 ncclDataType_t type_of(DType dtype) {
   switch (dtype) {
@@ -55,24 +56,29 @@ ncclRedOp_t op_of(ReduceOp op) {
   return kOps[static_cast<std::size_t>(op)];
 }
 
-class NcclPath final : public DataPath {
+class NcclPath final : public StreamPath {
  public:
-  NcclPath(const CudaLibrary& library, const NcclLibrary& nccl, int rank, int size, Device device, Mesh& mesh)
-      : library_(library), nccl_(nccl), rank_(rank), size_(size), device_(device), mesh_(mesh) {}
-
-  ~NcclPath() override { end(failure_.message.empty() && !aborted_.load(std::memory_order_acquire)); }
+  NcclPath(Devices& devices, const CudaLibrary& library, const NcclLibrary& nccl, int rank, int size)
+      : devices_(devices), library_(library), nccl_(nccl), rank_(rank), size_(size) {}
+  ~NcclPath() override { NcclPath::close(); }
 
   Device device() const override { return device_; }
+  CollectiveStream& stream() override { return *stream_; }
 
   Result<std::string> address() override {
-    if (!cuda(library_.set_device(device_.index), "cudaSetDevice") ||
-        !cuda(library_.stream_create(&stream_, cudaStreamNonBlocking), "cudaStreamCreate"))
-      return failure_;
-    stream_owner_.reset(stream_, library_.stream_destroy);
     if (rank_ != 0) return std::string();
+    std::lock_guard lock(mutex_);
     ncclUniqueId id;
     if (!nccl(nccl_.unique_id(&id), "ncclGetUniqueId")) return failure_;
     return std::string(id.internal, sizeof id.internal);
+  }
+
+  Result<void> set_device(Device device) override {
+    auto stream = CollectiveStream::of(devices_.driver(), device.index);
+    if (!stream) return stream.error();
+    device_ = device;
+    stream_ = std::move(*stream);
+    return {};
   }
 
   Result<void> connect(const std::vector<std::string>& addresses) override {
@@ -82,10 +88,10 @@ class NcclPath final : public DataPath {
     std::memcpy(id.internal, addresses[0].data(), sizeof id.internal);
     ncclConfig_t config = NCCL_CONFIG_INITIALIZER;
     config.blocking = 0;
-    if (!cuda(library_.set_device(device_.index), "cudaSetDevice") ||
-        !nccl(nccl_.init_rank(&communicator_, size_, id, rank_, &config), "ncclCommInitRankConfig") ||
-        !settled())
-      return failure();
+    std::lock_guard lock(mutex_);
+    if (!select_device() ||
+        !nccl(nccl_.init_rank(&communicator_, size_, id, rank_, &config), "ncclCommInitRankConfig"))
+      return failure_;
     return {};
   }
 
@@ -102,141 +108,121 @@ class NcclPath final : public DataPath {
     unpack(packed, from);
     return packed;
   }
-  Tensor packed_like(const Tensor& tensor) override {
-    void* memory = nullptr;
-    std::size_t bytes = std::max<std::size_t>(tensor.nbytes(), 1);
-    library_.set_device(device_.index);
-    cudaError_t error = library_.allocate(&memory, bytes);
-    if (error != cudaSuccess)
-      throw std::runtime_error(fmt::format("{} cannot allocate {} bytes for a contiguous copy: {}",
-                                           to_string(device_), bytes, library_.error_text(error)));
-    std::shared_ptr<void> owner(memory, library_.release);
-    return Tensor::over(memory, tensor.dtype(), tensor.shape(), row_major(tensor.shape()), device_, owner);
-  }
-  void unpack(const Tensor& to, const Tensor& from) override {
-    library_.set_device(device_.index);
-    if (to.numel() != 0)
-      copy_dim(to, from, 0, static_cast<std::byte*>(to.data()), static_cast<const std::byte*>(from.data()));
-    if (!wait_for_stream())
-      throw std::runtime_error("a copy on " + to_string(device_) + " failed: " + failure().message);
+  Tensor packed_like(const Tensor& tensor) override { return stream_->scratch_like(tensor); }
+  void unpack(const Tensor& to, const Tensor& from) override { stream_->copy(to, from); }
+
+  // NCCL's user guide, "In-place Operations": the smaller buffer must be this rank's part of the larger
+  // buffer.
+  bool allows_overlap(const Plan& plan) const override {
+    std::size_t unit = size_of(plan.dtype);
+    auto rank = static_cast<std::size_t>(rank_);
+    switch (plan.operation->kind) {
+      case OpKind::all_reduce:
+      case OpKind::reduce:
+        return plan.in == plan.out;
+      case OpKind::reduce_scatter:
+        return plan.out == plan.in + bounds_of(plan.out_counts, unit)[rank];
+      case OpKind::all_gather:
+        return plan.in == plan.out + bounds_of(plan.in_counts, unit)[rank];
+      default:
+        return false;
+    }
   }
 
   bool run(const Plan& plan) override {
-    if (!cuda(library_.set_device(device_.index), "cudaSetDevice")) return false;
-    if (communicator_ == nullptr) return fail("the NCCL communicator was destroyed");
-    if (submit(plan) && settled() && wait_for_stream()) return true;
-    give_up();
-    return false;
+    std::lock_guard lock(mutex_);
+    return is_usable() && select_device() && submit(plan);
   }
-  Error failure() const override { return failure_; }
-  void abort() override { aborted_.store(true, std::memory_order_release); }
+  bool transfer(bool sends, int peer, const Tensor& packed) override {
+    auto* data = static_cast<std::byte*>(packed.data());
+    std::lock_guard lock(mutex_);
+    if (!is_usable() || !select_device()) return false;
+    return sends ? give(data, packed.nbytes(), peer) : take(data, packed.nbytes(), peer);
+  }
+
+  State state() override {
+    std::lock_guard lock(mutex_);
+    ncclResult_t state = ncclSuccess;
+    if (!is_usable() || !nccl(nccl_.async_error(communicator_, &state), "ncclCommGetAsyncError") ||
+        !nccl(state, "NCCL"))
+      return State::failed;
+    return state == ncclInProgress ? State::launching : State::ready;
+  }
+  Error failure() const override {
+    std::lock_guard lock(mutex_);
+    return failure_;
+  }
+
+  void abort() override { is_aborted_ = true; }
+  void stop() override {
+    abort();
+    close();
+    std::weak_ptr<void> ending = this->ending();
+    std::int64_t deadline = 0;  // All callers share the first caller's deadline.
+    if (std::int64_t own = steady_ns() + kKernelsEndNs; stop_deadline_.compare_exchange_strong(deadline, own))
+      deadline = own;
+    auto wait_until = [&](auto is_done) {
+      while (!is_done() && steady_ns() < deadline)
+        std::this_thread::sleep_for(std::chrono::microseconds(200));
+    };
+    wait_until([&] { return ending.expired(); });
+    StreamFence queued = stream_->fence();
+    wait_until([&] { return queued.is_over(); });
+  }
+  void retire(std::shared_ptr<const void> memory) override {
+    // Until an abort has finished, NCCL may still queue a kernel.
+    auto is_unused = [ending = ending(), stream = stream_, queued = std::optional<StreamFence>()]() mutable {
+      if (!ending.expired()) return false;
+      if (!queued) queued = stream->fence();
+      return queued->is_over();
+    };
+    release_when(std::move(is_unused), std::move(memory));
+  }
+
+  void expect_close() override {
+    std::lock_guard lock(mutex_);
+    if (communicator_ != nullptr && !closing_) closing_ = begin_closing();
+  }
+  void close() override {
+    expect_close();
+    std::unique_lock lock(mutex_);
+    if (communicator_ == nullptr) return;
+    ending_ = closing_;
+    bool is_healthy = failure_.message.empty() && !is_aborted_;
+    NcclEnd end{library_, nccl_,      device_.index,      std::exchange(communicator_, nullptr),
+                stream_,  is_healthy, std::move(closing_)};
+    lock.unlock();
+    end_in_background(std::move(end));
+  }
 
  private:
-  // Keeps the first error; true when there is none.
-  bool cuda(cudaError_t error, const char* what) {
-    if (error == cudaSuccess) return true;
-    return fail(std::string(what) + ": " + library_.error_text(error));
+  std::weak_ptr<void> ending() const {
+    std::lock_guard lock(mutex_);
+    return ending_;
+  }
+
+  // The following functions require the lock. They keep the first error, and return false if there is an
+  // error.
+  bool is_usable() {
+    if (communicator_ == nullptr) return fail("the NCCL communicator was destroyed");
+    return failure_.message.empty();
+  }
+  bool select_device() {
+    cudaError_t error = library_.set_device(device_.index);
+    return error == cudaSuccess || fail(std::string("cudaSetDevice: ") + library_.error_text(error));
   }
   bool nccl(ncclResult_t result, const char* what) {
     if (result == ncclSuccess || result == ncclInProgress) return true;
-    return fail(std::string(what) + ": " + nccl_.error_text(result));
+    const char* last = nccl_.last_error(nullptr);
+    std::string cause = last != nullptr ? last : "";
+    cause.erase(cause.find_last_not_of(" \n") + 1);
+    return fail(fmt::format("{}: {}{}{}", what, nccl_.error_text(result), cause.empty() ? "" : ": ", cause));
   }
   bool fail(const std::string& what) {
     if (failure_.message.empty())
-      failure_ = Error(ErrorKind::unavailable,
-                       "rank " + std::to_string(rank_) + " on " + to_string(device_) + ": " + what);
+      failure_ =
+          Error(ErrorKind::unavailable, fmt::format("rank {} on {}: {}", rank_, to_string(device_), what));
     return false;
-  }
-
-  void end(bool is_healthy) {
-    if (communicator_ == nullptr) return;
-    end_in_background(
-        {library_, nccl_, device_.index, std::exchange(communicator_, nullptr), stream_owner_, is_healthy});
-  }
-  // An abort ends the kernels first. That much is waited for: they write into the caller's tensors.
-  void give_up() {
-    if (communicator_ == nullptr) return;
-    // What is still being launched is not on the stream yet: then only the end of the abort tells.
-    ncclResult_t state = ncclSuccess;
-    nccl_.async_error(communicator_, &state);
-    auto may_launch = [&] { return state == ncclInProgress && stream_owner_.use_count() > 1; };
-    end(false);
-    std::int64_t limit = steady_ns() + kKernelsEndNs;
-    while ((may_launch() || library_.stream_query(stream_) == cudaErrorNotReady) && steady_ns() < limit)
-      std::this_thread::sleep_for(kLongestPause);
-  }
-
-  // False when waiting has to end: an abort, or the deadline, which the mesh keeps. The communicator of NCCL
-  // is aborted then, which also ends its kernels.
-  bool may_wait() {
-    if (mesh_.deadline() <= steady_ns())
-      mesh_.abort(Error(ErrorKind::deadline_exceeded,
-                        fmt::format("an operation timed out on {}", to_string(device_))));
-    if (!mesh_.failed() && !aborted_.load(std::memory_order_acquire)) return true;
-    give_up();
-    return fail("aborted");
-  }
-
-  template <class Done>
-  bool poll(Done done) {
-    for (auto pause = kFirstPause;; pause = std::min(pause * 2, kLongestPause)) {
-      if (std::optional<bool> result = done()) return *result;
-      if (!may_wait()) return false;
-      std::this_thread::sleep_for(pause);
-    }
-  }
-  // What was asked of NCCL has been taken up.
-  bool settled() {
-    return poll([&]() -> std::optional<bool> {
-      ncclResult_t state = ncclSuccess;
-      if (communicator_ == nullptr) return fail("the NCCL communicator was destroyed");
-      if (!nccl(nccl_.async_error(communicator_, &state), "ncclCommGetAsyncError") || !nccl(state, "NCCL"))
-        return false;
-      if (state == ncclInProgress) return std::nullopt;
-      return true;
-    });
-  }
-  bool wait_for_stream() {
-    return poll([&]() -> std::optional<bool> {
-      cudaError_t state = library_.stream_query(stream_);
-      if (state != cudaErrorNotReady) return cuda(state, "GPU work");
-      ncclResult_t error = ncclSuccess;
-      if (communicator_ != nullptr &&
-          !nccl(nccl_.async_error(communicator_, &error), "ncclCommGetAsyncError"))
-        return false;
-      if (!nccl(error, "NCCL")) return false;
-      return std::nullopt;
-    });
-  }
-
-  void copy_dim(const Tensor& to, const Tensor& from, int dim, std::byte* target, const std::byte* source) {
-    std::size_t unit = size_of(to.dtype());
-    auto bytes = static_cast<std::int64_t>(unit);
-    if (to.rank() == 0) {
-      cuda(library_.copy(target, source, unit, cudaMemcpyDeviceToDevice, stream_), "cudaMemcpyAsync");
-      return;
-    }
-    std::int64_t n = to.shape()[dim], to_step = to.strides()[dim], from_step = from.strides()[dim];
-    bool last = dim + 1 == to.rank();
-    if (last && to_step == 1 && from_step == 1) {
-      cuda(library_.copy(target, source, unit * static_cast<std::size_t>(n), cudaMemcpyDeviceToDevice,
-                         stream_),
-           "cudaMemcpyAsync");
-    } else if (last && to_step > 0 && from_step > 0) {
-      cuda(library_.copy_2d(target, unit * static_cast<std::size_t>(to_step), source,
-                            unit * static_cast<std::size_t>(from_step), unit, static_cast<std::size_t>(n),
-                            cudaMemcpyDeviceToDevice, stream_),
-           "cudaMemcpy2DAsync");
-    } else {
-      for (std::int64_t i = 0; i < n; ++i) {
-        std::byte* t = target + i * to_step * bytes;
-        const std::byte* s = source + i * from_step * bytes;
-        if (last)
-          cuda(library_.copy(t, s, unit, cudaMemcpyDeviceToDevice, stream_), "cudaMemcpyAsync");
-        else
-          copy_dim(to, from, dim + 1, t, s);
-      }
-    }
   }
 
   bool submit(const Plan& plan) {
@@ -255,38 +241,41 @@ class NcclPath final : public DataPath {
       case OpKind::split:
       case OpKind::send:
       case OpKind::recv:
-        return true;  // the check was all, or what moves is an all_to_all
+        return true;
       case OpKind::broadcast: {
         // In place the root's memory is only read.
         void* out = rank_ == root ? const_cast<std::byte*>(plan.in) : plan.out;
-        return nccl(nccl_.broadcast(plan.in, out, count * unit, ncclUint8, root, communicator_, stream_),
-                    "ncclBroadcast");
+        return nccl(
+            nccl_.broadcast(plan.in, out, count * unit, ncclUint8, root, communicator_, stream_handle()),
+            "ncclBroadcast");
       }
       case OpKind::all_reduce:
-        return nccl(nccl_.all_reduce(plan.in, plan.out, count, type, op, communicator_, stream_),
+        return nccl(nccl_.all_reduce(plan.in, plan.out, count, type, op, communicator_, stream_handle()),
                     "ncclAllReduce");
       case OpKind::reduce:
-        return nccl(nccl_.reduce(plan.in, plan.out, count, type, op, root, communicator_, stream_),
+        return nccl(nccl_.reduce(plan.in, plan.out, count, type, op, root, communicator_, stream_handle()),
                     "ncclReduce");
       case OpKind::reduce_scatter:
         if (even(plan.out_counts))
-          return nccl(nccl_.reduce_scatter(plan.in, plan.out, out_count, type, op, communicator_, stream_),
-                      "ncclReduceScatter");
+          return nccl(
+              nccl_.reduce_scatter(plan.in, plan.out, out_count, type, op, communicator_, stream_handle()),
+              "ncclReduceScatter");
         return grouped(
             [&](int r, const auto& bounds) {
               return nccl(nccl_.reduce(plan.in + bounds[r], plan.out, (bounds[r + 1] - bounds[r]) / unit,
-                                       type, op, r, communicator_, stream_),
+                                       type, op, r, communicator_, stream_handle()),
                           "ncclReduce");
             },
             bounds_of(plan.out_counts, unit));
       case OpKind::all_gather:
         if (even(plan.in_counts))
-          return nccl(nccl_.all_gather(plan.in, plan.out, in_count * unit, ncclUint8, communicator_, stream_),
-                      "ncclAllGather");
+          return nccl(
+              nccl_.all_gather(plan.in, plan.out, in_count * unit, ncclUint8, communicator_, stream_handle()),
+              "ncclAllGather");
         return grouped(
             [&](int r, const auto& bounds) {
               return nccl(nccl_.broadcast(plan.in, plan.out + bounds[r], bounds[r + 1] - bounds[r], ncclUint8,
-                                          r, communicator_, stream_),
+                                          r, communicator_, stream_handle()),
                           "ncclBroadcast");
             },
             bounds_of(plan.in_counts, unit));
@@ -336,43 +325,44 @@ class NcclPath final : public DataPath {
     }
   };
   bool give(const std::byte* from, std::size_t bytes, int to) {
-    return bytes == 0 || nccl(nccl_.send(from, bytes, ncclUint8, to, communicator_, stream_), "ncclSend");
+    return bytes == 0 ||
+           nccl(nccl_.send(from, bytes, ncclUint8, to, communicator_, stream_handle()), "ncclSend");
   }
   bool take(std::byte* to, std::size_t bytes, int from) {
-    return bytes == 0 || nccl(nccl_.recv(to, bytes, ncclUint8, from, communicator_, stream_), "ncclRecv");
+    return bytes == 0 ||
+           nccl(nccl_.recv(to, bytes, ncclUint8, from, communicator_, stream_handle()), "ncclRecv");
   }
+  cudaStream_t stream_handle() const { return static_cast<cudaStream_t>(stream_->handle()); }
   static bool even(const std::vector<std::int64_t>& counts) {
     return std::all_of(counts.begin(), counts.end(), [&](std::int64_t c) { return c == counts[0]; });
   }
 
+  Devices& devices_;
   const CudaLibrary& library_;
   const NcclLibrary& nccl_;
   const int rank_, size_;
-  const Device device_;
-  Mesh& mesh_;
+  Device device_ = Device::cuda(0);
+  std::shared_ptr<CollectiveStream> stream_;
+  std::atomic<bool> is_aborted_{false};
+  std::atomic<std::int64_t> stop_deadline_{0};
+
+  mutable std::mutex mutex_;  // NCCL's functions are not thread-safe for one communicator.
   ncclComm_t communicator_ = nullptr;
-  cudaStream_t stream_ = nullptr;
-  std::shared_ptr<void> stream_owner_;
-  std::atomic<bool> aborted_{false};
+  std::shared_ptr<void> closing_;
+  std::weak_ptr<void> ending_;  // It has not expired while the communicator is being destroyed or aborted.
   Error failure_;
 };
 
 }  // namespace
 
-Result<std::unique_ptr<DataPath>> make_nccl_path(int rank, int size, Device device, Mesh& mesh) {
-  auto library = CudaLibrary::get();
-  if (!library) return library.error();
+Result<std::unique_ptr<StreamPath>> make_nccl_path(int rank, int size, const std::string& host) {
+  auto devices = Devices::get();
+  if (!devices) return Error(ErrorKind::infeasible, devices.error().message);
+  choose_nccl_interface(host);
   auto nccl = NcclLibrary::get();
   if (!nccl) return nccl.error();
-  int count = 0;
-  cudaError_t error = (*library)->device_count(&count);
-  if (error != cudaSuccess || device.index < 0 || device.index >= count)
-    return Error(
-        ErrorKind::infeasible,
-        fmt::format("rank {} is assigned to {}, but {} GPUs are visible to this process{}", rank,
-                    to_string(device), count,
-                    error == cudaSuccess ? "" : std::string(" (") + (*library)->error_text(error) + ")"));
-  return std::unique_ptr<DataPath>(std::make_unique<NcclPath>(**library, **nccl, rank, size, device, mesh));
+  return std::unique_ptr<StreamPath>(
+      std::make_unique<NcclPath>(**devices, **CudaLibrary::get(), **nccl, rank, size));
 }
 
 }  // namespace troupe

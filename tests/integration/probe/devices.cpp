@@ -9,7 +9,7 @@
 #include <thread>
 
 #include "check.h"
-#include "tests/fake_device/fake_device.h"
+#include "tests/gpu/emulated.h"
 
 namespace probe {
 
@@ -21,20 +21,18 @@ using troupe::DType;
 using troupe::ErrorKind;
 using troupe::Handle;
 using troupe::Tensor;
-using troupe::test::FakeDevice;
+using troupe::test::emulator;
 
 namespace {
 
-FakeDevice& fake() {
-  static auto* only = new FakeDevice;
-  return *only;
-}
+constexpr std::int64_t kSharedElements = 1 << 18;  // Smaller allocations are copied.
 
 Tensor full(std::int64_t count, float value) {
   return Tensor::from(std::vector<float>(static_cast<std::size_t>(count), value));
 }
 Tensor on_gpu(std::int64_t count, float value, int device = 0) {
-  return troupe::to_device(full(count, value), Device::cuda(device));
+  Tensor whole = troupe::to_device(full(std::max(count, kSharedElements), value), Device::cuda(device));
+  return whole.slice(0, 0, count);
 }
 float add(const Tensor& tensor) {
   float all = 0;
@@ -45,14 +43,11 @@ float add(const Tensor& tensor) {
 
 }  // namespace
 
-void install_fake_devices() {
-  if (std::getenv("TROUPE_FAKE_DEVICES") != nullptr) troupe::install_device_driver(&fake());
-}
-
 Tensor Gpu::make(std::int64_t count, float value) { return on_gpu(count, value); }
 float Gpu::sum(const Tensor& tensor) const { return add(tensor); }
 void Gpu::set(Tensor tensor, float value) {
-  std::fill_n(static_cast<float*>(tensor.data()), tensor.numel(), value);
+  troupe::test::launch_fill(tensor, value, nullptr, {});
+  emulator().synchronize(tensor.device().index, nullptr);
 }
 float Gpu::sum_kept() const {
   float all = 0;
@@ -89,19 +84,18 @@ std::string Gpu::address(Tensor tensor) const {
 }
 std::string Gpu::device(Tensor tensor) const { return to_string(tensor.device()); }
 std::vector<int> Gpu::counts() const {
-  auto counts = fake().counts();
-  return {counts.allocations, counts.mappings, fake().opened};
+  auto counts = emulator().counters();
+  return {static_cast<int>(counts.allocations), static_cast<int>(counts.mappings),
+          static_cast<int>(counts.handles_opened)};
 }
 std::uint64_t Gpu::in_use() const { return troupe::device_use(Device::cuda(0)).in_use; }
 int Gpu::pid() const { return ::getpid(); }
 
 namespace {
 
-// Lines in /proc/*/maps and links in /proc/*/fd of fake memory with this scene's mark, in all processes.
+// Lines in /proc/*/maps and links in /proc/*/fd of GPU memory with this scene's mark, in all processes.
 int traces(const char* what) {
-  std::string mark = std::string("memfd:fake-") + std::getenv("TROUPE_FAKE_DEVICES");
-  mark.resize(mark.find(','));
-  mark.pop_back();  // of all devices
+  std::string mark = std::string("memfd:gpu-emulator:") + std::getenv("TROUPE_EMULATOR_DIRECTORY");
   int found = 0;
   std::error_code bad;
   for (const auto& process : std::filesystem::directory_iterator("/proc", bad)) {
@@ -125,8 +119,8 @@ void nothing_of_devices_is_left() {
                                                std::to_string(traces("fd")) + " descriptors left");
   eventually([] { return memory_field("objects") == 0; },
              "no objects; there are " + std::to_string(memory_field("objects")));
-  auto own = fake().counts();
-  check(own.allocations == 0 && own.mappings == 0, "nothing is counted here");
+  eventually([] { return emulator().host_wide_memory_in_use() + emulator().counters().mappings == 0; },
+             "nothing is counted");
 }
 
 template <class F>
@@ -172,6 +166,7 @@ void devices() {
     float sum = 0;
     for (auto& one : a.call<&Gpu::several>(20)) sum += add(one);
     check(sum == 19000, "in a stream");
+    eventually([&] { return b.call<&Gpu::counts>().get()[1] == 0; }, "nothing stays mapped");
     auto opened = b.call<&Gpu::counts>().get()[2];
     for (int i = 0; i < 5; ++i) {
       b.call<&Gpu::keep>(theirs.slice(0, i, i + 1)).get();
@@ -182,7 +177,8 @@ void devices() {
     batch = {};
     theirs.reset();
     check(b.call<&Gpu::sum_kept>().get() == 5 * 2004, "a holder keeps the memory");
-    eventually([&] { return a.call<&Gpu::in_use>().get() == 2000; }, "which counts for its maker");
+    eventually([&] { return a.call<&Gpu::in_use>().get() == 4 * kSharedElements; },
+               "which counts for its maker");
     check(b.call<&Gpu::in_use>().get() == 0, "and not for the holder");
     b.call<&Gpu::forget>().get();
     eventually([&] { return a.call<&Gpu::in_use>().get() == 0; }, "it goes with the last holder");
@@ -212,22 +208,22 @@ void device_errors() {
     for (int i = 0; i < 3; ++i) {
       wrong_device([&] { none.call<&Gpu::sum>(on_gpu(100, 1)).get(); }, "an actor without a GPU");
       Tensor theirs = first.call<&Gpu::make>(100, 1).get();
-      wrong_device([&] { second.call<&Gpu::sum>(theirs).get(); }, "an actor with another GPU");
+      check(second.call<&Gpu::sum>(theirs).get() == 100, "an actor with another GPU gets a copy");
       check(first.call<&Gpu::sum>(theirs).get() == 100, "and its own goes on");
       check(second.call<&Gpu::sum>(troupe::to_cpu(theirs)).get() == 100, "the remedy");
     }
     Tensor other = second.call<&Gpu::make>(100, 1).get();
     check(other.device() == Device::cuda(1), "this program sees both: " + to_string(other.device()));
-    auto refused = failure_of([&] { first.call<&Gpu::ask>(second, on_gpu(10, 1)).get(); });
+    auto refused = failure_of([&] { first.call<&Gpu::ask>(none, on_gpu(10, 1)).get(); });
     check(refused.cause && refused.cause->kind == ErrorKind::wrong_device,
           "to an actor too: " + refused.describe());
-    auto exceeded = failure_of([&] { first.call<&Gpu::make>(std::int64_t{1} << 20, 1).get(); });
+    auto exceeded = failure_of([&] { first.call<&Gpu::make>(std::int64_t{1} << 24, 1).get(); });
     check(exceeded.cause && exceeded.cause->kind == ErrorKind::device_memory_exceeded,
           "a share: " + exceeded.describe());
     check(failure_of([&] { troupe::empty_on(Device::cuda(2), DType::u8, {1}); }).kind ==
               ErrorKind::wrong_device,
           "no such GPU");
-    check(failure_of([&] { troupe::empty_on(Device::cuda(0), DType::u8, {1 << 22}); }).kind ==
+    check(failure_of([&] { troupe::empty_on(Device::cuda(0), DType::u8, {1 << 26}); }).kind ==
               ErrorKind::device_memory_exceeded,
           "more than the card has");
     check(failure_of([&] { troupe::put(on_gpu(1, 1)); }).kind == ErrorKind::wrong_device, "put");
@@ -236,7 +232,7 @@ void device_errors() {
           }).kind == ErrorKind::invalid_argument,
           "put of a struct");
     // Memory that the driver does not export travels as elements.
-    fake().fail_exports = 1;
+    emulator().fail_next(gpu_emulator::Call::export_memory, 1);
     check(first.call<&Gpu::sum>(on_gpu(100, 5)).get() == 500, "not exported: copied");
     eventually([&] { return first.call<&Gpu::in_use>().get() == 0; }, "nothing is in use");
     check(second.call<&Gpu::sum>(full(3, 1)).get() == 3, "and the actors go on");
@@ -246,10 +242,10 @@ void device_errors() {
 
 void devices_half() {
   auto one = troupe::spawn<Gpu>(half());
-  check(one.call<&Gpu::make>((1 << 19) / 4, 1).get().defined(), "half of the card");
-  auto exceeded = failure_of([&] { one.call<&Gpu::make>((1 << 19) / 4 + 1, 1).get(); });
+  check(one.call<&Gpu::make>((1 << 21) / 4, 1).get().defined(), "half of the card");
+  auto exceeded = failure_of([&] { one.call<&Gpu::make>((1 << 21) / 4 + 1, 1).get(); });
   check(exceeded.cause && exceeded.cause->kind == ErrorKind::device_memory_exceeded &&
-            exceeded.cause->message.find("its share is 524288 bytes") != std::string::npos,
+            exceeded.cause->message.find("its share is 2097152 bytes") != std::string::npos,
         "and no more: " + exceeded.describe());
 }
 

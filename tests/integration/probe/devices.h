@@ -1,4 +1,4 @@
-// The probe's cases of tensors on GPUs. They run on fake ones (tests/fake_device), which main() installs.
+// The probe's cases of tensors on GPUs. They run on the emulator (tests/gpu/emulator).
 #pragma once
 
 #include <troupe/troupe.h>
@@ -10,8 +10,6 @@
 
 namespace probe {
 
-void install_fake_devices();  // when the environment names some
-
 struct Batch {
   std::string name;
   std::vector<troupe::Tensor> tensors;
@@ -22,7 +20,7 @@ class Gpu {
  public:
   troupe::Tensor make(std::int64_t count, float value);  // on cuda:0
   float sum(const troupe::Tensor& tensor) const;
-  void set(troupe::Tensor tensor, float value);  // in place: memory of fake devices is memory
+  void set(troupe::Tensor tensor, float value);  // in place
   void keep(troupe::Tensor tensor) { kept_.push_back(std::move(tensor)); }
   troupe::Tensor kept() const { return kept_.back(); }
   float sum_kept() const;
@@ -36,7 +34,7 @@ class Gpu {
       troupe::Handle<Gpu> other) const;  // of calls within a process: how many came back as they went
   std::string address(troupe::Tensor tensor) const;
   std::string device(troupe::Tensor tensor) const;
-  std::vector<int> counts() const;  // of the fake driver: allocations, mappings, handles ever opened
+  std::vector<int> counts() const;  // of the emulator: allocations, mappings, handles ever opened
   std::uint64_t in_use() const;
   int devices() const { return troupe::device_count(); }
   int pid() const;

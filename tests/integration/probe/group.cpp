@@ -17,6 +17,27 @@ using troupe::Tensor;
 
 namespace {
 
+// With PROBE_GPU_GROUPS, the members get a GPU each and are spread over the nodes.
+bool uses_gpus() { return std::getenv("PROBE_GPU_GROUPS") != nullptr; }
+
+troupe::GroupOptions group_options() { return troupe::GroupOptions().gpu(uses_gpus()); }
+
+Handle<Member> spawn_member(ActorOptions options, std::size_t index) {
+  auto nodes = troupe::nodes();
+  if (uses_gpus()) options.gpus(1).node(nodes[index % nodes.size()].name);
+  return troupe::spawn<Member>(options);
+}
+
+Tensor full(const troupe::Group& group, int size, float value) {
+  return troupe::to_device(Tensor::from(std::vector<float>(static_cast<std::size_t>(size), value)),
+                           group.device());
+}
+
+std::vector<float> values_of(const Tensor& tensor) {
+  Tensor cpu = troupe::to_cpu(tensor);
+  return {cpu.span<float>().begin(), cpu.span<float>().end()};
+}
+
 std::string place_in(const troupe::Group& group) {
   return "rank " + std::to_string(group.rank()) + " of " + std::to_string(group.size()) + ", generation " +
          std::to_string(group.generation());
@@ -44,9 +65,9 @@ std::string Member::reform() {
 }
 
 float Member::sum(float value, int size) {
-  auto tensor = Tensor::from(std::vector<float>(static_cast<std::size_t>(size), value));
+  auto tensor = full(group_, size, value);
   group_.all_reduce(tensor).get();
-  auto all = tensor.span<float>();
+  auto all = values_of(tensor);
   for (float one : all) {
     if (one != all[0]) throw std::runtime_error("elements differ");
   }
@@ -54,61 +75,60 @@ float Member::sum(float value, int size) {
 }
 
 std::vector<float> Member::gather(float value, int count) {
-  auto mine = Tensor::from(std::vector<float>(static_cast<std::size_t>(count), value));
+  auto mine = full(group_, count, value);
   // Rank r gives r + 1 elements.
   int all = group_.size() * (group_.size() + 1) / 2;
-  auto out = Tensor::zeros(troupe::DType::f32, {all});
+  auto out = full(group_, all, 0);
   group_.all_gather(mine, out).get();
-  auto span = out.span<float>();
-  return {span.begin(), span.end()};
+  return values_of(out);
 }
 
 float Member::ring(float value) {
   int size = group_.size(), rank = group_.rank();
-  auto mine = Tensor::from(std::vector<float>{value}), got = Tensor::zeros(troupe::DType::f32, {1});
+  auto mine = full(group_, 1, value), got = full(group_, 1, 0);
   int right = (rank + 1) % size, left = (rank + size - 1) % size;
   auto sent = group_.send(mine, right);
   group_.recv(got, left).get();
   sent.get();
   // Back again; the first and the last have nobody beyond them, and keep theirs.
   using troupe::Group;
-  auto back = got.clone();
+  auto back = full(group_, 1, 0);
   group_.send_recv(got, rank == 0 ? Group::nobody : left, back, right == 0 ? Group::nobody : right).get();
-  if (right != 0 && back.span<float>()[0] != value) throw std::runtime_error("something else came back");
-  return got.span<float>()[0];
+  if (right != 0 && values_of(back)[0] != value) throw std::runtime_error("something else came back");
+  return values_of(got)[0];
 }
 
 float Member::sum_once(troupe::Group group, float value, int size) {
-  auto tensor = Tensor::from(std::vector<float>(static_cast<std::size_t>(size), value));
   group.join().get();
+  auto tensor = full(group, size, value);
   group.all_reduce(tensor).get();
-  return tensor.span<float>()[0];
+  return values_of(tensor)[0];
 }
 
 float Member::sum_once_in_part(troupe::Group group, float value, int size) {
-  auto tensor = Tensor::from(std::vector<float>(static_cast<std::size_t>(size), value));
   group.join().get();
+  auto tensor = full(group, size, value);
   int color = group.rank() % 2;
   auto part = group.split(color).get();
   group.leave();
   for (int i = color * 20; i >= 0; --i) part.all_reduce(tensor, troupe::ReduceOp::max).get();
-  return tensor.span<float>()[0];
+  return values_of(tensor)[0];
 }
 
 float Member::sum_of_size(int size) { return sum(1, size); }
 std::vector<float> Member::join_second(troupe::Group group, float value) {
   second_ = std::move(group);
   second_.join().get();
-  auto a = Tensor::from(std::vector<float>(100'000, value)), b = Tensor::from(std::vector<float>(10, value));
+  auto a = full(group_, 100'000, value), b = full(second_, 10, value);
   auto first = group_.all_reduce(a), other = second_.all_reduce(b);
   other.get();
   first.get();
-  return {a.span<float>()[0], b.span<float>()[0]};
+  return {values_of(a)[0], values_of(b)[0]};
 }
 
 std::string Member::split(float value) {
   part_ = group_.split(group_.rank() % 2, -group_.rank()).get();
-  auto a = Tensor::from(std::vector<float>{value}), b = a.clone();
+  auto a = full(group_, 1, value), b = full(group_, 1, value);
   auto in_part = part_.all_reduce(a), in_all = group_.all_reduce(b);
   in_part.get();
   in_all.get();
@@ -116,8 +136,8 @@ std::string Member::split(float value) {
     throw std::runtime_error("the part's rank is not this actor");
   group_.split(-1).get();  // in none
   return std::to_string(part_.rank()) + " of " + std::to_string(part_.size()) + ": " +
-         std::to_string(static_cast<int>(a.span<float>()[0])) + ", " +
-         std::to_string(static_cast<int>(b.span<float>()[0]));
+         std::to_string(static_cast<int>(values_of(a)[0])) + ", " +
+         std::to_string(static_cast<int>(values_of(b)[0]));
 }
 
 int Member::pid() const { return ::getpid(); }
@@ -145,7 +165,11 @@ struct Crew {
   // A death that a case brings about is seen in its calls, if the machine is slow a while later.
   Crew(int size, ActorOptions options) {
     options.on_failure([](const troupe::ActorFailure&) {});
-    for (int i = 0; i < size; ++i) members.push_back(troupe::spawn<Member>(options));
+    for (int i = 0; i < size; ++i) members.push_back(spawn_member(options, members.size()));
+  }
+  ~Crew() {
+    for (auto& member : members)
+      if (uses_gpus()) (void)member.kill();  // The next crew needs the GPUs.
   }
   void note(const std::vector<std::string>& told, std::size_t size, std::uint64_t generation) {
     rank_of.clear();
@@ -160,7 +184,7 @@ struct Crew {
     }
     check(ranks.size() == size, "ranks are distinct");
   }
-  void join(const troupe::GroupOptions& options = {}) {
+  void join(const troupe::GroupOptions& options = group_options()) {
     group = troupe::make_group(members, options);
     std::vector<troupe::Future<std::string>> joined;
     for (auto& member : members) joined.push_back(member.call<&Member::join>(group));
@@ -207,13 +231,14 @@ void collectives(int size, const ActorOptions& options) {
 
 void group() {
   for (int size : {1, 2, 4}) collectives(size, ActorOptions());
+  if (uses_gpus()) return collectives(8, ActorOptions());
   collectives(3, ActorOptions().light());
 }
 
 // The copy that joined goes; the one that was made before is the same rank.
 void group_copy() {
   Crew crew(2, ActorOptions());
-  auto group = troupe::make_group(crew.members);
+  auto group = troupe::make_group(crew.members, group_options());
   std::vector<troupe::Future<std::string>> joined;
   for (auto& member : crew.members) joined.push_back(member.call<&Member::join_with_a_copy>(group));
   std::vector<std::string> told;
@@ -276,8 +301,7 @@ void group_loss(int restarts) {
 // Who never comes is named.
 void group_missing() {
   Crew crew(3, ActorOptions());
-  auto group =
-      troupe::make_group(crew.members, troupe::GroupOptions().patience(std::chrono::milliseconds(1500)));
+  auto group = troupe::make_group(crew.members, group_options().patience(std::chrono::milliseconds(1500)));
   std::vector<troupe::Future<std::string>> joined;
   for (int i : {0, 1}) joined.push_back(crew.members[static_cast<std::size_t>(i)].call<&Member::join>(group));
   auto errors = failures_of(joined);
@@ -290,7 +314,7 @@ void group_two() {
   Crew crew(3, ActorOptions());
   crew.join();
   std::vector<Handle<Member>> pair(crew.members.begin(), crew.members.begin() + 2);
-  auto second = troupe::make_group(pair);
+  auto second = troupe::make_group(pair, group_options());
   std::vector<troupe::Future<std::vector<float>>> sums;
   for (auto& member : pair) sums.push_back(member.call<&Member::join_second>(second, 1.f));
   auto third = crew.members[2].call<&Member::sum>(1.f, 100'000);
@@ -348,7 +372,7 @@ void group_leave() {
 // The program is a rank like the others, whose operations it takes part in, and which hear that it leaves.
 void group_program() {
   Crew crew(3, ActorOptions());
-  auto group = troupe::make_group(crew.members, troupe::GroupOptions().with_program());
+  auto group = troupe::make_group(crew.members, group_options().with_program());
   std::vector<troupe::Future<std::string>> joined;
   for (auto& member : crew.members) joined.push_back(member.call<&Member::join>(group));
   group.join().get();
@@ -357,14 +381,14 @@ void group_program() {
   for (int size : {1, 1 << 20}) {
     std::vector<troupe::Future<float>> sums;
     for (auto& member : crew.members) sums.push_back(member.call<&Member::sum>(1.f, size));
-    auto mine = Tensor::from(std::vector<float>(static_cast<std::size_t>(size), 4.f));
+    auto mine = full(group, size, 4);
     group.all_reduce(mine).get();
-    check(mine.span<float>()[0] == 7, "the program's sum");
+    check(values_of(mine)[0] == 7, "the program's sum");
     for (auto& one : sums) check(one.get() == 7, "and that of the actors");
   }
   std::vector<troupe::Future<float>> passed;
   for (auto& member : crew.members) passed.push_back(member.call<&Member::ring>(1.f));
-  auto mine = Tensor::from(std::vector<float>{1}), got = mine.clone();
+  auto mine = full(group, 1, 1), got = full(group, 1, 1);
   group.send_recv(mine, 1, got, 3).get();
   group.send_recv(got, troupe::Group::nobody, got, 1).get();
   for (auto& one : passed) one.get();
@@ -387,8 +411,8 @@ constexpr const char* kNames[] = {"left by a program 0", "left by a program 1"};
 void group_program_ends() {
   std::vector<Handle<Member>> members;
   for (const char* name : kNames)
-    members.push_back(troupe::spawn<Member>(ActorOptions().name(name).detached()));
-  auto group = troupe::make_group(members, troupe::GroupOptions().with_program());
+    members.push_back(spawn_member(ActorOptions().name(name).detached(), members.size()));
+  auto group = troupe::make_group(members, group_options().with_program());
   std::vector<troupe::Future<std::string>> joined;
   for (auto& member : members) joined.push_back(member.call<&Member::join>(group));
   group.join().get();
@@ -440,7 +464,7 @@ void group_farewell() {
   for (int size : {2, 4}) {
     Crew crew(size, ActorOptions());
     for (int round = 0; round < 50; ++round) {
-      auto group = troupe::make_group(crew.members);
+      auto group = troupe::make_group(crew.members, group_options());
       std::vector<troupe::Future<float>> sums, in_parts;
       for (auto& member : crew.members)
         sums.push_back(member.call<&Member::sum_once>(group, 1.f, round % 2 == 0 ? 10 : 100'000));

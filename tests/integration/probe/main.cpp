@@ -543,7 +543,6 @@ void read_after_leaving(std::unique_ptr<troupe::Runtime> runtime, const Start& s
 }  // namespace probe
 
 int main(int argc, char** argv) {
-  probe::install_fake_devices();  // workers too: they are this program
   probe::Start start = [=] {
     return std::make_unique<troupe::Runtime>(
         argc, argv,

@@ -6,12 +6,13 @@
 #include <thread>
 
 #include "core/base/clock.h"
-#include "tests/fake_device/fake_device.h"
+#include "tests/unit/runtime/device/emulated_gpus.h"
 
 namespace troupe::test {
 namespace {
 
 using namespace std::chrono_literals;
+using PinnedBuffers = EmulatedGpus;
 
 std::int64_t in(std::chrono::nanoseconds time) { return steady_ns() + time.count(); }
 
@@ -24,10 +25,9 @@ bool eventually(F f) {
   return false;
 }
 
-TEST(PinnedPool, GivesTheSameBufferAgain) {
-  FakeDevice device({{"A"}});
+TEST_F(PinnedBuffers, GivesTheSameBufferAgain) {
   {
-    PinnedPool pool(device);
+    PinnedPool pool(driver());
     auto buffer = pool.take(1000, in(1s));
     ASSERT_TRUE(buffer);
     EXPECT_EQ(buffer->size(), PinnedPool::kSizes[0]);
@@ -39,14 +39,13 @@ TEST(PinnedPool, GivesTheSameBufferAgain) {
     EXPECT_EQ(again->bytes(), before);
     auto large = pool.take(PinnedPool::kLargest * 3, in(1s));
     EXPECT_EQ(large->size(), PinnedPool::kLargest) << "more than that comes in pieces";
-    EXPECT_EQ(device.counts().host, 2);
+    EXPECT_EQ(change_of(&Counters::host_allocations), 2);
   }
-  EXPECT_EQ(device.counts().host, 0);
+  EXPECT_EQ(change_of(&Counters::host_allocations), 0);
 }
 
-TEST(PinnedPool, IsBoundedAndWaitsToTheLimit) {
-  FakeDevice device({{"A"}});
-  PinnedPool pool(device, {2 << 20, 60s});
+TEST_F(PinnedBuffers, IsBoundedAndWaitsToTheLimit) {
+  PinnedPool pool(driver(), {2 << 20, 60s});
   auto first = pool.take(1 << 20, in(1s)), second = pool.take(1 << 20, in(1s));
   ASSERT_TRUE(first && second);
   auto none = pool.take(1, in(20ms));
@@ -64,30 +63,27 @@ TEST(PinnedPool, IsBoundedAndWaitsToTheLimit) {
   EXPECT_LE(pool.use().idle + pool.use().in_use, 2u << 20);
 }
 
-TEST(PinnedPool, IdleBuffersGoBack) {
-  FakeDevice device({{"A"}});
-  PinnedPool pool(device, {64 << 20, 30ms});
+TEST_F(PinnedBuffers, IdleBuffersGoBack) {
+  PinnedPool pool(driver(), {64 << 20, 30ms});
   { auto buffer = pool.take(1, in(1s)); }
-  EXPECT_TRUE(eventually([&] { return device.counts().host == 0; }));
+  EXPECT_TRUE(eventually([&] { return change_of(&Counters::host_allocations) == 0; }));
   EXPECT_EQ(pool.use().idle, 0u);
 }
 
-TEST(PinnedPool, ABufferMayOutliveThePool) {
-  FakeDevice device({{"A"}});
+TEST_F(PinnedBuffers, ABufferMayOutliveThePool) {
   PinnedPool::Buffer buffer;
   {
-    PinnedPool pool(device);
+    PinnedPool pool(driver());
     buffer = std::move(*pool.take(1, in(1s)));
   }
-  EXPECT_EQ(device.counts().host, 1);
+  EXPECT_EQ(change_of(&Counters::host_allocations), 1);
   buffer = {};
-  EXPECT_EQ(device.counts().host, 0);
+  EXPECT_EQ(change_of(&Counters::host_allocations), 0);
 }
 
-TEST(PinnedPool, NoPageLockedMemoryIsSaid) {
-  FakeDevice device({{"A"}});
-  PinnedPool pool(device, {64 << 10, 60s});
-  device.fail_host = 1;
+TEST_F(PinnedBuffers, NoPageLockedMemoryIsSaid) {
+  PinnedPool pool(driver(), {64 << 10, 60s});
+  emulator().fail_next(Call::allocate_host, 1);
   auto none = pool.take(1, in(1s));
   ASSERT_FALSE(none);
   EXPECT_EQ(none.error().kind, ErrorKind::resource_exhausted);

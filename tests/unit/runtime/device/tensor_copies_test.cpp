@@ -1,15 +1,17 @@
-// Copies through staging buffers on a fake device: sizes, gaps, failures, a device that hangs.
+// Copies through staging buffers on an emulated GPU: sizes, gaps, failures, a device that hangs.
 #include "runtime/device/tensor_copies.h"
+#include "runtime/device/current_stream.h"
 
 #include <gtest/gtest.h>
 
 #include <cstring>
 #include <numeric>
+#include <optional>
 #include <thread>
 
 #include "core/base/clock.h"
-#include "tests/fake_device/fake_device.h"
-#include "tests/fake_device/tensors.h"
+#include "tests/gpu/tensors.h"
+#include "tests/unit/runtime/device/emulated_gpus.h"
 
 namespace troupe::test {
 namespace {
@@ -18,24 +20,27 @@ using namespace std::chrono_literals;
 
 std::int64_t in(std::chrono::nanoseconds time) { return steady_ns() + time.count(); }
 
-class TensorCopies : public testing::Test {
+class TensorCopies : public EmulatedGpus {
  protected:
-  FakeDevice device{{{"A", "B"}}};
-  Devices devices{device};
+  void SetUp() override {
+    EmulatedGpus::SetUp();
+    if (!IsSkipped()) devices.emplace(driver());
+  }
+  std::optional<Devices> devices;
 
   Tensor up(const Tensor& tensor, int to = 0) {
-    auto out = copy_to_device(devices, tensor, Device::cuda(to), in(60s));
+    auto out = copy_to_device(*devices, tensor, Device::cuda(to), in(60s));
     EXPECT_TRUE(out) << out.error().describe();
     return *out;
   }
   Tensor down(const Tensor& tensor) {
-    auto out = copy_to_cpu(devices, tensor, in(60s));
+    auto out = copy_to_cpu(*devices, tensor, in(60s));
     EXPECT_TRUE(out) << out.error().describe();
     return *out;
   }
   // What a copy that failed had in use is given back by a later one, once its stream is through.
   void copy_until_nothing_is_aside(const Tensor& gpu) {
-    for (int i = 0; i < 3000 && devices.streams().aside() > 0; ++i) {
+    for (int i = 0; i < 3000 && devices->streams().aside() > 0; ++i) {
       std::this_thread::sleep_for(10ms);
       down(gpu);
     }
@@ -74,15 +79,51 @@ TEST_F(TensorCopies, OfViewsWithGaps) {
     EXPECT_TRUE(same(down(up(here[i])), here[i])) << "view " << i << " up";
     EXPECT_TRUE(same(down(up(there[i], 1)), here[i])) << "view " << i << " across";
   }
-  device.copies = 0;
+  std::int64_t copies = change_of(&Counters::copies);
   down(gpu.slice(2, 0, 20));
-  EXPECT_LE(device.copies, 2) << "rows of one pitch go at once";
+  EXPECT_LE(change_of(&Counters::copies) - copies, 2) << "rows of one pitch go at once";
 }
 
 TEST_F(TensorCopies, OfRowsLongerThanTheBuffers) {
   Tensor cpu = counting({3, 3 << 20});
   Tensor gpu = up(cpu);
   EXPECT_TRUE(same(down(gpu.slice(1, 1, (3 << 20) - 1)), cpu.slice(1, 1, (3 << 20) - 1)));
+}
+
+TEST_F(TensorCopies, WaitForTheDefaultStream) {
+  Tensor gpu = up(Tensor::zeros(DType::f32, {1000}));
+  down(up(gpu, 1));  // From now on, nothing is allocated that would wait for the kernel.
+  launch_fill(gpu, 1);
+  EXPECT_EQ(down(gpu).span<float>()[999], 1);
+}
+
+TEST_F(TensorCopies, BetweenGpusWaitForTheDefaultStream) {
+  Tensor gpu = up(Tensor::zeros(DType::f32, {1000}));
+  launch_fill(gpu, 2);
+  EXPECT_EQ(down(up(gpu, 1)).span<float>()[999], 2);
+}
+
+TEST_F(TensorCopies, WaitForTheStreamOfAGuardAlsoAfterItsEnd) {
+  Tensor gpu = up(Tensor::zeros(DType::f32, {1000}));
+  void* stream = emulator().create_stream(0);
+  push_current_stream(0, stream);
+  launch_fill(gpu, 3, stream);
+  EXPECT_EQ(down(gpu).span<float>()[999], 3);
+  launch_fill(gpu, 4, stream);
+  pop_current_stream(driver());
+  EXPECT_EQ(down(gpu).span<float>()[999], 4);
+}
+
+TEST_F(TensorCopies, DoNotWaitForOtherStreams) {
+  Tensor gpu = up(counting({1000}));
+  BlockedKernel unrelated(0, emulator().create_stream(0));
+  EXPECT_TRUE(same(down(gpu), counting({1000})));
+}
+
+TEST_F(TensorCopies, AreCounted) {
+  down(up(counting({1000})).slice(0, 0, 10));
+  EXPECT_EQ(change_of(&Counters::bytes_to_device), 4000);
+  EXPECT_EQ(change_of(&Counters::bytes_to_host), 40);
 }
 
 TEST_F(TensorCopies, WhatIsThereStays) {
@@ -101,61 +142,61 @@ TEST_F(TensorCopies, LeaveNothing) {
     });
   }
   for (auto& thread : threads) thread.join();
-  auto counts = device.counts();
-  EXPECT_EQ(counts.allocations, 0);
-  EXPECT_LE(counts.streams, static_cast<int>(StreamPool::kIdle));
-  EXPECT_EQ(counts.events, 2 * counts.streams);
-  EXPECT_EQ(devices.pinned().use().in_use, 0u);
+  EXPECT_EQ(change_of(&Counters::allocations), 0);
+  EXPECT_LE(change_of(&Counters::streams), static_cast<int>(StreamPool::kIdle));
+  EXPECT_LE(change_of(&Counters::events), 2 * change_of(&Counters::streams) + 4)
+      << "and a fence for each thread";
+  EXPECT_EQ(devices->pinned().use().in_use, 0u);
 }
 
 TEST_F(TensorCopies, AFailedCopyIsTyped) {
   Tensor gpu = up(counting({3 << 20}));
   for (int nth = 0; nth < 3; ++nth) {
-    device.fail_copies = 1;
-    auto out = copy_to_cpu(devices, gpu, in(60s));
+    emulator().fail_next(Call::copy, 1);
+    auto out = copy_to_cpu(*devices, gpu, in(60s));
     ASSERT_FALSE(out);
     EXPECT_EQ(out.error().kind, ErrorKind::unavailable);
   }
-  device.fail_copies = 1;
-  EXPECT_FALSE(copy_to_device(devices, counting({10}), Device::cuda(1), in(60s)));
+  emulator().fail_next(Call::copy, 1);
+  EXPECT_FALSE(copy_to_device(*devices, counting({10}), Device::cuda(1), in(60s)));
   EXPECT_TRUE(same(down(gpu), counting({3 << 20}))) << "and it goes on";
   copy_until_nothing_is_aside(gpu);
-  EXPECT_EQ(device.counts().allocations, 1) << "a target that came to nothing is given back";
+  EXPECT_EQ(change_of(&Counters::allocations), 1) << "a target that came to nothing is given back";
 }
 
 TEST_F(TensorCopies, ADeviceThatHangsEndsInAnError) {
   Tensor gpu = up(counting({1000}));
-  device.hang(true);
-  auto out = copy_to_cpu(devices, gpu, in(50ms));
+  emulator().hang(0, true);
+  auto out = copy_to_cpu(*devices, gpu, in(50ms));
   ASSERT_FALSE(out);
   EXPECT_EQ(out.error().kind, ErrorKind::deadline_exceeded);
-  auto into = copy_to_device(devices, counting({1000}), Device::cuda(0), in(50ms));
+  auto into = copy_to_device(*devices, counting({1000}), Device::cuda(0), in(50ms));
   ASSERT_FALSE(into);
   EXPECT_EQ(into.error().kind, ErrorKind::deadline_exceeded);
-  EXPECT_EQ(devices.streams().aside(), 2u);
-  EXPECT_EQ(device.counts().allocations, 2) << "what is being written to is not given back";
-  EXPECT_GT(devices.pinned().use().in_use, 0u);
+  EXPECT_EQ(devices->streams().aside(), 2u);
+  EXPECT_EQ(change_of(&Counters::allocations), 2) << "what is being written to is not given back";
+  EXPECT_GT(devices->pinned().use().in_use, 0u);
   // More and more of them find the staging buffers taken, which is an error too, and not more memory.
   for (int i = 0; i < 20; ++i) {
-    auto one = copy_to_device(devices, counting({4 << 20}), Device::cuda(0), in(20ms));
+    auto one = copy_to_device(*devices, counting({4 << 20}), Device::cuda(0), in(20ms));
     ASSERT_FALSE(one);
     EXPECT_EQ(one.error().kind, ErrorKind::deadline_exceeded);
   }
-  EXPECT_LE(devices.pinned().use().in_use, PinnedPool::Limits().total);
-  device.hang(false);
+  EXPECT_LE(devices->pinned().use().in_use, PinnedPool::Limits().total);
+  emulator().hang(0, false);
   copy_until_nothing_is_aside(gpu);
-  EXPECT_EQ(devices.streams().aside(), 0u) << "all is back when the device goes on";
-  EXPECT_EQ(devices.pinned().use().in_use, 0u);
-  EXPECT_EQ(device.counts().allocations, 1);
+  EXPECT_EQ(devices->streams().aside(), 0u) << "all is back when the device goes on";
+  EXPECT_EQ(devices->pinned().use().in_use, 0u);
+  EXPECT_EQ(change_of(&Counters::allocations), 1);
 }
 
 TEST_F(TensorCopies, WrongDevicesAndTooMuch) {
-  EXPECT_EQ(copy_to_device(devices, counting({1}), Device::cuda(2), in(1s)).error().kind,
+  EXPECT_EQ(copy_to_device(*devices, counting({1}), Device::cuda(8), in(1s)).error().kind,
             ErrorKind::wrong_device);
   int nowhere = 0;
   Tensor lost = Tensor::over(&nowhere, DType::i32, {1}, {1}, Device::cuda(9), nullptr);
-  EXPECT_EQ(copy_to_cpu(devices, lost, in(1s)).error().kind, ErrorKind::wrong_device);
-  Devices small(device, 0.000'001);
+  EXPECT_EQ(copy_to_cpu(*devices, lost, in(1s)).error().kind, ErrorKind::wrong_device);
+  Devices small(driver(), 0.000'001);
   EXPECT_EQ(copy_to_device(small, counting({1000}), Device::cuda(0), in(1s)).error().kind,
             ErrorKind::device_memory_exceeded);
 }

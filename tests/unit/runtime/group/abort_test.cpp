@@ -22,6 +22,7 @@ CommunicatorOptions options_of(int rank, int size) {
   options.token = test_token();
   options.rank = rank;
   options.size = size;
+  options.device = test_device(rank);
   return options;
 }
 
@@ -32,7 +33,7 @@ INSTANTIATE_TEST_SUITE_P(Ranks, Abort, testing::Values(2, 3, 4, 8));
 void away(int size, std::int64_t count) {
   std::atomic<int> waiting{0};
   std::atomic<std::int64_t> aborted_at{0}, longest{0};
-  run_ranks(size, [&](Communicator& group) {
+  run_ranks(size, [&](Rank group) {
     ASSERT_TRUE(group.barrier().wait());
     Tensor tensor = Tensor::zeros(DType::f32, {count});
     if (group.rank() == size - 1) {
@@ -152,7 +153,7 @@ TEST_P(Abort, BeforeConnectAndByTheDestructor) {
 }
 
 TEST_P(Abort, ARankThatLeavesEndsTheOthers) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     ASSERT_TRUE(group.barrier().wait());
     if (group.rank() == group.size() - 1) return;  // drops its communicator
     auto result = group.all_reduce(Tensor::zeros(DType::f32, {1 << 20}), ReduceOp::sum).wait();
@@ -230,7 +231,7 @@ TEST(Abort, ACommunicatorMayBeDroppedTheMomentItsLastOperationHasEnded) {
 TEST(Queue, TooManyOperationsAreRefused) {
   run_ranks(
       1,
-      [](Communicator& group) {
+      [](Rank group) {
         std::vector<Work> works;
         for (int i = 0; i < 20'000; ++i) works.push_back(group.barrier());
         int refused = 0;

@@ -56,9 +56,12 @@ void fill(const Tensor& tensor, int rank, ReduceOp op, std::int64_t first = 0) {
 
 // How many elements of which `first..` of the reference differ.
 std::int64_t wrong_elements(const Tensor& tensor, int ranks, ReduceOp op, std::int64_t first = 0) {
+  // NCCL divides before it adds, which is exact only for a power of two.
+  bool is_inexact = tests_run_on_gpus() && op == ReduceOp::average && ranks == 3;
+  double tolerance = !is_inexact ? 0 : size_of(tensor.dtype()) == 2 ? 0.1 : 1e-5;
   std::int64_t wrong = 0;
   for (std::int64_t i = 0; i < tensor.numel(); ++i)
-    wrong += get(tensor, i) == reference(ranks, first + i, tensor.dtype(), op) ? 0 : 1;
+    wrong += std::abs(get(tensor, i) - reference(ranks, first + i, tensor.dtype(), op)) <= tolerance ? 0 : 1;
   return wrong;
 }
 std::int64_t differing(const Tensor& tensor, int rank, std::int64_t first = 0) {
@@ -99,7 +102,7 @@ class Collectives : public testing::TestWithParam<int> {};
 INSTANTIATE_TEST_SUITE_P(Ranks, Collectives, testing::ValuesIn(kSizes));
 
 TEST_P(Collectives, AllReduceOfEveryTypeAndOperation) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     for (int d = 0; d < kDTypes; ++d) {
       for (int o = 0; o < kReduceOps; ++o) {
         auto dtype = static_cast<DType>(d);
@@ -110,6 +113,10 @@ TEST_P(Collectives, AllReduceOfEveryTypeAndOperation) {
           Tensor tensor = make(dtype, count, gaps);
           fill(tensor, group.rank(), op);
           auto result = group.all_reduce(tensor, op).wait();
+          if (tests_run_on_gpus() && (dtype == DType::i16 || dtype == DType::u16)) {
+            ASSERT_TRUE(contains(text_of(result), "NCCL cannot reduce")) << text_of(result);
+            continue;
+          }
           ASSERT_TRUE(result) << text_of(result);
           ASSERT_EQ(wrong_elements(tensor, group.size(), op), 0)
               << to_string(dtype) << " " << to_string(op) << " " << count;
@@ -121,10 +128,12 @@ TEST_P(Collectives, AllReduceOfEveryTypeAndOperation) {
 
 // Element i is NaN at rank i % (ranks + 1), the last of each round at none.
 TEST_P(Collectives, ANanOfAnyRankWins) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     std::int64_t round = group.size() + 1;
     for (DType dtype : {DType::f16, DType::bf16, DType::f32, DType::f64}) {
       for (ReduceOp op : {ReduceOp::min, ReduceOp::max, ReduceOp::sum, ReduceOp::average}) {
+        if (tests_run_on_gpus() && (op == ReduceOp::min || op == ReduceOp::max))
+          continue;  // NCCL ignores NaN.
         for (std::int64_t count : {std::int64_t{100}, kLarge}) {
           Tensor tensor = make(dtype, count, false);
           for (std::int64_t i = 0; i < count; ++i) set(tensor, i, i % round == group.rank() ? NAN : 1);
@@ -143,7 +152,7 @@ TEST_P(Collectives, ANanOfAnyRankWins) {
 // 16-bit floats: what is beyond the type on the way, or would be rounded away there, does not show in the
 // result, however large the tensor is.
 TEST_P(Collectives, ShortFloatsAreRoundedOnce) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     int size = group.size();
     auto all = [&](DType dtype, ReduceOp op, double mine, double expected) {
       for (std::int64_t count : {std::int64_t{100}, kLarge + 1}) {
@@ -174,7 +183,7 @@ TEST_P(Collectives, ShortFloatsAreRoundedOnce) {
 }
 
 TEST_P(Collectives, AllReduceIntoAnotherTensor) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     for (std::int64_t count : kCounts) {
       Tensor in = make(DType::i32, count, true), out = make(DType::i32, count, count % 2 == 1);
       fill(in, group.rank(), ReduceOp::sum);
@@ -187,9 +196,10 @@ TEST_P(Collectives, AllReduceIntoAnotherTensor) {
 }
 
 TEST_P(Collectives, ReduceToEveryRoot) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     for (int root = 0; root < group.size(); ++root) {
-      for (auto [dtype, op] : {std::pair(DType::f32, ReduceOp::average), std::pair(DType::u16, ReduceOp::max),
+      for (auto [dtype, op] : {std::pair(DType::f32, ReduceOp::average),
+                               std::pair(tests_run_on_gpus() ? DType::u8 : DType::u16, ReduceOp::max),
                                std::pair(DType::f16, ReduceOp::sum)}) {
         for (std::int64_t count : kCounts) {
           Tensor in = make(dtype, count, root % 2 == 1), out;
@@ -208,7 +218,7 @@ TEST_P(Collectives, ReduceToEveryRoot) {
 }
 
 TEST_P(Collectives, ReduceScatterOfUnevenSizes) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     for (auto [dtype, op] :
          {std::pair(DType::f64, ReduceOp::sum), std::pair(DType::bf16, ReduceOp::min),
           std::pair(DType::i8, ReduceOp::product), std::pair(DType::f32, ReduceOp::average)}) {
@@ -226,7 +236,7 @@ TEST_P(Collectives, ReduceScatterOfUnevenSizes) {
 }
 
 TEST_P(Collectives, BroadcastFromEveryRoot) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     for (int root = 0; root < group.size(); ++root) {
       for (std::int64_t count : {std::int64_t{0}, std::int64_t{5}, kLarge, std::int64_t{900'000}}) {
         Tensor tensor = make(DType::f32, count, (root + group.rank()) % 2 == 0 && count < 900'000);
@@ -240,7 +250,7 @@ TEST_P(Collectives, BroadcastFromEveryRoot) {
 }
 
 TEST_P(Collectives, WhatARankGivesIsOnlyRead) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), root = size - 1;
     for (std::int64_t each : {std::int64_t{10}, kLarge}) {
       for (bool gaps : {false, true}) {
@@ -266,7 +276,7 @@ TEST_P(Collectives, WhatARankGivesIsOnlyRead) {
 }
 
 TEST_P(Collectives, AllGatherOfUnevenSizes) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     for (std::int64_t unit : {0, 1, 50, 20'000}) {
       Tensor in = make(DType::i16, uneven(group.rank(), unit), unit == 50 || group.rank() == 1);
       Tensor out = make(DType::i16, uneven_before(group.size(), unit), group.rank() % 2 == 1);
@@ -283,7 +293,7 @@ TEST_P(Collectives, AllGatherOfUnevenSizes) {
 }
 
 TEST_P(Collectives, GatherAndScatterWithEveryRoot) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     for (int root = 0; root < group.size(); ++root) {
       for (std::int64_t unit : {0, 3, 20'000}) {
         std::int64_t total = uneven_before(group.size(), unit);
@@ -307,7 +317,7 @@ TEST_P(Collectives, GatherAndScatterWithEveryRoot) {
 }
 
 TEST_P(Collectives, AllToAll) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank();
     auto between = [&](int from, int to, std::int64_t unit) { return (from * 3 + to) % 4 * unit; };
     // The element k that `from` sends to `to`.
@@ -345,7 +355,7 @@ TEST_P(Collectives, AllToAll) {
 
 // Input and output share memory, one a little behind the other.
 TEST_P(Collectives, AllToAllWithinOneTensor) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank();
     for (std::int64_t each : {std::int64_t{10}, kLarge}) {
       for (std::int64_t shift : {0, 1, 7}) {
@@ -366,8 +376,36 @@ TEST_P(Collectives, AllToAllWithinOneTensor) {
   });
 }
 
+// NCCL works in place only at the rank's own offset.
+TEST_P(Collectives, InputAndOutputOverlapAnywhere) {
+  run_ranks(GetParam(), [](Rank group) {
+    int size = group.size(), me = group.rank();
+    for (std::int64_t each : {std::int64_t{10}, kLarge}) {
+      for (std::int64_t offset : {std::int64_t{0}, std::int64_t{3}, me * each, (size - 1) * each}) {
+        Tensor memory = Tensor::zeros(DType::f32, {each * size + 3});
+        Tensor whole = memory.slice(0, 0, each * size), part = memory.slice(0, offset, offset + each);
+        fill(whole, me, ReduceOp::sum);
+        ASSERT_TRUE(group.reduce_scatter(whole, part, ReduceOp::sum).wait());
+        ASSERT_EQ(wrong_elements(part, size, ReduceOp::sum, me * each), 0) << each << " " << offset;
+        for (bool to_all : {true, false}) {
+          fill(part, me, ReduceOp::sum);
+          ASSERT_TRUE((to_all ? group.all_gather(part, whole) : group.gather(part, whole, size - 1)).wait());
+          for (int r = 0; r < size && (to_all || me == size - 1); ++r)
+            ASSERT_EQ(differing(whole.slice(0, r * each, (r + 1) * each), r), 0) << each << " " << offset;
+        }
+        fill(whole, 0, ReduceOp::sum);
+        ASSERT_TRUE(group.scatter(whole, part, 0).wait());
+        ASSERT_EQ(differing(part, 0, me * each), 0) << each << " " << offset;
+        fill(memory.slice(0, 0, each), me, ReduceOp::sum);
+        ASSERT_TRUE(group.all_reduce(memory.slice(0, 0, each), part, ReduceOp::sum).wait());
+        ASSERT_EQ(wrong_elements(part, size, ReduceOp::sum), 0) << each << " " << offset;
+      }
+    }
+  });
+}
+
 TEST_P(Collectives, MessagesAndBarriers) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank();
     for (std::int64_t count : {std::int64_t{0}, std::int64_t{7}, std::int64_t{30'000}}) {
       ASSERT_TRUE(group.barrier().wait());
@@ -393,7 +431,7 @@ TEST_P(Collectives, OverGloo) {
   options.transport = Transport::gloo;
   run_ranks(
       GetParam(),
-      [](Communicator& group) {
+      [](Rank group) {
         for (std::int64_t count : kCounts) {
           Tensor tensor = make(DType::f32, count, count == 13);
           fill(tensor, group.rank(), ReduceOp::average);
@@ -407,7 +445,7 @@ TEST_P(Collectives, OverGloo) {
 }
 
 TEST_P(Collectives, ManyAreCarriedOutInTheirOrder) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     std::vector<Tensor> tensors;
     std::vector<Work> works;
     std::vector<int> ended;
@@ -443,7 +481,7 @@ TEST_P(Collectives, FloatsAreTheSameBitsInEveryRunAndOnEveryRank) {
   std::vector<std::vector<float>> results;
   std::mutex mutex;
   for (int run = 0; run < 2; ++run) {
-    run_ranks(GetParam(), [&](Communicator& group) {
+    run_ranks(GetParam(), [&](Rank group) {
       std::vector<float> all;
       for (std::int64_t count : {std::int64_t{1000}, std::int64_t{300'001}}) {
         std::mt19937 random(static_cast<unsigned>(group.rank()));

@@ -16,16 +16,17 @@ using std::chrono::milliseconds;
 class Watcher {
  public:
   explicit Watcher(int size) : all_(static_cast<std::size_t>(size)) {}
-  void here(Communicator& group) {
+  void here(Rank group) {
     std::lock_guard lock(mutex_);
-    all_[static_cast<std::size_t>(group.rank())] = &group;
+    all_[static_cast<std::size_t>(group.rank())] = &group.communicator();
   }
   void gone(int rank) {
     std::lock_guard lock(mutex_);
     all_[static_cast<std::size_t>(rank)] = nullptr;
+    Error why(ErrorKind::actor_died, "rank " + std::to_string(rank) + " has left");
+    why.because(Error(ErrorKind::cancelled, "it has left the group"));
     for (Communicator* one : all_)
-      if (one != nullptr)
-        one->lose(rank, Error(ErrorKind::actor_died, "rank " + std::to_string(rank) + " has left"));
+      if (one != nullptr) one->lose(rank, why);
   }
 
  private:
@@ -43,14 +44,14 @@ class Leave : public testing::TestWithParam<int> {};
 INSTANTIATE_TEST_SUITE_P(Ranks, Leave, testing::Values(2, 3, 4, 8));
 
 TEST_P(Leave, AfterItsPartARankDisturbsNobody) {
-  const std::vector<std::function<Work(Communicator&, Tensor)>> last = {
-      [](Communicator& group, const Tensor&) { return group.barrier(); },
-      [](Communicator& group, const Tensor& tensor) { return group.all_reduce(tensor, ReduceOp::sum); },
-      [](Communicator& group, const Tensor& tensor) { return group.broadcast(tensor, 0); },
-      [](Communicator& group, const Tensor& tensor) {
+  const std::vector<std::function<Work(Rank, Tensor)>> last = {
+      [](Rank group, const Tensor&) { return group.barrier(); },
+      [](Rank group, const Tensor& tensor) { return group.all_reduce(tensor, ReduceOp::sum); },
+      [](Rank group, const Tensor& tensor) { return group.broadcast(tensor, 0); },
+      [](Rank group, const Tensor& tensor) {
         return group.gather(tensor, Tensor::zeros(DType::f32, {tensor.numel() * group.size()}), 0);
       },
-      [](Communicator& group, const Tensor& tensor) {
+      [](Rank group, const Tensor& tensor) {
         int size = group.size(), me = group.rank();
         return group.send_recv(tensor, (me + 1) % size, tensor.clone(), (me + size - 1) % size);
       },
@@ -59,7 +60,7 @@ TEST_P(Leave, AfterItsPartARankDisturbsNobody) {
     for (const auto& operation : last) {
       for (int round = 0; round < 5; ++round) {
         Watcher watcher(GetParam());
-        run_ranks(GetParam(), [&](Communicator& group) {
+        run_ranks(GetParam(), [&](Rank group) {
           watcher.here(group);
           EXPECT_TRUE(group.barrier().wait());
           auto result = operation(group, Tensor::zeros(DType::f32, {count})).wait();
@@ -74,14 +75,15 @@ TEST_P(Leave, AfterItsPartARankDisturbsNobody) {
 TEST_P(Leave, AfterItsPartInAPartToo) {
   for (int round = 0; round < 10; ++round) {
     Watcher watcher(GetParam());
-    run_ranks(GetParam(), [&](Communicator& group) {
+    run_ranks(GetParam(), [&](Rank group) {
       watcher.here(group);
       auto part = std::make_shared<SubGroup>();
       auto result = group.split(group.rank() % 2, 0, part).wait();
       EXPECT_TRUE(result) << text_of(result);
       // The ranks of one part leave long before those of the other.
       for (int i = 0; result && i < (group.rank() % 2 == 0 ? 1 : 200); ++i)
-        result = part->communicator->all_reduce(Tensor::zeros(DType::f32, {1000}), ReduceOp::sum).wait();
+        result =
+            Rank(*part->communicator).all_reduce(Tensor::zeros(DType::f32, {1000}), ReduceOp::sum).wait();
       EXPECT_TRUE(result) << text_of(result);
       watcher.gone(group.rank());
     });
@@ -94,7 +96,7 @@ TEST_P(Leave, BeforeItsPartTheOthersEndWithTheReason) {
   int size = GetParam();
   Watcher watcher(size);
   std::atomic<int> waiting{0};
-  run_ranks(size, [&](Communicator& group) {
+  run_ranks(size, [&](Rank group) {
     watcher.here(group);
     ASSERT_TRUE(group.barrier().wait());
     if (group.rank() == 1) {
@@ -115,7 +117,7 @@ TEST_P(Leave, BeforeItsPartTheOthersEndWithTheReason) {
 TEST(Leave, WhatDoesNotNeedTheRankGoesOn) {
   Watcher watcher(4);
   std::atomic<int> told{0};
-  run_ranks(4, [&](Communicator& group) {
+  run_ranks(4, [&](Rank group) {
     int me = group.rank();
     watcher.here(group);
     auto part = std::make_shared<SubGroup>();

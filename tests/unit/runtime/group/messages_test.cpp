@@ -41,7 +41,7 @@ class Messages : public testing::TestWithParam<int> {};
 INSTANTIATE_TEST_SUITE_P(Ranks, Messages, testing::Values(2, 3, 4, 8));
 
 TEST_P(Messages, AllRanksSendFirstAroundTheRingBothWays) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), right = (me + 1) % size, left = (me - 1 + size) % size;
     for (std::int64_t count : {0, 7, 5'000, 300'000}) {
       Tensor from_left = room(count), from_right = room(count);
@@ -55,7 +55,7 @@ TEST_P(Messages, AllRanksSendFirstAroundTheRingBothWays) {
 }
 
 TEST(MessagesOf64MiB, AllRanksSendFirstAroundARingOfEight) {
-  run_ranks(8, [](Communicator& group) {
+  run_ranks(8, [](Rank group) {
     int me = group.rank(), right = (me + 1) % 8, left = (me + 7) % 8;
     constexpr std::int64_t kCount = 16 << 20;
     Tensor in = room(kCount);
@@ -66,7 +66,7 @@ TEST(MessagesOf64MiB, AllRanksSendFirstAroundARingOfEight) {
 
 // More than are announced at once, large and small ones in turn.
 TEST_P(Messages, ThoseOfTwoRanksKeepTheirOrder) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), right = (me + 1) % size, left = (me - 1 + size) % size;
     constexpr int kMessages = 100;
     auto count = [](int i) { return i % 3 == 0 ? 20'000 + i : i; };
@@ -91,7 +91,7 @@ TEST_P(Messages, InAnyOrderBetweenAnyRanks) {
     std::int64_t count;
   };
   for (unsigned seed = 0; seed < 10; ++seed) {
-    run_ranks(GetParam(), [&](Communicator& group) {
+    run_ranks(GetParam(), [&](Rank group) {
       std::mt19937 same(seed), own(seed * 100 + static_cast<unsigned>(group.rank()));
       std::vector<One> mine;
       for (int i = 0; i < 200; ++i) {
@@ -128,7 +128,7 @@ TEST_P(Messages, InAnyOrderBetweenAnyRanks) {
 }
 
 TEST_P(Messages, CollectivesBetweenThemKeepTheirPlace) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), right = (me + 1) % size, left = (me - 1 + size) % size;
     for (std::int64_t count : {10, 50'000}) {
       Tensor in = room(count), sum = Tensor::from(std::vector<std::int32_t>(1, me));
@@ -151,11 +151,11 @@ TEST_P(Messages, CollectivesBetweenThemKeepTheirPlace) {
 
 // By the communicator's thread, by the one that waits, and by now this one, now that.
 TEST_P(Messages, SmallStepsInQuickSuccession) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), right = (me + 1) % size, left = (me - 1 + size) % size;
     std::mt19937 random(static_cast<unsigned>(me));
     for (int who : {0, 1, 2}) {
-      for (int i = 0; i < 2000; ++i) {
+      for (int i = 0; i < (tests_run_on_gpus() ? 100 : 2000); ++i) {
         Tensor in = room(5), sum = Tensor::from(std::vector<std::int32_t>(1, i));
         std::vector<Work> works{group.send_recv(message(me, right, i, 5), right, in, left)};
         if (i % 3 == 0) works.push_back(group.all_reduce(sum, ReduceOp::sum));
@@ -171,7 +171,7 @@ TEST_P(Messages, SmallStepsInQuickSuccession) {
 
 // Large operations, deadlines and aborts while threads that wait see to the small ones.
 TEST_P(Messages, WhoHelpsLeavesTheRestToTheThread) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), right = (me + 1) % size, left = (me - 1 + size) % size;
     for (int i = 0; i < 50; ++i) {
       std::int64_t count = i % 5 == 0 ? 300'000 : 10;
@@ -195,7 +195,7 @@ TEST_P(Messages, WhoHelpsLeavesTheRestToTheThread) {
 void send_recv(const CommunicatorOptions& options) {
   run_ranks(
       4,
-      [](Communicator& group) {
+      [](Rank group) {
         int me = group.rank(), right = (me + 1) % 4, left = (me + 3) % 4;
         for (std::int64_t count : {0, 7, 300'000}) {
           Tensor in = room(count);
@@ -242,7 +242,7 @@ void expect_error(const Work& work, const std::vector<std::string>& parts) {
 
 // Each side hears what both have called; what else is under way goes on, and so does the group.
 TEST_P(Messages, ThoseThatDoNotFitHarmNoOthers) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), right = (me + 1) % size, left = (me - 1 + size) % size;
     for (std::int64_t count : {10, 50'000}) {
       Tensor before = room(count), after = room(count);
@@ -268,7 +268,7 @@ TEST_P(Messages, ThoseThatDoNotFitHarmNoOthers) {
 
 // One of several messages has no other side: the deadline ends it, and tells which.
 TEST(MessagesDeadline, NamesTheRankThatDidNotCall) {
-  run_ranks(3, [](Communicator& group) {
+  run_ranks(3, [](Rank group) {
     ASSERT_TRUE(group.barrier().wait());
     Tensor some = room(100'000);
     if (group.rank() == 1) expect_good({group.recv(some, 0)});
@@ -290,7 +290,7 @@ TEST(MessagesDeadline, NamesTheRankThatDidNotCall) {
 TEST(MessagesLost, EndWithTheReasonAndNobodySpins) {
   std::atomic<int> waiting{0};
   std::atomic<std::int64_t> used{0};
-  run_ranks(4, [&](Communicator& group) {
+  run_ranks(4, [&](Rank group) {
     int me = group.rank();
     ASSERT_TRUE(group.barrier().wait());
     if (me == 3) {

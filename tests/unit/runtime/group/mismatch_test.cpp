@@ -16,61 +16,53 @@ Tensor floats(const Dims& shape) { return Tensor::zeros(DType::f32, shape); }
 
 struct Wrong {
   const char* name;
-  std::function<Work(Communicator&)> call;  // rank 1 calls something else than the others
-  std::vector<std::string> words;           // of the error
+  std::function<Work(Rank)> call;  // rank 1 calls something else than the others
+  std::vector<std::string> words;  // of the error
 };
 
 const std::vector<Wrong>& table() {
   static const std::vector<Wrong> wrong = {
       {"shape",
-       [](Communicator& g) {
+       [](Rank g) {
          return g.all_reduce(floats(g.rank() == 1 ? Dims{3, 2} : Dims{2, 3}), ReduceOp::sum);
        },
        {"rank 1 called", "[3, 2]", "[2, 3]"}},
       {"size",
-       [](Communicator& g) { return g.all_reduce(floats({g.rank() == 1 ? 7 : 8}), ReduceOp::sum); },
+       [](Rank g) { return g.all_reduce(floats({g.rank() == 1 ? 7 : 8}), ReduceOp::sum); },
        {"rank 1 called", "[7]", "[8]"}},
       {"large_size",
-       [](Communicator& g) {
-         return g.all_reduce(floats({g.rank() == 1 ? 1'000'000 : 999'999}), ReduceOp::sum);
-       },
+       [](Rank g) { return g.all_reduce(floats({g.rank() == 1 ? 1'000'000 : 999'999}), ReduceOp::sum); },
        {"rank 1 called", "1000000"}},
       {"small_and_large",
-       [](Communicator& g) { return g.all_reduce(floats({g.rank() == 1 ? 3 : 100'000}), ReduceOp::sum); },
+       [](Rank g) { return g.all_reduce(floats({g.rank() == 1 ? 3 : 100'000}), ReduceOp::sum); },
        {"rank 1 called", "[3]"}},
       {"dtype",
-       [](Communicator& g) {
-         return g.broadcast(Tensor::zeros(g.rank() == 1 ? DType::f64 : DType::f32, {4}), 0);
-       },
+       [](Rank g) { return g.broadcast(Tensor::zeros(g.rank() == 1 ? DType::f64 : DType::f32, {4}), 0); },
        {"rank 1 called", "f64", "f32"}},
       {"operation",
-       [](Communicator& g) {
-         return g.all_reduce(floats({4}), g.rank() == 1 ? ReduceOp::max : ReduceOp::sum);
-       },
+       [](Rank g) { return g.all_reduce(floats({4}), g.rank() == 1 ? ReduceOp::max : ReduceOp::sum); },
        {"rank 1 called", "max", "sum"}},
       {"collective",
-       [](Communicator& g) { return g.rank() == 1 ? g.barrier() : g.broadcast(floats({4}), 0); },
+       [](Rank g) { return g.rank() == 1 ? g.barrier() : g.broadcast(floats({4}), 0); },
        {"rank 1 called barrier"}},
       {"root",
-       [](Communicator& g) { return g.broadcast(floats({4}), g.rank() == 1 ? 1 : 0); },
+       [](Rank g) { return g.broadcast(floats({4}), g.rank() == 1 ? 1 : 0); },
        {"rank 1 called", "root 1", "root 0"}},
       {"no_such_root",
-       [](Communicator& g) { return g.broadcast(floats({4}), g.rank() == 1 ? 99 : 0); },
+       [](Rank g) { return g.broadcast(floats({4}), g.rank() == 1 ? 99 : 0); },
        {"rank 1 called", "rank 99"}},
       {"negative_root",
-       [](Communicator& g) {
-         return g.reduce(floats({4}), floats({4}), ReduceOp::sum, g.rank() == 1 ? -1 : 0);
-       },
+       [](Rank g) { return g.reduce(floats({4}), floats({4}), ReduceOp::sum, g.rank() == 1 ? -1 : 0); },
        {"rank 1 called", "rank -1"}},
       {"freed_tensor",
-       [](Communicator& g) {
+       [](Rank g) {
          Tensor tensor = floats({4});
          if (g.rank() == 1) tensor.reset();
          return g.all_reduce(tensor, ReduceOp::sum);
        },
        {"rank 1 called", "undefined"}},
       {"other_device",
-       [](Communicator& g) {
+       [](Rank g) {
          static int elsewhere;
          return g.all_reduce(g.rank() == 1
                                  ? Tensor::over(&elsewhere, DType::f32, {1}, {1}, Device::cuda(0), nullptr)
@@ -79,38 +71,32 @@ const std::vector<Wrong>& table() {
        },
        {"rank 1 called", "cuda:0"}},
       {"average_of_integers",
-       [](Communicator& g) { return g.all_reduce(Tensor::zeros(DType::i32, {4}), ReduceOp::average); },
+       [](Rank g) { return g.all_reduce(Tensor::zeros(DType::i32, {4}), ReduceOp::average); },
        {"rank 0 called", "rank 1 called", "average is not defined for i32"}},
       {"gather_output",
-       [](Communicator& g) {
+       [](Rank g) {
          return g.all_gather(floats({g.rank() + 1}),
                              floats({g.rank() == 1 ? 99 : g.size() * (g.size() + 1) / 2}));
        },
        {"rank 1", "99"}},
-      {"scatter_input",
-       [](Communicator& g) { return g.scatter(floats({1000}), floats({1}), 0); },
-       {"rank 0", "1000"}},
+      {"scatter_input", [](Rank g) { return g.scatter(floats({1000}), floats({1}), 0); }, {"rank 0", "1000"}},
       {"reduce_scatter",
-       [](Communicator& g) {
+       [](Rank g) {
          return g.reduce_scatter(floats({g.size() * 2}), floats({g.rank() == 1 ? 3 : 2}), ReduceOp::sum);
        },
        {"rank 0", "input"}},
       {"all_to_all",
-       [](Communicator& g) {
-         return g.all_to_all(floats({g.size()}), floats({g.rank() == 1 ? 1 : g.size()}));
-       },
+       [](Rank g) { return g.all_to_all(floats({g.size()}), floats({g.rank() == 1 ? 1 : g.size()})); },
        {"rank 1", "output"}},
       {"counts",
-       [](Communicator& g) {
+       [](Rank g) {
          return g.all_to_all(
              floats({g.size()}), floats({g.size()}),
              std::vector<std::int64_t>(static_cast<std::size_t>(g.size()), g.rank() == 1 ? 2 : 1));
        },
        {"rank 1 called", "counts"}},
       {"not_even",
-       [](Communicator& g) {
-         return g.all_to_all(floats({g.size() + (g.rank() == 1 ? 1 : 0)}), floats({g.size()}));
-       },
+       [](Rank g) { return g.all_to_all(floats({g.size() + (g.rank() == 1 ? 1 : 0)}), floats({g.size()})); },
        {"rank 1 called", "evenly"}},
   };
   return wrong;
@@ -122,7 +108,7 @@ INSTANTIATE_TEST_SUITE_P(Ranks, Mismatch, testing::Values(2, 3, 4, 8));
 TEST_P(Mismatch, EveryRankGetsTheErrorAndTheGroupGoesOn) {
   std::mutex mutex;
   std::map<std::string, std::set<std::string>> errors;
-  run_ranks(GetParam(), [&](Communicator& group) {
+  run_ranks(GetParam(), [&](Rank group) {
     for (const Wrong& wrong : table()) {
       auto result = wrong.call(group).wait();
       ASSERT_FALSE(result) << wrong.name;
@@ -146,7 +132,7 @@ TEST_P(Mismatch, EveryRankGetsTheErrorAndTheGroupGoesOn) {
 }
 
 TEST_P(Mismatch, SwappedOrder) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     Tensor a = floats({4}), b = floats({9});
     Work first = group.all_reduce(group.rank() == 1 ? b : a, ReduceOp::sum);
     Work second = group.all_reduce(group.rank() == 1 ? a : b, ReduceOp::sum);
@@ -159,7 +145,7 @@ TEST_P(Mismatch, SwappedOrder) {
 }
 
 TEST_P(Mismatch, MessagesThatDiffer) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     if (group.rank() > 1) return;
     for (std::int64_t count : {10, 50'000}) {
       Work work = group.rank() == 0 ? group.send(floats({count}), 1) : group.recv(floats({count + 1}), 0);
@@ -179,7 +165,7 @@ TEST_P(Mismatch, MessagesThatDiffer) {
 }
 
 TEST_P(Mismatch, APeerThatDoesNotExistIsAnErrorOfThisRankAlone) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     for (int peer : {-1, group.size(), group.rank()}) {
       auto result = group.send(floats({1}), peer).wait();
       ASSERT_FALSE(result);
@@ -192,7 +178,7 @@ TEST_P(Mismatch, APeerThatDoesNotExistIsAnErrorOfThisRankAlone) {
 // What no check can see: a rank that does not call at all. The deadline ends it, and the records tell who.
 TEST_P(Mismatch, AMissingCallIsNamedWhenTheDeadlinePasses) {
   std::atomic<std::int64_t> deadline{0};  // the same for all: who is late first ends the others' connections
-  run_ranks(GetParam(), [&](Communicator& group) {
+  run_ranks(GetParam(), [&](Rank group) {
     ASSERT_TRUE(group.barrier().wait());
     std::int64_t none = 0;
     deadline.compare_exchange_strong(none, steady_ns() + 1'000'000'000);
@@ -217,7 +203,7 @@ TEST_P(Mismatch, AMissingCallIsNamedWhenTheDeadlinePasses) {
 
 TEST(Deadline, OfAnOperationThatIsQueuedEndsTheOneBefore) {
   std::atomic<bool> over{false};
-  run_ranks(2, [&](Communicator& group) {
+  run_ranks(2, [&](Rank group) {
     if (group.rank() == 1) {
       while (!over) std::this_thread::sleep_for(std::chrono::milliseconds(1));
       return;

@@ -8,14 +8,14 @@
 namespace troupe::test {
 namespace {
 
-float sum_in(Communicator& group, float value, std::int64_t count = 1) {
+float sum_in(Rank group, float value, std::int64_t count = 1) {
   Tensor tensor = Tensor::from(std::vector<float>(static_cast<std::size_t>(count), value));
   auto result = group.all_reduce(tensor, ReduceOp::sum).wait();
   EXPECT_TRUE(result) << text_of(result);
   return tensor.span<float>().back();
 }
 
-std::shared_ptr<SubGroup> part_of(Communicator& group, int color, int key) {
+std::shared_ptr<SubGroup> part_of(Rank group, int color, int key) {
   auto part = std::make_shared<SubGroup>();
   auto result = group.split(color, key, part).wait();
   EXPECT_TRUE(result) << text_of(result);
@@ -26,7 +26,7 @@ class Split : public testing::TestWithParam<int> {};
 INSTANTIATE_TEST_SUITE_P(Ranks, Split, testing::Values(1, 2, 3, 4, 8));
 
 TEST_P(Split, ByColorInTheOrderOfTheKeys) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     int me = group.rank(), size = group.size();
     auto part = part_of(group, me % 2, -me);  // the last comes first
     std::vector<int> expected;
@@ -49,7 +49,7 @@ TEST_P(Split, ByColorInTheOrderOfTheKeys) {
 }
 
 TEST_P(Split, EqualKeysKeepTheOrderAndANegativeColorIsInNone) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     auto part = part_of(group, group.rank() == 0 ? -1 : 7, 3);
     if (group.rank() == 0) {
       EXPECT_EQ(part->communicator, nullptr);
@@ -63,14 +63,14 @@ TEST_P(Split, EqualKeysKeepTheOrderAndANegativeColorIsInNone) {
 
 // Each on its own thread: neither waits for the other.
 TEST_P(Split, PartsAndTheWholeWorkAtTheSameTime) {
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     auto rows = part_of(group, group.rank() / 2, 0), columns = part_of(group, group.rank() % 2, 0);
     std::vector<Tensor> tensors;
     std::vector<Work> works;
     for (int i = 0; i < 30; ++i) {
-      for (Communicator* one : {&group, rows->communicator.get(), columns->communicator.get()}) {
+      for (Rank one : {group, Rank(*rows->communicator), Rank(*columns->communicator)}) {
         tensors.push_back(Tensor::from(std::vector<float>(i % 3 == 0 ? 50'000 : 10, 1.0f)));
-        works.push_back(one->all_reduce(tensors.back(), ReduceOp::sum));
+        works.push_back(one.all_reduce(tensors.back(), ReduceOp::sum));
       }
     }
     for (std::size_t i = 0; i < works.size(); ++i) {
@@ -85,7 +85,7 @@ TEST_P(Split, PartsAndTheWholeWorkAtTheSameTime) {
 
 TEST_P(Split, ARankThatCallsSomethingElseIsNamedAndTheGroupGoesOn) {
   if (GetParam() == 1) return;
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     auto part = std::make_shared<SubGroup>();
     auto result = (group.rank() == 1 ? group.barrier() : group.split(0, 0, part)).wait();
     ASSERT_FALSE(result);
@@ -97,7 +97,7 @@ TEST_P(Split, ARankThatCallsSomethingElseIsNamedAndTheGroupGoesOn) {
 // A split exchanges twice, what was called instead once: later calls must still agree.
 TEST_P(Split, AfterAMismatchTheGroupIsStillInStep) {
   if (GetParam() == 1) return;
-  run_ranks(GetParam(), [](Communicator& group) {
+  run_ranks(GetParam(), [](Rank group) {
     auto part = std::make_shared<SubGroup>();
     ASSERT_FALSE((group.rank() == 1 ? group.barrier() : group.split(0, 0, part)).wait());
     EXPECT_EQ(sum_in(group, 1), static_cast<float>(group.size()));
@@ -107,7 +107,7 @@ TEST_P(Split, AfterAMismatchTheGroupIsStillInStep) {
 TEST_P(Split, PartsEndWithTheWhole) {
   if (GetParam() == 1) return;
   std::atomic<int> waiting{0};
-  run_ranks(GetParam(), [&](Communicator& group) {
+  run_ranks(GetParam(), [&](Rank group) {
     auto part = part_of(group, 0, 0);
     ASSERT_TRUE(part->communicator->barrier().wait());
     if (group.rank() == 0) {

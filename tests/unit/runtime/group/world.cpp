@@ -170,7 +170,8 @@ Watchdog::~Watchdog() {
   thread_.join();
 }
 
-void run_ranks(int size, const std::function<void(Communicator&)>& f, CommunicatorOptions options) {
+void run_ranks(int size, const std::function<void(Rank)>& f, CommunicatorOptions options) {
+  if (options.device.is_cpu() && options.transport == Transport::sockets) options.device = test_device(0);
   Watchdog watchdog;
   Meeting meeting(size);
   std::vector<std::thread> threads;
@@ -179,6 +180,7 @@ void run_ranks(int size, const std::function<void(Communicator&)>& f, Communicat
       CommunicatorOptions mine = options;
       mine.rank = rank;
       mine.size = size;
+      if (!mine.device.is_cpu()) mine.device.index = rank;
       if (!mine.token) mine.token = test_token();
       Communicator group(mine, meeting.exchange(rank));
       Result<void> connected = group.connect().wait();

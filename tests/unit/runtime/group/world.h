@@ -10,7 +10,7 @@
 #include <mutex>
 #include <optional>
 
-#include "runtime/group/communicator.h"
+#include "tests/unit/runtime/group/any_device.h"
 
 namespace troupe::test {
 
@@ -48,8 +48,9 @@ class Folder {
 };
 
 // Runs f for each rank on a thread of its own, with a connected communicator, and ends the process when it
-// takes longer than a minute: a hang is a failure that says where.
-void run_ranks(int size, const std::function<void(Communicator&)>& f, CommunicatorOptions options = {});
+// takes longer than a minute: a hang is a failure that says where. If the options name a GPU, each rank gets
+// its own.
+void run_ranks(int size, const std::function<void(Rank)>& f, CommunicatorOptions options = {});
 
 // Ends the process with a message unless it is dropped in time.
 class Watchdog {

@@ -1,4 +1,4 @@
-#include "runtime/agent/tasks/network_interface.h"
+#include "core/os/network_interface.h"
 
 #include <ifaddrs.h>
 #include <net/if.h>
@@ -8,7 +8,7 @@
 #include <cstring>
 #include <memory>
 
-namespace troupe::node_tasks {
+namespace troupe {
 namespace {
 
 bool interface_has(const ifaddrs& entry, const sockaddr* address) {
@@ -42,4 +42,4 @@ std::string interface_of_host(const std::string& host) {
   return {};
 }
 
-}  // namespace troupe::node_tasks
+}  // namespace troupe

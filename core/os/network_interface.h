@@ -3,9 +3,9 @@
 
 #include <string>
 
-namespace troupe::node_tasks {
+namespace troupe {
 
 // Returns the name of the interface that has the host's address, or an empty string if there is none.
 std::string interface_of_host(const std::string& host);
 
-}  // namespace troupe::node_tasks
+}  // namespace troupe

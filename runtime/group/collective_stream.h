@@ -1,0 +1,46 @@
+// The CUDA stream on which all communicators of a GPU run, and their scratch memory. One stream makes the GPU
+// run operations in launch order; NCCL guarantees that for separate streams only with
+// NCCL_LAUNCH_ORDER_IMPLICIT.
+//
+// The communicators share ownership. Thread-safe. No function waits for the GPU. Errors throw ThrowsError.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <mutex>
+
+#include "core/tensor/tensor.h"
+#include "runtime/device/stream_fence.h"
+
+namespace troupe {
+
+class CollectiveStream : public std::enable_shared_from_this<CollectiveStream> {
+ public:
+  static Result<std::shared_ptr<CollectiveStream>> of(DeviceDriver& driver, int device);
+  CollectiveStream(DeviceDriver& driver, int device, DeviceDriver::Stream stream)
+      : driver_(driver), device_(device), stream_(stream) {}
+  CollectiveStream(const CollectiveStream&) = delete;
+  ~CollectiveStream();
+
+  DeviceDriver::Stream handle() const { return stream_; }
+  void wait_for(const StreamFence& fence) const;
+  StreamFence fence() const { return StreamFence::after(driver_, device_, stream_); }
+
+  // Returns contiguous memory for use on this stream only. It is reused as soon as the tensor is dropped,
+  // because its next use is queued after its last use. Memory is allocated only if no idle block has the
+  // right size.
+  Tensor scratch_like(const Tensor& tensor);
+  // Queues a copy between tensors of the same shape, one of which is contiguous.
+  void copy(const Tensor& to, const Tensor& from) const;
+
+ private:
+  void* take_block(std::size_t size);
+
+  DeviceDriver& driver_;
+  const int device_;
+  const DeviceDriver::Stream stream_;
+  std::mutex mutex_;
+  std::multimap<std::size_t, void*> idle_blocks_;
+};
+
+}  // namespace troupe

@@ -1,0 +1,52 @@
+// LaunchQueue orders the operations of all communicators that use one GPU in this process. NCCL can deadlock
+// unless all ranks launch their operations in the same order, so they are launched in call order.
+//
+// An operation takes a ticket when it is called. It may start when no earlier ticket of another communicator
+// is left; each communicator orders its own operations. Thread-safe.
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+
+namespace troupe {
+
+class LaunchQueue {
+ public:
+  // A default-constructed ticket is always next. Destroying a ticket gives up its place.
+  class Ticket {
+   public:
+    bool is_next() const { return wait_for({}); }
+    bool wait_for(std::chrono::nanoseconds timeout) const;
+
+   private:
+    friend class LaunchQueue;
+    struct Place {
+      LaunchQueue& queue;
+      std::uint64_t number;
+    };
+    struct GiveUp {
+      void operator()(Place* place) const;
+    };
+    std::unique_ptr<Place, GiveUp> place_;
+  };
+
+  // The queue lives until the process exits.
+  static LaunchQueue& of(int device);
+
+  Ticket take_ticket(const void* communicator);
+  bool has_tickets_of_others(const void* communicator) const;
+
+ private:
+  bool is_next(std::uint64_t number) const;
+
+  mutable std::mutex mutex_;
+  std::condition_variable changed_;
+  std::map<std::uint64_t, const void*> tickets_;
+  std::uint64_t last_number_ = 0;
+};
+
+}  // namespace troupe

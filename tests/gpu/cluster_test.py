@@ -1,0 +1,270 @@
+"""Real clusters on emulated GPUs."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[2]
+sys.path += [str(TOP / "tests" / "operations"), str(TOP / "tools" / "lib")]
+
+from chaos.network import Namespaces, ip  # noqa: E402
+from operating import Operating  # noqa: E402
+
+BIN = Path(shutil.which("troupe")).parent
+EMULATOR = BIN / "gpu_emulator"
+GROUP_CASES = ("group", "group_copy", "group_mismatch", "group_loss", "group_replacement", "group_missing", "group_leave",
+               "group_farewell", "group_two", "group_split", "group_program", "group_program_killed")  # fmt: skip
+
+
+class Emulated(Operating):
+    def setUp(self):
+        super().setUp()
+        self.env = {name: value for name, value in self.env.items() if not name.startswith("NCCL_")}
+        self.env |= {"LD_LIBRARY_PATH": str(EMULATOR), "TROUPE_EMULATOR_DIRECTORY": str(self.folder), "HOME": str(self.folder)}
+        self.env |= {"TROUPE_EMULATOR_GPUS": "2"}
+
+    def tearDown(self):
+        violations = self.folder / "violations"
+        self.assertEqual(violations.read_text() if violations.exists() else "", "")
+
+    def scenario(self, name, status=0, options=(), **variables):
+        return self.done("troupe", "run", "--local", "--object-memory", "256MiB", *options, "gpu_cases", name, status=status, **variables)
+
+    def doctor(self, *words, status=0, **variables):
+        rows = json.loads(self.done(*words, "--json", status=status, **variables))
+        return {(row["node"], row["check"]) if row["node"] else row["check"]: row for row in rows}
+
+
+class Actors(Emulated):
+    def test_a_rank_that_returns_or_exits_after_a_broadcast_flushes_its_data(self):
+        for name in ("root_returns", "root_exits"):
+            self.scenario(name, TROUPE_EMULATOR_NETWORK_DELAY_MS="500")
+
+    def test_the_first_call_shares_a_large_tensor(self):
+        self.scenario("first_call_shares")
+
+    def test_subgroups_launch_in_call_order(self):
+        self.scenario("alternate_subgroups")
+
+    def test_nodes_that_each_number_their_gpu_0_form_a_group(self):
+        self.head()
+        for card in "01":
+            self.node(TROUPE_EMULATOR_ALLOWED=card)
+        self.done("gpu_cases", "sum")
+
+    def test_nodes_that_share_a_gpu_are_refused(self):
+        self.assertIn("are both on GPU-", self.scenario("sum", 1, ["--nodes", "2"], TROUPE_EMULATOR_GPUS="1"))
+
+    def test_the_program_takes_a_gpu_that_no_actor_has(self):
+        self.scenario("program_takes_a_free_gpu")
+        self.assertIn("needs its own GPU", self.scenario("program_takes_a_free_gpu", 1, TROUPE_EMULATOR_GPUS="1"))
+
+    def test_copies_and_calls_wait_for_the_current_stream(self):
+        for name in ("default_stream", "guarded_stream", "torch_stream"):
+            with self.subTest(name):
+                self.scenario(name)
+
+    def test_collectives_wait_for_the_current_stream(self):
+        for name in ("collective_after_default_stream", "collective_after_torch_stream"):
+            with self.subTest(name):
+                self.scenario(name)
+
+    def test_a_stream_waits_for_a_collective(self):
+        self.scenario("stream_after_collective")
+
+    def test_results_wait_for_their_kernels(self):
+        self.scenario("results_wait")
+
+    def test_the_caller_does_not_wait(self):
+        self.scenario("the_caller_does_not_wait")
+
+    def test_shared_memory_outlives_the_kernels_of_the_receiver(self):
+        self.scenario("memory_outlives_the_receivers_kernels")
+
+    def test_calls_within_a_process_wait(self):
+        self.scenario("calls_within_a_process_wait", options=["--gpus", "0", "--cpus", "2"])
+
+    def test_a_killed_producer_does_not_block_the_receiver(self):
+        self.scenario("a_killed_producer_does_not_block_the_receiver")
+
+    def test_an_actor_on_another_gpu_gets_a_copy(self):
+        self.scenario("other_gpu_gets_a_copy")
+
+    def test_input_and_output_may_overlap(self):
+        self.scenario("overlap")
+
+    def test_nccl_may_start_slower_than_the_join_timeout(self):
+        self.scenario("short_join_timeout", TROUPE_EMULATOR_NCCL_START_MS="4000")
+
+    def test_an_nccl_error_has_its_cause(self):
+        self.assertIn("no socket interface found", self.scenario("sum", 1, NCCL_SOCKET_IFNAME="missing"))
+
+    def test_the_interface_in_nccl_conf_is_respected(self):
+        script = ["troupe", "run", "--local", "gpu_cases", "interface"]
+        self.assertIn("NCCL_SOCKET_IFNAME is =lo", self.done(*script))
+        (self.folder / ".nccl.conf").write_text("NCCL_SOCKET_IFNAME=lo\n")
+        self.assertIn("NCCL_SOCKET_IFNAME is unset", self.done(*script))
+
+
+class Check(Emulated):
+    def check(self, gpus, kills):
+        output = self.done(TOP / "tools/lib/gpu_table", "--emulate", str(gpus), "--kills", str(kills), "--bin", BIN)
+        self.assertIn(f"collectives on {gpus} ranks", output)
+        self.assertRegex(output, r"all_reduce .* busbw")
+        self.assertIn("gpu-check: ok on the emulator", output)
+
+    def test_1_gpu(self):
+        self.check(1, 0)
+
+    def test_2_gpus(self):
+        self.check(2, 2)
+
+    def test_4_gpus(self):
+        self.check(4, 12)
+
+    def test_8_gpus(self):
+        self.check(8, 2)
+
+    def test_no_gpu_is_not_a_success(self):
+        output = self.done(TOP / "tools/lib/gpu_table", "--bin", BIN, status=3, TROUPE_EMULATOR_GPUS="0")
+        self.assertIn("no GPU was found", output)
+
+
+class Libraries(Emulated):
+    def install(self, directory, *names):
+        directory.mkdir(parents=True, exist_ok=True)
+        for name in names:
+            shutil.copy(EMULATOR / name, directory)
+        return directory
+
+    def only_the_driver(self):
+        self.env["LD_LIBRARY_PATH"] = str(self.install(self.folder / "driver", "libcuda.so.1", "libnvidia-ml.so.1"))
+
+    def test_cuda_12_is_used_with_an_older_driver(self):
+        self.env["TROUPE_EMULATOR_DRIVER"] = "12040"
+        self.assertIn("libcudart.so.12", self.doctor("troupe", "doctor")["CUDA runtime"]["detail"])
+        self.scenario("sum")
+
+    def test_the_wheels_of_the_python_environment_are_found(self):
+        self.only_the_driver()
+        wheels = self.folder / "venv/lib/python3.12/site-packages/nvidia"
+        self.install(wheels / "cuda_runtime/lib", "libcudart.so.12")
+        self.install(wheels / "nccl/lib", "libnccl.so.2")
+        self.env |= {"VIRTUAL_ENV": str(self.folder / "venv"), "TROUPE_EMULATOR_DRIVER": "12080"}
+        found = self.doctor("troupe", "doctor")
+        self.assertIn(str(wheels), found["CUDA runtime"]["detail"])
+        self.assertIn(str(wheels), found["NCCL"]["detail"])
+        self.scenario("sum")
+
+    def test_the_real_reason_is_reported_to_an_actor_that_has_a_gpu(self):
+        output = self.scenario("use_a_gpu", 1, TROUPE_EMULATOR_DRIVER="11080")
+        self.assertIn("the NVIDIA driver supports CUDA 11.8", output)
+        self.assertNotIn("gpus(1)", output)
+
+    def test_an_old_nccl_is_refused(self):
+        self.assertIn("is NCCL 2.12.7, but GPU groups require 2.14.0", self.scenario("sum", 1, TROUPE_EMULATOR_NCCL="21207"))
+
+    @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "a sanitizer's library must be loaded first")
+    def test_a_loaded_nccl_is_used_and_two_copies_are_refused(self):
+        first, second = (self.install(self.folder / name, "libnccl.so.2") / "libnccl.so.2" for name in ("first", "second"))
+        self.assertIn(str(first), self.doctor("troupe", "doctor", LD_PRELOAD=str(first))["NCCL"]["detail"])
+        self.assertIn("two copies of NCCL", self.doctor("troupe", "doctor", status=1, LD_PRELOAD=f"{first} {second}")["NCCL"]["detail"])
+
+
+class Doctor(Emulated):
+    def test_a_healthy_machine(self):
+        found = self.doctor("troupe", "doctor")
+        self.assertEqual(found["GPUs"]["detail"], "2 x Emulated GPU (1.0GiB)")
+        for check in ("driver", "CUDA runtime", "GPUs", "peer access", "NCCL", "network"):
+            self.assertEqual(found[check]["status"], "ok")
+        self.assertRegex(self.done("troupe", "doctor"), r"ok +driver +supports CUDA 13.0\n(.*\n)*0 errors")
+
+    def test_problems_come_with_a_fix(self):
+        found = self.doctor("prlimit", "--nofile=1024:1024", "troupe", "doctor", TROUPE_EMULATOR_PEER_ACCESS="0")
+        for check, fix in (("peer access", "nvidia-smi topo"), ("open files", "ulimit")):
+            self.assertEqual(found[check]["status"], "warning")
+            self.assertIn(fix, found[check]["fix"])
+        self.assertIn("unset NCCL_SOCKET_IFNAME", self.doctor("troupe", "doctor", status=1, NCCL_SOCKET_IFNAME="=l")["network"]["fix"])
+        self.assertIn('CUDA_VISIBLE_DEVICES is "7"', self.doctor("troupe", "doctor", status=1, CUDA_VISIBLE_DEVICES="7")["CUDA"]["detail"])
+        self.assertIn("upgrade the driver", self.doctor("troupe", "doctor", status=1, TROUPE_EMULATOR_DRIVER="11080")["CUDA"]["detail"])
+
+    def test_a_cluster_with_missing_gpus_and_mixed_versions(self):
+        self.head()
+        self.assertEqual(self.doctor("troupe", "doctor", "--cluster")["nodes"]["status"], "warning")
+        self.node("--name", "good")
+        self.assertEqual(self.doctor("troupe", "doctor", "--cluster")["good", "GPUs"]["status"], "ok")
+        self.node("--name", "odd", "--gpus", "4", TROUPE_EMULATOR_NCCL="22005")
+        found = self.doctor("troupe", "doctor", "--cluster", status=1)
+        self.assertIn("offers 4 GPUs", found["odd", "GPUs"]["detail"])
+        self.assertIn("2.20.5 on odd", found["NCCL versions"]["detail"])
+        self.assertEqual(found["good", "reachability"]["status"], "ok")
+
+    def test_no_cluster_is_an_error(self):
+        self.assertNotIn("unexpected", self.done("troupe", "doctor", "--cluster", status=1))
+
+
+class TwoHosts(Emulated):
+    """Each host also has an interface that NCCL prefers by default, and that the other host cannot reach."""
+
+    def setUp(self):
+        super().setUp()
+        self.network = Namespaces(3, f"troupe-gpu-{os.getpid()}")
+        self.addCleanup(self.network.remove)
+        self.env |= {"TROUPE_TOKEN": "5a" * 32, "TROUPE_HEAD": f"{self.network.address(0)}:7000", "TROUPE_EMULATOR_GPUS": "5"}
+        head = self.start(*self.on(0, "troupe", "head", "--host", self.network.address(0), "--port", "7000", "--heartbeat-timeout", "30s"))
+        self.says(head, "listening on")
+        for host in (0, 1):
+            ip("-n", self.network.space(host), "link", "add", "name", "ib0", "type", "bridge")
+            ip("-n", self.network.space(host), "addr", "add", f"10.94.{host}.1/24", "dev", "ib0")
+            ip("-n", self.network.space(host), "link", "set", "ib0", "up")
+
+    def on(self, host, *words):
+        return self.network.command(host, list(words))
+
+    def add_nodes(self, gpus, hosts=(0, 1)):
+        for host in hosts:
+            words = ["--name", f"host{host}", "--host", self.network.address(host), "--gpus", str(gpus), "--object-memory", "64MiB"]
+            self.says(self.start(*self.on(host, "troupe", "node", "--cpus", "8", *words)), "node: joined")
+
+    def test_nccl_uses_the_interface_of_the_node(self):
+        self.add_nodes(1)
+        self.done(*self.on(0, "gpu_cases", "sum"))
+        self.assertIn("Connect to 10.94.", self.done(*self.on(0, "gpu_cases", "sum"), status=1, NCCL_SOCKET_IFNAME="ib"))
+
+    def test_a_rank_that_exits_flushes_its_data(self):
+        self.add_nodes(1)
+        self.done(*self.on(0, "gpu_cases", "root_exits"), TROUPE_EMULATOR_NETWORK_DELAY_MS="500")
+
+    def test_the_cases_of_groups(self):
+        self.add_nodes(4)
+        for case in GROUP_CASES:
+            with self.subTest(case):
+                self.done(*self.on(0, "probe", case), PROBE_GPU_GROUPS="1")
+
+    def test_tensors_in_calls(self):
+        self.add_nodes(2)
+        self.done(*self.on(0, "probe", "devices_far"))
+
+    def test_gpu_check_with_killed_ranks(self):
+        self.add_nodes(2)
+        self.assertIn("re-forming: 12", self.done(*self.on(0, "gpu_check", "12", "1000")))
+
+    def test_the_doctor_finds_nodes_that_cannot_reach_each_other(self):
+        self.add_nodes(1, hosts=(0, 1, 2))
+        self.assertEqual(self.doctor(*self.on(0, "troupe", "doctor", "--cluster"))["host1", "reachability"]["status"], "ok")
+        ip("-n", self.network.space(1), "route", "add", "prohibit", self.network.address(2))
+        found = self.doctor(*self.on(0, "troupe", "doctor", "--cluster"), status=1)
+        self.assertEqual(found["host0", "reachability"]["status"], "ok")
+        self.assertIn("cannot connect to host2", found["host1", "reachability"]["detail"])
+        self.assertIn("cannot connect to host1", found["host2", "reachability"]["detail"])
+
+
+if __name__ == "__main__":
+    if sys.argv[1:] == ["TwoHosts"] and subprocess.run(["unshare", "--net", "true"], check=False).returncode != 0:
+        print("skipped: network namespaces are not available")
+        sys.exit(77)
+    unittest.main()

@@ -1,0 +1,302 @@
+// What only GPU groups do: stream order, launch order, scratch memory, device faults and the end of NCCL.
+#include <gtest/gtest.h>
+
+#include <barrier>
+
+#include "runtime/device/background.h"
+#include "runtime/device/current_stream.h"
+#include "runtime/device/tensor_copies.h"
+#include "runtime/group/nccl_path.h"
+#include "tests/gpu/emulated.h"
+#include "tests/unit/runtime/group/world.h"
+
+namespace troupe::test {
+namespace {
+
+class GpuGroup : public testing::Test {
+ protected:
+  void SetUp() override { SKIP_WITHOUT_EMULATOR(); }
+
+  static void run_on_gpus(int size, const std::function<void(Communicator&)>& body) {
+    CommunicatorOptions options;
+    options.device = Device::cuda(0);
+    run_ranks(
+        size, [&](Rank rank) { body(rank.communicator()); }, options);
+    EXPECT_TRUE(becomes_true([] { return !gpu_groups_are_closing(); }));
+  }
+
+  static Tensor filled(const Communicator& group, float value, std::int64_t count = 1000) {
+    Tensor values = Tensor::from(std::vector<float>(static_cast<std::size_t>(count), value));
+    return *copy_to_device(**Devices::get(), values, group.device(), INT64_MAX);
+  }
+  static float last_of(const Tensor& tensor) {
+    return copy_to_cpu(**Devices::get(), tensor, INT64_MAX)->span<float>().back();
+  }
+  static void expect_success(const Work& work) { EXPECT_TRUE(work.wait()) << text_of(work.wait()); }
+  static void expect_failure(const Work& work, ErrorKind kind, const std::string& text) {
+    auto result = work.wait();
+    ASSERT_FALSE(result);
+    EXPECT_EQ(result.error().kind, kind) << text_of(result);
+    EXPECT_TRUE(contains(text_of(result), text)) << text_of(result);
+  }
+  static std::shared_ptr<Communicator> copy_of(Communicator& group) {
+    auto part = std::make_shared<SubGroup>();
+    expect_success(group.split(0, 0, part));
+    return part->communicator;
+  }
+};
+
+TEST_F(GpuGroup, ACollectiveWaitsForTheKernelThatProducesItsInput) {
+  run_on_gpus(2, [](Communicator& group) {
+    Tensor tensor = filled(group, 0);
+    launch_fill(tensor, 1);
+    expect_success(group.all_reduce(tensor, ReduceOp::sum));
+    EXPECT_EQ(last_of(tensor), 2);
+  });
+}
+
+TEST_F(GpuGroup, AMessageWaitsForTheKernelsOfBothSides) {
+  run_on_gpus(2, [](Communicator& group) {
+    Tensor tensor = filled(group, 0);
+    for (int slow_rank : {0, 1}) {
+      if (group.rank() == slow_rank) launch_fill(tensor, slow_rank == 0 ? 5 : -1);
+      expect_success(group.rank() == 0 ? group.send(tensor, 1) : group.recv(tensor, 0));
+      EXPECT_EQ(last_of(tensor), 5);
+    }
+  });
+}
+
+TEST_F(GpuGroup, AMessageToItselfWaitsForTheKernel) {
+  run_on_gpus(1, [](Communicator& group) {
+    Tensor in = filled(group, 0);
+    Tensor out = filled(group, 0);
+    launch_fill(in, 7);
+    expect_success(group.send_recv(in, 0, out, 0));
+    EXPECT_EQ(last_of(out), 7);
+  });
+}
+
+TEST_F(GpuGroup, AStreamWaitsForCollectivesWhileTheHostGoesOn) {
+  run_on_gpus(2, [](Communicator& group) {
+    int device = group.device().index;
+    Tensor tensor = filled(group, 1);
+    void* consumer = emulator().create_stream(device);
+    BlockedKernel producer(device);
+    std::vector<Work> works{group.all_reduce(tensor, ReduceOp::sum), group.all_reduce(tensor, ReduceOp::sum)};
+    expect_success(group.launched());
+    push_current_stream(device, consumer);
+    EXPECT_TRUE(group.block_current_stream());
+    std::atomic<float> seen = 0;
+    emulator().launch(device, consumer, [&] { seen = elements_on_gpu(device, tensor.data(), 1)[0]; });
+    pop_current_stream(*device_driver());
+    EXPECT_FALSE(works[0].done());
+    std::this_thread::sleep_for(kSlowKernel);
+    producer.release();
+    emulator().synchronize(device, consumer);
+    EXPECT_EQ(seen, 4);
+    for (const Work& work : works) expect_success(work);
+  });
+}
+
+TEST_F(GpuGroup, ABarrierEndsAfterTheKernelsOfAllRanks) {
+  std::atomic<bool> has_run = false;
+  run_on_gpus(2, [&](Communicator& group) {
+    Tensor tensor = filled(group, 1);
+    if (group.rank() == 1) {
+      emulator().launch(1, nullptr, [&] {
+        std::this_thread::sleep_for(kSlowKernel);
+        has_run = true;
+      });
+    }
+    Work broadcast = group.broadcast(tensor, 0);
+    expect_success(group.barrier());
+    EXPECT_TRUE(has_run);
+    expect_success(broadcast);
+  });
+}
+
+// The emulator reports a violation if two ranks launch in different orders.
+TEST_F(GpuGroup, AllCommunicatorsLaunchInCallOrder) {
+  run_on_gpus(3, [](Communicator& group) {
+    auto first = copy_of(group);
+    auto second = copy_of(group);
+    Tensor tensor = filled(group, 1);
+    Tensor received = filled(group, 0);
+    for (int round = 0; round < 200; ++round) {
+      Work one = first->all_reduce(tensor, ReduceOp::max);
+      Work two = second->all_reduce(tensor, ReduceOp::min);
+      Work ring = group.send_recv(tensor, (group.rank() + 1) % 3, received, (group.rank() + 2) % 3);
+      for (const Work& work : {one, two, ring}) expect_success(work);
+    }
+    EXPECT_EQ(last_of(received), 1);
+  });
+}
+
+TEST_F(GpuGroup, OppositeCallOrdersTimeOutWithAnExplanation) {
+  std::atomic<int> explained = 0;
+  run_on_gpus(2, [&](Communicator& group) {
+    auto other = copy_of(group);
+    Tensor tensor = filled(group, 1);
+    Communicator& first = group.rank() == 0 ? group : *other;
+    Communicator& second = group.rank() == 0 ? *other : group;
+    std::chrono::seconds timeout(1);
+    for (const Work& work : {first.all_reduce(tensor, ReduceOp::sum, timeout),
+                             second.all_reduce(tensor, ReduceOp::sum, timeout)}) {
+      EXPECT_FALSE(work.wait());
+      explained += contains(text_of(work.wait()), "different groups in the same order") ? 1 : 0;
+    }
+  });
+  EXPECT_GT(explained, 0);
+}
+
+TEST_F(GpuGroup, RepeatedOperationsAllocateNothingAndCopyNothingToTheHost) {
+  std::barrier<> ranks(2);
+  gpu_emulator::Counters before;
+  run_on_gpus(2, [&](Communicator& group) {
+    Tensor whole = filled(group, 1, 200'000);
+    Tensor strided = whole.slice(0, 0, 200'000, 2);
+    Tensor received = filled(group, 0, 200'000).slice(0, 0, 200'000, 2);
+    auto step = [&] {
+      expect_success(group.all_reduce(whole, ReduceOp::max));
+      expect_success(group.all_reduce(strided, ReduceOp::max));
+      expect_success(group.all_to_all(whole, whole));
+      expect_success(group.send_recv(strided, 1 - group.rank(), received, 1 - group.rank()));
+    };
+    step();
+    ranks.arrive_and_wait();
+    if (group.rank() == 0) before = emulator().counters();
+    ranks.arrive_and_wait();
+    for (int i = 0; i < 10; ++i) step();
+    ranks.arrive_and_wait();
+    gpu_emulator::Counters after = emulator().counters();
+    ranks.arrive_and_wait();
+    EXPECT_EQ(after.allocation_calls, before.allocation_calls);
+    EXPECT_EQ(after.bytes_to_host + after.bytes_to_device, before.bytes_to_host + before.bytes_to_device);
+    EXPECT_EQ(after.allocations, before.allocations);
+  });
+  EXPECT_TRUE(becomes_true([] { return emulator().host_wide_memory_in_use() == 0; }));
+}
+
+// Freeing the first tensor waits for the blocked kernel.
+TEST_F(GpuGroup, FreeingATensorDoesNotDelayLaterOperations) {
+  run_on_gpus(2, [](Communicator& group) {
+    Tensor dropped = filled(group, 1);
+    Tensor kept = filled(group, 1);
+    BlockedKernel unrelated(group.device().index, emulator().create_stream(group.device().index));
+    BlockedKernel producer(group.device().index);
+    Work work = group.all_reduce(std::exchange(dropped, {}), ReduceOp::sum);
+    producer.release();  // The operation now has the only view.
+    expect_success(work);
+    expect_success(group.all_reduce(kept, ReduceOp::sum));
+  });
+}
+
+TEST_F(GpuGroup, ARankThatLeavesFlushesItsData) {
+  auto before = emulator().counters();
+  emulator().set_network_delay(kSlowKernel);
+  run_on_gpus(3, [](Communicator& group) {
+    auto part = copy_of(group);
+    Tensor tensor = filled(group, group.rank() == 0 ? 9 : 0);
+    expect_success(part->broadcast(tensor, 0));
+    group.leave(Error(ErrorKind::cancelled, "the rank has left"));
+    EXPECT_EQ(last_of(tensor), 9);
+  });
+  emulator().set_network_delay({});
+  EXPECT_EQ(emulator().counters().communicators_finalized - before.communicators_finalized, 6);
+  EXPECT_EQ(emulator().counters().communicators_aborted, before.communicators_aborted);
+}
+
+TEST_F(GpuGroup, ADeadRankEndsAKernelThatWaitsForIt) {
+  std::atomic<bool> has_failed = false;
+  run_on_gpus(2, [&](Communicator& group) {
+    Tensor tensor = filled(group, 1);
+    std::optional<BlockedKernel> stuck;
+    if (group.rank() == 1) stuck.emplace(1);
+    Work work = group.all_reduce(tensor, ReduceOp::sum);
+    expect_success(group.launched());
+    if (group.rank() == 1) {
+      EXPECT_TRUE(becomes_true([&] { return has_failed.load(); }));
+      group.abort(Error(ErrorKind::cancelled, "the test is over"));
+      return;
+    }
+    group.lose(1, Error(ErrorKind::actor_died, "rank 1 was killed"));
+    expect_failure(work, ErrorKind::actor_died, "rank 1 was killed");
+    has_failed = true;
+  });
+  EXPECT_TRUE(becomes_true([] { return emulator().host_wide_memory_in_use() == 0; }));
+}
+
+// The copy that unpacks the result is queued behind the kernel.
+TEST_F(GpuGroup, NothingWritesToATensorAfterItsOperationHasFailed) {
+  run_on_gpus(1, [](Communicator& group) {
+    Tensor tensor = filled(group, 1);
+    launch_fill(tensor, 2);
+    Work work = group.all_reduce(tensor.slice(0, 1, 1000, 2), ReduceOp::sum);
+    expect_success(group.launched());
+    group.abort(Error(ErrorKind::cancelled, "aborted"));
+    (void)work.wait();
+    void* other = emulator().create_stream(0);
+    launch_fill(tensor, 3, other, {});
+    emulator().synchronize(0, other);
+    EXPECT_TRUE(group.block_current_stream());
+    EXPECT_EQ(last_of(tensor), 3);
+  });
+}
+
+TEST_F(GpuGroup, AHungKernelTimesOutAndItsTensorIsKept) {
+  run_on_gpus(1, [](Communicator& group) {
+    auto owner = std::make_shared<Tensor>(filled(group, 1));
+    std::weak_ptr<Tensor> watched = owner;
+    Tensor tensor = Tensor::over(owner->data(), DType::f32, {1000}, {1}, group.device(), owner);
+    owner.reset();
+    emulator().hang(0, true);
+    Work work = group.all_reduce(std::exchange(tensor, {}), ReduceOp::sum, std::chrono::seconds(1));
+    expect_failure(work, ErrorKind::deadline_exceeded, "timed out");
+    wait_for_background(std::chrono::milliseconds(100));
+    EXPECT_FALSE(watched.expired());
+    emulator().hang(0, false);
+    EXPECT_TRUE(becomes_true([&] { return watched.expired(); }));
+  });
+}
+
+TEST_F(GpuGroup, NoMemoryForAPackedCopyIsATypedError) {
+  run_on_gpus(1, [](Communicator& group) {
+    Tensor strided = filled(group, 1).slice(0, 0, 1000, 2);
+    emulator().fail_next(gpu_emulator::Call::allocate, 1);
+    expect_failure(group.all_reduce(strided, ReduceOp::sum), ErrorKind::device_memory_exceeded,
+                   "not contiguous");
+  });
+}
+
+// These faults are permanent, so each test has a process of its own.
+class GpuGroupDeathTest : public GpuGroup {
+ protected:
+  static void expect_fault(const std::function<void()>& inject, const std::string& text) {
+    auto scenario = [&] {
+      run_on_gpus(2, [&](Communicator& group) {
+        Tensor tensor = filled(group, 1);
+        std::optional<BlockedKernel> stuck;
+        if (group.rank() == 1) stuck.emplace(1);
+        Work work = group.all_reduce(tensor, ReduceOp::sum);
+        expect_success(group.launched());
+        if (group.rank() == 1) inject();
+        stuck.reset();
+        expect_failure(work, ErrorKind::unavailable, group.rank() == 1 ? text : "connection to rank 1");
+      });
+      std::_Exit(HasFailure() ? 1 : 0);
+    };
+    GTEST_FLAG_SET(death_test_style, "threadsafe");
+    EXPECT_EXIT(scenario(), testing::ExitedWithCode(0), "");
+  }
+};
+
+TEST_F(GpuGroupDeathTest, ALostGpuFailsAllRanks) {
+  expect_fault([] { emulator().lose_gpu(1); }, "unspecified launch failure");
+}
+
+TEST_F(GpuGroupDeathTest, AnXidErrorFailsAllRanks) {
+  expect_fault([] { emulator().raise_xid(1, 48); }, "uncorrectable ECC error");
+}
+
+}  // namespace
+}  // namespace troupe::test
