@@ -7,6 +7,7 @@
 
 #include "core/tensor/convert.h"
 #include "core/tensor/strided_copy.h"
+#include "core/tensor/tensor_attachment.h"
 #include "core/tensor/tensor_error.h"
 
 namespace troupe {
@@ -234,6 +235,7 @@ Tensor Tensor::to(DType dtype) const {
 }
 
 Tensor Tensor::own() && {
+  if (defined_ && !device_.is_cpu()) hand_over_in_process(*this);
   if (!defined_ || !device_.is_cpu()) return std::move(*this);
   bool alone = private_ && owner_.use_count() == 1;
   return alone && is_contiguous() ? std::move(*this) : clone();

@@ -44,8 +44,12 @@ class HeldTensor : public TensorAttachment {
   const Tensor tensor;
 };
 
-// Replaces the function that creates the HeldTensor when a GPU tensor is encoded. The runtime uses it to
-// record the work that produces the tensor. The function runs on the encoding thread.
-void install_tensor_holder(HeldTensor* (*hold)(const Tensor& tensor));
+// How the runtime orders GPU work when a tensor is passed on. The functions run on the sender's thread.
+struct DeviceTensorHooks {
+  HeldTensor* (*hold)(const Tensor& tensor);  // when the tensor is encoded
+  void (*hand_over)(const Tensor& tensor);    // when it is passed within the process without being encoded
+};
+void install_device_tensor_hooks(const DeviceTensorHooks* hooks);  // They must live forever.
+void hand_over_in_process(const Tensor& tensor);
 
 }  // namespace troupe

@@ -13,7 +13,7 @@ namespace {
 enum class Form : std::uint8_t { undefined = 0, bytes = 1, shared = 2, device = 3 };
 
 std::atomic<const TensorSharing*> the_sharing{nullptr};
-std::atomic<HeldTensor* (*)(const Tensor&)> the_holder{nullptr};
+std::atomic<const DeviceTensorHooks*> the_device_hooks{nullptr};
 
 template <class T>
 T get(Reader& from) {
@@ -25,19 +25,24 @@ T get(Reader& from) {
 }  // namespace
 
 void install_tensor_sharing(const TensorSharing* sharing) { the_sharing = sharing; }
-void install_tensor_holder(HeldTensor* (*hold)(const Tensor&)) { the_holder = hold; }
+void install_device_tensor_hooks(const DeviceTensorHooks* hooks) { the_device_hooks = hooks; }
+
+void hand_over_in_process(const Tensor& tensor) {
+  if (const auto* hooks = the_device_hooks.load(std::memory_order_acquire)) hooks->hand_over(tensor);
+}
 
 void encode_tensor(Writer& to, const Tensor& tensor) {
   if (to.surveys()) {
     if (tensor.defined() && tensor.device().is_cpu()) to.note_shared();
+    if (tensor.defined() && !tensor.device().is_cpu()) hand_over_in_process(tensor);
     return;
   }
   Form form = tensor.defined() ? Form::bytes : Form::undefined;
   Ref<Attachment> shared;
   if (tensor.defined() && !tensor.device().is_cpu()) {
     form = Form::device;
-    auto* hold = the_holder.load(std::memory_order_acquire);
-    shared = Ref<Attachment>::adopt(hold != nullptr ? hold(tensor) : new HeldTensor(tensor));
+    const auto* hooks = the_device_hooks.load(std::memory_order_acquire);
+    shared = Ref<Attachment>::adopt(hooks != nullptr ? hooks->hold(tensor) : new HeldTensor(tensor));
   } else if (tensor.defined()) {
     const TensorSharing* sharing = the_sharing.load(std::memory_order_acquire);
     if (to.sharing() && sharing != nullptr && tensor.nbytes() >= TensorSharing::kSmallest)

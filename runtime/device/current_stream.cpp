@@ -27,7 +27,10 @@ struct EndedGuards {
     return *guards;
   }
   void forget_finished() {
-    std::erase_if(by_device, [](const auto& entry) { return entry.second.is_over(); });
+    std::erase_if(by_device, [](const auto& entry) {
+      auto done = entry.second.done();
+      return done && *done;
+    });
   }
 };
 
@@ -77,7 +80,11 @@ StreamFence current_work(DeviceDriver& driver, int device) {
   std::lock_guard lock(ended.mutex);
   ended.forget_finished();
   auto [first, last] = ended.by_device.equal_range(device);
-  for (; first != last; ++first) fence.add(first->second);
+  while (first != last) {
+    fence.add(first->second);
+    // A fence that has failed, for example because of another GPU's stream, fails one operation.
+    first = first->second.done() ? std::next(first) : ended.by_device.erase(first);
+  }
   return fence;
 }
 

@@ -42,6 +42,11 @@ Communicator::Communicator(CommunicatorOptions options, std::shared_ptr<Exchange
                 : make_socket_mesh(options_.rank, options_.size, options_.host, options_.token)),
       open_mesh_(dynamic_cast<OpenMesh*>(mesh_.get())),
       device_index_(options_.device.index),
+      completion_(options_.device.is_cpu()
+                      ? nullptr
+                      : std::make_unique<CompletionCheck>(
+                            make_socket_mesh(options_.rank, options_.size, options_.host, options_.token),
+                            options_.rank, options_.size)),
       sent_(static_cast<std::size_t>(std::max(options_.size, 0))),
       received_(sent_.size()) {
   ignore_broken_pipes();
@@ -52,7 +57,16 @@ Communicator::Communicator(CommunicatorOptions options, std::shared_ptr<Exchange
         fmt::format(
             "invalid rank {} for a group of size {}: the rank must be 0 to size - 1, and the size at most {}",
             options_.rank, options_.size, Mesh::kMostRanks));
-  thread_ = thread_without_signals([this] { loop(); });
+  auto ended = std::make_shared<std::promise<void>>();
+  loop_ended_ = ended->get_future();
+  thread_ = thread_without_signals([this, ended] {
+    loop();
+    std::weak_ptr<void> nccl = gpu_ != nullptr ? gpu_->ending() : std::weak_ptr<void>();
+    ended->set_value();
+    // NCCL keeps the state of a non-blocking call in the calling thread's storage until the communicator is
+    // gone.
+    while (!nccl.expired()) std::this_thread::sleep_for(std::chrono::milliseconds(2));
+  });
 }
 
 Communicator::~Communicator() {
@@ -71,8 +85,12 @@ Communicator::~Communicator() {
   stopping_ = true;
   changed_.notify_all();
   lock.unlock();
-  thread_.join();
-  if (!watcher_.joinable()) return;
+  loop_ended_.wait();
+  if (!watcher_.joinable()) {
+    thread_.join();
+    return;
+  }
+  thread_.detach();
   lock.lock();
   stops_watching_ = true;
   launched_changed_.notify_all();
@@ -268,6 +286,7 @@ void Communicator::abort(const Error& why) {
     leaves = leaving_;
     if (path_ && !leaves) path_->abort();
     if (gpu_ != nullptr) gpu_->expect_close();
+    if (completion_ && !connected_) completion_->mesh().abort(why);
     parts = std::move(parts_);
     changed_.notify_all();
   }

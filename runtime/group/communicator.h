@@ -33,12 +33,14 @@
 #include <condition_variable>
 #include <deque>
 #include <functional>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <thread>
 
 #include "core/auth/token.h"
 #include "runtime/group/agreement.h"
+#include "runtime/group/completion_check.h"
 #include "runtime/group/data_path.h"
 #include "runtime/group/exchange.h"
 #include "runtime/group/flight_recorder.h"
@@ -208,7 +210,7 @@ class Communicator {
   // communicator_gpu.cpp
   struct Launched {
     Item item;
-    StreamFence started, finished;
+    StreamFence finished;
   };
   void record_producer(Operation& operation) const;
   bool may_wait(const char* timeout_message);
@@ -218,9 +220,11 @@ class Communicator {
   Outcome launch(Item& item, const std::function<bool()>& queue, const Tensor& packed_out);
   Outcome launch_message(Item& item, const Tensor& packed);
   Outcome launch_self_copy(Item& item);
+  // communicator_completion.cpp
   void watch_launched();
-  Outcome await_completion(const Launched& launched);
-  std::optional<Error> missing_peer(const Item& item, bool& may_have_finished);
+  std::optional<Error> await_kernel(const Launched& launched);
+  std::optional<Error> await_peers(const Item& item);
+  std::optional<Error> reason_to_stop(const Item& item, std::int64_t& doomed_since, std::int64_t patience_ns);
   // communicator_messages.cpp
   void begin_messages();
   void begin_message(Item item);
@@ -239,7 +243,7 @@ class Communicator {
   const Error* likely_cause() const;  // of a peer's failure
   Outcome mesh_failure(const Item& item);
   Outcome path_failure(const Item& item);
-  Outcome nccl_failure();
+  Error explain_lost_connection(const Error& error);
   Error late(const Item& item, const MeshFailure& failure);
   static Outcome outcome_of_exception(const Item& item);  // in a handler
   void fail_queued();
@@ -253,6 +257,7 @@ class Communicator {
   std::unique_ptr<DataPath> path_;
   StreamPath* gpu_ = nullptr;  // the same, or null; set under the lock
   std::atomic<int> device_index_;
+  const std::unique_ptr<CompletionCheck> completion_;  // null on a CPU
   std::unique_ptr<Agreement> agreement_;
   std::unique_ptr<Messages> messages_;    // null where they follow one another
   std::optional<Collective> collective_;  // under way
@@ -277,6 +282,7 @@ class Communicator {
   };
   std::vector<Loss> lost_;
   std::optional<Error> death_in_parent_;  // of a rank outside of this part, which may make its peers give up
+  std::int64_t death_in_parent_ns_ = 0;
   static constexpr int kEveryRank = -1;
   std::vector<int> needed_;       // by the operations under way
   std::int64_t deadline_ns_ = 0;  // of the operations under way, or an earlier one of those queued
@@ -297,6 +303,7 @@ class Communicator {
   std::thread watcher_;
   std::mutex late_mutex_;  // The ranks exchange their records only once.
   std::optional<Error> late_;
+  std::future<void> loop_ended_;
   std::thread thread_;
 };
 

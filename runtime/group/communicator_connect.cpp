@@ -23,12 +23,14 @@ struct Greeting {
   std::string mesh, path;  // their addresses
   std::string place;       // that no other rank may share
   std::string fault;       // why it cannot connect; empty: it can
+  std::string completion;  // the address of a GPU rank's CompletionCheck
 };
 
 std::string write(const Greeting& greeting) {
   Writer to;
   encode(to, std::pair(greeting.mesh, std::pair(greeting.path, greeting.place)));
-  if (!greeting.fault.empty()) encode(to, greeting.fault);
+  if (!greeting.fault.empty() || !greeting.completion.empty()) encode(to, greeting.fault);
+  if (!greeting.completion.empty()) encode(to, greeting.completion);
   return {reinterpret_cast<const char*>(to.bytes().data()), to.size()};
 }
 
@@ -38,6 +40,7 @@ Greeting read(const std::string& bytes) {
   Reader from(std::as_bytes(std::span(bytes.data(), bytes.size())));
   decode(from, rest);
   if (from.remaining() != 0) decode(from, greeting.fault);
+  if (from.remaining() != 0) decode(from, greeting.completion);
   greeting.mesh = std::move(rest.first);
   greeting.path = std::move(rest.second.first);
   greeting.place = std::move(rest.second.second);
@@ -78,7 +81,7 @@ int choose_place(std::vector<Greeting>& greetings, Greeting& chooser) {
 }
 
 // Why these ranks cannot be a group.
-std::optional<Error> why_not(const std::vector<Greeting>& greetings, int size) {
+std::optional<Error> why_not(const std::vector<Greeting>& greetings, int size, bool on_gpus) {
   if (greetings.size() != static_cast<std::size_t>(size))
     return Error(ErrorKind::internal,
                  fmt::format("the address exchange returned the addresses of {} ranks, expected {}",
@@ -88,6 +91,12 @@ std::optional<Error> why_not(const std::vector<Greeting>& greetings, int size) {
   for (const Greeting& one : greetings) {
     if (!one.fault.empty())
       return Error(ErrorKind::unavailable, "rank " + std::to_string(rank) + " cannot connect: " + one.fault);
+    if (on_gpus && size > 1 && one.completion.empty())
+      return Error(
+          ErrorKind::mismatch,
+          fmt::format("rank {} was built with an earlier release of Troupe, whose GPU groups use another "
+                      "protocol; build all ranks with the same release",
+                      rank));
     auto [at, alone] = places.emplace(one.place, rank++);
     if (!alone && !at->first.empty())
       return Error(ErrorKind::invalid_argument,
@@ -123,6 +132,7 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
   if (!path) fault = path.error();
   if (!fault && !options_.device.is_cpu() && mine.place.empty()) keep(usable_gpus(options_), mine.place);
   if (!fault) keep(mesh_->address(), mine.mesh);
+  if (!fault && completion_) keep(completion_->mesh().address(), mine.completion);
   if (!fault) keep((*path)->address(), mine.path);
   if (fault) {
     mine.fault = fault->message;
@@ -138,10 +148,11 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
     int position = choose_place(greetings, greetings[rank]);
     if (options_.picks_gpu && std::cmp_equal(rank, options_.rank)) device_index_ = position;
   }
-  if (auto wrong = why_not(greetings, options_.size)) return {*wrong, true};
-  std::vector<std::string> mesh_addresses, path_addresses;
+  if (auto wrong = why_not(greetings, options_.size, completion_ != nullptr)) return {*wrong, true};
+  std::vector<std::string> mesh_addresses, path_addresses, completion_addresses;
   for (Greeting& one : greetings) {
     mesh_addresses.push_back(std::move(one.mesh));
+    completion_addresses.push_back(std::move(one.completion));
     path_addresses.push_back(std::move(one.path));
   }
   if (!mesh_->connect(mesh_addresses)) return mesh_failure(item);
@@ -162,6 +173,11 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
   header.shape[0] = static_cast<std::int64_t>(options_.generation);
   if (!agreement_->exchange(header, {}, contributions_)) return mesh_failure(item);
   if (auto wrong = check(contributions_)) return {*wrong, true};
+  if (completion_) {
+    OpenMesh& mesh = completion_->mesh();
+    mesh.set_deadline(item.operation.deadline_ns);
+    if (!mesh.connect(completion_addresses)) return {explain_lost_connection(mesh.failure()->error), true};
+  }
   if (auto done = path_->connect(path_addresses); !done) return {done.error(), true};
   if (gpu_ != nullptr && !wait_for_nccl()) {
     gpu_->abort();
@@ -171,6 +187,10 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
     messages_ = std::make_unique<Messages>(*open_mesh_, options_.rank, options_.size, gpu_);
   std::lock_guard lock(mutex_);
   if (messages_ && gpu_ == nullptr) small_ = agreement_->small();
+  if (completion_) {
+    completion_->mesh().set_deadline(INT64_MAX);
+    completion_->mesh().hurry(0);
+  }
   connected_ = true;
   return {};
 }

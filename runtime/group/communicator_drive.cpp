@@ -114,6 +114,7 @@ void Communicator::loop() {
         // Not before the callers know: closing many connections takes a while.
         agreement_.reset();
         mesh_->close();
+        if (completion_) completion_->mesh().close();
         closed = true;
       }
     }

@@ -31,6 +31,7 @@ void Communicator::lose(int rank, const Error& why) {
     }
     lost_.push_back({rank, why});
     if (lost_to_needed() != nullptr) mesh_->hurry(options_.standstill.count());
+    if (completion_ && !connected_) completion_->mesh().hurry(options_.standstill.count());
     parts = parts_;
     changed_.notify_all();
   }
@@ -42,9 +43,10 @@ void Communicator::Part::lose(int rank, const Error& why) const {
   auto part = communicator.lock();
   if (!part) return;
   if (at != ranks.end()) return part->lose(static_cast<int>(at - ranks.begin()), why);
-  if (has_left_in_order(why)) return;
+  if (has_left_in_order(why) || part->options_.device.is_cpu()) return;
   std::lock_guard lock(part->mutex_);
-  if (!part->death_in_parent_) part->death_in_parent_ = why;
+  part->death_in_parent_ = why;
+  part->death_in_parent_ns_ = steady_ns();
   part->changed_.notify_all();
 }
 
@@ -54,7 +56,8 @@ bool Communicator::has_left_in_order(const Error& why) {
 
 const Error* Communicator::likely_cause() const {
   if (const Error* why = lost_to(kEveryRank)) return why;
-  return death_in_parent_ ? &*death_in_parent_ : nullptr;
+  constexpr std::int64_t kRecentNs = 10'000'000'000;
+  return death_in_parent_ && steady_ns() - death_in_parent_ns_ < kRecentNs ? &*death_in_parent_ : nullptr;
 }
 
 const Error* Communicator::lost_to(int needed) const {
@@ -95,7 +98,7 @@ Communicator::Outcome Communicator::mesh_failure(const Item& item) {
     // Who watches over the ranks knows why a connection is lost; give it the time to say so.
     if (failure->connection_lost)
       changed_.wait_for(lock, options_.grace, [&] {
-        return broken_ || lost_to_needed() != nullptr || (gpu_ != nullptr && death_in_parent_);
+        return broken_ || lost_to_needed() != nullptr || (gpu_ != nullptr && likely_cause() != nullptr);
       });
     if (broken_) return {*broken_, true};
     // Of a message: its peer may have ended because of another rank.
@@ -112,21 +115,21 @@ Communicator::Outcome Communicator::mesh_failure(const Item& item) {
 
 Communicator::Outcome Communicator::path_failure(const Item& item) {
   if (mesh_->failed()) return mesh_failure(item);
-  if (gpu_ != nullptr) return nccl_failure();
+  if (gpu_ != nullptr) return {explain_lost_connection(gpu_->failure()), true};
   std::lock_guard lock(mutex_);
   const Error* why = lost_to_needed();
   return {why != nullptr ? *why : path_->failure(), true};
 }
 
-// NCCL notices a dead rank before the head does, and does not name it.
-Communicator::Outcome Communicator::nccl_failure() {
-  Error failure = path_->failure();
+// A GPU rank notices a dead peer before the head does, and perhaps only through a third rank that has given
+// up.
+Error Communicator::explain_lost_connection(const Error& error) {
   std::unique_lock lock(mutex_);
   changed_.wait_for(lock, options_.grace, [&] { return broken_ || likely_cause() != nullptr; });
-  if (likely_cause() == nullptr) return {failure, true};
+  if (likely_cause() == nullptr) return error;
   Error why = *likely_cause();
-  if (has_left_in_order(why)) why.message += "; " + failure.message;
-  return {why, true};
+  if (has_left_in_order(why) || lost_.empty()) why.message += "; " + error.message;
+  return why;
 }
 
 Error Communicator::late(const Item& item, const MeshFailure& failure) {

@@ -9,7 +9,7 @@ void Communicator::begin_messages() {
   if (!messages_) return;
   std::unique_lock lock(mutex_);
   while (!broken_ && !queue_.empty() && !is_collective(queue_.front().operation.kind) &&
-         queue_.front().ticket.is_next()) {
+         queue_.front().ticket.is_next() && !messages_->conflicts(queue_.front().operation)) {
     Item item = std::move(queue_.front());
     queue_.pop_front();
     lock.unlock();
@@ -42,7 +42,9 @@ bool Communicator::go_on_with_messages(const Turn& turn) {
     return true;
   }
   if (steady_ns() >= turn.until) return false;
-  if (open_mesh_->advance(turn.until)) return true;
+  // Nothing wakes the mesh when a queued message gets its turn because another group has failed.
+  constexpr std::int64_t kTurnCheckNs = 20'000'000;
+  if (open_mesh_->advance(gpu_ != nullptr ? steady_ns() + kTurnCheckNs : turn.until)) return true;
   if (!turn.may_block) return false;
   std::optional<MeshFailure> failure = mesh_->failure();
   Outcome why = mesh_failure(*messages_->blamed(failure ? failure->ranks : std::vector<int>()));

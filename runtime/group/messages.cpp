@@ -262,6 +262,22 @@ void Messages::each(F f) const {
   }
 }
 
+bool Messages::conflicts(const Operation& operation) const {
+  if (gpu_ == nullptr) return false;
+  // Different strided views, such as columns of a matrix, usually interleave without sharing elements.
+  auto share_elements = [](const Tensor& a, const Tensor& b) {
+    return a.defined() && b.defined() && a.overlaps(b) &&
+           (a.data() == b.data() || (a.is_contiguous() && b.is_contiguous()));
+  };
+  bool found = false;
+  each([&](const Owned& earlier) {
+    const Tensor& used = earlier->sends ? earlier->packed : earlier->tensor();
+    found = found || share_elements(operation.out, used) ||
+            (!earlier->sends && share_elements(operation.in, used));
+  });
+  return found;
+}
+
 const Submission* Messages::blamed(const std::vector<int>& ranks) const {
   const Submission* found = nullptr;
   bool with = false;

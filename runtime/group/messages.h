@@ -39,6 +39,9 @@ class Messages {
   Messages(OpenMesh& mesh, int rank, int size, StreamPath* gpu = nullptr);
   ~Messages();
 
+  // On a GPU: whether the message must not begin yet, because an unlaunched message uses the same elements
+  // and one of the two writes them.
+  bool conflicts(const Operation& operation) const;
   // Announces it. The error is one of this rank alone: there is no such peer.
   std::optional<Error> begin(Submission& message);
   // Goes on with what has arrived; true when some have ended.

@@ -36,6 +36,8 @@ class StreamPath : public DataPath {
   virtual void expect_close() = 0;
   // Ends the NCCL communicator in the background. Unless it was aborted, its unsent data is flushed first.
   virtual void close() = 0;
+  // It has not expired while the NCCL communicator is being destroyed or aborted.
+  virtual std::weak_ptr<void> ending() const = 0;
 };
 
 // Rank 0's unique id travels in its address. `host` selects NCCL's network interface. The error says what

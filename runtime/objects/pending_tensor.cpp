@@ -2,14 +2,11 @@
 
 #include <fmt/core.h>
 
-#include <algorithm>
-#include <chrono>
-#include <thread>
-
 #include "core/base/clock.h"
 #include "core/base/throws_error.h"
 #include "runtime/device/current_stream.h"
 #include "runtime/device/devices.h"
+#include "runtime/device/polling_backoff.h"
 
 namespace troupe {
 
@@ -18,6 +15,14 @@ HeldTensor* PendingTensor::hold(const Tensor& tensor) {
   // An unusable device is reported when the tensor is sent.
   if (!devices || !(*devices)->memory().check(tensor.device())) return new HeldTensor(tensor);
   return new PendingTensor(tensor, current_work((*devices)->driver(), tensor.device().index));
+}
+
+void PendingTensor::hand_over(const Tensor& tensor) {
+  auto devices = Devices::get();
+  if (!devices || !(*devices)->memory().check(tensor.device())) return;
+  int index = tensor.device().index;
+  if (auto queued = current_work((*devices)->driver(), index).block(index, nullptr); !queued)
+    throw ThrowsError(queued.error());
 }
 
 StreamFence PendingTensor::producer_of(const HeldTensor& held) {
@@ -32,9 +37,8 @@ Tensor PendingTensor::open(const TensorLayout&) {
 }
 
 Result<void> wait_for_producer(const std::function<Result<bool>()>& is_done) {
-  constexpr std::chrono::microseconds kMaxPause{500};
   std::int64_t deadline = steady_ns() + Devices::kPatienceNs;
-  for (std::chrono::microseconds pause{2};; pause = std::min(2 * pause, kMaxPause)) {
+  for (PollingBackoff backoff;; backoff.pause()) {
     auto done = is_done();
     if (!done) return done.error();
     if (*done) return {};
@@ -43,7 +47,6 @@ Result<void> wait_for_producer(const std::function<Result<bool>()>& is_done) {
                    fmt::format("the GPU work that produces a tensor in a call did not finish within {} s; "
                                "synchronize the stream before you pass the result of a longer computation",
                                Devices::kPatienceNs / 1'000'000'000));
-    std::this_thread::sleep_for(pause);
   }
 }
 

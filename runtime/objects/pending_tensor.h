@@ -17,6 +17,8 @@ class PendingTensor final : public HeldTensor {
  public:
   // Records the calling thread's current work.
   static HeldTensor* hold(const Tensor& tensor);
+  // Makes the default stream, on which the receiver continues, wait for the calling thread's current work.
+  static void hand_over(const Tensor& tensor);
   // Returns an empty fence for a tensor that was encoded before the runtime started.
   static StreamFence producer_of(const HeldTensor& held);
 

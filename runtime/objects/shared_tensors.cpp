@@ -40,12 +40,13 @@ Tensor view(Attachment& memory, DType dtype, const Dims& shape) {
 }
 
 constexpr TensorSharing kSharing{&place, &view};
+constexpr DeviceTensorHooks kDeviceHooks{&PendingTensor::hold, &PendingTensor::hand_over};
 
 }  // namespace
 
 void share_tensors() {
   install_tensor_sharing(&kSharing);
-  install_tensor_holder(&PendingTensor::hold);
+  install_device_tensor_hooks(&kDeviceHooks);
 }
 
 }  // namespace troupe

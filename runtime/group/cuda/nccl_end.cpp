@@ -12,7 +12,7 @@
 namespace troupe {
 namespace {
 
-constexpr std::chrono::seconds kForPeers{30}, kAtExit{5};
+constexpr std::chrono::seconds kForPeers{30}, kAtExit{5}, kForLaunch{3};
 
 std::atomic<int> under_way{0};
 std::atomic<bool> cuda_ends{false};
@@ -36,6 +36,8 @@ bool finalize(const NcclEnd& end) {
 }
 
 void finish(NcclEnd& end) {
+  // Only the abort can end a call that is blocked.
+  wait_until(kForLaunch, [&] { return !*end.is_in_call; });
   end.cuda.set_device(end.device);
   if (end.is_healthy && finalize(end))
     end.nccl.destroy(end.communicator);

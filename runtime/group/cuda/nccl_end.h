@@ -2,6 +2,7 @@
 // GPU, so each ends on a thread of its own. Any thread.
 #pragma once
 
+#include <atomic>
 #include <memory>
 
 #include "runtime/device/cuda/cuda_library.h"
@@ -17,6 +18,7 @@ struct NcclEnd {
   std::shared_ptr<void> stream;   // that it has worked on: kept until it is gone
   bool is_healthy;                // then what its peers still need of it is flushed; else it is aborted
   std::shared_ptr<void> closing;  // from begin_closing(); dropped when the communicator is gone
+  std::shared_ptr<std::atomic<bool>> is_in_call;  // by the launching thread
 };
 
 // gpu_groups_are_closing() is true, and exit() waits for a few seconds, while the returned token exists.

@@ -67,9 +67,8 @@ class NcclPath final : public StreamPath {
 
   Result<std::string> address() override {
     if (rank_ != 0) return std::string();
-    std::lock_guard lock(mutex_);
     ncclUniqueId id;
-    if (!nccl(nccl_.unique_id(&id), "ncclGetUniqueId")) return failure_;
+    if (!nccl(nccl_.unique_id(&id), "ncclGetUniqueId")) return failure();
     return std::string(id.internal, sizeof id.internal);
   }
 
@@ -88,10 +87,11 @@ class NcclPath final : public StreamPath {
     std::memcpy(id.internal, addresses[0].data(), sizeof id.internal);
     ncclConfig_t config = NCCL_CONFIG_INITIALIZER;
     config.blocking = 0;
+    bool has_started = select_device() &&
+                       nccl(nccl_.init_rank(&handle_, size_, id, rank_, &config), "ncclCommInitRankConfig");
     std::lock_guard lock(mutex_);
-    if (!select_device() ||
-        !nccl(nccl_.init_rank(&communicator_, size_, id, rank_, &config), "ncclCommInitRankConfig"))
-      return failure_;
+    is_open_ = handle_ != nullptr;
+    if (!has_started) return failure_;
     return {};
   }
 
@@ -130,20 +130,19 @@ class NcclPath final : public StreamPath {
   }
 
   bool run(const Plan& plan) override {
-    std::lock_guard lock(mutex_);
-    return is_usable() && select_device() && submit(plan);
+    return call_nccl([&] { return submit(plan); });
   }
   bool transfer(bool sends, int peer, const Tensor& packed) override {
     auto* data = static_cast<std::byte*>(packed.data());
-    std::lock_guard lock(mutex_);
-    if (!is_usable() || !select_device()) return false;
-    return sends ? give(data, packed.nbytes(), peer) : take(data, packed.nbytes(), peer);
+    return call_nccl(
+        [&] { return sends ? give(data, packed.nbytes(), peer) : take(data, packed.nbytes(), peer); });
   }
 
   State state() override {
     std::lock_guard lock(mutex_);
+    if (*is_in_call_ && is_usable()) return State::launching;
     ncclResult_t state = ncclSuccess;
-    if (!is_usable() || !nccl(nccl_.async_error(communicator_, &state), "ncclCommGetAsyncError") ||
+    if (!is_usable() || !nccl(nccl_.async_error(handle_, &state), "ncclCommGetAsyncError") ||
         !nccl(state, "NCCL"))
       return State::failed;
     return state == ncclInProgress ? State::launching : State::ready;
@@ -181,31 +180,43 @@ class NcclPath final : public StreamPath {
 
   void expect_close() override {
     std::lock_guard lock(mutex_);
-    if (communicator_ != nullptr && !closing_) closing_ = begin_closing();
+    if (is_open_ && !closing_) closing_ = begin_closing();
   }
   void close() override {
     expect_close();
     std::unique_lock lock(mutex_);
-    if (communicator_ == nullptr) return;
+    if (!std::exchange(is_open_, false)) return;
     ending_ = closing_;
     bool is_healthy = failure_.message.empty() && !is_aborted_;
-    NcclEnd end{library_, nccl_,      device_.index,      std::exchange(communicator_, nullptr),
-                stream_,  is_healthy, std::move(closing_)};
+    NcclEnd end{library_, nccl_,      device_.index,       handle_,
+                stream_,  is_healthy, std::move(closing_), is_in_call_};
     lock.unlock();
     end_in_background(std::move(end));
   }
 
- private:
-  std::weak_ptr<void> ending() const {
+  std::weak_ptr<void> ending() const override {
     std::lock_guard lock(mutex_);
     return ending_;
   }
 
-  // The following functions require the lock. They keep the first error, and return false if there is an
-  // error.
+ private:
+  // A launch can block behind a kernel that hangs, so it runs without the lock that an abort needs.
+  template <class Call>
+  bool call_nccl(Call call) {
+    {
+      std::lock_guard lock(mutex_);
+      if (!is_usable()) return false;
+      *is_in_call_ = true;
+    }
+    bool succeeded = select_device() && call();
+    *is_in_call_ = false;
+    return succeeded;
+  }
+
+  // The following functions keep the first error, and return false if there is an error.
   bool is_usable() {
-    if (communicator_ == nullptr) return fail("the NCCL communicator was destroyed");
-    return failure_.message.empty();
+    std::lock_guard lock(mutex_);
+    return is_open_ ? failure_.message.empty() : fail("the NCCL communicator was destroyed");
   }
   bool select_device() {
     cudaError_t error = library_.set_device(device_.index);
@@ -219,6 +230,7 @@ class NcclPath final : public StreamPath {
     return fail(fmt::format("{}: {}{}{}", what, nccl_.error_text(result), cause.empty() ? "" : ": ", cause));
   }
   bool fail(const std::string& what) {
+    std::lock_guard lock(mutex_);
     if (failure_.message.empty())
       failure_ =
           Error(ErrorKind::unavailable, fmt::format("rank {} on {}: {}", rank_, to_string(device_), what));
@@ -245,37 +257,35 @@ class NcclPath final : public StreamPath {
       case OpKind::broadcast: {
         // In place the root's memory is only read.
         void* out = rank_ == root ? const_cast<std::byte*>(plan.in) : plan.out;
-        return nccl(
-            nccl_.broadcast(plan.in, out, count * unit, ncclUint8, root, communicator_, stream_handle()),
-            "ncclBroadcast");
+        return nccl(nccl_.broadcast(plan.in, out, count * unit, ncclUint8, root, handle_, stream_handle()),
+                    "ncclBroadcast");
       }
       case OpKind::all_reduce:
-        return nccl(nccl_.all_reduce(plan.in, plan.out, count, type, op, communicator_, stream_handle()),
+        return nccl(nccl_.all_reduce(plan.in, plan.out, count, type, op, handle_, stream_handle()),
                     "ncclAllReduce");
       case OpKind::reduce:
-        return nccl(nccl_.reduce(plan.in, plan.out, count, type, op, root, communicator_, stream_handle()),
+        return nccl(nccl_.reduce(plan.in, plan.out, count, type, op, root, handle_, stream_handle()),
                     "ncclReduce");
       case OpKind::reduce_scatter:
         if (even(plan.out_counts))
-          return nccl(
-              nccl_.reduce_scatter(plan.in, plan.out, out_count, type, op, communicator_, stream_handle()),
-              "ncclReduceScatter");
+          return nccl(nccl_.reduce_scatter(plan.in, plan.out, out_count, type, op, handle_, stream_handle()),
+                      "ncclReduceScatter");
         return grouped(
             [&](int r, const auto& bounds) {
               return nccl(nccl_.reduce(plan.in + bounds[r], plan.out, (bounds[r + 1] - bounds[r]) / unit,
-                                       type, op, r, communicator_, stream_handle()),
+                                       type, op, r, handle_, stream_handle()),
                           "ncclReduce");
             },
             bounds_of(plan.out_counts, unit));
       case OpKind::all_gather:
         if (even(plan.in_counts))
           return nccl(
-              nccl_.all_gather(plan.in, plan.out, in_count * unit, ncclUint8, communicator_, stream_handle()),
+              nccl_.all_gather(plan.in, plan.out, in_count * unit, ncclUint8, handle_, stream_handle()),
               "ncclAllGather");
         return grouped(
             [&](int r, const auto& bounds) {
               return nccl(nccl_.broadcast(plan.in, plan.out + bounds[r], bounds[r + 1] - bounds[r], ncclUint8,
-                                          r, communicator_, stream_handle()),
+                                          r, handle_, stream_handle()),
                           "ncclBroadcast");
             },
             bounds_of(plan.in_counts, unit));
@@ -325,12 +335,10 @@ class NcclPath final : public StreamPath {
     }
   };
   bool give(const std::byte* from, std::size_t bytes, int to) {
-    return bytes == 0 ||
-           nccl(nccl_.send(from, bytes, ncclUint8, to, communicator_, stream_handle()), "ncclSend");
+    return bytes == 0 || nccl(nccl_.send(from, bytes, ncclUint8, to, handle_, stream_handle()), "ncclSend");
   }
   bool take(std::byte* to, std::size_t bytes, int from) {
-    return bytes == 0 ||
-           nccl(nccl_.recv(to, bytes, ncclUint8, from, communicator_, stream_handle()), "ncclRecv");
+    return bytes == 0 || nccl(nccl_.recv(to, bytes, ncclUint8, from, handle_, stream_handle()), "ncclRecv");
   }
   cudaStream_t stream_handle() const { return static_cast<cudaStream_t>(stream_->handle()); }
   static bool even(const std::vector<std::int64_t>& counts) {
@@ -346,10 +354,14 @@ class NcclPath final : public StreamPath {
   std::atomic<bool> is_aborted_{false};
   std::atomic<std::int64_t> stop_deadline_{0};
 
-  mutable std::mutex mutex_;  // NCCL's functions are not thread-safe for one communicator.
-  ncclComm_t communicator_ = nullptr;
+  ncclComm_t handle_ = nullptr;
+  // NCCL's functions are not thread-safe for one communicator.
+  const std::shared_ptr<std::atomic<bool>> is_in_call_ = std::make_shared<std::atomic<bool>>(false);
+
+  mutable std::recursive_mutex mutex_;  // guards what follows
+  bool is_open_ = false;
   std::shared_ptr<void> closing_;
-  std::weak_ptr<void> ending_;  // It has not expired while the communicator is being destroyed or aborted.
+  std::weak_ptr<void> ending_;
   Error failure_;
 };
 

@@ -36,8 +36,15 @@ Tensor GpuActor::overwrite(Tensor tensor, float value) {
 }
 
 float GpuActor::produce_for(const Handle<GpuActor>& reader, int retries) {
-  Tensor tensor = produce(kShareable, 6);
-  return reader.with(troupe::CallOptions().retries(retries)).call<&GpuActor::read_at_once>(tensor).get();
+  Tensor tensor = gpu_tensor(kShareable, 0);
+  troupe::Future<float> value;
+  // A call that can be retried is always encoded.
+  produce_and_use(tensor, 6, Producer::torch_stream, [&] {
+    value = retries > 0
+                ? reader.with(troupe::CallOptions().retries(retries)).call<&GpuActor::read_at_once>(tensor)
+                : reader.call<&GpuActor::read_on_default_stream>(tensor);
+  });
+  return value.get();
 }
 
 void GpuActor::read_slowly(const Tensor& tensor) {
@@ -134,8 +141,11 @@ void memory_outlives_the_receivers_kernels() {
 void calls_within_a_process_wait() {
   std::vector<Handle<GpuActor>> actors(4);
   for (auto& actor : actors) actor = troupe::spawn<GpuActor>(ActorOptions().light());
-  for (std::size_t reader = 1; reader < actors.size(); ++reader)
-    expect(actors[0].call<&GpuActor::produce_for>(actors[reader], 1).get() == 6, "the produced values");
+  for (std::size_t reader = 1; reader < actors.size(); ++reader) {
+    for (int retries : {1, 0})
+      expect(actors[0].call<&GpuActor::produce_for>(actors[reader], retries).get() == 6,
+             "the produced values");
+  }
 }
 
 void a_killed_producer_does_not_block_the_receiver() {

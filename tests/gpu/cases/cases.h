@@ -37,6 +37,7 @@ class GpuActor {
   void run_rank(const std::string& body, troupe::Group group);
   // Reads on a stream that waits for nothing.
   float read_at_once(const troupe::Tensor& tensor);
+  float read_on_default_stream(const troupe::Tensor& tensor) { return last_element(tensor); }
   troupe::Tensor produce(std::int64_t count, float value);
   troupe::Tensor overwrite(troupe::Tensor tensor, float value);
   float produce_for(const troupe::Handle<GpuActor>& reader, int retries);
@@ -57,9 +58,10 @@ class GpuActor {
 template <>
 inline constexpr auto troupe::actor<gpu_cases::GpuActor> =
     troupe::describe<gpu_cases::GpuActor>("gpu_cases.GpuActor")
-        .methods<&gpu_cases::GpuActor::ready, &gpu_cases::GpuActor::run_rank,
-                 &gpu_cases::GpuActor::read_at_once, &gpu_cases::GpuActor::produce,
-                 &gpu_cases::GpuActor::overwrite, &gpu_cases::GpuActor::produce_for,
-                 &gpu_cases::GpuActor::read_slowly, &gpu_cases::GpuActor::slowly_read_value,
-                 &gpu_cases::GpuActor::send_unfinished, &gpu_cases::GpuActor::note_arrival,
-                 &gpu_cases::GpuActor::arrivals, &gpu_cases::GpuActor::pid>();
+        .methods<&gpu_cases::GpuActor::ready, &gpu_cases::GpuActor::read_on_default_stream,
+                 &gpu_cases::GpuActor::run_rank, &gpu_cases::GpuActor::read_at_once,
+                 &gpu_cases::GpuActor::produce, &gpu_cases::GpuActor::overwrite,
+                 &gpu_cases::GpuActor::produce_for, &gpu_cases::GpuActor::read_slowly,
+                 &gpu_cases::GpuActor::slowly_read_value, &gpu_cases::GpuActor::send_unfinished,
+                 &gpu_cases::GpuActor::note_arrival, &gpu_cases::GpuActor::arrivals,
+                 &gpu_cases::GpuActor::pid>();

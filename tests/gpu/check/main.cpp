@@ -61,6 +61,7 @@ class Session {
                   one.operation.c_str(), static_cast<long long>(one.bytes), one.seconds * 1e6, algorithm,
                   algorithm * one.bus_factor);
     }
+    std::fflush(stdout);
   }
 
   void kill_and_reform(unsigned seed) {

@@ -117,7 +117,7 @@ ncclResult_t NcclCommunicator::launch(std::vector<NcclOperation> operations, std
       });
   auto job = [this, operations = std::move(operations), stream = std::move(stream)] {
     connect_peers(operations);
-    enqueue(operations, *stream);
+    if (!is_aborted_) enqueue(operations, *stream);
   };
   return start(std::move(job), is_connected);
 }
@@ -145,7 +145,6 @@ void NcclCommunicator::enqueue(const std::vector<NcclOperation>& operations, Str
   while (!kernels_.empty() && kernels_.front().is_reached()) kernels_.erase(kernels_.begin());
   kernels_.push_back(stream.enqueue([this, operations] {
     try {
-      if (is_aborted_) return;
       run_operations(operations, self_, *proxy_,
                      [this](int peer, Channel channel) { return receive(peer, channel); });
     } catch (const NcclFailure& failure) {
@@ -156,11 +155,12 @@ void NcclCommunicator::enqueue(const std::vector<NcclOperation>& operations, Str
 
 // "Error handling and communicator abort": an operation with an asynchronous error never completes, and the
 // application must abort the communicator. Only the network transport notices that a peer is gone.
-Packet NcclCommunicator::receive(int peer, Channel channel) {
+std::optional<Packet> NcclCommunicator::receive(int peer, Channel channel) {
   for (;;) {
-    if (is_aborted_ || device_status(self_.device) != cudaSuccess)
+    if (is_aborted_) return std::nullopt;
+    if (device_status(self_.device) != cudaSuccess)
       throw NcclFailure(ncclUnhandledCudaError, "the kernel was stopped");
-    if (auto packet = proxy_->receive(peer, channel)) return std::move(*packet);
+    if (auto packet = proxy_->receive(peer, channel)) return packet;
     if (proxy_->is_remote(peer) && proxy_->is_exhausted(peer, channel))
       fail({ncclRemoteError, "socketProgress: Connection closed by remote peer"});
   }

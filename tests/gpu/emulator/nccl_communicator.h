@@ -40,7 +40,7 @@ class NcclCommunicator {
   void fail(const NcclFailure& failure);
   void connect_peers(const std::vector<NcclOperation>& operations);
   void enqueue(const std::vector<NcclOperation>& operations, Stream& stream);
-  Packet receive(int peer, Channel channel);
+  std::optional<Packet> receive(int peer, Channel channel);
   void wait_for_kernels();
   void flush();
 

@@ -89,7 +89,8 @@ class Kernel {
     if (operation_.kind != Kind::broadcast)
       send(root, read(operation_.kind == Kind::reduce_scatter ? bytes_ * ranks : bytes_));
     if (self_.rank == root) serve_as_root();
-    if (operation_.kind != Kind::reduce || rank == static_cast<std::size_t>(root)) write(take(root));
+    if (operation_.kind != Kind::reduce || rank == static_cast<std::size_t>(root))
+      write(take(root, operation_.kind == Kind::all_gather ? bytes_ * ranks : bytes_));
   }
 
   // NCCL's API reference, ncclSend: it blocks the GPU. Here it never ends before the receive has started.
@@ -97,7 +98,7 @@ class Kernel {
     receive_(operation_.root, Channel::receive_started);
     send(operation_.root, read(bytes_));
   }
-  void run_receive() { write(take(operation_.root)); }
+  void run_receive() { write(take(operation_.root, bytes_)); }
 
  private:
   void serve_as_root() {
@@ -114,7 +115,8 @@ class Kernel {
 
   Bytes collect() {
     std::vector<Bytes> inputs(static_cast<std::size_t>(self_.size));
-    for (int peer = 0; peer < self_.size; ++peer) inputs[static_cast<std::size_t>(peer)] = take(peer);
+    std::size_t bytes = operation_.kind == Kind::reduce_scatter ? bytes_ * inputs.size() : bytes_;
+    for (int peer = 0; peer < self_.size; ++peer) inputs[static_cast<std::size_t>(peer)] = take(peer, bytes);
     if (operation_.kind == Kind::all_gather) {
       for (std::size_t peer = 1; peer < inputs.size(); ++peer)
         inputs[0].insert(inputs[0].end(), inputs[peer].begin(), inputs[peer].end());
@@ -139,9 +141,11 @@ class Kernel {
 
   // NCCL's user guide, "Collective Operations": all ranks must use the same count and type, or the behavior
   // is undefined.
-  Bytes take(int peer) {
-    Packet packet = receive_(peer, channel());
-    if (packet.signature == signature()) return std::move(packet.payload);
+  Bytes take(int peer, std::size_t bytes) {
+    std::optional<Packet> packet = receive_(peer, channel());
+    // NCCL's src/device/prims_simple.h: an aborted kernel stops waiting, but still signals its peers.
+    if (!packet) return Bytes(bytes, std::byte{0x7f});
+    if (packet->signature == signature()) return std::move(packet->payload);
     report_violation("NCCL ranks " + std::to_string(peer) + " and " + std::to_string(self_.rank) +
                      " run operations that do not match");
     throw NcclFailure(ncclInvalidUsage, "mismatched operations");

@@ -33,8 +33,8 @@ struct NcclRank {
 std::string check_operation(const NcclOperation& operation, const NcclRank& self);
 bool has_conflicting_transfers(const std::vector<NcclOperation>& operations);
 
-// Blocks until a packet arrives. Throws NcclFailure if the kernel has to end.
-using Receive = std::function<Packet(int peer, Channel channel)>;
+// Blocks until a packet arrives. Returns nothing after an abort.
+using Receive = std::function<std::optional<Packet>(int peer, Channel channel)>;
 
 // Runs the operations of one ncclGroupEnd(), whose sends and receives progress concurrently.
 void run_operations(const std::vector<NcclOperation>& operations, const NcclRank& self, Proxy& proxy,

@@ -145,6 +145,10 @@ void Proxy::run() {
     for (const auto& [peer, notice] : notices) on_notice_(peer, notice);
     lock.lock();
   }
+  // Data that is only waiting for its random pause stands for direct writes to a peer's GPU, which no abort
+  // undoes.
+  std::this_thread::sleep_for(std::chrono::microseconds(setting("PAUSE_US", 200)));
+  for (Peer& peer : peers_) write_some(peer);
 }
 
 }  // namespace gpu_emulator

@@ -151,6 +151,17 @@ cudaError_t cudaSetDevice(int device) {
   return remember(error == cudaSuccess ? make_current(device) : error);
 }
 
+// The result's layout depends on the major version, so only the headers' version has this function.
+#if RUNTIME_VERSION / 1000 == CUDART_VERSION / 1000
+cudaError_t cudaGetDeviceProperties(cudaDeviceProp* properties, int device) {
+  if (!is_device(device)) return remember(cudaErrorInvalidDevice);
+  *properties = {};
+  std::memcpy(properties->uuid.bytes, uuid_bytes(card_of(device)).data(), sizeof properties->uuid.bytes);
+  properties->totalGlobalMem = memory_per_gpu();
+  return cudaSuccess;
+}
+#endif
+
 cudaError_t cudaDeviceCanAccessPeer(int* has_access, int device, int peer) {
   if (!is_device(device) || !is_device(peer)) return remember(cudaErrorInvalidDevice);
   *has_access = device != peer && setting("PEER_ACCESS", 1) != 0 ? 1 : 0;

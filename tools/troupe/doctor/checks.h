@@ -15,7 +15,7 @@ struct CheckResult {
   std::string check;
   Status status = Status::ok;
   std::string detail;
-  std::string fix;  // Empty if there is nothing to fix, or if `detail` says what to do.
+  std::string fix;  // Empty if there is nothing to fix.
 };
 const char* name_of(CheckResult::Status status);
 

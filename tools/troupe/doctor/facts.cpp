@@ -11,6 +11,8 @@
 #include <filesystem>
 #include <memory>
 
+#include "runtime/agent/visible_gpus.h"
+
 namespace troupe::tools {
 namespace {
 
@@ -40,6 +42,7 @@ std::vector<NetworkAddress> network_addresses() {
 MachineFacts gather_machine_facts() {
   MachineFacts facts;
   facts.gpu = take_gpu_inventory();
+  facts.has_mig = has_mig();
   std::error_code missing;
   facts.has_gpu_device_files = std::filesystem::exists("/dev/nvidiactl", missing);
   facts.has_infiniband = !std::filesystem::is_empty("/sys/class/infiniband", missing) && !missing;

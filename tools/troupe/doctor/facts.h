@@ -17,6 +17,7 @@ struct NetworkAddress {
 struct MachineFacts {
   GpuInventory gpu;
   bool has_gpu_device_files = false;
+  bool has_mig = false;
   bool has_infiniband = false;
   std::uint64_t shm_free = 0;  // bytes
   std::uint64_t max_open_files = 0, max_locked_memory = 0;

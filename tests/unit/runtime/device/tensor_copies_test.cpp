@@ -114,6 +114,14 @@ TEST_F(TensorCopies, WaitForTheStreamOfAGuardAlsoAfterItsEnd) {
   EXPECT_EQ(down(gpu).span<float>()[999], 4);
 }
 
+TEST_F(TensorCopies, FailOnceAfterAGuardWithAStreamOfAnotherGpu) {
+  Tensor gpu = up(counting({10}));
+  push_current_stream(0, emulator().create_stream(1));
+  pop_current_stream(driver());
+  EXPECT_FALSE(copy_to_cpu(*devices, gpu, in(60s)));
+  EXPECT_TRUE(same(down(gpu), counting({10})));
+}
+
 TEST_F(TensorCopies, DoNotWaitForOtherStreams) {
   Tensor gpu = up(counting({1000}));
   BlockedKernel unrelated(0, emulator().create_stream(0));

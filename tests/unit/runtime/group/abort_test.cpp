@@ -103,6 +103,7 @@ void silent(int size, bool by_deadline) {
     ASSERT_TRUE(mine);
     Writer to;
     encode(to, std::pair(*mine, std::pair(std::string(), std::string())));
+    if (tests_run_on_gpus()) encode(to, std::pair(std::string(), *mine));
     auto all = exchange->all_gather({reinterpret_cast<const char*>(to.bytes().data()), to.size()},
                                     steady_ns() + 60'000'000'000);
     met = true;

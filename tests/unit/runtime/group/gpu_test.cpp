@@ -3,6 +3,8 @@
 
 #include <barrier>
 
+#include "core/base/clock.h"
+#include "core/codec/archive.h"
 #include "runtime/device/background.h"
 #include "runtime/device/current_stream.h"
 #include "runtime/device/tensor_copies.h"
@@ -224,6 +226,54 @@ TEST_F(GpuGroup, ADeadRankEndsAKernelThatWaitsForIt) {
     has_failed = true;
   });
   EXPECT_TRUE(becomes_true([] { return emulator().host_wide_memory_in_use() == 0; }));
+}
+
+// Rank 0 combines the inputs in the emulator. Its aborted kernel sends rank 1 a result without rank 2's
+// input.
+TEST_F(GpuGroup, AnOperationThatAPeerAbortedFailsAlthoughItsKernelFinishes) {
+  std::atomic<bool> has_ended = false;
+  run_on_gpus(3, [&](Communicator& group) {
+    Tensor tensor = filled(group, 1);
+    std::optional<BlockedKernel> stuck;
+    if (group.rank() == 2) stuck.emplace(2);
+    Work work = group.all_reduce(tensor, ReduceOp::sum);
+    expect_success(group.launched());
+    if (group.rank() == 0) {
+      std::this_thread::sleep_for(kSlowKernel);
+      group.abort(Error(ErrorKind::cancelled, "rank 0 gives up"));
+    }
+    if (group.rank() == 2) {
+      EXPECT_TRUE(becomes_true([&] { return has_ended.load(); }));
+      stuck.reset();
+    }
+    EXPECT_FALSE(work.wait());
+    if (group.rank() == 1) has_ended = true;
+  });
+}
+
+TEST_F(GpuGroup, ARelayForwardsTheTensorThatItReceives) {
+  run_on_gpus(3, [](Communicator& group) {
+    Tensor tensor = filled(group, group.rank() == 0 ? 6 : 0);
+    std::vector<Work> works;
+    if (group.rank() == 0) std::this_thread::sleep_for(kSlowKernel);
+    if (group.rank() > 0) works.push_back(group.recv(tensor, group.rank() - 1));
+    if (group.rank() < 2) works.push_back(group.send(tensor, group.rank() + 1));
+    for (const Work& work : works) expect_success(work);
+    EXPECT_EQ(last_of(tensor), 6);
+  });
+}
+
+TEST_F(GpuGroup, ARankOfAnEarlierReleaseIsRefused) {
+  Meeting meeting(2);
+  CommunicatorOptions options{.size = 2, .token = test_token(), .device = Device::cuda(0)};
+  Communicator group(options, meeting.exchange(0));
+  Work connected = group.connect();
+  Writer greeting;
+  encode(greeting, std::pair(std::string("address"), std::pair(std::string(), std::string("GPU 1"))));
+  EXPECT_TRUE(meeting.exchange(1)->all_gather(
+      {reinterpret_cast<const char*>(greeting.bytes().data()), greeting.size()},
+      deadline_after(std::chrono::seconds(60))));
+  expect_failure(connected, ErrorKind::mismatch, "rank 1 was built with an earlier release");
 }
 
 // The copy that unpacks the result is queued behind the kernel.

@@ -35,8 +35,6 @@ std::string live(const std::filesystem::path& folder, int rank, int size, int or
   options.grace = grace;
   options.token = test_token();
   options.device = test_device(rank);
-  // A kernel does not notice a dead rank.
-  if (tests_run_on_gpus() && grace < options.standstill) options.standstill = std::chrono::milliseconds(10);
   Communicator communicator(options, folder_exchange(folder, rank, size));
   Rank group(communicator);
   Result<void> result = communicator.connect(std::chrono::seconds(60)).wait();
