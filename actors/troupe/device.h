@@ -13,7 +13,7 @@
 //
 // Copies, calls and collectives wait for the work that is queued on the calling thread's current CUDA stream:
 // the stream of the innermost CudaStreamGuard, else libtorch's current stream, else the default stream.
-// Tensors that are returned by copies or received in calls are ready to use on any stream. See
+// Tensors that are returned by copies or received from other processes are ready to use on any stream. See
 // docs/concepts/devices.md.
 //
 // Any thread. Errors: WrongDevice (no such GPU in this process), DeviceMemoryExceeded, DeadlineExceeded (the

@@ -5,7 +5,7 @@
 //   TensorError …       core/tensor/tensor_error.h: WrongDType, WrongShape, WrongDevice, UndefinedTensor
 //
 // A Tensor may be an argument or a result of a method, alone or inside of other types. It travels by value:
-// its elements are packed and copied, and the receiver has memory of its own.
+// its elements are packed and copied, and the receiver has memory of its own. For GPUs, see device.h.
 #pragma once
 
 #include "core/tensor/dlpack.h"

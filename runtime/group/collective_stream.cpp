@@ -31,23 +31,31 @@ Result<std::shared_ptr<CollectiveStream>> CollectiveStream::of(DeviceDriver& dri
 
 CollectiveStream::~CollectiveStream() {
   driver_.drop_stream(device_, stream_);
-  if (idle_blocks_.empty()) return;
-  in_background([&driver = driver_, device = device_, blocks = std::move(idle_blocks_)] {
-    for (const auto& [size, block] : blocks) driver.release(device, block);
-  });
+  release_in_background(std::move(idle_blocks_));
 }
 
 void CollectiveStream::wait_for(const StreamFence& fence) const {
   if (auto queued = fence.block(device_, stream_); !queued) throw ThrowsError(queued.error());
 }
 
-void* CollectiveStream::take_block(std::size_t size) {
+void CollectiveStream::release_in_background(Blocks blocks) const {
+  if (blocks.empty()) return;
+  in_background([&driver = driver_, device = device_, blocks = std::move(blocks)] {
+    for (const auto& [size, block] : blocks) driver.release(device, block);
+  });
+}
+
+std::pair<std::size_t, void*> CollectiveStream::take_block(std::size_t size) {
   {
     std::lock_guard lock(mutex_);
-    if (auto idle = idle_blocks_.extract(size)) return idle.mapped();
+    if (auto idle = idle_blocks_.lower_bound(size); idle != idle_blocks_.end()) {
+      auto node = idle_blocks_.extract(idle);
+      return {node.key(), node.mapped()};
+    }
+    release_in_background(std::exchange(idle_blocks_, {}));  // The new block replaces all smaller blocks.
   }
   auto block = driver_.allocate(device_, size);
-  if (block) return *block;
+  if (block) return {size, *block};
   Error error = block.error();
   error.message = fmt::format(
       "cannot allocate {} bytes to copy a tensor that is not contiguous or overlaps the output: {}", size,
@@ -56,8 +64,8 @@ void* CollectiveStream::take_block(std::size_t size) {
 }
 
 Tensor CollectiveStream::scratch_like(const Tensor& tensor) {
-  std::size_t size = std::bit_ceil(std::max(tensor.nbytes(), kSmallestScratchBlock));
-  std::shared_ptr<void> block(take_block(size), [self = shared_from_this(), size](void* unused) {
+  auto [size, memory] = take_block(std::bit_ceil(std::max(tensor.nbytes(), kSmallestScratchBlock)));
+  std::shared_ptr<void> block(memory, [self = shared_from_this(), size = size](void* unused) {
     std::lock_guard lock(self->mutex_);
     self->idle_blocks_.emplace(size, unused);
   });

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <utility>
 
 #include "core/tensor/tensor.h"
 #include "runtime/device/stream_fence.h"
@@ -27,20 +28,22 @@ class CollectiveStream : public std::enable_shared_from_this<CollectiveStream> {
   StreamFence fence() const { return StreamFence::after(driver_, device_, stream_); }
 
   // Returns contiguous memory for use on this stream only. It is reused as soon as the tensor is dropped,
-  // because its next use is queued after its last use. Memory is allocated only if no idle block has the
-  // right size.
+  // because its next use is queued after its last use. Memory is allocated only if no idle block is large
+  // enough.
   Tensor scratch_like(const Tensor& tensor);
   // Queues a copy between tensors of the same shape, one of which is contiguous.
   void copy(const Tensor& to, const Tensor& from) const;
 
  private:
-  void* take_block(std::size_t size);
+  using Blocks = std::multimap<std::size_t, void*>;  // by size
+  std::pair<std::size_t, void*> take_block(std::size_t size);
+  void release_in_background(Blocks blocks) const;
 
   DeviceDriver& driver_;
   const int device_;
   const DeviceDriver::Stream stream_;
   std::mutex mutex_;
-  std::multimap<std::size_t, void*> idle_blocks_;
+  Blocks idle_blocks_;
 };
 
 }  // namespace troupe

@@ -74,6 +74,7 @@ struct CommunicatorOptions {
   // After a deadline: how long the records of other ranks are waited for.
   std::chrono::nanoseconds collecting = std::chrono::seconds(1);
   std::size_t most_queued = 4096;  // operations; more are refused as overloaded
+  std::string numbering;           // Appended to errors that name ranks, if they are the ranks of a subgroup.
 };
 
 class Communicator;
@@ -216,6 +217,7 @@ class Communicator {
   bool may_wait(const char* timeout_message);
   bool wait_for_turn(const Item& item);
   bool wait_for_nccl();
+  bool wait_for_gpu(const Item& item);
   bool wait_for_launched(bool until_deadline);
   Outcome launch(Item& item, const std::function<bool()>& queue, const Tensor& packed_out);
   Outcome launch_message(Item& item, const Tensor& packed);
@@ -243,7 +245,7 @@ class Communicator {
   const Error* likely_cause() const;  // of a peer's failure
   Outcome mesh_failure(const Item& item);
   Outcome path_failure(const Item& item);
-  Error explain_lost_connection(const Error& error);
+  Error explain_lost_connection(Error error);
   Error late(const Item& item, const MeshFailure& failure);
   static Outcome outcome_of_exception(const Item& item);  // in a handler
   void fail_queued();

@@ -109,7 +109,7 @@ Communicator::Outcome Communicator::mesh_failure(const Item& item) {
   if (late_too || failure->error.kind == ErrorKind::deadline_exceeded) return {late(item, *failure), true};
   Error error = failure->error;
   error.message = std::string(to_string(item.operation.kind)) + " #" + std::to_string(item.sequence) + ": " +
-                  error.message;
+                  error.message + options_.numbering;
   return {error, true};
 }
 
@@ -123,7 +123,8 @@ Communicator::Outcome Communicator::path_failure(const Item& item) {
 
 // A GPU rank notices a dead peer before the head does, and perhaps only through a third rank that has given
 // up.
-Error Communicator::explain_lost_connection(const Error& error) {
+Error Communicator::explain_lost_connection(Error error) {
+  error.message += options_.numbering;
   std::unique_lock lock(mutex_);
   changed_.wait_for(lock, options_.grace, [&] { return broken_ || likely_cause() != nullptr; });
   if (likely_cause() == nullptr) return error;
@@ -135,6 +136,8 @@ Error Communicator::explain_lost_connection(const Error& error) {
 Error Communicator::late(const Item& item, const MeshFailure& failure) {
   std::lock_guard lock(late_mutex_);
   if (late_) return *late_;
+  bool has_other_groups =
+      !options_.device.is_cpu() && LaunchQueue::of(device_index_).has_tickets_of_others(this);
   RankReport mine = recorder_.report();
   auto all = exchange_->collect(mine, deadline_after(options_.collecting));
   Error error(ErrorKind::deadline_exceeded,
@@ -142,11 +145,12 @@ Error Communicator::late(const Item& item, const MeshFailure& failure) {
                   " of a group of " + std::to_string(options_.size) + " ranks, generation " +
                   std::to_string(options_.generation) + ": " + failure.error.message);
   if (auto finding = diagnose(all, options_.size)) error.message += "; " + finding->text;
-  if (!options_.device.is_cpu() && LaunchQueue::of(device_index_).has_tickets_of_others(this))
+  error.message += options_.numbering;
+  if (has_other_groups)
     error.message +=
-        "; other groups of this process have pending operations, and on GPUs all ranks must call the "
-        "operations "
-        "of different groups in the same order";
+        "; other groups of this process have pending operations: on GPUs, a send or receive blocks the later "
+        "operations of other groups until its peer has called it, and all ranks must call the operations of "
+        "different groups in the same order";
   error.because(
       Error(ErrorKind::deadline_exceeded,
             "the last operations of rank " + std::to_string(options_.rank) + ":\n" + to_text(mine, 8)));

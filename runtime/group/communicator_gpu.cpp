@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "core/base/clock.h"
+#include "core/base/throws_error.h"
 #include "runtime/device/current_stream.h"
 #include "runtime/device/devices.h"
 #include "runtime/device/polling_backoff.h"
@@ -22,10 +23,11 @@ constexpr std::chrono::milliseconds kCheckInterval{2};
 void Communicator::record_producer(Operation& operation) const {
   if (options_.device.is_cpu()) return;
   const Tensor& tensor = operation.gives(options_.rank) ? operation.in : operation.out;
-  if (!tensor.defined()) return;
+  if (!tensor.defined() && operation.kind != OpKind::barrier) return;
+  Device device = tensor.defined() ? tensor.device() : this->device();
   auto devices = Devices::get();
-  if (devices && (*devices)->memory().check(tensor.device()))
-    operation.producer = current_work((*devices)->driver(), tensor.device().index);
+  if (devices && (*devices)->memory().check(device))
+    operation.producer = current_work((*devices)->driver(), device.index);
 }
 
 Result<void> Communicator::block_current_stream() {
@@ -72,6 +74,16 @@ bool Communicator::wait_for_launched(bool until_deadline) {
       return false;
   }
   return true;
+}
+
+// Throws ThrowsError if the GPU reports an error.
+bool Communicator::wait_for_gpu(const Item& item) {
+  for (PollingBackoff backoff;; backoff.pause()) {
+    Result<bool> is_done = item.operation.producer.done();
+    if (!is_done) throw ThrowsError(is_done.error());
+    if (*is_done) return wait_for_launched(true);
+    if (!may_wait("an operation timed out behind the work on the caller's stream")) return false;
+  }
 }
 
 // `queue` calls NCCL. `packed_out` receives the result, if there is any.

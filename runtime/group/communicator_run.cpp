@@ -47,7 +47,7 @@ std::optional<Communicator::Outcome> Communicator::execute(Collective& one, cons
     if (gpu_ != nullptr) {
       // Ranks agree only on an operation that each of them can launch at once.
       bool drains = item.operation.kind == OpKind::barrier || item.operation.kind == OpKind::split;
-      if (!(drains ? wait_for_launched(true) : wait_for_turn(item))) return mesh_failure(item);
+      if (!(drains ? wait_for_gpu(item) : wait_for_turn(item))) return mesh_failure(item);
     }
     recorder_.start(item.record);
     if (item.operation.kind == OpKind::connect) return connect_all(item);

@@ -14,20 +14,14 @@ namespace {
 
 constexpr const char* kInterfaceVariable = "NCCL_SOCKET_IFNAME";
 
-bool is_interface_configured() {
-  if (std::getenv(kInterfaceVariable) != nullptr) return true;
-  std::vector<std::string> files{"/etc/nccl.conf"};
+std::vector<std::string> nccl_configuration_files() {
+  std::vector<std::string> files;
   if (const char* file = std::getenv("NCCL_CONF_FILE"))
     files.emplace_back(file);
   else if (const char* home = std::getenv("HOME"))
     files.push_back(std::string(home) + "/.nccl.conf");
-  for (const std::string& file : files) {
-    std::ifstream input(file);
-    for (std::string line; std::getline(input, line);) {
-      if (line.starts_with(std::string(kInterfaceVariable) + "=")) return true;
-    }
-  }
-  return false;
+  files.emplace_back("/etc/nccl.conf");
+  return files;
 }
 
 // setenv() may free the array that another thread's getenv() is reading, so the array is replaced instead.
@@ -42,10 +36,22 @@ void add_to_environment(std::string assignment) {
 
 }  // namespace
 
+std::optional<std::string> configured_nccl_interface() {
+  if (const char* value = std::getenv(kInterfaceVariable)) return value;
+  const std::string assignment = std::string(kInterfaceVariable) + "=";
+  for (const std::string& file : nccl_configuration_files()) {
+    std::ifstream input(file);
+    for (std::string line; std::getline(input, line);) {
+      if (line.starts_with(assignment)) return line.substr(assignment.size());
+    }
+  }
+  return std::nullopt;
+}
+
 void choose_nccl_interface(const std::string& host) {
   static std::once_flag once;
   std::call_once(once, [&] {
-    if (is_interface_configured()) return;
+    if (configured_nccl_interface()) return;
     std::string interface = interface_of_host(host);
     // A leading "=" asks for this exact name instead of a prefix.
     if (!interface.empty()) add_to_environment(std::string(kInterfaceVariable) + "==" + interface);

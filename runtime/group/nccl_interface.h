@@ -1,9 +1,13 @@
 // Tells NCCL which network interface to use.
 #pragma once
 
+#include <optional>
 #include <string>
 
 namespace troupe {
+
+// Returns NCCL_SOCKET_IFNAME from the environment or from NCCL's configuration files.
+std::optional<std::string> configured_nccl_interface();
 
 // Sets NCCL_SOCKET_IFNAME to the interface that has the host's address, unless the environment or one of
 // NCCL's configuration files sets it. Only the first call has an effect. Thread-safe.

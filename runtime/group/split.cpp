@@ -8,6 +8,7 @@
 
 #include "core/base/clock.h"
 #include "runtime/group/communicator.h"
+#include "runtime/group/mesh_state.h"
 
 namespace troupe {
 namespace {
@@ -95,6 +96,8 @@ Communicator::Outcome Communicator::split(Item& item) {
       if (rank == options_.rank) options.rank = static_cast<int>(made.ranks.size());
       made.ranks.push_back(rank);
     }
+    options.numbering =
+        "; these are ranks of the subgroup that consists of " + list_ranks(made.ranks) + " of its parent";
     made.communicator = std::make_shared<Communicator>(options, meeting);
     if (!adopt(made)) return {*broken(), true};
     connected = made.communicator->connect(

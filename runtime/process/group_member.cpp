@@ -125,7 +125,9 @@ void GroupMember::join(bool reform, Done done) {
     before = std::exchange(communicator_, nullptr);
     request.after = formed_.generation;
   }
-  if (before) before->leave(Error(ErrorKind::cancelled, "the group is being re-formed"));
+  if (before)
+    before->leave(
+        Error(ErrorKind::cancelled, "the group is being re-formed; split it again to get new subgroups"));
   Reaper::end(std::move(before));
   request.group = description_.id;
   for (auto member : description_.members) request.members.push_back({member});

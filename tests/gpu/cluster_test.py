@@ -203,6 +203,21 @@ class Doctor(Emulated):
         self.assertIn("2.20.5 on odd", found["NCCL versions"]["detail"])
         self.assertEqual(found["good", "reachability"]["status"], "ok")
 
+    def test_a_node_is_judged_by_its_own_gpus_and_skipped_when_drained(self):
+        self.head()
+        self.node("--name", "half", CUDA_VISIBLE_DEVICES="1")
+        self.node("--name", "none", CUDA_VISIBLE_DEVICES="")
+        self.assertIn("1 x Emulated GPU", self.doctor("troupe", "doctor", "--cluster")["half", "GPUs"]["detail"])
+        self.done("troupe", "drain", "half")
+        self.assertEqual(self.doctor("troupe", "doctor", "--cluster")["half", "node"]["status"], "skipped")
+
+    def test_nccl_conf_and_broken_libraries_are_noticed(self):
+        (self.folder / "libnccl.so.2").write_text("not a library")
+        output = self.start("troupe", "doctor", LD_LIBRARY_PATH=f"{self.folder}:{EMULATOR}")
+        self.says(output, "cannot be loaded and is skipped")
+        (self.folder / ".nccl.conf").write_text("NCCL_SOCKET_IFNAME=missing\n")
+        self.assertEqual(self.doctor("troupe", "doctor", status=1)["network"]["status"], "error")
+
     def test_no_cluster_is_an_error(self):
         self.assertNotIn("unexpected", self.done("troupe", "doctor", "--cluster", status=1))
 

@@ -193,8 +193,11 @@ class CudaDriver final : public DeviceDriver {
     if (bad == cudaErrorMemoryAllocation) kind = ErrorKind::device_memory_exceeded;
     if (bad == cudaErrorInvalidValue || bad == cudaErrorInvalidResourceHandle)
       kind = ErrorKind::invalid_argument;
+    bool is_sticky = bad == cudaErrorLaunchFailure || bad == cudaErrorECCUncorrectable ||
+                     bad == cudaErrorIllegalAddress || bad == cudaErrorAssert;
     return Error(kind,
-                 std::string(what) + " on cuda:" + std::to_string(device) + ": " + cuda_.error_text(bad));
+                 fmt::format("{} on cuda:{}: {}{}", what, device, cuda_.error_text(bad),
+                             is_sticky ? "; this process cannot use the GPU again, so it must exit" : ""));
   }
   static Error driver_error(CUresult bad, const char* what, int device) {
     return Error(bad == CUDA_ERROR_INVALID_DEVICE ? ErrorKind::wrong_device : ErrorKind::unavailable,

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "core/base/log.h"
 #include "runtime/device/library_search.h"
 
 namespace troupe {
@@ -122,6 +123,8 @@ void* LibraryLoader::open(const std::vector<std::string>& candidates) {
   for (const std::string& candidate : candidates) {
     if (void* library = ::dlopen(candidate.c_str(), RTLD_NOW | RTLD_LOCAL)) return library;
     load_error = ::dlerror();
+    if (!load_error.starts_with(candidate + ": cannot open shared object file"))
+      log(Level::warning, "a GPU library cannot be loaded and is skipped: " + load_error);
   }
   return nullptr;
 }

@@ -3,6 +3,7 @@
 // has no GPU.
 #include <cstdio>
 #include <cstdlib>
+#include <functional>
 #include <stdexcept>
 #include <thread>
 
@@ -88,6 +89,9 @@ class Session {
   }
 
   void leave() { on_all<&Checker::leave>(); }
+  void end() {
+    for (const auto& checker : checkers_) checker.kill().get();
+  }
 
   std::uint64_t free_memory() {
     std::uint64_t total = 0;
@@ -129,21 +133,36 @@ int run_checks(unsigned kills, unsigned first_seed) {
     gpus += node.alive ? static_cast<int>(node.total.amount("gpu")) : 0;
   if (gpus == 0) return 3;
   bool is_emulated = gpu_emulator::find_control() != nullptr;
-  Session session(gpus);
   // The real libraries keep the code that they have loaded, which can be hundreds of megabytes.
   std::uint64_t allowance = is_emulated ? 0 : static_cast<std::uint64_t>(gpus) << 30;
-  std::uint64_t free_before = session.free_memory();
-  session.join();
-  session.check_operations();
-  for (std::int64_t bytes : {4096, is_emulated ? 1 << 20 : 256 << 20}) session.print_bandwidth(bytes);
-  if (gpus > 1 && kills > 0) {
-    for (unsigned run = 0; run < kills; ++run) session.kill_and_reform(first_seed + run);
-    passed("killed ranks and re-forming: " + std::to_string(kills));
+  auto without_leaks = [&](Session& session, const std::function<void()>& use_group) {
+    std::uint64_t free_before = session.free_memory();
+    session.join();
+    use_group();
+    session.leave();
+    session.expect_free_memory(free_before - std::min(allowance, free_before));
+  };
+  {
+    Session session(gpus);
+    without_leaks(session, [&] {
+      session.check_operations();
+      for (std::int64_t bytes : {4096, is_emulated ? 1 << 20 : 256 << 20}) session.print_bandwidth(bytes);
+    });
+    session.check_calls();
+    session.end();
   }
-  session.leave();
-  session.expect_free_memory(free_before - std::min(allowance, free_before));
+  // Each restart of an actor doubles its backoff, so the actors are replaced after a few kills.
+  unsigned kills_per_session = 3 * static_cast<unsigned>(gpus);
+  for (unsigned done = 0; gpus > 1 && done < kills;) {
+    Session session(gpus);
+    without_leaks(session, [&] {
+      for (unsigned end = std::min(kills, done + kills_per_session); done < end; ++done)
+        session.kill_and_reform(first_seed + done);
+    });
+    session.end();
+    if (done == kills) passed("killed ranks and re-forming: " + std::to_string(kills));
+  }
   passed("GPU memory is released");
-  session.check_calls();
   return 0;
 }
 

@@ -62,7 +62,9 @@ CheckResult check_peer_access(const GpuInventory& gpu) {
 
 std::vector<CheckResult> check_gpus(const MachineFacts& facts) {
   const GpuInventory& gpu = facts.gpu;
-  if (!expects_gpus(facts)) return {{"CUDA", Status::skipped, "no GPU was found: " + gpu.cuda_problem}};
+  if (!expects_gpus(facts) ||
+      (!facts.node_host.empty() && facts.offered_gpus == 0 && !gpu.cuda_problem.empty()))
+    return {{"CUDA", Status::skipped, "no GPU was found: " + gpu.cuda_problem}};
   std::vector<CheckResult> results;
   if (!gpu.driver_version.empty()) {
     results.push_back({"driver", Status::ok, "supports CUDA " + gpu.driver_version});

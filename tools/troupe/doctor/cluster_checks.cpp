@@ -1,9 +1,11 @@
 #include "tools/troupe/doctor/cluster_checks.h"
 
 #include <fmt/format.h>
+#include <troupe/nodes.h>
 #include <troupe/troupe.h>
 
 #include <cstdlib>
+#include <fstream>
 
 #include "core/config/host_id.h"
 #include "core/os/network_interface.h"
@@ -15,8 +17,16 @@ namespace troupe::tools {
 
 class NodeExaminer {
  public:
-  MachineFacts facts() {
-    ::unsetenv("CUDA_VISIBLE_DEVICES");  // This actor reserves no GPU, so that it can run on a busy node.
+  MachineFacts facts(int agent_pid) {
+    // This actor reserves no GPU, so that it can run on a busy node. It looks at the GPUs that the node may
+    // use.
+    const std::string assignment = "CUDA_VISIBLE_DEVICES=";
+    ::unsetenv("CUDA_VISIBLE_DEVICES");
+    std::ifstream environment("/proc/" + std::to_string(agent_pid) + "/environ");
+    for (std::string entry; std::getline(environment, entry, '\0');) {
+      if (entry.starts_with(assignment))
+        ::setenv("CUDA_VISIBLE_DEVICES", entry.c_str() + assignment.size(), 1);
+    }
     MachineFacts facts = gather_machine_facts();
     facts.node_host = Process::get().tcp_host();
     facts.node_interface = interface_of_host(facts.node_host);
@@ -62,10 +72,9 @@ struct ExaminedNode {
 CallOptions examiner_call() { return CallOptions().timeout(kExaminerTimeout); }
 
 CheckResult examiner_failure(const Failure& failure) {
-  return {
-      "node", CheckResult::Status::error, "cannot call an actor on this node: " + failure.error().message,
-      "check that the node is not draining, that it was started with a --host address that this machine can "
-      "reach, and that no firewall blocks its TCP ports"};
+  return {"node", CheckResult::Status::error, "cannot call an actor on this node: " + failure.error().message,
+          "check that the node was started with a --host address that this machine can "
+          "reach, and that no firewall blocks its TCP ports"};
 }
 
 void collect_facts(ExaminedNode& node) {
@@ -132,14 +141,24 @@ std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head) 
   Runtime runtime(program_arguments().count, program_arguments().values, classes<NodeExaminer>,
                   RuntimeOptions().head(head.value_or("")).own_cluster(false));
   std::vector<ExaminedNode> all;
+  std::vector<CheckedPlace> places;
+  std::vector<NodeDescription> schedulable = schedulable_nodes();
   for (const NodeDescription& description : nodes()) {
     if (!description.alive) continue;
+    if (std::none_of(schedulable.begin(), schedulable.end(),
+                     [&](const auto& one) { return one.id == description.id; })) {
+      places.push_back({description.name,
+                        {{"node", CheckResult::Status::skipped, "it is drained and accepts no actors",
+                          "run `troupe doctor` on that machine"}}});
+      continue;
+    }
     auto examiner =
         spawn<NodeExaminer>(ActorOptions().node(description.name).on_failure([](const ActorFailure&) {}));
-    all.push_back({description, examiner, examiner.with(examiner_call()).call<&NodeExaminer::facts>(),
+    all.push_back({description, examiner,
+                   examiner.with(examiner_call()).call<&NodeExaminer::facts>(description.pid),
                    examiner.with(examiner_call()).call<&NodeExaminer::listen>()});
   }
-  if (all.empty())
+  if (all.empty() && places.empty())
     return {{"",
              {{"nodes", CheckResult::Status::warning, "the cluster has no nodes",
                "add a node with `troupe node`"}}}};
@@ -147,7 +166,6 @@ std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head) 
   for (ExaminedNode& node : all) {
     if (node.facts) start_connecting(node, all);
   }
-  std::vector<CheckedPlace> places;
   std::map<std::string, MachineFacts> facts_by_node;
   for (ExaminedNode& node : all) {
     if (node.facts) {

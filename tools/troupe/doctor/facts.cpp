@@ -7,11 +7,11 @@
 #include <sys/statvfs.h>
 
 #include <array>
-#include <cstdlib>
 #include <filesystem>
 #include <memory>
 
 #include "runtime/agent/visible_gpus.h"
+#include "runtime/group/nccl_interface.h"
 
 namespace troupe::tools {
 namespace {
@@ -52,7 +52,7 @@ MachineFacts gather_machine_facts() {
   if (rlimit limit{}; ::getrlimit(RLIMIT_NOFILE, &limit) == 0) facts.max_open_files = limit.rlim_max;
   if (rlimit limit{}; ::getrlimit(RLIMIT_MEMLOCK, &limit) == 0) facts.max_locked_memory = limit.rlim_cur;
   facts.addresses = network_addresses();
-  if (const char* interfaces = std::getenv("NCCL_SOCKET_IFNAME")) facts.nccl_interfaces = interfaces;
+  facts.nccl_interfaces = configured_nccl_interface().value_or("");
   return facts;
 }
 

@@ -101,19 +101,39 @@ TEST_F(GpuGroup, AStreamWaitsForCollectivesWhileTheHostGoesOn) {
 }
 
 TEST_F(GpuGroup, ABarrierEndsAfterTheKernelsOfAllRanks) {
-  std::atomic<bool> has_run = false;
+  std::atomic<int> finished_kernels = 0;
   run_on_gpus(2, [&](Communicator& group) {
-    Tensor tensor = filled(group, 1);
     if (group.rank() == 1) {
       emulator().launch(1, nullptr, [&] {
         std::this_thread::sleep_for(kSlowKernel);
-        has_run = true;
+        ++finished_kernels;
       });
     }
+    expect_success(group.barrier());
+    EXPECT_EQ(finished_kernels, 1);
+  });
+}
+
+TEST_F(GpuGroup, ABarrierEndsAfterEarlierOperations) {
+  run_on_gpus(2, [&](Communicator& group) {
+    Tensor tensor = filled(group, 1);
+    emulator().set_network_delay(kSlowKernel);
     Work broadcast = group.broadcast(tensor, 0);
     expect_success(group.barrier());
-    EXPECT_TRUE(has_run);
-    expect_success(broadcast);
+    EXPECT_TRUE(broadcast.done());
+  });
+  emulator().set_network_delay({});
+}
+
+TEST_F(GpuGroup, ALargerScratchBufferReplacesSmallerBuffers) {
+  run_on_gpus(1, [](Communicator& group) {
+    Tensor whole = filled(group, 1, 1 << 20);
+    wait_for_background(std::chrono::seconds(60));
+    std::uint64_t before = emulator().host_wide_memory_in_use();
+    for (std::int64_t rows : {64, 128, 256, 512, 64})
+      expect_success(
+          group.all_reduce(whole.reshape({512, -1}).slice(0, 0, rows).slice(1, 0, 1024), ReduceOp::sum));
+    EXPECT_TRUE(becomes_true([&] { return emulator().host_wide_memory_in_use() == before + (2 << 20); }));
   });
 }
 
@@ -164,7 +184,8 @@ TEST_F(GpuGroup, RepeatedOperationsAllocateNothingAndCopyNothingToTheHost) {
       expect_success(group.all_to_all(whole, whole));
       expect_success(group.send_recv(strided, 1 - group.rank(), received, 1 - group.rank()));
     };
-    step();
+    for (int i = 0; i < 2; ++i) step();
+    wait_for_background(std::chrono::seconds(60));
     ranks.arrive_and_wait();
     if (group.rank() == 0) before = emulator().counters();
     ranks.arrive_and_wait();
