@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "core/auth/thread_state.h"
 #include "core/base/clock.h"
 #include "core/base/throws_error.h"
 #include "core/os/signals.h"
@@ -62,6 +63,7 @@ Communicator::Communicator(CommunicatorOptions options, std::shared_ptr<Exchange
   thread_ = thread_without_signals([this, ended] {
     loop();
     std::weak_ptr<void> nccl = gpu_ != nullptr ? gpu_->ending() : std::weak_ptr<void>();
+    release_crypto_thread_state();
     ended->set_value();
     // NCCL keeps the state of a non-blocking call in the calling thread's storage until the communicator is
     // gone.
@@ -79,6 +81,7 @@ Communicator::~Communicator() {
   if (idle && !broken_) broken_ = why;
   lock.unlock();
   if (!idle) abort(why);
+  if (completion_) thread_.detach();  // It may have to outlive the communicator.
   // Not before it is broken: the thread, which may have ended the last operation meanwhile, must not look for
   // another in an empty queue.
   lock.lock();
@@ -86,11 +89,8 @@ Communicator::~Communicator() {
   changed_.notify_all();
   lock.unlock();
   loop_ended_.wait();
-  if (!watcher_.joinable()) {
-    thread_.join();
-    return;
-  }
-  thread_.detach();
+  if (thread_.joinable()) thread_.join();
+  if (!watcher_.joinable()) return;
   lock.lock();
   stops_watching_ = true;
   launched_changed_.notify_all();
