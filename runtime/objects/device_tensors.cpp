@@ -229,8 +229,6 @@ Tensor ImportedTensor::open(const TensorLayout& layout) {
   auto own = std::static_pointer_cast<const Export>(ObjectClient::get().kept(object_->id()));
   if (own) {
     if (!inside(own->record, offset_, layout)) throw DecodeError(outside);
-    if (auto ready = wait_for_producer([&] { return own->producer.done(); }); !ready)
-      throw ThrowsError(ready.error());
     return Tensor::over(own->base + offset_, layout.dtype, layout.shape, layout.strides, own->tensor.device(),
                         own);
   }

@@ -37,8 +37,8 @@ Tensor GpuActor::overwrite(Tensor tensor, float value) {
 
 float GpuActor::produce_for(const Handle<GpuActor>& reader, int retries) {
   Tensor tensor = gpu_tensor(kShareable, 0);
+  reader.call<&GpuActor::ready>().get();  // From now on, only calls that can be retried are encoded.
   troupe::Future<float> value;
-  // A call that can be retried is always encoded.
   produce_and_use(tensor, 6, Producer::torch_stream, [&] {
     value = retries > 0
                 ? reader.with(troupe::CallOptions().retries(retries)).call<&GpuActor::read_at_once>(tensor)

@@ -316,7 +316,8 @@ TEST_F(GpuGroup, NothingWritesToATensorAfterItsOperationHasFailed) {
 
 TEST_F(GpuGroup, AHungKernelTimesOutAndItsTensorIsKept) {
   run_on_gpus(1, [](Communicator& group) {
-    auto owner = std::make_shared<Tensor>(filled(group, 1));
+    auto owner =
+        std::make_shared<Tensor>(*(*Devices::get())->memory().empty(group.device(), DType::f32, {1000}));
     std::weak_ptr<Tensor> watched = owner;
     Tensor tensor = Tensor::over(owner->data(), DType::f32, {1000}, {1}, group.device(), owner);
     owner.reset();
