@@ -1,6 +1,8 @@
 // The entry points of libnccl.so.2.
 #include <nccl.h>
 
+#include <array>
+#include <cstdio>
 #include <map>
 
 #include "tests/gpu/emulator/context.h"
@@ -103,9 +105,9 @@ const char* ncclGetErrorString(ncclResult_t result) {
 
 // NCCL's src/init.cc: the communicator is not used, and the text belongs to the whole process.
 const char* ncclGetLastError(ncclComm_t) {
-  thread_local std::string text;
-  text = last_nccl_error();
-  return text.c_str();
+  thread_local std::array<char, 1024> text;
+  std::snprintf(text.data(), text.size(), "%s", last_nccl_error().c_str());
+  return text.data();
 }
 
 ncclResult_t ncclGetUniqueId(ncclUniqueId* id) {
