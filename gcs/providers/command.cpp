@@ -1,99 +1,30 @@
 #include "gcs/providers/command.h"
 
-#include <fcntl.h>
-#include <fmt/core.h>
-#include <poll.h>
-#include <signal.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-
-#include <cerrno>
-
-#include "core/os/fd.h"
+#include "core/os/capture.h"
 #include "core/os/process.h"
 
 namespace troupe::gcs {
 namespace {
-
-using Clock = std::chrono::steady_clock;
-
-constexpr std::size_t kMostOutput = std::size_t{256} << 20;
-
-// A file without a name: the command reads it when it likes.
-UniqueFd file_of(const std::string& text) {
-  UniqueFd file(::memfd_create("input", MFD_CLOEXEC));
-  std::size_t done = 0;
-  while (file && done < text.size()) {
-    ssize_t n = ::pwrite(file.get(), text.data() + done, text.size() - done, static_cast<off_t>(done));
-    if (n <= 0) return {};
-    done += static_cast<std::size_t>(n);
-  }
-  return file;
-}
 
 std::string last_line(std::string text) {
   while (!text.empty() && text.back() == '\n') text.pop_back();
   return text.substr(text.rfind('\n') + 1);
 }
 
-// Until both ends are closed; false: not in time, or too much.
-bool read_both(int out, int err, std::string& output, std::string& errors, Clock::time_point end) {
-  pollfd waits[2] = {{out, POLLIN, 0}, {err, POLLIN, 0}};
-  std::string* texts[2] = {&output, &errors};
-  while (waits[0].fd >= 0 || waits[1].fd >= 0) {
-    auto left = std::chrono::duration_cast<std::chrono::milliseconds>(end - Clock::now()).count();
-    if (left <= 0 || output.size() + errors.size() > kMostOutput) return false;
-    if (::poll(waits, 2, static_cast<int>(left)) < 0 && errno != EINTR) return false;
-    for (int i = 0; i < 2; ++i) {
-      if (waits[i].fd < 0 || waits[i].revents == 0) continue;
-      char bytes[1 << 16];
-      ssize_t n = ::read(waits[i].fd, bytes, sizeof bytes);
-      if (n > 0)
-        texts[i]->append(bytes, static_cast<std::size_t>(n));
-      else if (n == 0 || errno != EINTR)
-        waits[i].fd = -1;
-    }
-  }
-  return true;
-}
-
 }  // namespace
 
 Result<std::string> run_command(const std::vector<std::string>& command, const CommandOptions& how) {
-  const std::string& name = command.front();
-  auto program = find_program(name);
-  if (!program) return program.error();
-  UniqueFd in = file_of(how.input);
-  int out[2], err[2];
-  if (!in || ::pipe2(out, O_CLOEXEC) != 0) return system_error(errno, "cannot start " + name);
-  UniqueFd out_read(out[0]), out_write(out[1]);
-  if (::pipe2(err, O_CLOEXEC) != 0) return system_error(errno, "cannot start " + name);
-  UniqueFd err_read(err[0]), err_write(err[1]);
-  SpawnOptions options;
-  options.executable = *program;
-  options.arguments = command;
-  options.environment = overlay_environment({}, {"TROUPE_TOKEN", "TROUPE_HEAD"});
+  std::vector<std::string> environment = overlay_environment({}, {"TROUPE_TOKEN", "TROUPE_HEAD"});
   for (const std::string& prefix : how.unset_prefixes)
-    std::erase_if(options.environment, [&](const std::string& entry) { return entry.starts_with(prefix); });
-  options.fds = {{in.get(), 0}, {out_write.get(), 1}, {err_write.get(), 2}};
-  auto pid = spawn_process(options);
-  if (!pid) return pid.error();
-  out_write.reset();
-  err_write.reset();
-  std::string output, errors;
-  bool in_time = read_both(out_read.get(), err_read.get(), output, errors, Clock::now() + how.limit);
-  if (!in_time) ::kill(-*pid, SIGKILL);
-  int status = 0;
-  ::waitpid(*pid, &status, 0);
-  if (!in_time) {
-    return Error(ErrorKind::unavailable,
-                 fmt::format("{} did not finish within {} s and was killed", name, how.limit.count()));
-  }
+    std::erase_if(environment, [&](const std::string& entry) { return entry.starts_with(prefix); });
+  auto done = capture_command(command, {how.input, std::move(environment), how.limit});
+  if (!done) return done.error();
+  auto& [status, output, errors] = *done;
   bool reports_failure = !how.failure_text.empty() && errors.find(how.failure_text) != std::string::npos;
-  if (status == 0 && !reports_failure) return output;
+  if (status == 0 && !reports_failure) return std::move(output);
   std::string words = last_line(errors.empty() ? output : errors);
   std::string outcome = status == 0 ? std::string("failed") : describe_exit(status);
-  return Error(ErrorKind::internal, name + " " + outcome + (words.empty() ? "" : ": " + words));
+  return Error(ErrorKind::internal, command.front() + " " + outcome + (words.empty() ? "" : ": " + words));
 }
 
 }  // namespace troupe::gcs
