@@ -7,7 +7,7 @@ troupe_library(troupe_core SOURCES ${sources}
 target_compile_features(troupe_core PUBLIC cxx_std_20)
 target_include_directories(troupe_core SYSTEM PUBLIC ${ASIO_INCLUDE} ${CEREAL_INCLUDE} ${XXHASH_INCLUDE}
                            $<BUILD_INTERFACE:${PFR_INCLUDE}>)  # installations have it among our own headers
-target_include_directories(troupe_core SYSTEM PRIVATE ${DLPACK_INCLUDE})
+target_include_directories(troupe_core SYSTEM PRIVATE ${DLPACK_INCLUDE} ${NLOHMANN_INCLUDE})
 target_compile_definitions(troupe_core PUBLIC ASIO_STANDALONE ASIO_NO_DEPRECATED
   # Otherwise Asio chooses its allocator by which standard headers came before it, differently in each file.
   ASIO_DISABLE_STD_ALIGNED_ALLOC)

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "core/blobs/s3/endpoint.h"
 #include "core/http/message.h"
 
 namespace troupe::s3 {
@@ -13,17 +14,35 @@ constexpr std::string_view kScheme = "s3://";
 
 Error wrong(const std::string& why) { return {ErrorKind::invalid_argument, why}; }
 
+Result<AddressingStyle> find_style(const Variables& variable, const Profile& profile) {
+  Setting style = find_setting(variable, {"TROUPE_S3_ADDRESSING_STYLE"}, profile, "s3.addressing_style");
+  if (style.value.empty() || style.value == "auto") return AddressingStyle::automatic;
+  if (style.value == "path") return AddressingStyle::path;
+  if (style.value == "virtual") return AddressingStyle::virtual_hosted;
+  return invalid_setting(style, "auto, path or virtual");
+}
+
+// A wildcard certificate covers only one label, so a name with dots cannot be a host under HTTPS.
+bool can_be_host(const std::string& bucket, bool allows_dots) {
+  auto is_alphanumeric = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); };
+  auto is_allowed = [&](char c) { return is_alphanumeric(c) || c == '-' || (c == '.' && allows_dots); };
+  return bucket.size() >= 3 && bucket.size() <= 63 && is_alphanumeric(bucket.front()) &&
+         is_alphanumeric(bucket.back()) && std::all_of(bucket.begin(), bucket.end(), is_allowed) &&
+         bucket.find("..") == std::string::npos && !is_ip_address(bucket);
+}
+
+bool is_virtual_hosted(const Address& address) {
+  if (address.style == AddressingStyle::path) return false;
+  if (address.style == AddressingStyle::automatic && address.has_custom_endpoint) return false;
+  return !is_ip_address(url_host(address.endpoint)) &&
+         can_be_host(address.bucket, address.endpoint.starts_with("http://"));
+}
+
 }  // namespace
 
 bool is_address(std::string_view text) { return text.substr(0, kScheme.size()) == kScheme; }
 
-Result<Address> parse_address(const std::string& text,
-                              const std::function<std::string(const char* variable)>& variable) {
-  auto first_of = [&](std::initializer_list<const char*> names) {
-    for (const char* name : names)
-      if (std::string value = variable(name); !value.empty()) return value;
-    return std::string();
-  };
+Result<Address> parse_address(const std::string& text, const Variables& variable, const Profile& profile) {
   Address out;
   std::string rest = is_address(text) ? text.substr(kScheme.size()) : "";
   std::size_t slash = std::min(rest.find('/'), rest.size());
@@ -32,20 +51,31 @@ Result<Address> parse_address(const std::string& text,
   while (!out.prefix.empty() && out.prefix.back() == '/') out.prefix.pop_back();
   if (out.bucket.empty() || encode_url(out.bucket) != out.bucket)
     return wrong(fmt::format("expected s3://BUCKET/PREFIX, got \"{}\"", text));
-  out.key = variable("AWS_ACCESS_KEY_ID");
-  out.secret = variable("AWS_SECRET_ACCESS_KEY");
-  if (out.key.empty() || out.secret.empty())
-    return wrong(fmt::format("AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY must be set to access {}", text));
-  out.token = variable("AWS_SESSION_TOKEN");
-  out.region = first_of({"AWS_REGION", "AWS_DEFAULT_REGION"});
-  if (out.region.empty()) out.region = "us-east-1";
-  out.endpoint = first_of({"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
-  if (out.endpoint.empty()) out.endpoint = "https://s3." + out.region + ".amazonaws.com";
-  while (out.endpoint.size() > 1 && out.endpoint.back() == '/') out.endpoint.pop_back();
-  if (out.endpoint.rfind("http://", 0) != 0 && out.endpoint.rfind("https://", 0) != 0)
-    return wrong(
-        fmt::format("AWS_ENDPOINT_URL must start with http:// or https://, got \"{}\"", out.endpoint));
+  auto region = find_region(variable, profile);
+  if (!region) return region.error();
+  auto endpoint = find_endpoint(Service::s3, variable, profile);
+  if (!endpoint) return endpoint.error();
+  auto style = find_style(variable, profile);
+  if (!style) return style.error();
+  out.endpoint = *endpoint;
+  out.has_custom_endpoint = !endpoint->empty();
+  out.style = *style;
+  set_region(out, *region);
   return out;
+}
+
+std::string object_url(const Address& address, const std::string& key) {
+  std::string path;
+  if (!key.empty()) path = "/" + encoded(address.prefix.empty() ? key : address.prefix + "/" + key, true);
+  if (!is_virtual_hosted(address)) return address.endpoint + "/" + address.bucket + path;
+  std::string url = address.endpoint;
+  url.insert(url.find("://") + 3, address.bucket + ".");
+  return url + (path.empty() ? "/" : path);
+}
+
+void set_region(Address& address, const std::string& region) {
+  address.region = region;
+  if (!address.has_custom_endpoint) address.endpoint = aws_endpoint(Service::s3, region);
 }
 
 std::string encoded(std::string_view text, bool keeps_slashes) {

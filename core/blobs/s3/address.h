@@ -1,29 +1,38 @@
-// Where a bucket is, and who asks: "s3://BUCKET/PREFIX", and the variables that tools for S3 know. Pure.
+// Parses "s3://BUCKET/PREFIX" and builds the URLs of requests. All functions are pure.
 #pragma once
 
-#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "core/base/error.h"
+#include "core/blobs/s3/profile.h"
 
 namespace troupe::s3 {
+
+enum class AddressingStyle { automatic, path, virtual_hosted };
 
 struct Address {
   std::string bucket, prefix;  // without slashes at the ends; "" or "runs/7"
   std::string endpoint;        // https://s3.eu-central-1.amazonaws.com
   std::string region;
-  std::string key, secret, token;  // no token: empty
+  bool has_custom_endpoint = false;
+  AddressingStyle style = AddressingStyle::automatic;
 };
 
 bool is_address(std::string_view text);
 
-// From AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION or AWS_DEFAULT_REGION,
-// AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL. invalid_argument: it is no address, or there is no key.
-Result<Address> parse_address(const std::string& text,
-                              const std::function<std::string(const char* variable)>& variable);
+// Takes the region, the endpoint and the addressing style from the environment and the profile, as
+// docs/operations/s3.md describes. Fails with invalid_argument.
+Result<Address> parse_address(const std::string& text, const Variables& variable,
+                              const Profile& profile = {});
+
+// Returns the URL of an object below the prefix, or of the bucket if `key` is empty.
+std::string object_url(const Address& address, const std::string& key);
+
+// Changes the region, and the endpoint unless the user configured it.
+void set_region(Address& address, const std::string& region);
 
 // A part of a URL, percent-encoded as signatures need it; slashes stay.
 std::string encoded(std::string_view text, bool keeps_slashes);

@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <cstdlib>
 #include <ctime>
 #include <fstream>
 #include <sstream>
@@ -17,11 +16,6 @@ constexpr std::uint64_t kMostBytes = 5'000'000'000;       // of one upload
 constexpr std::int64_t kYoung = std::int64_t{24} * 3600;  // seconds
 constexpr std::size_t kFewBlobs = 4;                      // one by one they are found sooner than in a list
 
-std::string variable(const char* name) {
-  const char* value = std::getenv(name);
-  return value == nullptr ? "" : value;
-}
-
 std::string key_of(const std::string& blob) { return "files/" + blob.substr(0, 2) + "/" + blob.substr(2); }
 
 std::string blob_of(const std::string& key) {
@@ -31,9 +25,7 @@ std::string blob_of(const std::string& key) {
 }  // namespace
 
 Result<std::shared_ptr<const Bucket>> Bucket::open(const std::string& address) {
-  auto parsed = parse_address(address, variable);
-  if (!parsed) return parsed.error();
-  auto client = Client::connect(*parsed);
+  auto client = Client::connect(address);
   if (!client) return client.error();
   std::shared_ptr<const Bucket> out(new Bucket(*client));
   auto format = out->text_of("format");
@@ -44,7 +36,7 @@ Result<std::shared_ptr<const Bucket>> Bucket::open(const std::string& address) {
   auto written = (*client)->ask({"PUT", "format", {}, kFormat, {}, {}});
   if (!written) return written.error();
   if (written->status == 404)
-    return Error(ErrorKind::not_found, fmt::format("bucket {} not found", parsed->bucket));
+    return Error(ErrorKind::not_found, fmt::format("bucket {} not found", (*client)->address().bucket));
   return out;
 }
 
@@ -120,23 +112,17 @@ Result<void> Bucket::expect(const std::vector<std::string>& blobs) const {
 Result<std::vector<Object>> Bucket::objects(const std::string& folder) const {
   const Address& address = client_->address();
   std::string before = address.prefix.empty() ? "" : address.prefix + "/";
-  std::vector<Object> out;
-  for (std::string last;;) {
+  auto all = list_all_pages([&](const std::string& token) -> Result<std::string> {
     Request request;
     request.fields = {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", before + folder}};
-    if (!last.empty()) request.fields.emplace_back("start-after", last);
+    if (!token.empty()) request.fields.emplace_back("continuation-token", token);
     auto answer = client_->ask(request);
     if (!answer) return answer.error();
-    auto page = parse_page(answer->body);
-    if (!page) return page.error();
-    if (!page->objects.empty()) last = page->objects.back().key;
-    bool is_last = !page->has_more || page->objects.empty();
-    for (Object& one : page->objects) {
-      one.key.erase(0, before.size());
-      out.push_back(std::move(one));
-    }
-    if (is_last) return out;
-  }
+    return std::move(answer->body);
+  });
+  if (!all) return all;
+  for (Object& one : *all) one.key.erase(0, before.size());
+  return all;
 }
 
 Result<std::uint64_t> Bucket::collect(const std::vector<std::string>& at_once) const {

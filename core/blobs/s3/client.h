@@ -1,10 +1,8 @@
-// Requests to S3, signed and repeated where that may help. libcurl is loaded with the first client.
+// Sends signed requests to one bucket. It retries them, renews credentials and follows the bucket's region.
 //
-// Owner: the store. Thread: any, one request at a time. Each ends: within ten seconds there is a connection,
-// and for no more than thirty nothing comes over it.
+// Owner: the store. Thread-safe; requests run one at a time. transfer.h and retry.h state the time limits.
 #pragma once
 
-#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -14,6 +12,9 @@
 
 #include "core/base/error.h"
 #include "core/blobs/s3/address.h"
+#include "core/blobs/s3/credential_source.h"
+#include "core/blobs/s3/retry.h"
+#include "core/blobs/s3/transfer.h"
 
 namespace troupe::s3 {
 
@@ -26,31 +27,32 @@ struct Request {
   std::string condition;  // a header: "If-None-Match: *"
 };
 
-struct Answer {
-  int status = 0;
-  std::string body, etag;
-  std::int64_t modified = 0;  // Unix seconds; 0: unknown
-  bool is_repeated = false;   // an earlier try may have done it, and its answer was lost
-};
-
 class Client {
  public:
-  static Result<std::shared_ptr<Client>> connect(Address address);
-  ~Client();
-  Client(const Client&) = delete;
-  Client& operator=(const Client&) = delete;
+  // Reads the settings for "s3://BUCKET/PREFIX" from the environment and the AWS files, and sends nothing.
+  // Fails with invalid_argument for a wrong setting, and with unavailable without libcurl.
+  static Result<std::shared_ptr<Client>> connect(const std::string& address);
 
-  // Any answer that says how it is, 404 and 412 too. unavailable: none in time; unauthenticated; internal.
+  // Returns a successful response, or one with status 404 or 412. Fails with unavailable when the retries are
+  // used up, with unauthenticated if credentials are unobtainable or refused, and otherwise with
+  // invalid_argument.
   Result<Answer> ask(const Request& request);
+  // Returns the address as it was configured.
   const Address& address() const { return address_; }
 
  private:
-  explicit Client(Address address) : address_(std::move(address)) {}
-  Result<Answer> ask_once(const Request& request, const std::string& hash);
+  Client(const Address& address, CredentialSource source, RetryPolicy retries,
+         std::unique_ptr<Transfer> transfer);
+  Result<Answer> send(const Request& request, const std::string& hash, const Credentials& credentials);
+  Result<Credentials> replace_credentials(const Credentials& rejected);
+  Error refusal(const Answer& answer, const Credentials& credentials) const;
 
-  Address address_;
-  std::mutex mutex_;
-  void* handle_ = nullptr;
+  const Address address_;
+  const RetryPolicy retries_;
+  std::mutex mutex_;  // Guards the members below.
+  Address target_;    // The address in the region that S3 redirected to, if it did.
+  CredentialSource source_;
+  std::unique_ptr<Transfer> transfer_;
 };
 
 }  // namespace troupe::s3

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -19,9 +20,17 @@ struct Object {
 struct Page {
   std::vector<Object> objects;
   bool has_more = false;
+  std::string next_token;  // The continuation token of the next page.
 };
 
 // A ListBucketResult that was asked for with encoding-type=url. invalid_argument: it is none.
 Result<Page> parse_page(const std::string& text);
+
+// Returns the response for a continuation token, which is empty for the first page.
+using FetchPage = std::function<Result<std::string>(const std::string& token)>;
+
+// Returns the objects of all pages, and never a partial list. Fails with the error of `fetch` or parse_page,
+// or with unavailable if the server does not lead to a last page.
+Result<std::vector<Object>> list_all_pages(const FetchPage& fetch);
 
 }  // namespace troupe::s3
