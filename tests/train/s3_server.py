@@ -5,14 +5,40 @@ import hashlib
 import hmac
 import http.client
 import http.server
+import os
 import threading
 import urllib.parse
+from collections.abc import Callable
+from dataclasses import dataclass
 from http import HTTPStatus
+from pathlib import Path
 
 from moto.server import ThreadedMotoServer
 
 KEY, SECRET, REGION = "troupe", "a+secret/with=signs", "eu-central-1"
 PLAIN = "-_.~"
+Response = tuple[int, dict[str, str], bytes]
+
+
+@dataclass
+class Request:
+    method: str
+    target: str
+    headers: dict[str, str]
+
+    def scope(self) -> list[str]:
+        """Returns the access key, the day and the region of the signature."""
+        return self.headers.get("authorization", "").partition("Credential=")[2].split("/")[:3]
+
+
+def error(status: int, code: str, message: str = "") -> Response:
+    return status, {}, f"<Error><Code>{code}</Code><Message>{message}</Message></Error>".encode()
+
+
+def isolated_environment(home: Path) -> dict[str, str]:
+    """Returns this process's environment without the user's AWS settings and proxies."""
+    kept = {name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "TROUPE_S3_"))}
+    return {name: value for name, value in kept.items() if not name.lower().endswith("_proxy")} | {"HOME": str(home)}
 
 
 def keyed(key: bytes, text: str) -> bytes:
@@ -61,10 +87,13 @@ class Store:
         _, self.port = self.moto.get_host_and_port()
         self.refused: list[str] = []
         self.loses_answers = False  # to conditional changes that were made
+        self.requests: list[Request] = []
+        self.intercept: Callable[[Request], Response | None] = lambda _: None  # A response replaces moto's.
         store = self
 
         class Door(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
+            disable_nagle_algorithm = True
 
             def log_message(self, format: str, *args: object) -> None:  # noqa: A002
                 pass
@@ -72,11 +101,18 @@ class Store:
             def answer(self) -> None:
                 body = self.rfile.read(int(self.headers.get("content-length") or 0))
                 headers = {name.lower(): value for name, value in self.headers.items()}
+                request = Request(self.command, self.path, headers)
+                store.requests.append(request)
+                if response := store.intercept(request):
+                    self.say(*response)
+                    return
                 if wrong := what_is_wrong(self.command, self.path, headers, body):
                     store.refused.append(f"{self.command} {self.path}: {wrong}")
                     self.say(HTTPStatus.FORBIDDEN, {}, f"<Error><Message>{wrong}</Message></Error>".encode())
                     return
-                status, fields, text = store.ask(self.command, self.path, body, headers)
+                bucket, is_virtual, _ = headers["host"].partition(".localhost")
+                target = f"/{bucket}{self.path}" if is_virtual else self.path
+                status, fields, text = store.ask(self.command, target, body, headers | {"host": "127.0.0.1"})
                 if store.loses_answers and status == HTTPStatus.OK and {"if-match", "if-none-match"} & headers.keys():
                     status = HTTPStatus.GATEWAY_TIMEOUT
                 self.say(status, fields, text)
@@ -84,7 +120,7 @@ class Store:
             def say(self, status: int, headers: dict[str, str], body: bytes) -> None:
                 self.send_response(status)
                 for name, value in headers.items():
-                    if name.lower() in ("etag", "last-modified"):
+                    if name.lower() in ("etag", "last-modified", "x-amz-bucket-region"):
                         self.send_header(name, value)
                 self.send_header("Content-Length", headers.get("content-length", "0") if self.command == "HEAD" else str(len(body)))
                 self.end_headers()
@@ -94,7 +130,7 @@ class Store:
             do_GET = do_PUT = do_DELETE = do_HEAD = answer
 
         self.door = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Door)
-        threading.Thread(target=self.door.serve_forever, daemon=True).start()
+        threading.Thread(target=self.door.serve_forever, args=(0.02,), daemon=True).start()
         self.ask("PUT", "/runs", b"", {})
 
     def ask(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> tuple[int, dict[str, str], bytes]:

@@ -1,19 +1,22 @@
 """Checkpoints in a bucket: as in a folder."""
 
-import os
+import itertools
+import json
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
 import unittest
+import urllib.parse
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "serve"))
 from support import eventually, need
 
 need("moto[server]")
-from s3_server import Store  # noqa: E402
+from s3_credential_server import CredentialServer  # noqa: E402
+from s3_server import KEY, REGION, SECRET, Request, Response, Store, error, isolated_environment  # noqa: E402
 
 
 class Bucket(unittest.TestCase):
@@ -22,7 +25,7 @@ class Bucket(unittest.TestCase):
         self.addCleanup(self.store.end)
         self.folder = Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.folder)
-        self.environment = os.environ | self.store.variables()
+        self.environment = isolated_environment(self.folder) | self.store.variables()
 
     def digits(self, *words: str, **variables: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
@@ -74,6 +77,174 @@ class Bucket(unittest.TestCase):
         self.assertIn("AWS_ACCESS_KEY_ID", self.digits("--checkpoint", "s3://runs/x", AWS_ACCESS_KEY_ID="").stderr)
         self.assertIn("bucket none not found", self.digits("--checkpoint", "s3://none/x").stderr)
         self.assertIn("the signature is wrong", self.digits("--checkpoint", "s3://runs/x", AWS_SECRET_ACCESS_KEY="no").stderr)
+
+
+class Access(unittest.TestCase):
+    """Credentials, addresses, retries and listings. Every endpoint, even an unused one, is a mock on loopback."""
+
+    numbers = itertools.count()
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.store = Store()
+        cls.addClassCleanup(cls.store.end)
+
+    def setUp(self) -> None:
+        self.store.requests.clear()
+        self.store.intercept = lambda _: None
+        self.sources = CredentialServer()
+        self.addCleanup(self.sources.end)
+        self.home = Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.home)
+        self.keys = {"AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": SECRET}
+        self.environment = isolated_environment(self.home) | {
+            "AWS_REGION": REGION,
+            "AWS_ENDPOINT_URL": self.store.variables()["AWS_ENDPOINT_URL"],
+            "AWS_ENDPOINT_URL_STS": self.sources.url,
+            "AWS_EC2_METADATA_SERVICE_ENDPOINT": self.sources.url,
+        }
+
+    def write(self, name: str, text: str) -> str:
+        path = self.home / name
+        path.parent.mkdir(exist_ok=True)
+        path.write_bytes(text.encode())
+        return str(path)
+
+    def run_program(self, *words: str, **variables: str) -> str:
+        done = subprocess.run(words, env=self.environment | variables, capture_output=True, text=True, check=False, timeout=200)
+        output = done.stdout + done.stderr
+        self.assertNotIn(SECRET, output)
+        return output
+
+    def bind(self, **variables: str) -> str:
+        """Writes a blob and a name under a new prefix, and returns the list of names or the error."""
+        return self.run_program("trainee", f"bind=s3://runs/access{next(self.numbers)}", **variables)
+
+    def assert_binds(self, **variables: str) -> None:
+        self.assertEqual(self.bind(**variables), "some/name\n")
+
+    def keys_used(self) -> list[str]:
+        return [key for key, _ in itertools.groupby(request.scope()[0] for request in self.store.requests)]
+
+    def expire(self, key: str, method: str, rotated: dict[str, str] | None = None) -> None:
+        """Rejects the key in requests with this method, and then rewrites the files in `rotated`."""
+
+        def intercept(request: Request) -> Response | None:
+            if request.scope()[0] != key or request.method != method:
+                return None
+            for name, text in (rotated or {}).items():
+                self.write(name, text)
+            return error(400, "ExpiredToken", "The provided token has expired.")
+
+        self.store.intercept = intercept
+
+    def test_a_profile_is_read_again_when_its_token_expires(self) -> None:
+        def profile(key: str) -> str:
+            return f"\ufeff[work]\r\naws_access_key_id = {key}\r\naws_secret_access_key = {SECRET}\r\naws_session_token = t0ken\r\n"
+
+        self.write(".aws/credentials", profile("old"))
+        config = self.write("elsewhere", f"[profile work]\nregion = {REGION}\n")
+        self.expire("old", "HEAD", {".aws/credentials": profile("new")})  # This response has no error code.
+        self.assert_binds(AWS_PROFILE="work", AWS_CONFIG_FILE=config, AWS_REGION="")
+        self.assertEqual(self.keys_used(), ["old", "new"])
+        self.assertEqual({request.headers["x-amz-security-token"] for request in self.store.requests}, {"t0ken"})
+
+    def test_an_expired_token_in_the_environment_is_reported(self) -> None:
+        self.expire(KEY, "GET")
+        self.assertRegex(self.bind(**self.keys), "ExpiredToken.*came from AWS_ACCESS_KEY_ID")
+        self.assertEqual(len(self.store.requests), 1)
+
+    def test_environment_keys_work_without_the_named_profile(self) -> None:
+        output = self.bind(AWS_PROFILE="absent", **self.keys)
+        self.assertIn("some/name", output)
+        self.assertIn('got "absent"', output)
+        self.assertRegex(self.bind(AWS_PROFILE="absent"), 'failed: .*AWS_PROFILE must be .* got "absent"')
+
+    def test_a_credential_process_runs_again_when_its_token_expires(self) -> None:
+        def output(key: str) -> str:
+            return json.dumps({"Version": 1, "AccessKeyId": key, "SecretAccessKey": SECRET, "Expiration": "2100-01-01T00:00:00+00:00"})
+
+        keys = self.write("my keys", output("old"))
+        self.write(".aws/config", f'[default]\ncredential_process = cat "{keys}"\n')
+        self.expire("old", "PUT", {"my keys": output("new")})
+        self.assert_binds()
+        self.assertEqual(self.keys_used(), ["old", "new"])
+
+    def test_a_failing_credential_process_leaks_nothing(self) -> None:
+        self.write(".aws/config", f"[default]\ncredential_process = sh -c 'echo {SECRET}; echo {SECRET} >&2; exit 4'\n")
+        self.assertIn('credential_process in profile "default" failed: sh exited with status 4', self.bind())
+
+    def test_web_identity_uses_the_rotated_token(self) -> None:
+        variables = {"AWS_WEB_IDENTITY_TOKEN_FILE": self.write("jwt", "first+/=\n"), "AWS_ROLE_ARN": "arn:aws:iam::1:role/train"}
+        self.expire("sts1", "PUT", {"jwt": "second"})
+        self.assert_binds(**variables)
+        self.assertEqual(self.keys_used(), ["sts1", "sts2"])
+        self.assertEqual(self.sources.proofs, ["first+/=", "second"])
+        self.sources.failures = [error(400, "InvalidIdentityToken", "second is invalid")]
+        self.assertIn("(InvalidIdentityToken): *** is invalid", self.bind(**variables))
+
+    def test_a_container_role_is_retried_and_uses_the_rotated_token(self) -> None:
+        self.sources.failures = [error(500, "InternalError")]
+        self.expire("container1", "PUT", {"token": "second"})
+        self.assert_binds(
+            AWS_CONTAINER_CREDENTIALS_FULL_URI=self.sources.url + "/container",
+            AWS_CONTAINER_AUTHORIZATION_TOKEN="ignored",
+            AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=self.write("token", "first"),
+        )
+        self.assertEqual(self.sources.proofs, ["first", "second"])
+
+    def test_all_checkpoints_of_a_process_share_credentials(self) -> None:
+        words = ["digits", "--steps", "20", "--checkpoint", "s3://runs/shared"]
+        self.assertIn("digits: ok", self.run_program(*words, AWS_CONTAINER_CREDENTIALS_FULL_URI=self.sources.url + "/container"))
+        opened = [request for request in self.store.requests if request.method == "GET" and request.target.endswith("/format")]
+        self.assertLess(len(self.sources.proofs), len(opened))
+
+    def test_the_instance_role_needs_the_opt_in(self) -> None:
+        self.assertIn("TROUPE_S3_INSTANCE_ROLE=1", self.bind())
+        self.assertEqual(self.sources.paths, [])
+        self.assert_binds(TROUPE_S3_INSTANCE_ROLE="1")
+        self.assertEqual(self.keys_used(), ["instance1"])
+
+    def test_virtual_hosted_addresses_are_signed(self) -> None:
+        host = f"localhost:{self.store.door.server_address[1]}"  # libcurl maps *.localhost to loopback.
+        self.write(".aws/config", "[default]\ns3 =\n  addressing_style = virtual\n")
+        self.assert_binds(AWS_ENDPOINT_URL=f"http://{host}", **self.keys)
+        self.assertEqual({request.headers["host"] for request in self.store.requests}, {f"runs.{host}"})
+
+    def test_the_region_of_the_bucket_is_followed_or_named(self) -> None:
+        redirect = (301, {"x-amz-bucket-region": REGION}, b"")
+        self.store.intercept = lambda request: redirect if request.scope()[2] != REGION else None
+        self.assert_binds(AWS_REGION="", **self.keys)
+        self.assertEqual([request.scope()[2] for request in self.store.requests].count("us-east-1"), 1)
+        self.store.intercept = lambda _: redirect
+        self.assertIn(f"in the region {REGION}, not us-east-1; check AWS_REGION", self.bind(AWS_REGION="", **self.keys))
+
+    def test_transient_errors_are_retried_up_to_the_limit(self) -> None:
+        failures = [error(400, "RequestTimeout"), error(503, "SlowDown")]
+        self.store.intercept = lambda request: failures.pop() if failures and request.method == "PUT" else None
+        self.assert_binds(**self.keys)
+        self.assertEqual(failures, [])
+        self.store.requests.clear()
+        self.store.intercept = lambda _: error(500, "InternalError")
+        self.assertIn("500 (InternalError)", self.bind(AWS_MAX_ATTEMPTS="2", **self.keys))
+        self.assertEqual(len(self.store.requests), 2)
+
+    def test_an_empty_page_does_not_end_a_listing(self) -> None:
+        def page(truncated: str, rest: str) -> Response:
+            return 200, {}, f"<ListBucketResult><IsTruncated>{truncated}</IsTruncated>{rest}</ListBucketResult>".encode()
+
+        def intercept(request: Request) -> Response | None:
+            fields = dict(urllib.parse.parse_qsl(request.target.partition("?")[2]))
+            if "list-type" not in fields:
+                return None
+            if fields.get("continuation-token") == "1+/=&":
+                return page("false", f"<Contents><Key>{fields['prefix']}name</Key></Contents>")
+            return page("true", "<NextContinuationToken>1+/=&amp;</NextContinuationToken>")
+
+        self.store.intercept = intercept
+        self.assert_binds(**self.keys)
+        self.store.intercept = lambda request: page("true", "") if "list-type" in request.target else None
+        self.assertIn("NextContinuationToken is missing", self.bind(**self.keys))
 
 
 if __name__ == "__main__":
