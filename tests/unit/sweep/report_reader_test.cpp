@@ -1,4 +1,5 @@
 #include "actors/sweep/metrics/report_reader.h"
+#include "actors/support/tensorboard/events.h"
 
 #include <fmt/core.h>
 #include <gmock/gmock.h>
@@ -10,7 +11,6 @@
 #include <fstream>
 
 #include "actors/sweep/metrics/event_files.h"
-#include "actors/sweep/report/tensorboard.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {
@@ -241,10 +241,10 @@ TEST(EventFiles, OnlyNewAndCompleteRecordsAreRead) {
   std::string directory = testing::TempDir() + "/events-" + std::to_string(::getpid());
   std::filesystem::create_directories(directory + "/logs");
   std::ofstream file(directory + "/logs/events.out.tfevents.1", std::ios::binary);
-  file << tensorboard_value(0, 1, "earlier", 9) << std::flush;
+  file << tensorboard::scalar_event(0, 1, "earlier", 9) << std::flush;
   EventFiles files;
   files.watch(directory, true);
-  std::string record = tensorboard_value(0, 300, "val/loss", 0.5F);
+  std::string record = tensorboard::scalar_event(0, 300, "val/loss", 0.5F);
   std::string found;
   for (const std::string& piece : {record.substr(0, 20), record.substr(20)}) {
     EXPECT_EQ(found, "");

@@ -1,4 +1,5 @@
 #include "actors/sweep/report/report.h"
+#include "actors/support/tensorboard/events.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>
@@ -6,7 +7,6 @@
 #include <filesystem>
 
 #include "actors/sweep/folder.h"
-#include "actors/sweep/report/tensorboard.h"
 
 namespace troupe::sweep {
 namespace {
@@ -49,8 +49,8 @@ TEST(Report, TextOfUsersStaysText) {
 
 // The value 0.5 of "loss" at step 3, as TensorFlow writes it.
 TEST(TensorBoard, RecordsAsItWritesThem) {
-  EXPECT_EQ(crc32c("123456789"), 0xe3069283);
-  std::string record = tensorboard_value(0, 3, "loss", 0.5F);
+  EXPECT_EQ(tensorboard::crc32c("123456789"), 0xe3069283);
+  std::string record = tensorboard::scalar_event(0, 3, "loss", 0.5F);
   ASSERT_EQ(record.size(), 8 + 4 + 26 + 4U);
   EXPECT_EQ(record.substr(12, 26),
             std::string("\x09\0\0\0\0\0\0\0\0\x10\x03\x2a\x0d\x0a\x0b\x0a\x04loss\x15\0\0\0\x3f", 26));
