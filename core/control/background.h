@@ -8,12 +8,28 @@
 
 #include <condition_variable>
 #include <functional>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <queue>
 #include <thread>
 
 namespace troupe {
+
+// Returns a promise for the calling thread, and a task that any thread can run once to resolve it with the
+// result of `work`. The result travels in a std::future, because ThreadSanitizer does not see the
+// synchronization inside libkj.
+template <class R>
+std::pair<kj::Promise<R>, std::function<void()>> cross_thread_task(std::function<R()> work) {
+  auto done = kj::newPromiseAndCrossThreadFulfiller<void>();
+  auto fulfiller = std::make_shared<decltype(done.fulfiller)>(kj::mv(done.fulfiller));
+  auto task = std::make_shared<std::packaged_task<R()>>(std::move(work));
+  auto promise = done.promise.then([result = task->get_future()]() mutable { return result.get(); });
+  return {kj::mv(promise), [task, fulfiller] {
+            (*task)();
+            (*fulfiller)->fulfill();
+          }};
+}
 
 class Background {
  public:
@@ -25,10 +41,9 @@ class Background {
   // In the order in which they come. `work` does not throw.
   template <class R>
   kj::Promise<R> run(std::function<R()> work) {
-    auto pair = kj::newPromiseAndCrossThreadFulfiller<R>();
-    auto answer = std::make_shared<decltype(pair.fulfiller)>(kj::mv(pair.fulfiller));
-    add([answer, work = std::move(work)] { (*answer)->fulfill(work()); });
-    return kj::mv(pair.promise);
+    auto [promise, task] = cross_thread_task(std::move(work));
+    add(std::move(task));
+    return kj::mv(promise);
   }
 
  private:

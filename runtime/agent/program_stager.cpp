@@ -7,6 +7,7 @@
 
 #include "core/blobs/fetch.h"
 #include "core/config/head_connection.h"
+#include "core/control/background.h"
 #include "core/control/kj_error.h"
 #include "core/control/loop.h"
 #include "core/os/signals.h"
@@ -104,20 +105,21 @@ kj::Promise<Result<StagedProgram>> ProgramStager::stage(std::uint64_t job, Stage
     task.thread.join();
     return true;
   });
-  auto result = kj::newPromiseAndCrossThreadFulfiller<Result<StagedProgram>>();
-  auto fulfiller = std::make_shared<decltype(result.fulfiller)>(kj::mv(result.fulfiller));
+  auto [promise, work] = cross_thread_task<Result<StagedProgram>>(
+      [request = std::move(request), downloader = Downloader(job, std::move(head), is_stopping_)] {
+        return stage_from_cluster(request, downloader);
+      });
   Task& task = tasks_.emplace_back();
   try {
-    task.thread = thread_without_signals([&task, fulfiller, request = std::move(request),
-                                          downloader = Downloader(job, std::move(head), is_stopping_)] {
-      (*fulfiller)->fulfill(stage_from_cluster(request, downloader));
+    task.thread = thread_without_signals([&task, work = std::move(work)] {
+      work();
       task.is_done = true;
     });
   } catch (const std::system_error& failure) {
     tasks_.pop_back();
     return Result<StagedProgram>(system_error(failure.code().value(), "cannot start a thread"));
   }
-  return kj::mv(result.promise);
+  return kj::mv(promise);
 }
 
 }  // namespace troupe

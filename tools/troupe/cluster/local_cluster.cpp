@@ -20,6 +20,13 @@
 namespace troupe::tools {
 namespace {
 
+// ThreadSanitizer stops a process for seconds while it symbolizes a report, even one that it then suppresses.
+#ifdef __SANITIZE_THREAD__
+constexpr bool kHasThreadSanitizer = true;
+#else
+constexpr bool kHasThreadSanitizer = false;
+#endif
+
 using Clock = std::chrono::steady_clock;
 constexpr auto kStartPatience = std::chrono::seconds(90);
 constexpr auto kEndPatience = std::chrono::seconds(10);
@@ -77,7 +84,8 @@ LocalCluster::LocalCluster(int nodes, const std::vector<std::string>& node_argum
     members_.reserve(static_cast<std::size_t>(nodes) + 1);
     std::vector<std::string> head = {"head"};
     // No other could take the place of an only node, so it is given time where the machine is overloaded.
-    if (nodes == 1) head.insert(head.end(), {"--heartbeat-timeout", "5000"});
+    if (nodes == 1 || kHasThreadSanitizer)
+      head.insert(head.end(), {"--heartbeat-timeout", kHasThreadSanitizer ? "15000" : "5000"});
     address_ = await_line(start("head", std::move(head)), "head: listening on ");
     for (int i = 1; i <= nodes; ++i) {
       std::vector<std::string> arguments = {"node", "--head", address_, "--name", "n" + std::to_string(i),
