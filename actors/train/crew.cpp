@@ -1,11 +1,14 @@
+// Starts the ranks and forms their groups.
 #include "actors/train/crew.h"
+
+#include <fmt/core.h>
 
 #include <algorithm>
 #include <chrono>
-#include <cstdio>
+#include <numeric>
 #include <utility>
 
-#include "actors/train/answers.h"
+#include "actors/train/announce.h"
 #include "troupe/runtime.h"
 
 namespace troupe::train {
@@ -13,13 +16,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kLook = 2ms;
 constexpr auto kPatience = 1s;  // with one that the others can do without
-constexpr auto kAnswer = 60s;   // it may still be writing its part of a checkpoint
 constexpr auto kLong = 5s;      // to wait without a word
 constexpr auto kNotice = 10s;   // in which it leaves
-constexpr int kLast = -1000;    // whoever wants the place comes before it
-constexpr int kRetries = 3;     // of a call whose rank died, one after the other
+constexpr auto kGpuJoinTimeout = 5min;
+constexpr int kLast = -1000;  // whoever wants the place comes before it
+constexpr int kRetries = 3;   // of a call whose rank died, one after the other
 
 ActorOptions asking(ActorOptions options, const Settings& settings) {
   if (settings.cpus > 0) options.cpus(settings.cpus);
@@ -27,28 +29,29 @@ ActorOptions asking(ActorOptions options, const Settings& settings) {
   return options.max_restarts(-1);
 }
 
-void tell_why_waiting(const Gang& gang) {
+// Returns false if the gang has its resources.
+bool tell_why_waiting(const Gang& gang) {
+  if (gang.size() == 0) return false;
   std::string problem;
   auto asked = gang.waiting();
   std::string why = result_of(asked, problem).value_or("");
-  if (!why.empty()) std::fprintf(stderr, "training is waiting for resources: %s\n", why.c_str());
+  if (!why.empty()) announce("training is waiting for resources: " + why);
+  return !why.empty();
 }
 
 }  // namespace
 
-Crew::Crew(const detail::Recipe& recipe, const Settings& settings) {
-  bool evaluates = settings.evaluate_every > 0;
+Crew::Crew(const detail::Recipe& recipe, const Settings& settings) : settings_(settings) {
   auto count = static_cast<int>(settings.ranks);
   if (!has_reserved_places()) {  // a gang would wait beside them
     Bundle bundle;
     bundle.cpus(settings.cpus).gpus(settings.gpus);
     GangOptions places;
     settings.spreads ? places.spread() : places.pack();
-    gang_ = Gang(count + (evaluates ? 1 : 0), bundle, places);
+    gang_ = Gang(count, bundle, places);
   }
   auto seat = [&](int i) { return asking(gang_.size() > 0 ? gang_.seat(i) : ActorOptions(), settings); };
-  for (int i = 0; i < count; ++i) least_.push_back(spawn<Rank>(seat(i), recipe, settings));
-  if (evaluates) evaluator_ = spawn<Evaluator>(seat(count), recipe, settings.seed);
+  for (int i = 0; i < count; ++i) required_.push_back(spawn<Rank>(seat(i), recipe, settings));
   wait_for_places();
   auto places = GangOptions().priority(kLast).preemptible(kNotice);
   for (std::uint32_t i = settings.ranks; i < settings.most_ranks; ++i) {
@@ -68,9 +71,8 @@ void Crew::wait_for_places() const {
 }
 
 Crew::~Crew() {
-  for (auto& rank : least_) (void)rank.kill();
+  for (auto& rank : required_) (void)rank.kill();
   for (auto& extra : extras_) (void)extra.rank.kill();
-  if (evaluator_) (void)evaluator_.kill();
 }
 
 void Crew::prepare(Extra& extra) {
@@ -89,9 +91,12 @@ void Crew::add_extras() {
             std::max<std::chrono::nanoseconds>(end - std::chrono::steady_clock::now(), 0ns)))
       continue;
     std::string problem;
-    extra.has_joined = result_of(extra.prepared, problem).has_value();
-    if (!extra.has_joined) prepare(extra);
-    if (extra.has_joined) ranks_.push_back(extra.rank);
+    std::optional<Prepared> prepared = result_of(extra.prepared, problem);
+    extra.has_joined = prepared.has_value();
+    if (prepared)
+      add_rank(extra.rank, *prepared);
+    else
+      prepare(extra);
   }
 }
 
@@ -100,129 +105,108 @@ bool Crew::has_more() {
                      [](const Extra& extra) { return !extra.has_joined && extra.prepared.ready(); });
 }
 
-// The least are away, perhaps for the very places of the others, who alone have the last steps.
+// The required ranks may be waiting for the very resources of the elastic ranks, which alone have the last
+// steps.
 void Crew::relieve_extras() {
-  if (ranks_.size() <= least_.size() || std::exchange(has_relieved_, true)) return;
-  auto others = std::span(ranks_).subspan(least_.size());
-  refuge_.take_from_any(others);
-  if (refuge_.is_empty()) return;
+  if (ranks_.size() <= required_.size() || std::exchange(has_relieved_, true)) return;
+  auto others = std::span(ranks_).subspan(required_.size());
+  std::string problem;
+  if (!copy_)
+    copy_ = DriverCopy::take(others, tensors_, source_rule_, DriverCopy::Contents::resumable_state, problem);
+  if (!copy_) return;
   for (auto& rank : others) rank.tell<&Rank::release>();
 }
 
-void Crew::prepare_least(State& out) {
-  std::vector<Future<std::uint64_t>> prepared;
-  for (auto& rank : least_)
-    prepared.push_back(rank.with(CallOptions().retries(kRetries)).call<&Rank::prepare>());
-  bool has_told = gang_.size() == 0;
-  for (auto& one : prepared) {
-    if (!one.wait_for(kPatience)) relieve_extras();
-    if (!one.wait_for(kLong) && !std::exchange(has_told, true)) tell_why_waiting(gang_);
-    out.samples = result_of(one, out.problem).value_or(out.samples);
-  }
-  if (!out.problem.empty() || has_resumed_) return;
-  auto resumed = least_.front().call<&Rank::resume>();
-  has_resumed_ = result_of(resumed, out.problem).has_value();
-}
-
-Crew::State Crew::form(Formation formation) {
-  State out;
-  prepare_least(out);
-  if (formation.goes_back) refuge_.clear();
-  if (out.problem.empty()) refuge_.offer_to(least_.front(), out.problem);
-  if (!out.problem.empty()) return out;
-  ranks_ = least_;
-  add_extras();
-  formation.ranks = static_cast<std::uint32_t>(ranks_.size());
-  // Rank i is the i-th of them, wherever it runs.
-  Group group = ranks_.size() > 1 ? make_group(ranks_, GroupOptions().keep_order()) : Group();
-  std::vector<Future<Formed>> joined;
-  std::vector<Future<RankView>> seen;
-  for (auto& rank : ranks_) {
-    joined.push_back(rank.call<&Rank::join>(group, formation));
-    seen.push_back(rank.call<&Rank::view>());
-  }
-  views_.assign(ranks_.size(), {});
-  for (std::size_t i = 0; i < ranks_.size(); ++i) {
-    auto formed = answer_of(i, joined[i], out.problem);
-    auto view = answer_of(i, seen[i], out.problem);
-    if (!formed || !view) continue;
-    views_[i] = *view;
-    out.step = formed->step;
-    out.loss = formed->loss;
-    if (out.problem.empty()) out.problem = formed->problem;
-  }
-  return out;
-}
-
-// One beyond the least may have lost its place, and would answer when it has another: the others tell that it
-// is gone.
-template <class R>
-std::optional<R> Crew::answer_of(std::size_t rank, Future<R>& future, std::string& problem) {
-  if (rank >= least_.size() && !future.wait_for(kAnswer)) {
-    if (problem.empty()) problem = "an elastic rank stopped responding";
-    return std::nullopt;
-  }
-  std::string own;
-  auto answer = result_of(future, own);
-  if (problem.empty()) problem = own;
-  return answer;
-}
-
-void Crew::begin(const Orders& orders) {
-  refuge_.clear();  // all have it
-  has_relieved_ = false;
-  running_.clear();
-  for (auto& rank : ranks_) running_.push_back(rank.call<&Rank::train>(orders));
-}
-
-std::vector<Report> Crew::end() {
-  std::vector<Report> out;
-  for (std::size_t i = 0; i < running_.size(); ++i) {
-    std::string problem;
-    // An order that had not reached a lost rank waits for its next place.
-    while (i < least_.size() && !running_[i].wait_for(kPatience))
-      if (running_.back().ready() && !running_[i].wait_for(kPatience)) relieve_extras();
-    out.push_back(answer_of(i, running_[i], problem).value_or(Report()));
-    if (!problem.empty()) out.back().problem = problem;
-    views_[i].busy = out.back().busy;
-    views_[i].per_sample =
-        out.back().busy / static_cast<double>(std::max<std::uint64_t>(out.back().samples, 1));
-  }
-  running_.clear();
-  return out;
-}
-
 void Crew::release(bool is_saved) {
-  if (!is_saved) refuge_.take_from_any(ranks_);
+  std::string problem;
+  if (!is_saved && !copy_)
+    copy_ = DriverCopy::take(ranks_, tensors_, source_rule_, DriverCopy::Contents::resumable_state, problem);
   for (auto& rank : ranks_) rank.tell<&Rank::release>();
 }
 
-void Crew::evaluate() {
-  evaluation_ = evaluator_.with(CallOptions().retries(kRetries))
-                    .call<&Evaluator::evaluate>(ranks_.front().call<&Rank::parameters>());
+void Crew::add_rank(const Handle<Rank>& rank, const Prepared& prepared) {
+  if (samples_ != 0 && prepared.samples != samples_ && !ranks_.empty())
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("Model::samples() must be the same on all ranks, got {} on {} and {} on {}",
+                          samples_, views_[0].node, prepared.samples, prepared.view.node)));
+  if (settings_.drop_last && prepared.samples < settings_.batch)
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("with drop_last(), batch_size() must be at most the number of samples ({}), got {}",
+                          prepared.samples, settings_.batch)));
+  ranks_.push_back(rank);
+  views_.push_back(prepared.view);
+  samples_ = prepared.samples;
+  is_on_gpu_ = prepared.is_on_gpu;
+  job_id_ = prepared.job_id;
+  for (const std::string& warning : prepared.warnings) warn_once(warning);
 }
 
-std::optional<Numbers> Crew::evaluation() {
-  if (!evaluation_.valid()) return std::nullopt;
-  while (!evaluation_.wait_for(kLook))
-    if (running_.empty() || running_.front().ready()) return std::nullopt;
-  std::string problem;
-  return result_of(evaluation_, problem);
+void Crew::add_required(std::string& problem) {
+  std::vector<Future<Prepared>> calls;
+  calls.reserve(required_.size());
+  for (auto& rank : required_)
+    calls.push_back(rank.with(CallOptions().retries(kRetries)).call<&Rank::prepare>());
+  std::vector<Prepared> all;
+  bool has_told = false;
+  for (auto& call : calls) {
+    if (!call.wait_for(kPatience)) relieve_extras();
+    if (!call.wait_for(kLong) && !std::exchange(has_told, true) && !tell_why_waiting(gang_))
+      announce(fmt::format("training is waiting for rank {} to construct its model", all.size()));
+    all.push_back(result_of(call, problem).value_or(Prepared()));
+  }
+  if (!problem.empty()) return;
+  ranks_.clear();
+  views_.clear();
+  for (std::size_t i = 0; i < all.size(); ++i) add_rank(required_[i], all[i]);
 }
 
-std::optional<Numbers> Crew::evaluate_now() {
-  evaluation_ = {};  // of earlier ones
-  auto asked = ranks_.front().call<&Rank::evaluate>();
-  std::string problem;
-  return result_of(asked, problem);
+Formation Crew::make_formation() {
+  Formation formation;
+  formation.ranks = static_cast<std::uint32_t>(ranks_.size());
+  if (formation.ranks == 1) return formation;
+  auto options =
+      GroupOptions().keep_order().timeout(std::chrono::milliseconds(collective_timeout_ms(settings_)));
+  formation.control = make_group(ranks_, options);
+  if (is_on_gpu_ && settings_.gpus >= 1)
+    formation.gpu_group = make_group(ranks_, options.gpu().join_timeout(kGpuJoinTimeout));
+  else if (is_on_gpu_)
+    warn_once(
+        fmt::format("gradients are reduced through host memory, because NCCL needs a whole GPU for each "
+                    "rank, and gpus() is {}",
+                    settings_.gpus));
+
+  if (settings_.zero_stage == 0) {
+    formation.shard_groups.resize(formation.ranks);
+    std::iota(formation.shard_groups.begin(), formation.shard_groups.end(), 0);
+  } else if (settings_.shard_group_size) {
+    std::vector<std::string> nodes;
+    for (const RankView& view : views_) nodes.push_back(view.node);
+    formation.shard_groups = assign_shard_groups(nodes, *settings_.shard_group_size);
+    if (formation.shard_groups.empty())
+      warn_once(
+          fmt::format("the state is sharded across all {} ranks, because hybrid_sharding() cannot divide "
+                      "them into equal groups",
+                      formation.ranks));
+  }
+  formation.shard_groups.resize(formation.ranks, 0);
+  return formation;
 }
 
-std::optional<std::vector<Parameter>> Crew::parameters() {
-  auto asked = ranks_.front().call<&Rank::parameters>();
+std::string Crew::form() {
   std::string problem;
-  auto found = result_of(asked, problem);
-  if (!found) return std::nullopt;
-  return read(*found);
+  add_required(problem);
+  if (!problem.empty()) return problem;
+  add_extras();
+  if (tensors_.empty()) {
+    auto call = ranks_.front().call<&Rank::tensors>();
+    tensors_ = result_of(call, problem).value_or(tensors_);
+    if (!problem.empty()) return problem;
+  }
+  Formation formation = make_formation();
+  call_all([&](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::join>(formation); }, problem);
+  return problem;
 }
 
 }  // namespace troupe::train

@@ -1,16 +1,19 @@
-// The ranks of a training, and who evaluates beside them: all that runs elsewhere.
+// The rank actors of a training: their resources, their groups, and the calls that go to all of them.
 //
-// Owner: the run. Thread: its own. They end with it. Lost ranks are answers; what a model throws, and places
-// that no cluster could have, are thrown.
+// Owner: the run, whose end also ends the ranks. Thread: the run's. A lost rank is reported in a `problem`
+// string. Exceptions of the model, and resources that the cluster could never provide, are thrown.
 #pragma once
 
+#include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
-#include "actors/train/evaluator.h"
+#include "actors/train/answers.h"
+#include "actors/train/driver_copy.h"
+#include "actors/train/plan/hang_detector.h"
 #include "actors/train/rank/rank.h"
-#include "actors/train/refuge.h"
 #include "troupe/gang.h"
 
 namespace troupe::train {
@@ -22,58 +25,92 @@ class Crew {
   Crew(const Crew&) = delete;
   Crew& operator=(const Crew&) = delete;
 
-  struct State {
-    std::uint64_t step = 0, samples = 0;
-    double loss = 0;
-    std::string problem;  // empty: all stand at that step
-  };
-  // Waits until the least have places, and lets them and whoever else is there agree on a state.
-  State form(Formation formation);
-  bool has_more();  // others have come since
+  // Waits until the required ranks have constructed their models, and joins them and the available elastic
+  // ranks into groups. Returns the problem, if any.
+  std::string form();
+  bool has_more();  // Whether elastic ranks have become ready since.
 
-  // All begin; all end, or fail together.
-  void begin(const Orders& orders);
-  std::vector<Report> end();
-  // Who must go may. Unless it is saved, the state is kept here until they have formed again.
-  void release(bool is_saved);
-
-  // Evaluates the parameters as they are now, beside what follows.
-  void evaluate();
-  bool is_evaluating() const { return evaluation_.valid(); }
-  // What has come of it, if it is there before the first rank has ended its stretch.
-  std::optional<Numbers> evaluation();
-  // On the first rank, which has nothing else to do. None: it is lost.
-  std::optional<Numbers> evaluate_now();
-
-  std::optional<std::vector<Parameter>> parameters();  // none: their rank is lost
+  // These are valid after form().
+  const std::vector<Handle<Rank>>& ranks() const { return ranks_; }
   const std::vector<RankView>& views() const { return views_; }
+  const std::vector<StateTensor>& tensors() const { return tensors_; }
+  std::uint64_t samples() const { return samples_; }
+  const std::string& job_id() const { return job_id_; }
+
+  // Calls `start(rank, index)` for every rank, and returns the results. That of a lost rank is
+  // default-constructed. `problem` keeps the first problem.
+  template <class Start>
+  auto call_all(Start start, std::string& problem) {
+    std::vector<decltype(start(ranks_[0], std::size_t{0}))> calls;
+    calls.reserve(ranks_.size());
+    for (std::size_t i = 0; i < ranks_.size(); ++i) calls.push_back(start(ranks_[i], i));
+    return collect(calls, HangDetector::Call::other, problem);
+  }
+  void begin_training(const Orders& orders);
+  std::vector<Report> end_training(std::string& problem);
+
+  // Lets preempted ranks go. Unless the state has a checkpoint, it is first copied into the driver.
+  void release(bool is_saved);
+  const std::optional<DriverCopy>& copy() const { return copy_; }
+  void drop_copy() { copy_.reset(); }
+  // The states of ranks that do not meet this rule are obsolete.
+  SourceRule& source_rule() { return source_rule_; }
 
  private:
-  // One beyond the least: in a place that others may take back.
+  // An elastic rank, whose resources other jobs may take.
   struct Extra {
     Gang gang;
     Handle<Rank> rank;
-    Future<std::uint64_t> prepared;  // ready: it may join
+    Future<Prepared> prepared;  // When it is ready, the rank can join.
     bool has_joined = false;
   };
+  enum class Answer : std::uint8_t { pending, arrived, timed_out };
+  // Waits up to the given time for a rank's answer.
+  using Poll = std::function<Answer(std::size_t rank, std::chrono::milliseconds wait)>;
+
+  template <class R>
+  std::vector<R> collect(std::vector<Future<R>>& calls, HangDetector::Call kind, std::string& problem) {
+    std::vector<R> results(calls.size());
+    auto poll = [&](std::size_t rank, std::chrono::milliseconds wait) {
+      if (!calls[rank].wait_for(wait)) return Answer::pending;
+      std::string lost;
+      results[rank] = result_of(calls[rank], lost).value_or(R());
+      if (problem.empty()) problem = lost;
+      if constexpr (std::is_same_v<R, Report>) return note_report(results[rank], problem);
+      return Answer::arrived;
+    };
+    if (std::string silence = wait_for_answers(poll, kind); !silence.empty()) problem = silence;
+    return results;
+  }
+  Answer note_report(const Report& report, std::string& problem);
+  std::string wait_for_answers(const Poll& poll, HangDetector::Call kind);
+  std::string restart_hung_ranks(const std::vector<std::size_t>& hung, std::int64_t waited_ms);
+  std::string describe_rank(std::size_t rank) const;
+  void warn_once(const std::string& warning);
+
   static void prepare(Extra& extra);
+  void add_rank(const Handle<Rank>& rank, const Prepared& prepared);
+  void add_required(std::string& problem);
   void add_extras();
   void wait_for_places() const;
-  void prepare_least(State& out);
   void relieve_extras();
-  template <class R>
-  std::optional<R> answer_of(std::size_t rank, Future<R>& future, std::string& problem);
+  Formation make_formation();
 
+  Settings settings_;
   Gang gang_;
-  std::vector<Handle<Rank>> least_;
+  std::vector<Handle<Rank>> required_;
   std::vector<Extra> extras_;
-  std::vector<Handle<Rank>> ranks_;  // that stand together
-  Handle<Evaluator> evaluator_;
-  Future<Numbers> evaluation_;
-  std::vector<Future<Report>> running_;
+  std::vector<Handle<Rank>> ranks_;  // The current group: the required ranks, then elastic ranks.
   std::vector<RankView> views_;
-  Refuge refuge_;
-  bool has_resumed_ = false, has_relieved_ = false;
+  std::vector<StateTensor> tensors_;
+  std::uint64_t samples_ = 0;
+  std::string job_id_;
+  bool is_on_gpu_ = false, has_relieved_ = false;
+  std::vector<Future<Report>> running_;
+  HangDetector::Call running_kind_ = HangDetector::Call::steps;
+  std::optional<DriverCopy> copy_;
+  SourceRule source_rule_;
+  std::set<std::string> warnings_;
 };
 
 }  // namespace troupe::train

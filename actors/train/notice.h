@@ -7,15 +7,17 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <cstdio>
+#include <string>
 #include <thread>
+
+#include "actors/train/announce.h"
 
 namespace troupe::train {
 
 struct Notice {
   std::atomic<bool> is_given{false}, is_over{false};
   std::atomic<bool> may_go{true};  // nothing has been done since the last checkpoint, or nothing can be saved
-  std::atomic<std::uint64_t> step{0};
+  std::atomic<std::uint64_t> step{0}, saved_step{0};
 
   void wait(std::chrono::milliseconds left) {
     if (is_over) return;
@@ -23,7 +25,9 @@ struct Notice {
     for (auto end = std::chrono::steady_clock::now() + left;
          !may_go && std::chrono::steady_clock::now() < end;)
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    std::fprintf(stderr, "training was preempted after %llu steps\n", static_cast<unsigned long long>(step));
+    std::string text = "training was preempted after " + std::to_string(step) + " steps";
+    if (saved_step < step) text += ", but its last checkpoint is from step " + std::to_string(saved_step);
+    announce(text);
   }
 };
 

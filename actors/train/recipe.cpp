@@ -17,7 +17,8 @@ std::vector<const Recipe::Kind*>& kinds() {
 
 }  // namespace
 
-Recipe::Kind::Kind(const char* its_name, Make (*its_read)(Reader&)) : name(its_name), read(its_read) {
+Recipe::Kind::Kind(const char* its_name, Make (*its_read)(Reader&), MakeEngine engine_factory)
+    : name(its_name), read(its_read), make_engine(engine_factory) {
   kinds().push_back(this);
 }
 

@@ -1,19 +1,23 @@
 #include "actors/train/run.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>
-#include <cstdio>
+#include <cmath>
 #include <memory>
 #include <optional>
 #include <thread>
 #include <utility>
 
+#include "actors/train/announce.h"
 #include "actors/train/crew.h"
+#include "actors/train/metrics_log.h"
 #include "actors/train/notice.h"
 #include "actors/train/plan/course.h"
 #include "actors/train/plan/slowest.h"
+#include "actors/train/recovery.h"
 #include "actors/train/saves.h"
 #include "troupe/errors.h"
 #include "troupe/gang.h"
@@ -28,6 +32,9 @@ constexpr std::int64_t kStretch = 500;  // ms between two looks
 constexpr auto kAgain = 100ms;
 constexpr int kMostSetbacks = 10;
 constexpr auto kEndOfProgram = 60s;  // it ends once its notice has been dealt with
+constexpr int kFinalSaveAttempts = 3;
+constexpr auto kSaveRetryDelay = 1s;
+constexpr std::uint64_t kMaxScheduledSteps = 1000;  // The learning rates that one call carries.
 
 Course::Time now() {
   auto time = std::chrono::steady_clock::now().time_since_epoch();
@@ -36,52 +43,61 @@ Course::Time now() {
 
 class Run {
  public:
-  Run(const detail::Recipe& recipe, const Settings& settings,
-      const std::function<void(const Progress&)>& on_progress, const OnReport& on_report);
+  Run(const detail::Recipe& recipe, const Settings& settings, const detail::Callbacks& callbacks);
   ~Run() {
     notice_->is_over = notice_->may_go = true;
     raise_alarm("slow_rank", "");
+    raise_alarm("checkpoint_failed", "");
   }
   Outcome go();
 
  private:
+  // The methods that return bool return false if a rank was lost.
   void form();
   void train();
-  void report();
-  bool end_stretch();
+  bool end_stretch(bool tolerates_write_error);
+  bool finish_checkpoint();
+  void record_steps(const std::vector<Report>& reports);
   void failed(const std::string& problem);
   void go_back(const Report& report);
+  std::vector<double> scheduled_rates(std::uint64_t until) const;
+  std::uint64_t begin_checkpoint();
+  bool is_saved() const { return saves_.saved_step() == course_.step(); }
   bool save();
   void make_room();
-  void note_evaluation(Numbers found, std::uint64_t step);
+  bool needs_evaluation() const;
+  bool evaluate();
+  void report();
   void note();
   void show();
   bool finish(Outcome& out);
 
   Settings settings_;
-  const std::function<void(const Progress&)>& on_progress_;
-  const OnReport& on_report_;
+  const detail::Callbacks& callbacks_;
   Saves saves_;  // before the ranks wait for places: they may be in vain
+  MetricsLog log_;
   Course course_;
   Crew crew_;
+  Recovery recovery_;
   Progress progress_;
-  Formation formation_;
   int setbacks_ = 0;
   std::shared_ptr<Notice> notice_ = std::make_shared<Notice>();
-  std::uint64_t first_step_ = 0, evaluated_ = 0, went_back_at_ = 0;
+  std::uint64_t first_step_ = 0, went_back_at_ = 0;
+  std::optional<std::uint64_t> evaluated_step_;
   Slowest slowest_;
   bool is_sound_ = true;  // the last batch had a loss
-  bool is_formed_ = false, has_begun_ = false, is_shown_ = true, must_leave_ = false;
+  bool is_formed_ = false, has_begun_ = false, is_shown_ = true, must_leave_ = false,
+       has_announced_skip_ = false;
 };
 
-Run::Run(const detail::Recipe& recipe, const Settings& settings,
-         const std::function<void(const Progress&)>& on_progress, const OnReport& on_report)
+Run::Run(const detail::Recipe& recipe, const Settings& settings, const detail::Callbacks& callbacks)
     : settings_(settings),
-      on_progress_(on_progress),
-      on_report_(on_report),
-      saves_(settings),
+      callbacks_(callbacks),
+      saves_(settings, callbacks.lr_schedule != nullptr),
+      log_(settings),
       course_(settings, now()),
-      crew_(recipe, settings) {
+      crew_(recipe, settings),
+      recovery_(settings_, crew_, saves_) {
   if (!saves_.has_folder()) return;
   on_preempt([notice = notice_](std::chrono::milliseconds left) { notice->wait(left); });
 }
@@ -89,67 +105,113 @@ Run::Run(const detail::Recipe& recipe, const Settings& settings,
 void Run::failed(const std::string& problem) {
   is_formed_ = false;
   notice_->may_go = true;
-  saves_.forget_parts();
+  if (saves_.has_unfinished()) course_.abandoned_checkpoint();
+  saves_.abandon_unfinished();
   if (!course_.failed())
     throw_failure(Error(ErrorKind::unavailable,
                         fmt::format("training failed repeatedly without making progress: {}", problem)));
+  announce("training is recovering from a failure: " + problem);
   std::this_thread::sleep_for(kAgain);
 }
 
 void Run::form() {
-  Crew::State state = crew_.form(formation_);
-  if (!state.problem.empty()) return failed(state.problem);
-  formation_.goes_back = false;
-  if (state.step < course_.step())
-    std::fprintf(stderr, "training rolled back from step %llu to %llu\n",
-                 static_cast<unsigned long long>(course_.step()),
-                 static_cast<unsigned long long>(state.step));
-  progress_.loss = state.loss;
-  course_.formed(state.step, state.samples);
-  if (!std::exchange(has_begun_, true)) first_step_ = state.step;
+  std::string problem = crew_.form();
+  std::optional<Cursor> cursor = problem.empty() ? recovery_.restore(problem) : std::nullopt;
+  if (!cursor) return failed(problem);
+  log_.set_job_id(crew_.job_id());
+  if (cursor->step < course_.step()) {
+    announce(fmt::format("training rolled back from step {} to {}", course_.step(), cursor->step));
+    evaluated_step_.reset();
+  }
+  progress_.step = notice_->step = cursor->step;
+  progress_.loss = cursor->loss;
+  progress_.skipped_batches = cursor->skipped_batches;
+  notice_->saved_step = saves_.saved_step().value_or(0);
+  course_.formed(cursor->step, crew_.samples(), cursor->position);
+  if (!std::exchange(has_begun_, true)) first_step_ = cursor->step;
+  if (is_saved()) course_.has_checkpoint(now());
+  if (!course_.is_over()) saves_.expect_writable();
   is_formed_ = true;
 }
 
-// The stretch that has ended; false: somebody was lost in it.
-bool Run::end_stretch() {
-  std::string problem;
-  Course::Time held_up = 0;
-  is_sound_ = true;
-  for (Report& report : crew_.end()) {
-    if (!report.problem.empty()) problem = report.problem;
-    if (report.written) saves_.add(std::move(*report.written));
-    held_up = std::max<Course::Time>(held_up, report.held_up_ms);
-    must_leave_ |= report.must_leave;
-    is_sound_ &= report.is_sound;
-    if (report.is_bad) go_back(report);
-    progress_.loss = report.loss;
-    progress_.step = report.step;
+void Run::record_steps(const std::vector<Report>& reports) {
+  for (const Report& report : reports) {
+    progress_.skipped_batches = std::max(progress_.skipped_batches, report.cursor.skipped_batches);
+    if (!report.first_skipped || std::exchange(has_announced_skip_, true)) continue;
+    constexpr std::size_t kMaxListed = 64;
+    std::vector<std::uint64_t> samples = detail::part_of_batch(*report.first_skipped, 0, 1).samples;
+    samples.resize(std::min(samples.size(), kMaxListed));
+    announce(
+        fmt::format("training skipped a batch after step {}, because its loss or gradient was NaN or "
+                    "infinite; its samples are {}{}",
+                    report.first_skipped->step, fmt::join(samples, ", "),
+                    report.first_skipped->size > kMaxListed ? " and more" : ""));
   }
-  if (!problem.empty()) return failed(problem), false;
+  std::vector<StepMetrics> steps = merge_steps(reports);
+  if (steps.empty()) return;
+  log_.add_steps(steps, progress_.skipped_batches);
+  progress_.last_step = steps.back();
+  for (const StepMetrics& step : steps) {
+    progress_.samples += step.samples;
+    if (callbacks_.on_step) callbacks_.on_step(step);
+  }
+}
+
+bool Run::end_stretch(bool tolerates_write_error) {
+  std::string problem;
+  std::vector<Report> reports = crew_.end_training(problem);
+  record_steps(reports);
+  Course::Time held_up = 0;
+  for (Report& report : reports) {
+    for (WrittenPart& part : report.written) saves_.add(std::move(part));
+    held_up = std::max(held_up, report.checkpoint_stall_ms);
+    must_leave_ |= report.must_leave;
+    if (report.needs_rollback) go_back(report);
+  }
+  // A checkpoint was taken before the steps, so a failure among them does not spoil it.
+  if (saves_.commit(!tolerates_write_error)) course_.saved();
+  notice_->saved_step = saves_.saved_step().value_or(0);
+  if (!problem.empty()) {
+    failed(problem);
+    return false;
+  }
+  crew_.drop_copy();
+  is_sound_ = reports.front().is_sound;
+  progress_.loss = reports.front().cursor.loss;
+  progress_.step = notice_->step = reports.front().cursor.step;
+  crew_.source_rule().min_step = progress_.step;
   if (progress_.step > went_back_at_) setbacks_ = 0;
-  notice_->step = progress_.step;
   course_.reached(progress_.step, held_up);
-  if (saves_.commit()) course_.saved();
   return true;
 }
 
 void Run::go_back(const Report& report) {
-  if (!std::exchange(formation_.goes_back, true) && ++setbacks_ >= kMostSetbacks)
+  if (!recovery_.is_rolling_back() && ++setbacks_ >= kMostSetbacks)
     throw_failure(Error(
         ErrorKind::unavailable,
         fmt::format("training rolled back {} times because {}; try a lower learning rate or clip_grad_norm()",
                     kMostSetbacks, report.problem)));
-  formation_.position = std::max(formation_.position, report.position);
-  went_back_at_ = std::max(went_back_at_, report.step);
+  recovery_.roll_back(report.cursor);
+  went_back_at_ = std::max(went_back_at_, report.cursor.step);
 }
 
-// Where all stand now; returns when it is written.
+std::uint64_t Run::begin_checkpoint() {
+  return saves_.begin(crew_.samples(), evaluated_step_ == course_.step() ? progress_.evaluation : Metrics());
+}
+
+// Waits for the checkpoint that is being written, if any. The step timeout does not apply.
+bool Run::finish_checkpoint() {
+  if (!saves_.has_unfinished()) return true;
+  crew_.begin_training({course_.step(), course_.steps(), 0, 0, true});
+  return end_stretch(false);
+}
+
+// Compares the replicas, and returns when the current step has a checkpoint or the attempt has failed.
 bool Run::save() {
-  if (!saves_.has_folder()) return true;
-  saves_.forget_parts();
-  crew_.begin({course_.step(), course_.steps(), 0, true, true});
-  if (!end_stretch()) return false;
-  notice_->may_go = true;
+  bool writes = saves_.has_folder() && !is_saved();
+  crew_.begin_training({course_.step(), course_.steps(), 0, writes ? begin_checkpoint() : 0, true});
+  if (!end_stretch(true)) return false;
+  if (is_saved()) course_.has_checkpoint(now());
   return true;
 }
 
@@ -161,7 +223,6 @@ std::string in_words(const Slow& slow, const RankView& rank) {
 
 void Run::note() {
   progress_.steps = course_.is_over() ? course_.step() : course_.steps();
-  progress_.samples = (std::max(progress_.step, first_step_) - first_step_) * settings_.batch;
   progress_.ranks = crew_.views();
   std::vector<double> seconds;
   for (const RankView& rank : progress_.ranks) seconds.push_back(rank.per_sample);
@@ -171,69 +232,116 @@ void Run::note() {
   is_shown_ = false;
 }
 
-void Run::note_evaluation(Numbers found, std::uint64_t step) {
-  progress_.evaluation = std::move(found);
-  progress_.evaluated = step;
+void Run::show() {
+  if (!std::exchange(is_shown_, true) && callbacks_.on_progress) callbacks_.on_progress(progress_);
 }
 
-void Run::show() {
-  if (std::exchange(is_shown_, true)) return;
-  if (auto found = crew_.evaluation()) note_evaluation(std::move(*found), evaluated_);
-  on_progress_(progress_);
+std::vector<double> Run::scheduled_rates(std::uint64_t until) const {
+  std::vector<double> rates;
+  for (std::uint64_t step = course_.step(); step < until; ++step) {
+    rates.push_back(callbacks_.lr_schedule(step, course_.steps()));
+    if (!std::isfinite(rates.back()) || rates.back() < 0)
+      throw_failure(Error(ErrorKind::invalid_argument,
+                          fmt::format("lr_schedule() must return a finite value >= 0, got {} for step {}",
+                                      rates.back(), step)));
+  }
+  return rates;
 }
 
 void Run::train() {
-  if (must_leave_ || notice_->is_given) return make_room();
+  std::uint64_t interval = settings_.checkpoint_every_steps.value_or(0);
+  if (interval > 0 && course_.step() % interval == 0 && is_sound_ && !finish_checkpoint()) return;
   Course::Stretch stretch = course_.next(now(), is_sound_);
   notice_->may_go = false;
-  crew_.begin({stretch.until, course_.steps(), kStretch, stretch.saves, false});
-  show();
-  if (!end_stretch()) return;
-  note();
-  if (course_.evaluates() && !course_.reports() && !course_.is_over() && !crew_.is_evaluating()) {
-    crew_.evaluate();
-    evaluated_ = course_.step();
+  Orders orders{stretch.until, course_.steps(), kStretch, stretch.saves ? begin_checkpoint() : 0};
+  if (callbacks_.lr_schedule) {
+    orders.until = std::min(orders.until, course_.step() + kMaxScheduledSteps);
+    orders.learning_rates = scheduled_rates(orders.until);
   }
-  if (crew_.has_more()) is_formed_ = false;
+  crew_.begin_training(orders);
+  show();
+  if (!end_stretch(false)) return;
+  note();
+  // The ranks that write a checkpoint may not all be in the next group.
+  if (!course_.is_over() && crew_.has_more() && finish_checkpoint()) is_formed_ = false;
+}
+
+bool Run::needs_evaluation() const {
+  return evaluated_step_ != course_.step() &&
+         (course_.reports() || (course_.evaluates() && course_.step() > 0));
+}
+
+bool Run::evaluate() {
+  std::string problem;
+  auto reports = crew_.call_all(
+      [](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::evaluate>(); }, problem);
+  if (!problem.empty()) {
+    failed(problem);
+    return false;
+  }
+  progress_.evaluation = std::move(reports.front().evaluation);
+  progress_.evaluated = course_.step();
+  evaluated_step_ = course_.step();
+  log_.add_evaluation(course_.step(), progress_.evaluation);
+  if (!saves_.improves(progress_.evaluation)) return true;
+  if (!save()) {
+    evaluated_step_.reset();
+    return false;
+  }
+  if (is_saved()) saves_.keep_as_best(progress_.evaluation);
+  return true;
 }
 
 void Run::report() {
-  auto found = crew_.evaluate_now();
-  if (!found) return failed("rank 0 was lost");
-  note_evaluation(*found, course_.step());
-  if (std::none_of(found->begin(), found->end(), [](const auto& one) { return one.first == "loss"; }))
-    found->emplace(found->begin(), "loss", progress_.loss);
-  course_.reported(on_report_(static_cast<std::int64_t>(course_.step()), *found));
+  Metrics values = progress_.evaluation;
+  if (std::ranges::find(values, "loss", &Metrics::value_type::first) == values.end())
+    values.emplace(values.begin(), "loss", progress_.loss);
+  course_.reported(callbacks_.on_report(static_cast<std::int64_t>(course_.step()), values));
 }
 
 // Whoever must go may, once the work is saved.
 void Run::make_room() {
   if (!save()) return;
+  notice_->may_go = true;
   if (notice_->is_given) {
     std::this_thread::sleep_for(kEndOfProgram);
     throw_failure(Error(ErrorKind::cancelled, "training was preempted"));
   }
   must_leave_ = is_formed_ = false;
-  saves_.forget_parts();
-  course_.saved();
-  crew_.release(saves_.has_folder());
+  crew_.release(is_saved());
 }
 
-// False: somebody was lost, and all agree on the result again.
 bool Run::finish(Outcome& out) {
-  if (!save()) return false;
-  if (settings_.evaluate_every > 0) {
-    auto found = crew_.evaluate_now();
-    if (!found) return failed("rank 0 was lost"), false;
-    note_evaluation(std::move(*found), course_.step());
+  for (int attempt = 1;; ++attempt) {
+    if (!save()) return false;
+    if (!saves_.has_folder() || is_saved() || attempt == kFinalSaveAttempts) break;
+    std::this_thread::sleep_for(attempt * kSaveRetryDelay);
   }
-  auto parameters = crew_.parameters();
-  if (!parameters) return failed("rank 0 was lost"), false;
-  progress_.step = course_.step();
+  notice_->may_go = true;
+  bool is_lost = saves_.has_folder() && !is_saved();
+  out = {course_.step(), progress_.loss, progress_.evaluation, 0, {}, progress_.skipped_batches, first_step_};
+  if (settings_.returns_parameters) {
+    std::string problem;
+    auto copy = DriverCopy::take(crew_.ranks(), crew_.tensors(), crew_.source_rule(),
+                                 DriverCopy::Contents::state_dict, problem);
+    if (!copy) {
+      failed(problem);
+      return false;
+    }
+    out.parameters = std::move(*copy).to_parameters();
+  }
+  for (const RankView& rank : crew_.views()) out.restarts += rank.incarnation - 1;
   note();
   show();
-  out = {course_.step(), progress_.loss, progress_.evaluation, 0, std::move(*parameters)};
-  for (const RankView& rank : crew_.views()) out.restarts += rank.incarnation - 1;
+  if (out.skipped_batches > 0)
+    announce(fmt::format("training skipped {} batches in {} steps", out.skipped_batches, out.step));
+  if (is_lost)
+    throw CheckpointError(
+        Error(ErrorKind::unavailable,
+              fmt::format(
+                  "training finished after {} steps, but the final checkpoint could not be written to {}: {}",
+                  out.step, settings_.folder, saves_.last_error())),
+        std::move(out));
   return true;
 }
 
@@ -242,6 +350,10 @@ Outcome Run::go() {
   for (bool is_done = false; !is_done;) {
     if (!is_formed_)
       form();
+    else if ((must_leave_ || notice_->is_given) && !course_.is_over())
+      make_room();
+    else if (needs_evaluation())
+      evaluate();
     else if (course_.reports())
       report();
     else if (!course_.is_over())
@@ -254,9 +366,8 @@ Outcome Run::go() {
 
 }  // namespace
 
-Outcome run(const detail::Recipe& recipe, const Settings& settings,
-            const std::function<void(const Progress&)>& on_progress, const OnReport& on_report) {
-  return Run(recipe, settings, on_progress, on_report).go();
+Outcome run(const detail::Recipe& recipe, const Settings& settings, const detail::Callbacks& callbacks) {
+  return Run(recipe, settings, callbacks).go();
 }
 
 }  // namespace troupe::train

@@ -8,7 +8,6 @@
 namespace troupe::train {
 
 // Thread: the caller's, until it has ended. Errors: as Trainer::run().
-Outcome run(const detail::Recipe& recipe, const Settings& settings,
-            const std::function<void(const Progress&)>& on_progress, const OnReport& on_report);
+Outcome run(const detail::Recipe& recipe, const Settings& settings, const detail::Callbacks& callbacks);
 
 }  // namespace troupe::train

@@ -2,10 +2,14 @@
 
 #include <fmt/core.h>
 
-#include <cstdio>
+#include <algorithm>
+#include <cmath>
 #include <utility>
 
+#include "actors/train/announce.h"
+#include "actors/train/plan/setting_list.h"
 #include "troupe/errors.h"
+#include "troupe/metrics.h"
 
 namespace troupe::train {
 namespace {
@@ -13,66 +17,191 @@ namespace {
 // Where none can be held, as in a bucket, the second program finds out by the checkpoints of the first.
 bool can_be_locked(const std::string& folder) { return folder.find("://") == std::string::npos; }
 
-}  // namespace
+std::optional<double> find_metric(const Metrics& metrics, const std::string& name) {
+  auto found = std::ranges::find(metrics, name, &Metrics::value_type::first);
+  return found == metrics.end() ? std::nullopt : std::optional(found->second);
+}
 
-Saves::Saves(const Settings& settings)
-    : folder_(settings.folder), seed_(settings.seed), batch_(settings.batch) {
-  if (folder_.empty()) return;
-  checkpoints_.emplace(folder_);
-  try {
-    if (can_be_locked(folder_))
-      lock_.emplace(folder_ + "/driver", "troupe training 1", [](std::string_view) {});
-  } catch (const AlreadyExists&) {
-    throw_failure(Error(ErrorKind::already_exists, "another program is training in " + folder_));
-  }
-  std::optional<Manifest> newest;
-  checkpoints_->load_newest([&](const Manifest& found) { newest = found; });
-  if (newest && newest->seed != seed_)
+void check_resumable(const Settings& settings, const Manifest& newest) {
+  if (newest.seed != settings.seed)
     throw_failure(
         Error(ErrorKind::invalid_argument, fmt::format("seed() is {}, but the checkpoints in {} use seed {}; "
                                                        "use that seed or a different checkpoint_dir()",
-                                                       seed_, folder_, newest->seed)));
-  if (newest && settings.epochs > 0 && newest->step > 0 && newest->batch > 0 && newest->batch != batch_)
+                                                       settings.seed, settings.folder, newest.seed)));
+  if (settings.epochs > 0 && newest.step > 0 && newest.batch > 0 && newest.batch != settings.batch)
     throw_failure(Error(ErrorKind::invalid_argument,
                         fmt::format("batch_size() is {}, but the checkpoints in {} count epochs with batch "
                                     "size {}; keep that batch size, or use steps() instead of epochs()",
-                                    batch_, folder_, newest->batch)));
+                                    settings.batch, settings.folder, newest.batch)));
+}
+
+}  // namespace
+
+Saves::Saves(const Settings& settings, bool has_lr_schedule)
+    : settings_(settings), has_lr_schedule_(has_lr_schedule) {
+  const std::string& folder = settings_.folder;
+  if (folder.empty()) return;
+  checkpoints_.emplace(folder, settings_.keep_checkpoints);
+  try {
+    if (can_be_locked(folder))
+      lock_.emplace(folder + "/driver", "troupe training 1", [](std::string_view) {});
+  } catch (const AlreadyExists&) {
+    throw_failure(Error(ErrorKind::already_exists, "another program is training in " + folder));
+  } catch (const Failure&) {
+    lock_error_ = std::current_exception();
+  }
+  std::optional<Manifest> newest;
+  checkpoints_->load_newest([&](const Manifest& found) { newest = found; });
+  if (newest)
+    check_resumable(settings_, *newest);
+  else
+    expect_writable();
+  if (settings_.best_metric.empty()) return;
+  if (auto best = checkpoints_->best()) {
+    best_value_ = find_metric(best->evaluation, settings_.best_metric);
+    if (!best_value_)
+      announce(fmt::format("the best checkpoint in {} has no metric {}, so the next evaluation replaces it",
+                           folder, settings_.best_metric));
+  }
+}
+
+void Saves::expect_writable() const {
+  if (lock_error_) std::rethrow_exception(lock_error_);
+}
+
+std::optional<Manifest> Saves::read_manifest(const std::string& blob, std::string& damage) {
+  try {
+    return Manifest::parse(checkpoints_->blobs().read(blob));
+  } catch (const Failure& failure) {
+    if (is_fatal_read_error(failure)) throw;
+    damage = failure.what();
+    return std::nullopt;
+  }
+}
+
+void Saves::loaded(const Manifest& manifest, std::uint64_t dataset_size, bool is_resume) {
+  saved_ = manifest;
+  if (!is_resume) return;
+  SettingList before = manifest.settings;
+  if (before.empty() && manifest.batch > 0) before = {{"batch_size", std::to_string(manifest.batch)}};
+  std::string text = fmt::format("training resumes from step {} in {}", manifest.step, settings_.folder);
+  for (const std::string& change :
+       describe_changes(before, list_settings(settings_, dataset_size, has_lr_schedule_)))
+    text += "\n  " + change;
+  announce(text);
+}
+
+std::optional<std::uint64_t> Saves::saved_step() const {
+  return saved_ ? std::optional(saved_->step) : std::nullopt;
+}
+
+std::uint64_t Saves::begin(std::uint64_t dataset_size, Metrics evaluation) {
+  unfinished_[++last_id_] = {dataset_size, std::move(evaluation)};
+  return last_id_;
 }
 
 void Saves::add(WrittenPart part) {
-  if (!parts_.empty() && parts_[0].step != part.step) parts_.clear();
-  parts_.push_back(std::move(part));
+  auto checkpoint = unfinished_.find(part.checkpoint_id);
+  if (checkpoint != unfinished_.end()) checkpoint->second.parts.push_back(std::move(part));
 }
 
-// The first one must come to pass: it shows whether the folder can be written.
-bool Saves::commit() {
-  if (parts_.empty() || parts_.size() < parts_[0].parts) return false;
+bool Saves::commit(bool is_fatal) {
+  bool has_ended = false;
+  while (!unfinished_.empty()) {
+    const std::vector<WrittenPart>& parts = unfinished_.begin()->second.parts;
+    if (parts.empty() || parts.size() < parts[0].parts) break;
+    commit_one(unfinished_.extract(unfinished_.begin()).mapped(), is_fatal);
+    has_ended = true;
+  }
+  return has_ended;
+}
+
+void Saves::commit_one(const Unfinished& checkpoint, bool is_fatal) {
   try {
-    checkpoints_->commit(manifest_of(std::exchange(parts_, {})));
+    Manifest manifest = manifest_of(checkpoint);
+    checkpoints_->commit(manifest);
+    saved_ = std::move(manifest);
     has_committed_ = true;
+    last_error_.clear();
   } catch (const AlreadyExists&) {
     throw;
   } catch (const Failure& failure) {
-    if (!has_committed_) throw;
-    std::fprintf(stderr, "failed to write a checkpoint: %s\n", failure.what());
+    remove_chunks(checkpoint);
+    if (is_fatal && !has_committed_) throw;
+    last_error_ = failure.what();
+    announce("failed to write a checkpoint: " + last_error_);
   }
-  return true;
+  raise_alert("checkpoint_failed", last_error_);
 }
 
-Manifest Saves::manifest_of(std::vector<WrittenPart> parts) const {
-  Manifest manifest{parts[0].step,    parts[0].position, seed_, parts[0].digest, {},
-                    parts[0].tensors, parts[0].loss,     batch_};
-  for (WrittenPart& part : parts) {
+// The chunks would keep a full disk full. Those that a committed checkpoint needs remain.
+void Saves::remove_chunks(const Unfinished& checkpoint) {
+  std::vector<std::string> chunks;
+  for (const WrittenPart& part : checkpoint.parts) {
+    for (const WrittenChunk& chunk : part.chunks) chunks.push_back(chunk.blob);
+  }
+  try {
+    if (!chunks.empty()) checkpoints_->blobs().collect(chunks);
+  } catch (const Failure&) {
+    return;  // They are removed a day later.
+  }
+}
+
+Manifest Saves::manifest_of(const Unfinished& checkpoint) const {
+  const WrittenPart& first = checkpoint.parts[0];
+  Manifest manifest{first.cursor.step,
+                    first.cursor.position,
+                    settings_.seed,
+                    first.digest,
+                    {},
+                    first.tensors,
+                    first.cursor.loss,
+                    settings_.batch,
+                    settings_.uses_torch_engine,
+                    first.cursor.skipped_batches,
+                    list_settings(settings_, checkpoint.dataset_size, has_lr_schedule_),
+                    checkpoint.evaluation};
+  std::vector<WrittenChunk> chunks;
+  for (const WrittenPart& part : checkpoint.parts) {
     if (!part.problem.empty())
       throw_failure(Error(ErrorKind::unavailable, fmt::format("cannot write the checkpoint for step {}: {}",
-                                                              part.step, part.problem)));
-    for (WrittenChunk& chunk : part.chunks) {
-      auto& chunks = manifest.tensors[chunk.tensor].chunks;
-      if (chunks.size() <= chunk.place) chunks.resize(chunk.place + 1);
-      chunks[chunk.place] = std::move(chunk.blob);
-    }
+                                                              manifest.step, part.problem)));
+    chunks.insert(chunks.end(), part.chunks.begin(), part.chunks.end());
+  }
+  std::ranges::sort(chunks, {}, &WrittenChunk::offset);
+  for (WrittenChunk& chunk : chunks) {
+    StoredTensor& tensor = manifest.tensors[chunk.tensor];
+    tensor.chunks.push_back(std::move(chunk.blob));
+    if (manifest.is_sharded) tensor.offsets.push_back(chunk.offset);
   }
   return manifest;
+}
+
+bool Saves::improves(const Metrics& evaluation) const {
+  if (settings_.best_metric.empty()) return false;
+  std::optional<double> value = find_metric(evaluation, settings_.best_metric);
+  if (!value) {
+    std::string names;
+    for (const auto& metric : evaluation) names += (names.empty() ? "" : ", ") + metric.first;
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("keep_best_checkpoint() must name a metric of evaluate() ({}), got \"{}\"",
+                          names.empty() ? "which returns none" : names, settings_.best_metric)));
+  }
+  if (!std::isfinite(*value) || !best_value_) return std::isfinite(*value);
+  return settings_.best_goal == MetricGoal::minimize ? *value < *best_value_ : *value > *best_value_;
+}
+
+void Saves::keep_as_best(const Metrics& evaluation) {
+  Manifest manifest = *saved_;
+  manifest.evaluation = evaluation;
+  try {
+    checkpoints_->set_best(manifest);
+    best_value_ = find_metric(evaluation, settings_.best_metric);
+  } catch (const Failure& failure) {
+    announce(fmt::format("failed to keep the checkpoint of step {} as the best: {}", manifest.step,
+                         failure.what()));
+  }
 }
 
 }  // namespace troupe::train

@@ -1,8 +1,11 @@
-// What a run keeps in its folder: checkpoints, which one program at a time writes. Without a folder, nothing.
+// Commits the checkpoints of a run, which only one program at a time may write. Without a checkpoint
+// directory, it does nothing.
 //
 // Owner: the run. Thread: its own.
 #pragma once
 
+#include <exception>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -16,26 +19,55 @@ namespace troupe::train {
 
 class Saves {
  public:
-  // AlreadyExists: another program is training there. InvalidArgument: what is there was begun with another
-  // seed, or counts its epochs in other batches.
-  explicit Saves(const Settings& settings);
+  // Throws AlreadyExists if another program is training there, and InvalidArgument if the checkpoints have
+  // another seed, or count their epochs with another batch size.
+  Saves(const Settings& settings, bool has_lr_schedule);
 
   bool has_folder() const { return checkpoints_.has_value(); }
-  // Of the checkpoint that is being written; nobody waits for the parts of an older one.
+  Checkpoints& checkpoints() { return *checkpoints_; }
+  // Throws if the directory is read-only, in which case only a finished training can be read from it.
+  void expect_writable() const;
+  // Returns nothing, and sets `damage`, if the manifest is missing or corrupt.
+  std::optional<Manifest> read_manifest(const std::string& blob, std::string& damage);
+  // The ranks have loaded this checkpoint. `is_resume` announces it, with the settings that have changed.
+  void loaded(const Manifest& manifest, std::uint64_t dataset_size, bool is_resume);
+  // The step of the checkpoint that was last loaded or committed.
+  std::optional<std::uint64_t> saved_step() const;
+
+  // Returns the id of a new checkpoint, which is committed when all of its parts have been added.
+  std::uint64_t begin(std::uint64_t dataset_size, Metrics evaluation);
   void add(WrittenPart part);
-  void forget_parts() { parts_.clear(); }
-  // True: all parts had come. Failure: the first one cannot be written; later ones are tried again.
-  bool commit();
+  bool has_unfinished() const { return !unfinished_.empty(); }
+  void abandon_unfinished() { unfinished_.clear(); }
+  // Returns whether a checkpoint has ended, successfully or not. A failure is announced and kept in
+  // last_error(). It is also thrown if `is_fatal` is set and this run has not written a checkpoint yet.
+  bool commit(bool is_fatal);
+  const std::string& last_error() const { return last_error_; }
+
+  // Whether the metric of keep_best_checkpoint() is better than that of the best checkpoint.
+  bool improves(const Metrics& evaluation) const;
+  void keep_as_best(const Metrics& evaluation);  // Applies to the checkpoint of saved_step().
 
  private:
-  Manifest manifest_of(std::vector<WrittenPart> parts) const;
+  struct Unfinished {
+    std::uint64_t dataset_size = 0;
+    Metrics evaluation;
+    std::vector<WrittenPart> parts = {};
+  };
+  Manifest manifest_of(const Unfinished& checkpoint) const;
+  void commit_one(const Unfinished& checkpoint, bool is_fatal);
+  void remove_chunks(const Unfinished& checkpoint);
 
-  std::string folder_;
-  std::uint64_t seed_;
-  std::uint32_t batch_;
+  Settings settings_;
+  bool has_lr_schedule_;
   std::optional<RecordFile> lock_;
+  std::exception_ptr lock_error_;
   std::optional<Checkpoints> checkpoints_;
-  std::vector<WrittenPart> parts_;
+  std::map<std::uint64_t, Unfinished> unfinished_;
+  std::uint64_t last_id_ = 0;
+  std::optional<Manifest> saved_;
+  std::optional<double> best_value_;
+  std::string last_error_;
   bool has_committed_ = false;
 };
 

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "actors/train/plan/batches.h"
 #include "actors/train/run.h"
 #include "troupe/errors.h"
 #include "troupe/train.h"
@@ -15,6 +16,7 @@ namespace troupe::train {
 namespace {
 
 constexpr std::uint32_t kMostRanks = 65'536;  // what they say to each other adds up exactly so far
+constexpr std::int64_t kMaxStepTimeoutMs = std::int64_t{365} * 24 * 3600 * 1000;
 
 [[noreturn]] void refuse(const std::string& why) {
   throw_failure(Error(ErrorKind::invalid_argument, "training: " + why));
@@ -23,6 +25,69 @@ constexpr std::uint32_t kMostRanks = 65'536;  // what they say to each other add
 void check_non_negative(const char* name, double value) {
   if (!std::isfinite(value) || value < 0)
     refuse(fmt::format("{} must be finite and >= 0, got {}", name, value));
+}
+
+void check_optimizer(const Settings& all) {
+  check_non_negative("learning rate", all.rate);
+  check_non_negative("momentum", all.momentum);
+  check_non_negative("weight decay", all.decay);
+  check_non_negative("clip_grad_norm()", all.clip);
+  check_non_negative("min_lr()", all.min_lr);
+  if (all.min_lr > all.rate)
+    refuse(fmt::format("min_lr() must be at most the learning rate ({}), got {}", all.rate, all.min_lr));
+  if (all.min_lr > 0 && all.schedule == Schedule::constant)
+    refuse(
+        fmt::format("min_lr({}) requires schedule() with Schedule::linear or Schedule::cosine", all.min_lr));
+  for (double beta : {all.beta1, all.beta2}) {
+    if (std::isnan(beta) || beta < 0 || beta >= 1)
+      refuse(fmt::format("betas() must be >= 0 and < 1, got {}", beta));
+  }
+  if (!std::isfinite(all.epsilon) || static_cast<float>(all.epsilon) <= 0)
+    refuse(fmt::format("epsilon() must be finite and > 0, got {}", all.epsilon));
+  for (const ParameterGroup& group : all.parameter_groups) {
+    if (group.patterns.empty()) refuse("parameter_group() requires at least one pattern, got none");
+    check_non_negative("lr_scale of parameter_group()", group.lr_scale);
+    check_non_negative("weight_decay of parameter_group()", group.weight_decay.value_or(0));
+  }
+}
+
+void check_engine_options(const Settings& all) {
+  if (all.zero_stage > 3) refuse(fmt::format("zero_stage() must be from 0 to 3, got {}", all.zero_stage));
+  if (all.shard_group_size && all.zero_stage == 0)
+    refuse("hybrid_sharding() requires zero_stage() from 1 to 3, got 0");
+  if (std::uint32_t size = all.shard_group_size.value_or(0); size > 0 && all.ranks % size != 0)
+    refuse(fmt::format("the group size of hybrid_sharding() must divide the number of ranks ({}), got {}",
+                       all.ranks, size));
+  if (all.bucket_bytes == 0) refuse("bucket_size() must be >= 1, got 0");
+  if (all.drop_last && all.epochs == 0)
+    refuse("drop_last() requires epochs(), because all batches are full with steps()");
+  if (all.uses_torch_engine) return;
+  for (auto [name, is_set] : {std::pair("zero_stage()", all.zero_stage > 0),
+                              {"mixed_precision()", all.mixed_precision != MixedPrecision::unchanged},
+                              {"activation_checkpointing()", all.activation_checkpointing},
+                              {"drop_last()", all.drop_last}}) {
+    if (is_set)
+      refuse(
+          fmt::format("{} requires a TorchModel that does not override parameters(), parameters_changed() or "
+                      "gradients(), "
+                      "and Averaging::fast or no call of averaging() and shards()",
+                      name));
+  }
+}
+
+void check_checkpoint_options(const Settings& all) {
+  if (all.keep_checkpoints == 0) refuse("keep_checkpoints() must be >= 1, got 0");
+  if (all.checkpoint_every_steps == 0) refuse("checkpoint_every() must be >= 1 step, got 0");
+  if (all.checkpoint_every_ms.value_or(1) <= 0)
+    refuse(fmt::format("checkpoint_every() must be > 0, got {} ms", *all.checkpoint_every_ms));
+  if (all.step_timeout_ms.value_or(1) <= 0 || all.step_timeout_ms > kMaxStepTimeoutMs)
+    refuse(fmt::format("step_timeout() must be from 1 ms to 1 year, got {} ms", *all.step_timeout_ms));
+  if (!all.best_metric.empty() && all.evaluate_every == 0 && all.report_every == 0)
+    refuse("keep_best_checkpoint() requires evaluate_every() or report_every()");
+  if (!all.folder.empty()) return;
+  if (!all.best_metric.empty()) refuse("keep_best_checkpoint() requires checkpoint_dir()");
+  if (all.checkpoint_every_steps || all.checkpoint_every_ms)
+    refuse("checkpoint_every() requires checkpoint_dir()");
 }
 
 Settings checked(Settings all) {
@@ -42,10 +107,11 @@ Settings checked(Settings all) {
   if (all.averaging != Averaging::fast && all.shards < all.most_ranks)
     refuse(fmt::format("shards() must be at least the number of ranks ({}), got {}", all.most_ranks,
                        all.shards));
-  check_non_negative("learning rate", all.rate);
-  check_non_negative("momentum", all.momentum);
-  check_non_negative("weight decay", all.decay);
-  check_non_negative("clip_grad_norm()", all.clip);
+  check_optimizer(all);
+  check_engine_options(all);
+  check_checkpoint_options(all);
+  if (!all.initial_weights.empty())
+    all.initial_weights = std::filesystem::absolute(all.initial_weights).string();
   check_non_negative("cpus()", all.cpus);
   check_non_negative("gpus()", all.gpus);
   if (all.spike != 0 && !(std::isfinite(all.spike) && all.spike > 1))
@@ -95,13 +161,23 @@ std::vector<std::pair<std::string, std::string>> Outcome::facts() const {
 }
 
 Outcome Trainer::run(const detail::Recipe& recipe) const {
-  Settings settings = checked(settings_);
+  Settings settings = settings_;
+  settings.uses_torch_engine = recipe.engine_factory() != nullptr && !has_fixed_shards(settings);
+  if (settings.uses_torch_engine) settings.averaging = Averaging::fast;
   if (rate_batch_ > 0) settings.rate *= static_cast<double>(settings.batch) / rate_batch_;
-  if (settings.report_every == 0 && on_report_)
+  settings = checked(std::move(settings));
+  if (settings.report_every == 0 && callbacks_.on_report)
     refuse("the interval of report_every() must be >= 1 step, got 0");
-  if (settings.report_every > 0 && !on_report_)
+  if (settings.report_every > 0 && !callbacks_.on_report)
     refuse("report_every() requires a callback, got an empty function");
-  return train::run(recipe, settings, on_progress_ ? on_progress_ : ProgressLine(), on_report_);
+  if (callbacks_.lr_schedule &&
+      (settings.schedule != Schedule::constant || settings.warm_up > 0 || rate_batch_ > 0))
+    refuse(
+        "lr_schedule() returns the learning rate itself, so it cannot be combined with schedule() or "
+        "scale_lr_from_batch()");
+  detail::Callbacks callbacks = callbacks_;
+  if (!callbacks.on_progress && settings.log_every == 0) callbacks.on_progress = ProgressLine();
+  return train::run(recipe, settings, callbacks);
 }
 
 }  // namespace troupe::train

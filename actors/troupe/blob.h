@@ -24,10 +24,9 @@ namespace troupe {
 class Blobs {
  public:
   Blobs();  // those of this user: $TROUPE_BLOBS, else $TROUPE_HOME/blobs
-  // Those in a folder, which is made if there is none, or in a bucket of S3: "s3://BUCKET/FOLDER", with the
-  // usual variables (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL). Several nodes
-  // may use one that all of them see. InvalidArgument: one of the variables is missing; Unavailable: the
-  // bucket cannot be reached.
+  // Opens a directory, which is created if needed, or "s3://BUCKET/PREFIX" with the AWS settings described in
+  // docs/operations/s3.md. Several nodes may share either. Throws InvalidArgument if a setting is wrong or no
+  // credentials are configured, and Unavailable if the bucket or the credential source cannot be reached.
   explicit Blobs(const std::string& place);
 
   // The blob's name: 64 hexadecimal digits.

@@ -4,20 +4,23 @@
 //
 //   auto result = troupe::train::Trainer().ranks(4).batch_size(200).steps(900).adamw(1e-3).run<Digits>(path);
 //
-// Each rank is an actor that holds the whole model. If its process dies, it restarts and copies the state
-// from the other ranks. If a node or all ranks are lost, training resumes from the last checkpoint, or starts
-// over if there is no checkpoint directory.
+// Each rank is an actor. If its process dies, it restarts and copies the state from the other ranks. If they
+// do not have all of it, training resumes from the last checkpoint, or starts over if there is none. For
+// libtorch modules, see troupe/torch_model.h.
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "troupe/detail/recipe.h"
+#include "troupe/errors.h"
 #include "troupe/train_model.h"
 
 namespace troupe::train {
@@ -30,6 +33,18 @@ struct RankView {
   double per_sample = 0;  // The same per sample. A straggler has the highest value.
 };
 
+// Describes one completed step.
+struct StepMetrics {
+  std::uint64_t step = 0;  // The first step is 1.
+  double loss = 0;         // The sum of the losses divided by `loss_weight`.
+  double lr = 0;           // The learning rate, before the scale of a parameter group.
+  double grad_norm = 0;    // The global L2 norm before clipping.
+  std::uint32_t samples = 0;
+  double loss_weight = 0;  // The number of samples, unless the model sets another weight, such as tokens.
+  double seconds = 0;
+  Metrics values;  // From TorchModel::log_value(), averaged over ranks.
+};
+
 struct Progress {
   std::uint64_t step = 0, steps = 0, samples = 0;  // `samples` counts only this run.
   double loss = 0;                                 // The mean loss per sample in the last step.
@@ -37,6 +52,8 @@ struct Progress {
   std::uint64_t evaluated = 0;                     // The step of that evaluation.
   std::vector<RankView> ranks;
   std::string slow;  // Describes the straggler. It is empty if there is none.
+  StepMetrics last_step = {};
+  std::uint64_t skipped_batches = 0;
 };
 
 struct Outcome {
@@ -44,13 +61,28 @@ struct Outcome {
   double loss = 0;
   Metrics evaluation;
   std::uint32_t restarts = 0;  // The number of rank restarts.
+  // The trained parameters, then the buffers, the frozen parameters and the other names of tied tensors. They
+  // are f32 CPU tensors, except for integer buffers whose values f32 cannot hold.
   std::vector<Parameter> parameters;
+  std::uint64_t skipped_batches = 0;  // Batches that were not trained on, including those of earlier runs.
+  std::uint64_t resumed_from = 0;     // The step at which this run started.
 
   // Returns the steps, loss and evaluation as model metadata for troupe::serve::push().
   std::vector<std::pair<std::string, std::string>> metadata() const { return facts(); }
   std::vector<std::pair<std::string, std::string>> facts() const;  // An alias of metadata().
 };
 using Result = Outcome;
+
+// Training has finished, but its final checkpoint could not be written.
+class CheckpointError : public Failure {
+ public:
+  CheckpointError(Error error, Result result)
+      : Failure(std::move(error)), result_(std::make_shared<const Result>(std::move(result))) {}
+  const Result& result() const { return *result_; }
+
+ private:
+  std::shared_ptr<const Result> result_;
+};
 
 // Selects how the gradients of the ranks are summed.
 enum class Averaging : std::uint8_t {
@@ -61,6 +93,15 @@ enum class Averaging : std::uint8_t {
   server = parameter_server
 };
 enum class Schedule : std::uint8_t { constant, linear, cosine };
+// `unchanged` computes in the types that the module has.
+enum class MixedPrecision : std::uint8_t { unchanged, bf16, fp16 };
+enum class MetricGoal : std::uint8_t { minimize, maximize };
+
+struct ParameterGroup {
+  std::vector<std::string> patterns;  // Shell patterns of parameter names, such as "*.bias".
+  double lr_scale = 1;                // Multiplies the learning rate.
+  std::optional<double> weight_decay = std::nullopt;
+};
 
 // Holds the values that Trainer's setters store.
 struct Settings {
@@ -79,10 +120,41 @@ struct Settings {
   std::string folder;  // The checkpoint directory.
   double cpus = 1, gpus = 0;
   bool spreads = false;
+
+  // True if the program has called averaging() or shards().
+  bool selects_averaging = false;
+  // run() sets it for a TorchModel, unless the program asks for a fixed order of summation.
+  bool uses_torch_engine = false;
+  double beta1 = 0.9, beta2 = 0.999, epsilon = 1e-8, min_lr = 0;
+  std::vector<ParameterGroup> parameter_groups = {};
+  MixedPrecision mixed_precision = MixedPrecision::unchanged;
+  std::uint32_t zero_stage = 0;
+  std::optional<std::uint32_t> shard_group_size = std::nullopt;  // 0 stands for the ranks of a node.
+  std::uint64_t bucket_bytes = std::uint64_t{25} << 20;
+  bool activation_checkpointing = false, drop_last = false, returns_parameters = true;
+  std::optional<std::int64_t> step_timeout_ms = std::nullopt, checkpoint_every_ms = std::nullopt;
+  std::optional<std::uint64_t> checkpoint_every_steps = std::nullopt;
+  std::uint32_t keep_checkpoints = 3;
+  std::string best_metric = {};
+  MetricGoal best_goal = MetricGoal::minimize;
+  std::string initial_weights = {}, log_dir = {};
+  std::uint64_t log_every = 0;
 };
 
 // Receives the loss of a step and the metrics of Model::evaluate(). Returning false stops the training.
 using OnReport = std::function<bool(std::int64_t step, const Metrics& values)>;
+
+// Receives the number of completed steps and the total number of steps, and returns the learning rate.
+using LrSchedule = std::function<double(std::uint64_t step, std::uint64_t steps)>;
+
+namespace detail {
+struct Callbacks {
+  std::function<void(const Progress&)> on_progress;
+  std::function<void(const StepMetrics&)> on_step;
+  OnReport on_report;
+  LrSchedule lr_schedule;
+};
+}  // namespace detail
 
 // Configures and runs a training. Any thread may use it, and run() blocks that thread.
 class Trainer {
@@ -110,16 +182,60 @@ class Trainer {
   // Determines the sample order and Batch::seed (default: 1).
   Trainer& seed(std::uint64_t value) { return set(settings_.seed, value); }
 
-  // The default is Averaging::deterministic with 16 shards. Shards are the parts of a batch whose gradients
-  // are summed in a fixed order. There must be at least one shard per rank.
-  Trainer& averaging(Averaging value) { return set(settings_.averaging, value); }
-  Trainer& shards(std::uint32_t count) { return set(settings_.shards, count); }
+  // Starts from a safetensors file, or from a directory of such files, which all nodes can read. It must hold
+  // every parameter. A checkpoint in checkpoint_dir() takes precedence.
+  Trainer& initial_weights(std::string path) { return set(settings_.initial_weights, std::move(path)); }
+
+  // The default is Averaging::fast for a TorchModel, and Averaging::deterministic with 16 shards for other
+  // models. Shards are the parts of a batch whose gradients are summed in a fixed order. There must be at
+  // least one shard per rank. Calling shards() alone selects Averaging::deterministic.
+  Trainer& averaging(Averaging value) {
+    return set(settings_.selects_averaging, true).set(settings_.averaging, value);
+  }
+  Trainer& shards(std::uint32_t count) {
+    return set(settings_.selects_averaging, true).set(settings_.shards, count);
+  }
+
+  // The following options require a TorchModel with Averaging::fast.
+  //
+  // Computes under autocast with 16-bit weights, and keeps f32 master weights. fp16 adds dynamic loss
+  // scaling.
+  Trainer& mixed_precision(MixedPrecision value) { return set(settings_.mixed_precision, value); }
+  // Shards the optimizer state (1), the gradients as well (2), or the parameters as well (3) across the ranks
+  // (Rajbhandari et al., ZeRO, 2020). The default, 0, replicates everything.
+  Trainer& zero_stage(std::uint32_t stage) { return set(settings_.zero_stage, stage); }
+  // Shards within groups of `group_size` ranks, by default those of a node, and replicates across the groups.
+  Trainer& hybrid_sharding(std::uint32_t group_size = 0) {
+    return set(settings_.shard_group_size, {group_size});
+  }
+  // Recomputes the activations of each run_block() in the backward pass instead of storing them.
+  Trainer& activation_checkpointing(bool value = true) {
+    return set(settings_.activation_checkpointing, value);
+  }
+  // Sets the size of the buckets in which gradients are reduced (default: 25 MiB).
+  Trainer& bucket_size(std::uint64_t bytes) { return set(settings_.bucket_bytes, bytes); }
+  // With epochs(), drops the short last batch of each epoch.
+  Trainer& drop_last(bool value = true) { return set(settings_.drop_last, value); }
 
   // The default is adamw(1e-3).
   Trainer& adamw(double lr, double weight_decay = 0.01);
   Trainer& sgd(double lr, double momentum = 0.9, double weight_decay = 0);
-  // After the warmup, the learning rate decays to 0 at the last step (default: constant, without warmup).
+  // Set AdamW's betas (default: 0.9 and 0.999) and epsilon (default: 1e-8).
+  Trainer& betas(double beta1, double beta2) {
+    return set(settings_.beta1, beta1).set(settings_.beta2, beta2);
+  }
+  Trainer& epsilon(double value) { return set(settings_.epsilon, value); }
+  // Adds a group. A parameter belongs to the first group that matches it, and each pattern must match a name.
+  Trainer& parameter_group(ParameterGroup group) {
+    settings_.parameter_groups.push_back(std::move(group));
+    return *this;
+  }
+  // After the warmup, the learning rate decays to min_lr() at the last step (default: constant, no warmup).
   Trainer& schedule(Schedule value, std::uint64_t warmup_steps = 0);
+  Trainer& min_lr(double value) { return set(settings_.min_lr, value); }
+  // Replaces the optimizer's learning rate and schedule(). It is called ahead of time, and may be called
+  // several times for a step.
+  Trainer& lr_schedule(LrSchedule function) { return set(callbacks_.lr_schedule, std::move(function)); }
   // Multiplies the learning rate by the batch size divided by `base_batch_size`.
   Trainer& scale_lr_from_batch(std::uint32_t base_batch_size) { return set(rate_batch_, base_batch_size); }
   // Clips the global gradient norm (default: no clipping).
@@ -133,21 +249,49 @@ class Trainer {
   // Saves checkpoints in a directory that all nodes share, or in s3://BUCKET/PREFIX. run() resumes from the
   // latest checkpoint there (default: no checkpoints).
   Trainer& checkpoint_dir(std::string path) { return set(settings_.folder, std::move(path)); }
-  // Calls Model::evaluate() at this interval and at the end, without pausing the training (default: never).
+  // Set the checkpoint interval. By default, it follows from the cost of a checkpoint and the failure rate.
+  Trainer& checkpoint_every(std::uint64_t steps) { return set(settings_.checkpoint_every_steps, {steps}); }
+  Trainer& checkpoint_every(std::chrono::milliseconds time) {
+    return set(settings_.checkpoint_every_ms, {time.count()});
+  }
+  // Sets how many of the latest checkpoints are kept (default: 3).
+  Trainer& keep_checkpoints(std::uint32_t count) { return set(settings_.keep_checkpoints, count); }
+  // Also keeps the checkpoint with the best value of a metric of Model::evaluate().
+  Trainer& keep_best_checkpoint(std::string metric, MetricGoal goal) {
+    return set(settings_.best_metric, std::move(metric)).set(settings_.best_goal, goal);
+  }
+  // With false, Result::parameters stays empty. Use it for a model that does not fit in the driver's memory.
+  Trainer& return_parameters(bool value) { return set(settings_.returns_parameters, value); }
+  // Restarts a rank whose step takes longer than this. By default, a rank is restarted after the other ranks
+  // have waited 5 minutes for it, or after an hour if no rank responds.
+  Trainer& step_timeout(std::chrono::milliseconds time) {
+    return set(settings_.step_timeout_ms, {time.count()});
+  }
+
+  // Calls Model::evaluate() on the ranks at this interval and at the end (default: never).
   Trainer& evaluate_every(std::uint64_t steps) { return set(settings_.evaluate_every, steps); }
   // Calls `callback` once at each interval and after the last step, while the ranks wait. Use it to report to
   // a sweep or for early stopping.
   Trainer& report_every(std::uint64_t steps, OnReport callback) {
     settings_.report_every = steps;
-    return set(on_report_, std::move(callback));
+    return set(callbacks_.on_report, std::move(callback));
   }
   // Calls `callback` periodically while the ranks continue (default: a ProgressLine).
   Trainer& on_progress(std::function<void(const Progress&)> callback) {
-    return set(on_progress_, std::move(callback));
+    return set(callbacks_.on_progress, std::move(callback));
   }
+  // Calls `callback` for every step, shortly after it has completed.
+  Trainer& on_step(std::function<void(const StepMetrics&)> callback) {
+    return set(callbacks_.on_step, std::move(callback));
+  }
+  // Prints the metrics of every n-th step instead of the default progress line.
+  Trainer& log_every(std::uint64_t steps) { return set(settings_.log_every, steps); }
+  // Appends the metrics of every step to metrics.jsonl and to a TensorBoard event file in this directory.
+  Trainer& log_dir(std::string path) { return set(settings_.log_dir, std::move(path)); }
 
   // Returns after the last step. Throws InvalidArgument for invalid settings, Infeasible if the cluster could
-  // never hold the ranks, the model's own exception, or the last failure if recovery keeps failing.
+  // never hold the ranks, the model's own exception, the last failure if recovery keeps failing, or
+  // CheckpointError.
   template <class M, class... A>
   Result run(const A&... arguments) const {
     return run(detail::Recipe::of<M>(arguments...));
@@ -171,8 +315,7 @@ class Trainer {
 
   Settings settings_;
   std::uint32_t rate_batch_ = 0;
-  std::function<void(const Progress&)> on_progress_;
-  OnReport on_report_;
+  detail::Callbacks callbacks_;
 };
 
 // Shows the progress on standard output: redrawn in place on a terminal, and as a few lines otherwise. Copies

@@ -25,7 +25,9 @@ struct Parameter {
 
 struct Batch {
   std::vector<std::uint64_t> samples;  // Sample indices, starting at 0.
-  std::uint64_t seed = 0;  // Seeds dropout and augmentation. It is the same when a batch is recomputed.
+  std::uint64_t seed = 0;   // Seeds dropout and augmentation. It is the same when a batch is recomputed.
+  std::uint64_t step = 0;   // The number of completed steps.
+  std::uint64_t epoch = 0;  // The epoch of the step's first sample, starting at 0.
 };
 
 // Each rank constructs one model from the arguments of Trainer::run() and calls it from one thread. An
@@ -51,6 +53,8 @@ class Model {
   virtual double gradients(const Batch& batch, const std::vector<Tensor>& sums) = 0;
   // Returns validation metrics, such as accuracy, for the current parameters.
   virtual Metrics evaluate() { return {}; }
+  // Returns CPU tensors that never change, but that belong in Result::parameters.
+  virtual std::vector<Parameter> frozen_parameters() { return {}; }
 };
 
 }  // namespace troupe::train

@@ -17,11 +17,8 @@ install(DIRECTORY ${troupe_BINARY_DIR}/core/protocol DESTINATION ${CMAKE_INSTALL
         PATTERN "*.capnp.h")
 install(FILES ${PFR_INCLUDE}/boost/pfr.hpp DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe/boost)
 install(DIRECTORY ${PFR_INCLUDE}/boost/pfr DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe/boost)
-if(TARGET troupe_torch)
-  install(TARGETS troupe_torch EXPORT TroupeTorch ARCHIVE)
-  install(EXPORT TroupeTorch NAMESPACE troupe:: DESTINATION ${folder})
-  install(FILES ${troupe_SOURCE_DIR}/actors/torch/troupe/torch.h ${troupe_SOURCE_DIR}/actors/torch/troupe/torch_model.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe/troupe)
-endif()
+install(DIRECTORY ${troupe_SOURCE_DIR}/actors/torch/troupe DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe)
+install(FILES ${CMAKE_CURRENT_LIST_DIR}/TroupeTorch.cmake DESTINATION ${folder})
 
 configure_package_config_file(${CMAKE_CURRENT_LIST_DIR}/TroupeConfig.cmake.in ${troupe_BINARY_DIR}/TroupeConfig.cmake
                               INSTALL_DESTINATION ${folder})

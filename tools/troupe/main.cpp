@@ -35,6 +35,7 @@ const Command kCommands[] = {
     {"job", "submit and manage batch jobs", add_job},
     {"queue", "list and configure scheduling queues", add_queue},
     {"sweep", "run and inspect hyperparameter sweeps", add_sweep},
+    {"checkpoint", "list and export the checkpoints of a training", add_checkpoint},
     {"model", "manage the model registry on this machine", add_model},
     {"serve", "serve models over HTTP and gRPC", add_serve},
     {"status", "show the state of the cluster", add_status},

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cinttypes>
 #include <cstdio>
+#include <cstdlib>
 
 #include "troupe/errors.h"
 
@@ -12,7 +13,7 @@ namespace troupe::train {
 namespace {
 
 constexpr const char* kSteps = "steps";
-constexpr std::size_t kKept = 3;
+constexpr const char* kBest = "best/checkpoint";
 
 // Sorted as text they are in order.
 std::string name_of(std::uint64_t step) {
@@ -22,6 +23,13 @@ std::string name_of(std::uint64_t step) {
 }
 
 }  // namespace
+
+bool is_fatal_read_error(const std::exception& error) {
+  const auto* failure = dynamic_cast<const Failure*>(&error);
+  return failure != nullptr &&
+         (dynamic_cast<const OtherVersion*>(failure) != nullptr ||
+          failure->kind() == ErrorKind::unavailable || failure->kind() == ErrorKind::unauthenticated);
+}
 
 void Checkpoints::commit(Manifest manifest) {
   auto all = blobs_.list(kSteps);
@@ -46,17 +54,50 @@ void Checkpoints::commit(Manifest manifest) {
   auto own = std::find_if(all.begin(), all.end(), [&](const auto& one) { return one.second == blob; });
   std::rotate(all.begin(), own == all.end() ? own : own + 1, all.end());
   std::vector<std::string> free;
-  for (std::size_t i = 0; i + kKept < all.size(); ++i) {
-    try {
-      auto chunks = Manifest::parse(blobs_.read(all[i].second)).blobs();
-      free.insert(free.end(), chunks.begin(), chunks.end());
-    } catch (const Failure&) {
-      // It is damaged: what it needed goes a day later.
-    }
-    free.push_back(all[i].second);
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    bool is_later = all[i].first > name_of(manifest.step);
+    if (!is_later && i + max_kept_ >= all.size()) continue;
+    release(all[i].second, free);
     blobs_.unbind(all[i].first);
   }
   if (!free.empty()) blobs_.collect(free);
+}
+
+void Checkpoints::release(const std::string& manifest_blob, std::vector<std::string>& unneeded) {
+  unneeded.push_back(manifest_blob);
+  try {
+    auto chunks = Manifest::parse(blobs_.read(manifest_blob)).blobs();
+    unneeded.insert(unneeded.end(), chunks.begin(), chunks.end());
+  } catch (const Failure&) {
+    return;  // The chunks of a damaged manifest are removed a day later.
+  }
+}
+
+std::vector<Checkpoints::Entry> Checkpoints::list() {
+  std::vector<Entry> entries;
+  for (const auto& [name, blob] : blobs_.list(kSteps))
+    entries.push_back({std::strtoull(name.substr(name.rfind('/') + 1).c_str(), nullptr, 10), blob});
+  return entries;
+}
+
+std::optional<Manifest> Checkpoints::best() {
+  auto names = blobs_.list("best");
+  if (names.empty()) return std::nullopt;
+  try {
+    return Manifest::parse(blobs_.read(names.front().second));
+  } catch (const Failure& failure) {
+    if (is_fatal_read_error(failure)) throw;
+    std::fprintf(stderr, "ignoring the unreadable best checkpoint in %s: %s\n", folder_.c_str(),
+                 failure.what());
+    return std::nullopt;
+  }
+}
+
+void Checkpoints::set_best(const Manifest& manifest) {
+  std::vector<std::string> unneeded;
+  for (const auto& previous : blobs_.list("best")) release(previous.second, unneeded);
+  blobs_.bind(kBest, blobs_.add(manifest.to_text()), std::nullopt, manifest.blobs());
+  if (!unneeded.empty()) blobs_.collect(unneeded);
 }
 
 bool Checkpoints::load_newest(const std::function<void(const Manifest&)>& load) {
@@ -66,11 +107,8 @@ bool Checkpoints::load_newest(const std::function<void(const Manifest&)>& load) 
     try {
       load(Manifest::parse(blobs_.read(at->second)));
       return true;
-    } catch (const OtherVersion&) {
-      throw;  // what is passed over is removed in time, and nothing is wrong with these
-    } catch (const Unavailable&) {
-      throw;
     } catch (const std::exception& error) {
+      if (is_fatal_read_error(error)) throw;
       std::fprintf(stderr, "skipping the unreadable checkpoint %s/names/%s: %s\n", folder_.c_str(),
                    at->first.c_str(), error.what());
     }

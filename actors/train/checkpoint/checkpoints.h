@@ -3,24 +3,32 @@
 //
 //   FOLDER/files/…, format, lock   blobs: chunks and manifests
 //   FOLDER/names/steps/000000900   the manifest of that step, and the chunks that it needs
+//   FOLDER/names/best/checkpoint   the same for the checkpoint with the best metric
 //
 // Owner: whoever uses it; several processes may read, one writes. Thread: one at a time. Errors: Failure.
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "actors/train/checkpoint/manifest.h"
 #include "troupe/blob.h"
 
 namespace troupe::train {
 
+// True if the checkpoint may be intact, so that an older one must not replace it: its format is newer, or the
+// store is unreachable or rejects the credentials.
+bool is_fatal_read_error(const std::exception& error);
+
 class Checkpoints {
  public:
-  explicit Checkpoints(const std::string& folder) : folder_(folder), blobs_(folder) {}
+  explicit Checkpoints(const std::string& folder, std::size_t max_kept = 3)
+      : folder_(folder), max_kept_(max_kept), blobs_(folder) {}
 
-  // All chunks are there: from now on it is the newest. Older ones than the last three are removed. NotFound:
+  // All chunks are there: from now on it is the newest. Only the last `max_kept` remain. NotFound:
   // some of the chunks are not in this folder. AlreadyExists: somebody else has written one since
   // load_newest().
   void commit(Manifest manifest);
@@ -30,10 +38,22 @@ class Checkpoints {
   bool load_newest(const std::function<void(const Manifest&)>& load);
   bool has_seen_any() const { return !known_.empty(); }
 
+  struct Entry {
+    std::uint64_t step = 0;
+    std::string blob;  // The manifest.
+  };
+  std::vector<Entry> list();  // Oldest first, without the best checkpoint.
+  std::optional<Manifest> best();
+  // Keeps this committed checkpoint until another one replaces it.
+  void set_best(const Manifest& manifest);
+
   Blobs& blobs() { return blobs_; }
 
  private:
+  void release(const std::string& manifest_blob, std::vector<std::string>& unneeded);
+
   std::string folder_;
+  std::size_t max_kept_;
   Blobs blobs_;
   std::set<std::string> known_;  // manifests
 };

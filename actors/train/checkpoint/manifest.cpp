@@ -2,8 +2,12 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+#include <array>
+#include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "actors/train/checkpoint/chunk.h"
 #include "troupe/errors.h"
 
 namespace troupe::train {
@@ -12,8 +16,43 @@ namespace {
 using nlohmann::ordered_json;
 
 constexpr const char* kFormat = "troupe checkpoint 1";
+constexpr const char* kShardedFormat = "troupe sharded checkpoint 1";
+constexpr std::array kRoleNames = {"parameter", "buffer", "frozen", "optimizer"};
+
+[[noreturn]] void throw_invalid_manifest(const std::string& reason) {
+  throw_failure(Error(ErrorKind::invalid_argument, "invalid checkpoint manifest: " + reason));
+}
+
+DType parse_dtype(const std::string& name) {
+  for (int i = 0; i < kDTypes; ++i) {
+    if (name == to_string(static_cast<DType>(i))) return static_cast<DType>(i);
+  }
+  throw_invalid_manifest("unknown dtype " + name);
+}
+
+StoredTensor parse_tensor(const ordered_json& json, bool is_sharded) {
+  StoredTensor tensor{json.at("name"), json.at("shape"), json.at("chunks")};
+  if (!is_sharded) {
+    if (tensor.name == detail::kFirstMoment || tensor.name == detail::kSecondMoment)
+      tensor.role = detail::TensorRole::optimizer;
+    return tensor;
+  }
+  json.at("offsets").get_to(tensor.offsets);
+  json.at("aliases").get_to(tensor.aliases);
+  tensor.dtype = parse_dtype(json.at("dtype"));
+  auto role = std::ranges::find(kRoleNames, json.at("role").get<std::string>());
+  if (role == kRoleNames.end() || tensor.offsets.size() != tensor.chunks.size())
+    throw_invalid_manifest("wrong role or offsets of tensor " + tensor.name);
+  tensor.role = static_cast<detail::TensorRole>(role - kRoleNames.begin());
+  return tensor;
+}
 
 }  // namespace
+
+std::int64_t StoredTensor::offset_of(std::size_t chunk) const {
+  if (chunk >= chunks.size()) return detail::element_count(shape);
+  return offsets.empty() ? static_cast<std::int64_t>(chunk * kChunk) : offsets[chunk];
+}
 
 std::vector<std::string> Manifest::blobs() const {
   std::vector<std::string> all;
@@ -23,18 +62,35 @@ std::vector<std::string> Manifest::blobs() const {
 }
 
 std::string Manifest::to_text() const {
-  ordered_json all = {{"format", kFormat}, {"step", step},     {"position", position}, {"seed", seed},
-                      {"digest", digest},  {"parent", parent}, {"loss", loss},         {"batch", batch}};
+  ordered_json all = {{"format", is_sharded ? kShardedFormat : kFormat},
+                      {"step", step},
+                      {"position", position},
+                      {"seed", seed},
+                      {"digest", digest},
+                      {"parent", parent},
+                      {"loss", loss},
+                      {"batch", batch},
+                      {"skipped_batches", skipped_batches}};
+  for (const auto& [name, value] : settings) all["settings"][name] = value;
+  for (const auto& [name, value] : evaluation) {
+    if (std::isfinite(value)) all["evaluation"][name] = value;
+  }
   ordered_json& list = all["tensors"] = ordered_json::array();
-  for (const StoredTensor& one : tensors)
+  for (const StoredTensor& one : tensors) {
     list.push_back({{"name", one.name}, {"shape", one.shape}, {"chunks", one.chunks}});
+    if (!is_sharded) continue;
+    list.back()["offsets"] = one.offsets;
+    list.back()["dtype"] = to_string(one.dtype);
+    list.back()["role"] = kRoleNames.at(static_cast<std::size_t>(one.role));
+    list.back()["aliases"] = one.aliases;
+  }
   return all.dump(1, ' ', false, ordered_json::error_handler_t::replace);
 }
 
 Manifest Manifest::parse(const std::string& text) {
   try {
     auto all = ordered_json::parse(text);
-    if (all.at("format") != kFormat)
+    if (all.at("format") != kFormat && all.at("format") != kShardedFormat)
       throw OtherVersion(Error(ErrorKind::invalid_argument,
                                fmt::format("unsupported checkpoint format {}; use the release of Troupe that "
                                            "wrote it, or a different checkpoint_dir()",
@@ -42,12 +98,16 @@ Manifest Manifest::parse(const std::string& text) {
     Manifest out{all.at("step"), all.at("position"), all.at("seed"), all.at("digest"), all.at("parent"), {}};
     out.loss = all.value("loss", 0.0);
     out.batch = all.value("batch", 0U);
-    for (const auto& one : all.at("tensors"))
-      out.tensors.push_back({one.at("name"), one.at("shape"), one.at("chunks")});
+    out.is_sharded = all.at("format") == kShardedFormat;
+    out.skipped_batches = all.value("skipped_batches", std::uint64_t{0});
+    for (const auto& setting : all["settings"].items())
+      out.settings.emplace_back(setting.key(), setting.value());
+    for (const auto& metric : all["evaluation"].items())
+      out.evaluation.emplace_back(metric.key(), metric.value());
+    for (const auto& one : all.at("tensors")) out.tensors.push_back(parse_tensor(one, out.is_sharded));
     return out;
   } catch (const ordered_json::exception& error) {
-    throw_failure(
-        Error(ErrorKind::invalid_argument, fmt::format("invalid checkpoint manifest: {}", error.what())));
+    throw_invalid_manifest(error.what());
   }
 }
 

@@ -1,14 +1,14 @@
 // What a checkpoint consists of: a text that names its chunks. Whoever has it has all.
 //
-// Pure. Format 1 is JSON: {"format": "troupe checkpoint 1", "step", "position", "seed", "digest", "parent",
-// "loss", "batch", "tensors": [{"name", "shape", "chunks": [blob, …]}, …]}; docs/design/training.md has its
-// meaning.
+// Pure. docs/design/training.md specifies both formats.
 #pragma once
 
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "troupe/detail/train_engine.h"
 #include "troupe/errors.h"
 
 namespace troupe::train {
@@ -21,8 +21,18 @@ struct StoredTensor {
   std::string name;
   std::vector<std::int64_t> shape;
   std::vector<std::string> chunks;  // blobs, in order; chunk.h
+  // The remaining fields are stored only in the sharded format.
+  std::vector<std::int64_t> offsets = {};  // The first element of each chunk.
+  DType dtype = DType::f32;
+  detail::TensorRole role = detail::TensorRole::parameter;
+  std::vector<std::string> aliases = {};
+
+  // Returns the first element of a chunk, or the number of elements for the index after the last chunk.
+  std::int64_t offset_of(std::size_t chunk) const;
   bool operator==(const StoredTensor&) const = default;
 };
+
+using SettingList = std::vector<std::pair<std::string, std::string>>;
 
 struct Manifest {
   std::uint64_t step = 0, position = 0, seed = 0;
@@ -32,6 +42,10 @@ struct Manifest {
   // Of the last step; 0: the text does not say.
   double loss = 0;
   std::uint32_t batch = 0;
+  bool is_sharded = false;  // The format of the torch engine, as opposed to format 1.
+  std::uint64_t skipped_batches = 0;
+  SettingList settings = {};
+  Metrics evaluation = {};  // Empty unless this step was evaluated.
 
   std::vector<std::string> blobs() const;  // all chunks
   std::string to_text() const;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
+#include "actors/train/plan/batches.h"
+
 namespace troupe::train {
 namespace {
 
@@ -12,24 +14,38 @@ constexpr Course::Time kLeastInterval = 1'000;
 
 }  // namespace
 
-void Course::formed(std::uint64_t step, std::uint64_t samples) {
+void Course::formed(std::uint64_t step, std::uint64_t samples, std::uint64_t position) {
   step_ = step;
-  steps_ = settings_.steps;
-  if (settings_.epochs > 0) steps_ = (settings_.epochs * samples + settings_.batch - 1) / settings_.batch;
+  saved_step_ = std::min(saved_step_, step);
+  steps_ = total_steps(settings_, samples, step, position);
+}
+
+void Course::has_checkpoint(Time now) {
+  has_saved_ = true;
+  saved_at_ = now;
+  saved_step_ = step_;
 }
 
 Course::Stretch Course::next(Time now, bool may_save) {
   Stretch out{steps_, false};
-  for (std::uint64_t each : {settings_.evaluate_every, settings_.report_every})
+  for (std::uint64_t each :
+       {settings_.evaluate_every, settings_.report_every, settings_.checkpoint_every_steps.value_or(0)})
     if (each > 0) out.until = std::min(out.until, (step_ / each + 1) * each);
-  if (settings_.folder.empty() || is_saving_ || !may_save) return out;
-  // The first one shows whether the folder can be written.
-  out.saves = !has_saved_ || now - saved_at_ >= interval(now);
+  out.saves = !settings_.folder.empty() && may_save && is_checkpoint_due(now);
   if (out.saves) {
-    has_saved_ = is_saving_ = true;
-    saved_at_ = now;
+    has_checkpoint(now);
+    is_saving_ = true;
   }
   return out;
+}
+
+bool Course::is_checkpoint_due(Time now) const {
+  if (!has_saved_) return true;  // The first checkpoint shows whether the directory is writable.
+  if (auto steps = settings_.checkpoint_every_steps; steps && step_ / *steps > saved_step_ / *steps)
+    return true;
+  if (is_saving_) return false;
+  if (settings_.checkpoint_every_ms) return now - saved_at_ >= *settings_.checkpoint_every_ms;
+  return !settings_.checkpoint_every_steps && now - saved_at_ >= interval(now);
 }
 
 // Half of what is lost when somebody fails is the way since the last checkpoint: the sum of that and of what

@@ -25,14 +25,18 @@ class Course {
   Course(const Settings& settings, Time now) : settings_(settings), began_(now) {}
 
   // All ranks stand at that step; the model has so many samples.
-  void formed(std::uint64_t step, std::uint64_t samples);
+  void formed(std::uint64_t step, std::uint64_t samples) { formed(step, samples, step * settings_.batch); }
+  void formed(std::uint64_t step, std::uint64_t samples, std::uint64_t position);
+  // The current step has a checkpoint that next() did not ask for.
+  void has_checkpoint(Time now);
   bool is_over() const { return step_ >= std::min(steps_, stop_); }
   Stretch next(Time now, bool may_save = true);
   // They have come so far; a checkpoint has held them up for `cost`, if there was one.
   void reached(std::uint64_t step, Time cost);
   void saved() { is_saving_ = false; }  // what next() has asked for, or it has failed
-  bool evaluates() const;               // where it stands now
-  bool reports() const;                 // there too, unless it has before
+  void abandoned_checkpoint() { is_saving_ = has_saved_ = false; }  // next() asks for another at once.
+  bool evaluates() const;                                           // where it stands now
+  bool reports() const;                                             // there too, unless it has before
   void reported(bool goes_on);
   // False: it makes no sense to try again.
   bool failed();
@@ -42,10 +46,11 @@ class Course {
 
  private:
   Time interval(Time now) const;
+  bool is_checkpoint_due(Time now) const;
 
   Settings settings_;
   Time began_, saved_at_ = 0, cost_ = 0;
-  std::uint64_t step_ = 0, steps_ = 1, furthest_ = 0, reported_ = 0, stop_ = UINT64_MAX;
+  std::uint64_t step_ = 0, steps_ = 1, furthest_ = 0, reported_ = 0, saved_step_ = 0, stop_ = UINT64_MAX;
   int failures_ = 0, in_a_row_ = 0;
   bool has_saved_ = false, is_saving_ = false;
 };

@@ -1,64 +1,73 @@
-// The actor that holds the whole model and computes its share of each batch.
+// The actor that holds a model and its engine, and computes its share of each batch.
 //
-// Owner: the crew. It may restart: then it knows nothing, and takes over the state of the others, or of the
-// last checkpoint. What the group throws is an answer, since others have failed; what the model throws is its
-// failure.
+// Owner: the crew. After a restart it has no state, and its methods throw BegunAnew until prepare() is
+// called. A failed collective operation is an ordinary result, because it means that another rank has failed.
+// An exception from the model fails the call.
 #pragma once
 
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "actors/train/checkpoint/manifest.h"
+#include "actors/train/checkpoint/tensor_source.h"
+#include "actors/train/plan/holdings.h"
 #include "actors/train/rank/saver.h"
-#include "actors/train/rank/snapshot.h"
-#include "actors/train/rank/sums.h"
 #include "troupe/actor.h"
-#include "troupe/blob.h"
 #include "troupe/train.h"
 
 namespace troupe::train {
 
+// Describes a constructed model.
+struct Prepared {
+  std::uint64_t samples = 0;
+  bool is_on_gpu = false;
+  RankView view;
+  std::vector<std::string> warnings;
+  std::string job_id;  // For the labels of metrics.
+};
+
 struct Formation {
   std::uint32_t ranks = 1;
-  bool goes_back = false;      // to the last checkpoint: what the ranks have is bad
-  std::uint64_t position = 0;  // samples before it were used already
+  Group control;
+  std::optional<Group> gpu_group;
+  std::vector<std::uint32_t> shard_groups;  // The index of each rank's shard group.
 };
 
-struct Formed {
-  std::uint64_t step = 0;  // that all ranks stand at
-  std::string problem;     // empty: they stand together
-  double loss = 0;         // of that step
-};
+// The slices with which a rank enters adopt().
+enum class Held : std::uint8_t { nothing, share, all };
 
 struct Orders {
-  std::uint64_t until = 0, steps = 0;  // the step after which it returns; that of the end
-  std::int64_t most_ms = 0;            // or earlier, all together
-  bool saves = false;                  // a checkpoint of where it begins
-  bool waits_for_saved = false;        // returns when that is written
+  std::uint64_t until = 0,
+                steps = 0;  // The step after which the call returns, and the last step of the training.
+  std::int64_t max_ms = 0;  // All ranks return earlier after about this time.
+  std::uint64_t checkpoint_id = 0;  // Unless it is 0, the current state is saved in the background first.
+  bool is_final = false;            // Compares the replicas and waits for the checkpoint.
+  std::vector<double> learning_rates =
+      {};  // Of the steps before `until`, if the program has its own schedule.
 };
 
 struct Report {
-  std::uint64_t step = 0;
-  double loss = 0, busy = 0;           // for each sample of the last step; seconds of computing
-  std::uint64_t samples = 0;           // that it has computed in them
-  std::int64_t held_up_ms = 0;         // by a checkpoint
-  std::optional<WrittenPart> written;  // since the last report
-  bool is_sound = true;                // its last batch had a loss
-  bool must_leave = false;             // its place is needed by others
-  bool is_bad = false;                 // the loss: it is to go back, and on from that position
-  std::uint64_t position = 0;
-  std::string problem;  // empty: all went well
-};
+  std::string problem;  // Empty on success.
+  bool has_timed_out = false;
+  bool needs_rollback = false;  // Training continues from the last checkpoint, at `cursor.position`.
+  Cursor cursor;
+  std::uint64_t checksum = 0;  // From adopt().
+  Metrics evaluation;          // From evaluate().
+  std::vector<std::string> warnings;
 
-// A whole state outside of the ranks.
-struct Handover {
-  std::uint64_t step = 0, position = 0;  // step 0: there is none
-  double loss = 0;
-  Snapshot tensors;
+  // From train().
+  std::vector<StepMetrics> steps;
+  std::optional<detail::StepPlan> first_skipped;
+  bool is_sound = true;     // Whether the last batch was trained on.
+  bool must_leave = false;  // Whether the rank is being preempted.
+  double busy_seconds = 0;
+  std::uint64_t samples = 0;
+  std::int64_t checkpoint_stall_ms = 0;
+  std::vector<WrittenPart> written;
 };
 
 class Rank {
@@ -66,52 +75,61 @@ class Rank {
   Rank(const detail::Recipe& recipe, const Settings& settings);
   ~Rank();
 
-  // Makes the model, unless there is one.
-  std::uint64_t prepare();  // its samples
-  RankView view() const;
-  Formed join(const Group& group, const Formation& formation);
-  Report train(const Orders& orders);
-  Snapshot parameters() const;  // BegunAnew
-  Numbers evaluate();           // the same
-  // Begins with the folder's newest checkpoint. Failure: they are of another model, or none can be read.
-  bool resume();
-  Handover hand_over() const;
-  bool take_over(const Handover& given);  // false: it is as far itself
-  // It may go, if it must, until it is given more to do.
+  Prepared prepare();  // Constructs the model unless it exists.
+  std::vector<StateTensor> tensors() const;
+  Holding holding();
+  // Allows a preemption to proceed, until the rank is given more work.
   void release();
 
+  // All ranks call join(), then any of the methods that replace the state, and then adopt().
+  Report join(const Formation& formation);
+  Report reconstruct();  // Prepares rank 0 for initialize().
+  Report initialize();
+  std::vector<Slice> allocate();  // Returns the share that write() must fill.
+  std::size_t write(const std::vector<Slice>& slices, const Tensor& bytes);  // Returns the number of bytes.
+  // Read this rank's share. load_checkpoint() returns the reason if a chunk is missing or corrupt.
+  std::string load_checkpoint(const std::string& manifest_blob);
+  Report load_initial_weights();
+  // Completes every rank's state from the slices that the ranks hold.
+  Report adopt(const Cursor& cursor, Held held);
+
+  Report train(const Orders& orders);
+  Report evaluate();
+  Tensor read(const std::vector<Slice>& slices);  // Returns their bytes, concatenated.
+
  private:
-  struct Leaving {  // whoever asks may outlive this actor
+  using Clock = std::chrono::steady_clock;
+  // The preemption handler may outlive the actor.
+  struct Leaving {
     std::atomic<bool> is_asked{false}, is_needed{false};
   };
-  void forget();
-  void agree();
-  bool load_checkpoint();
-  void expect_state() const;
-  Model& current_model();
-  void expect_own(const Manifest& manifest) const;
-  void load(const Manifest& manifest, Blobs& blobs);
-  void step(const Orders& orders);
-  bool step_at_first(double rate);
-  void pass_over();
-  void vote();
-  double compute(Sums::Part part, const std::vector<Tensor>& sums);
+
+  void construct();
+  detail::Engine& engine() const;
+  void connect(const Formation& formation);
+  void disconnect();
+  // Runs `work`, and leaves the groups if it fails, so that the other ranks do not wait.
+  Report together(const std::function<void(Report&)>& work);
+  std::vector<Slice> share() const;
+  void load_share(TensorSource& source);
+  void begin_checkpoint(std::uint64_t checkpoint_id, Report& report);
+  bool step(const Orders& orders, bool wants_to_stop, Report& report);
+  void skip_batch(const detail::StepPlan& plan, Report& report);
+  void compare_replicas();
 
   detail::Recipe recipe_;
   Settings settings_;
+  detail::Topology topology_;
   std::unique_ptr<Model> model_;
-  std::unique_ptr<State> state_;
+  std::unique_ptr<detail::Engine> engine_;
   std::unique_ptr<Saver> saver_;
-  Group group_;  // of nobody, for one rank
-  std::uint32_t rank_ = 0, ranks_ = 1;
-  std::unique_ptr<Sums> sums_;
-  bool is_whole_ = true;  // knows all that a step needs; with Averaging::server only the first does
-  bool wants_to_stop_ = false, all_stop_ = false, model_has_thrown_ = false;
-  int passed_over_ = 0;                // batches, one after the other
-  std::optional<std::uint64_t> told_;  // the digest of the parameters that the model knows of
-  double usual_loss_ = 0;              // 0: not known yet
-  std::chrono::nanoseconds busy_{0};
-  std::uint64_t samples_ = 0;  // computed meanwhile
+  bool is_connected_ = false;
+  bool is_unused_ = true;                 // Whether the model still has its constructed values.
+  bool has_state_ = false;                // Whether the engine's slices are complete and belong to `cursor_`.
+  std::uint32_t shard_ = 0, shards_ = 1;  // Of the engine's slices.
+  Cursor cursor_;
+  int skipped_in_a_row_ = 0;
+  std::optional<Clock::duration> last_step_time_;
   std::shared_ptr<Leaving> leaving_ = std::make_shared<Leaving>();
 };
 
@@ -121,7 +139,9 @@ template <>
 inline constexpr auto troupe::actor<troupe::train::Rank> =
     troupe::describe<troupe::train::Rank>("troupe::train::Rank")
         .constructor<troupe::train::detail::Recipe, troupe::train::Settings>()
-        .methods<&troupe::train::Rank::prepare, &troupe::train::Rank::view, &troupe::train::Rank::join,
-                 &troupe::train::Rank::train, &troupe::train::Rank::parameters, &troupe::train::Rank::release,
-                 &troupe::train::Rank::evaluate, &troupe::train::Rank::resume,
-                 &troupe::train::Rank::hand_over, &troupe::train::Rank::take_over>();
+        .methods<&troupe::train::Rank::prepare, &troupe::train::Rank::tensors, &troupe::train::Rank::holding,
+                 &troupe::train::Rank::release, &troupe::train::Rank::join, &troupe::train::Rank::reconstruct,
+                 &troupe::train::Rank::initialize, &troupe::train::Rank::allocate,
+                 &troupe::train::Rank::write, &troupe::train::Rank::load_checkpoint,
+                 &troupe::train::Rank::load_initial_weights, &troupe::train::Rank::adopt,
+                 &troupe::train::Rank::train, &troupe::train::Rank::evaluate, &troupe::train::Rank::read>();

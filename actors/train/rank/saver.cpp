@@ -1,53 +1,56 @@
 #include "actors/train/rank/saver.h"
 
-#include <algorithm>
+#include <span>
 
 #include "actors/train/checkpoint/chunk.h"
 #include "troupe/blob.h"
 
 namespace troupe::train {
 
-std::vector<std::int64_t> shape_of(const Tensor& tensor) {
-  return {tensor.shape().begin(), tensor.shape().begin() + tensor.shape().size()};
-}
-
 Saver::~Saver() {
   if (thread_.joinable()) thread_.join();
 }
 
-void Saver::begin(const State& state, std::uint32_t rank, std::uint32_t ranks) {
+void Saver::begin(WrittenPart part, const std::vector<StateTensor>& tensors, std::vector<Slice> chunks,
+                  const Read& read) {
   if (thread_.joinable()) thread_.join();
   is_written_ = false;
-  part_ = {state.steps, state.position, state.digest(), ranks, {}, {}, {}, state.loss};
-  std::vector<Copy> copies;
-  std::size_t all = 0;
-  std::uint32_t number = 0;
-  const auto& tensors = state.everything();
-  for (std::uint32_t tensor = 0; tensor < tensors.size(); ++tensor) {
-    auto size = static_cast<std::size_t>(tensors[tensor].value.numel());
-    part_.tensors.push_back({tensors[tensor].name, shape_of(tensors[tensor].value), {}});
-    std::uint32_t place = 0;
-    for (std::size_t at = 0; at < size; at += kChunk, ++place, ++number) {
-      if (number % ranks != rank) continue;
-      copies.push_back({{tensor, place, {}}, all, std::min(kChunk, size - at)});
-      all += copies.back().count;
-    }
+  part_ = std::move(part);
+  for (const StateTensor& tensor : tensors) {
+    if (tensor.role != TensorRole::constant)
+      part_.tensors.push_back({tensor.name, tensor.shape, {}, {}, tensor.dtype, tensor.role, tensor.aliases});
   }
-  if (numbers_.size() < all) numbers_.resize(all);
-  for (const Copy& copy : copies) {
-    auto from =
-        tensors[copy.chunk.tensor].value.span<const float>().subspan(copy.chunk.place * kChunk, copy.count);
-    std::copy(from.begin(), from.end(), numbers_.begin() + static_cast<std::ptrdiff_t>(copy.begin));
+  copy_.resize(byte_count(tensors, chunks));
+  std::byte* next = copy_.data();
+  for (const Slice& chunk : chunks) {
+    read(chunk, next);
+    next += byte_count(tensors, {&chunk, 1});
   }
-  thread_ = std::thread([this, copies = std::move(copies)] { write(copies); });
+  thread_ = std::thread([this, chunks = std::move(chunks)] { write(chunks); });
 }
 
-void Saver::write(const std::vector<Copy>& copies) {
+void Saver::begin(const State& state, std::uint32_t rank, std::uint32_t ranks) {
+  WrittenPart part;
+  part.digest = state.digest();
+  part.cursor = {state.steps, state.position};
+  part.parts = ranks;
+  detail::Topology topology;
+  topology.rank = rank;
+  topology.ranks = ranks;
+  std::vector<StateTensor> tensors = state.tensors();
+  begin(std::move(part), tensors, share_of(tensors, state.slices(), topology),
+        [&](const Slice& chunk, void* memory) { state.read(chunk, memory); });
+}
+
+void Saver::write(const std::vector<Slice>& chunks) {
   try {
     Blobs blobs(folder_);
-    for (Copy copy : copies) {
-      copy.chunk.blob = blobs.add(pack(std::span(numbers_).subspan(copy.begin, copy.count)));
-      part_.chunks.push_back(std::move(copy.chunk));
+    std::span<const std::byte> rest = copy_;
+    for (const Slice& chunk : chunks) {
+      std::size_t width = size_of(part_.tensors[chunk.tensor].dtype);
+      auto elements = rest.first(static_cast<std::size_t>(chunk.count) * width);
+      part_.chunks.push_back({chunk.tensor, chunk.offset, blobs.add(pack(elements, width))});
+      rest = rest.subspan(elements.size());
     }
   } catch (const std::exception& error) {
     part_.problem = error.what();

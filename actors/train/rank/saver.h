@@ -1,4 +1,4 @@
-// Writes a rank's part of a checkpoint while training goes on: every so-manieth chunk of all tensors.
+// Writes a rank's part of a checkpoint while training goes on.
 //
 // Owner: the rank. Thread: the rank's; it has one of its own for each checkpoint. What goes wrong there
 // stands in the part.
@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -13,22 +14,24 @@
 #include <vector>
 
 #include "actors/train/checkpoint/manifest.h"
+#include "actors/train/plan/holdings.h"
 #include "actors/train/rank/state.h"
 
 namespace troupe::train {
 
 struct WrittenChunk {
-  std::uint32_t tensor = 0, place = 0;
+  std::uint32_t tensor = 0;
+  std::int64_t offset = 0;
   std::string blob;
 };
 
 struct WrittenPart {
-  std::uint64_t step = 0, position = 0, digest = 0;
+  std::uint64_t checkpoint_id = 0, digest = 0;
+  Cursor cursor;
   std::uint32_t parts = 1;            // that there are
   std::vector<StoredTensor> tensors;  // all of them, without chunks
   std::vector<WrittenChunk> chunks;
   std::string problem;  // empty: it is whole
-  double loss = 0;
 };
 
 class Saver {
@@ -39,25 +42,21 @@ class Saver {
   Saver& operator=(const Saver&) = delete;
 
   // Copies what this rank writes, and returns. Waits for the one before, if that is not written yet.
+  using Read = std::function<void(const Slice& chunk, void* memory)>;
+  void begin(WrittenPart part, const std::vector<StateTensor>& tensors, std::vector<Slice> chunks,
+             const Read& read);
   void begin(const State& state, std::uint32_t rank, std::uint32_t ranks);
   // Told once. Waits for it, if asked to.
   std::optional<WrittenPart> take(bool waits);
 
  private:
-  struct Copy {
-    WrittenChunk chunk;
-    std::size_t begin = 0, count = 0;  // in `numbers_`
-  };
-  void write(const std::vector<Copy>& copies);
+  void write(const std::vector<Slice>& chunks);
 
   std::string folder_;
-  std::vector<float> numbers_;  // kept: memory that was used before is faster
+  std::vector<std::byte> copy_;  // kept: memory that was used before is faster
   WrittenPart part_;
   std::atomic<bool> is_written_{false};
   std::thread thread_;
 };
-
-// As manifests have them.
-std::vector<std::int64_t> shape_of(const Tensor& tensor);
 
 }  // namespace troupe::train

@@ -6,14 +6,13 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstring>
 #include <set>
 
 #include "troupe/errors.h"
 
 namespace troupe::train {
 namespace {
-
-constexpr float kFirst = 0.9f, kSecond = 0.999f, kSmall = 1e-8f;  // Kingma and Ba 2015
 
 Tensor zeros(std::size_t size) { return Tensor::zeros(DType::f32, {static_cast<std::int64_t>(size)}); }
 
@@ -34,23 +33,61 @@ void expect_trainable(const Parameter& one, std::set<const void*>& seen) {
 
 }  // namespace
 
+std::vector<std::int64_t> shape_of(const Tensor& tensor) {
+  return {tensor.shape().begin(), tensor.shape().begin() + tensor.shape().size()};
+}
+
 State::State(std::vector<Parameter> parameters, const Settings& settings)
     : settings_(settings), parameters_(std::move(parameters)) {
   std::set<const void*> seen;
+  std::vector<std::vector<std::string>> names;
   for (const Parameter& one : parameters_) {
     expect_trainable(one, seen);
+    names.push_back({one.name});
     size_ += static_cast<std::size_t>(one.value.numel());
   }
   if (size_ == 0) throw_failure(Error(ErrorKind::invalid_argument, "the model has no parameters"));
+  options_ = detail::options_of_parameters(settings_, names);
   everything_ = parameters_;
   if (settings_.has_second || settings_.momentum > 0) {
     first_ = zeros(size_);
-    everything_.push_back({"optimizer/first", first_});
+    everything_.push_back({detail::kFirstMoment, first_});
   }
   if (settings_.has_second) {
     second_ = zeros(size_);
-    everything_.push_back({"optimizer/second", second_});
+    everything_.push_back({detail::kSecondMoment, second_});
   }
+}
+
+std::vector<detail::StateTensor> State::tensors() const {
+  std::vector<detail::StateTensor> tensors;
+  for (const Parameter& tensor : everything_) {
+    auto role = tensor.is_learnt ? detail::TensorRole::parameter : detail::TensorRole::buffer;
+    if (tensors.size() >= parameters_.size()) role = detail::TensorRole::optimizer;
+    tensors.push_back({tensor.name, shape_of(tensor.value), DType::f32, role});
+  }
+  return tensors;
+}
+
+std::vector<detail::Slice> State::slices() const {
+  std::vector<detail::Slice> slices;
+  slices.reserve(everything_.size());
+  for (std::uint32_t i = 0; i < everything_.size(); ++i)
+    slices.push_back({i, 0, everything_[i].value.numel()});
+  return slices;
+}
+
+void State::read(const detail::Slice& slice, void* memory) const {
+  Tensor part =
+      everything_.at(slice.tensor).value.reshape({-1}).slice(0, slice.offset, slice.offset + slice.count);
+  std::memcpy(memory, part.data(), part.nbytes());
+}
+
+void State::write(const detail::Slice& slice, const void* memory) {
+  Tensor part =
+      everything_.at(slice.tensor).value.reshape({-1}).slice(0, slice.offset, slice.offset + slice.count);
+  std::memcpy(part.data(), memory, part.nbytes());
+  changed();
 }
 
 std::vector<Tensor> State::shaped(const Tensor& flat) const {
@@ -87,40 +124,47 @@ bool State::step(std::span<float> sums, std::uint64_t samples, double rate) {
   changed();
   ++steps;
   position += samples;
+  gradient_norm = norm;
   std::size_t at = 0;
-  for (const Parameter& parameter : parameters_) {
+  for (std::size_t i = 0; i < parameters_.size(); ++i) {
+    const Parameter& parameter = parameters_[i];
+    auto lr = static_cast<float>(rate * options_[i].lr_scale);
+    auto decay = static_cast<float>(options_[i].weight_decay);
     std::span<float> numbers = parameter.value.span<float>(), means = sums.subspan(at, numbers.size());
     if (parameter.is_learnt && settings_.clip > 0 && norm > settings_.clip)
       for (float& one : means) one *= static_cast<float>(settings_.clip / norm);
     if (!parameter.is_learnt)
       std::transform(numbers.begin(), numbers.end(), means.begin(), numbers.begin(), std::plus<>());
     else if (settings_.has_second)
-      adamw(numbers, means.data(), at, static_cast<float>(rate));
+      adamw(numbers, means.data(), at, lr, decay);
     else
-      sgd(numbers, means.data(), at, static_cast<float>(rate));
+      sgd(numbers, means.data(), at, lr, decay);
     at += numbers.size();
   }
   return true;
 }
 
 // Loshchilov and Hutter 2019. `at`: the place of the numbers among all.
-void State::adamw(std::span<float> numbers, const float* g, std::size_t at, float rate) {
+void State::adamw(std::span<float> numbers, const float* g, std::size_t at, float rate, float decay) {
   auto n = static_cast<double>(steps);
-  auto first_share = static_cast<float>(1 - std::pow(kFirst, n));
-  auto second_share = static_cast<float>(1 - std::pow(kSecond, n));
-  float keeps = 1 - rate * static_cast<float>(settings_.decay);
+  auto beta1 = static_cast<float>(settings_.beta1);
+  auto beta2 = static_cast<float>(settings_.beta2);
+  auto epsilon = static_cast<float>(settings_.epsilon);
+  auto first_share = static_cast<float>(1 - std::pow(beta1, n));
+  auto second_share = static_cast<float>(1 - std::pow(beta2, n));
+  float keeps = 1 - rate * decay;
   float* m = first_.span<float>().data() + at;
   float* v = second_.span<float>().data() + at;
   for (float& p : numbers) {
-    *m = kFirst * *m + (1 - kFirst) * *g;
-    *v = kSecond * *v + (1 - kSecond) * *g * *g;
-    p = keeps * p - rate * (*m / first_share) / (std::sqrt(*v / second_share) + kSmall);
+    *m = beta1 * *m + (1 - beta1) * *g;
+    *v = beta2 * *v + (1 - beta2) * *g * *g;
+    p = keeps * p - rate * (*m / first_share) / (std::sqrt(*v / second_share) + epsilon);
     ++g, ++m, ++v;
   }
 }
 
-void State::sgd(std::span<float> numbers, const float* g, std::size_t at, float rate) {
-  auto momentum = static_cast<float>(settings_.momentum), decay = static_cast<float>(settings_.decay);
+void State::sgd(std::span<float> numbers, const float* g, std::size_t at, float rate, float decay) {
+  auto momentum = static_cast<float>(settings_.momentum);
   float* m = first_.defined() ? first_.span<float>().data() + at : nullptr;
   for (float& p : numbers) {
     float step = *g++ + decay * p;

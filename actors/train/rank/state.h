@@ -9,9 +9,12 @@
 #include <span>
 #include <vector>
 
+#include "troupe/detail/train_engine.h"
 #include "troupe/train.h"
 
 namespace troupe::train {
+
+std::vector<std::int64_t> shape_of(const Tensor& tensor);
 
 class State {
  public:
@@ -32,18 +35,24 @@ class State {
   void changed() { digest_.reset(); }  // somebody else has written to them
   // All that a copy needs, with its names: what travels to other ranks and into checkpoints.
   const std::vector<Parameter>& everything() const { return everything_; }
+  // The same in the terms of an engine.
+  std::vector<detail::StateTensor> tensors() const;
+  std::vector<detail::Slice> slices() const;
+  void read(const detail::Slice& slice, void* memory) const;
+  void write(const detail::Slice& slice, const void* memory);
 
   std::uint64_t steps = 0;     // that were done
   std::uint64_t position = 0;  // samples that were used
-  double loss = 0;             // of the last step, for each sample
+  double gradient_norm = 0;    // of the last step
 
  private:
   double take_means(std::span<float> sums, float samples) const;
-  void adamw(std::span<float> numbers, const float* g, std::size_t at, float rate);
-  void sgd(std::span<float> numbers, const float* g, std::size_t at, float rate);
+  void adamw(std::span<float> numbers, const float* g, std::size_t at, float rate, float decay);
+  void sgd(std::span<float> numbers, const float* g, std::size_t at, float rate, float decay);
 
   Settings settings_;
   std::vector<Parameter> parameters_, everything_;
+  std::vector<detail::ParameterOptions> options_;
   std::size_t size_ = 0;
   mutable std::optional<std::uint64_t> digest_;
   Tensor first_, second_;  // running means of gradients and of their squares; undefined: not needed

@@ -13,16 +13,24 @@
 #include "core/codec/archive.h"
 #include "troupe/train_model.h"
 
+namespace troupe::train {
+struct Settings;
+}
+
 namespace troupe::train::detail {
+
+class Engine;
 
 class Recipe {
  public:
+  using MakeEngine = std::unique_ptr<Engine> (*)(Model& model, const Settings& settings);
   using Make = std::function<std::unique_ptr<Model>(std::uint64_t seed)>;
   // A class with its arguments' types, known by one name in all processes of the program.
   struct Kind {
-    Kind(const char* name, Make (*read)(Reader&));
+    Kind(const char* name, Make (*read)(Reader&), MakeEngine make_engine);
     const char* name;
     Make (*read)(Reader& arguments);
+    MakeEngine make_engine;
   };
 
   Recipe() = default;
@@ -30,6 +38,8 @@ class Recipe {
   static Recipe of(const A&... arguments);
 
   std::unique_ptr<Model> make(std::uint64_t seed) const { return make_(seed); }
+  // Null unless the class is a TorchModel that the torch engine can train.
+  MakeEngine engine_factory() const { return kind_->make_engine; }
 
   template <class Archive>
   void save(Archive& archive) const {
@@ -67,7 +77,13 @@ struct KindOf {
     decode(from, *values);
     return make_with(std::move(values));
   }
-  static inline const Recipe::Kind entry{typeid(KindOf).name(), &read};
+  static constexpr Recipe::MakeEngine engine_factory() {
+    if constexpr (requires { requires M::template kSupportsTorchEngine<M>; })
+      return &M::make_torch_engine;
+    else
+      return nullptr;
+  }
+  static inline const Recipe::Kind entry{typeid(KindOf).name(), &read, engine_factory()};
 };
 
 // Text in quotes travels as a string.

@@ -1,0 +1,36 @@
+// Connects a TorchModel to the code that trains it. Thread: the rank's, except for `prefetch`.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "troupe/torch_engine/deferred.h"
+#include "troupe/torch_engine/versions.h"
+#include "troupe/train_model.h"
+
+namespace troupe::train::detail {
+
+// The inputs and the side results of one call of TorchModel::loss(). Numbers are tensors, so that those on a
+// GPU can be read together.
+struct LossCall {
+  Batch batch;
+  TensorList data;
+  at::Tensor weight = {};  // Undefined for the number of samples.
+  std::vector<std::pair<std::string, at::Tensor>> values = {};
+};
+
+struct ModelHooks {
+  ModulePointer module;
+  std::vector<ModulePointer> blocks;
+  std::function<TensorList(const Batch&)> prefetch;
+  std::function<at::Tensor(LossCall&)> loss;
+  std::function<Metrics()> evaluate;
+};
+
+inline at::Tensor sample_tensor(const Batch& batch) {
+  return at::tensor(std::vector<std::int64_t>(batch.samples.begin(), batch.samples.end()), at::kLong);
+}
+
+}  // namespace troupe::train::detail

@@ -1,0 +1,158 @@
+#include "actors/train/checkpoint/safetensors.h"
+
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+#include <fstream>
+#include <nlohmann/json.hpp>
+
+#include "actors/train/checkpoint/checkpoint_reader.h"
+#include "actors/train/checkpoint/chunk.h"
+
+namespace troupe::train {
+namespace {
+
+// In the order of DType.
+constexpr std::array<const char*, kDTypes> kSafetensorsTypes = {
+    "F16", "BF16", "F32", "F64", "I8", "I16", "I32", "I64", "U8", "U16", "U32", "U64", "BOOL"};
+constexpr std::uint64_t kMaxHeaderBytes = 100'000'000;  // The format's limit.
+
+[[noreturn]] void throw_invalid_file(const std::string& file, const std::string& reason) {
+  throw_failure(Error(ErrorKind::invalid_argument,
+                      fmt::format("{} is not a valid safetensors file: {}", file, reason)));
+}
+
+struct ExportedTensor {
+  std::string name;
+  const StoredTensor* stored = nullptr;
+  DType dtype = DType::f32;
+};
+
+std::string header_of(const Manifest& manifest, const std::vector<ExportedTensor>& tensors) {
+  nlohmann::ordered_json header;
+  header["__metadata__"] = {{"format", "pt"}, {"step", std::to_string(manifest.step)}};
+  std::size_t offset = 0;
+  for (const ExportedTensor& tensor : tensors) {
+    std::size_t end = offset + static_cast<std::size_t>(detail::element_count(tensor.stored->shape)) *
+                                   size_of(tensor.dtype);
+    header[tensor.name] = {{"dtype", kSafetensorsTypes.at(static_cast<std::size_t>(tensor.dtype))},
+                           {"shape", tensor.stored->shape},
+                           {"data_offsets", {offset, end}}};
+    offset = end;
+  }
+  std::string text = header.dump();
+  text.append((8 - text.size() % 8) % 8, ' ');
+  std::uint64_t size = text.size();
+  return std::string(reinterpret_cast<const char*>(&size), sizeof size) + text;
+}
+
+void write_file(const std::string& path, const Manifest& manifest, Blobs& blobs,
+                const std::vector<ExportedTensor>& tensors) {
+  CheckpointReader reader(manifest, blobs, false);
+  std::ofstream file(path, std::ios::binary);
+  file << header_of(manifest, tensors);
+  for (const ExportedTensor& tensor : tensors) {
+    std::int64_t size = detail::element_count(tensor.stored->shape);
+    constexpr auto kStride = static_cast<std::int64_t>(kChunk);
+    for (std::int64_t offset = 0; file && offset < size; offset += kStride) {
+      Tensor elements =
+          reader.read(tensor.stored->name, offset, std::min(kStride, size - offset)).to(tensor.dtype);
+      file.write(static_cast<const char*>(elements.data()), static_cast<std::streamsize>(elements.nbytes()));
+    }
+  }
+  if (file) file.close();
+  if (!file) throw_failure(system_error(errno, "cannot write " + path));
+}
+
+}  // namespace
+
+SafetensorsReader::SafetensorsReader(const std::string& path) {
+  if (!std::filesystem::is_directory(path)) {
+    add_file(path);
+    return;
+  }
+  for (const auto& entry : std::filesystem::directory_iterator(path)) {
+    bool is_hidden = entry.path().filename().string().starts_with('.');
+    if (entry.path().extension() == ".safetensors" && !is_hidden) add_file(entry.path());
+  }
+  if (shapes_.empty())
+    throw_failure(Error(ErrorKind::not_found, path + " contains no *.safetensors file with tensors"));
+}
+
+void SafetensorsReader::add_file(const std::string& file) {
+  std::ifstream stream(file, std::ios::binary);
+  if (!stream) throw_failure(system_error(errno, "cannot read " + file));
+  std::uint64_t file_bytes = std::filesystem::file_size(file);
+  std::uint64_t header_bytes = 0;
+  stream.read(reinterpret_cast<char*>(&header_bytes), sizeof header_bytes);
+  if (!stream || header_bytes > std::min(kMaxHeaderBytes, file_bytes - sizeof header_bytes))
+    throw_invalid_file(file, "it has no header; is it a Git LFS pointer, or a file of torch.save()?");
+  std::string text(header_bytes, 0);
+  stream.read(text.data(), static_cast<std::streamsize>(text.size()));
+  std::uint64_t data_start = sizeof header_bytes + header_bytes;
+  try {
+    auto header = nlohmann::json::parse(text);
+    for (const auto& [name, entry] : header.items()) {
+      if (name == "__metadata__") continue;
+      auto type = std::ranges::find(kSafetensorsTypes, entry.at("dtype").get<std::string>());
+      if (type == kSafetensorsTypes.end())
+        throw_invalid_file(
+            file, fmt::format("tensor {} has the unsupported dtype {}", name, entry.at("dtype").dump()));
+      auto dtype = static_cast<DType>(type - kSafetensorsTypes.begin());
+      auto shape = entry.at("shape").get<std::vector<std::int64_t>>();
+      auto [begin, end] = entry.at("data_offsets").get<std::array<std::uint64_t, 2>>();
+      std::uint64_t bytes = size_of(dtype);
+      for (std::int64_t size : shape) bytes *= static_cast<std::uint64_t>(size);
+      if (begin > end || end > file_bytes - data_start || end - begin != bytes)
+        throw_invalid_file(file, fmt::format("the data of tensor {} is truncated", name));
+      auto [location, is_new] =
+          locations_.emplace(name, Location{file, static_cast<std::int64_t>(data_start + begin), dtype});
+      if (!is_new)
+        throw_failure(Error(ErrorKind::invalid_argument,
+                            fmt::format("tensor {} is in both {} and {}; pass one of the files", name,
+                                        location->second.file, file)));
+      shapes_[name] = std::move(shape);
+    }
+  } catch (const nlohmann::json::exception& error) {
+    throw_invalid_file(file, error.what());
+  }
+}
+
+Tensor SafetensorsReader::read(const std::string& name, std::int64_t offset, std::int64_t count) {
+  const Location& location = locations_.at(name);
+  Tensor elements = Tensor::empty(location.dtype, {count});
+  std::ifstream stream(location.file, std::ios::binary);
+  stream.seekg(location.first_byte + offset * static_cast<std::int64_t>(size_of(location.dtype)));
+  stream.read(static_cast<char*>(elements.data()), static_cast<std::streamsize>(elements.nbytes()));
+  if (!stream) throw_invalid_file(location.file, "cannot read tensor " + name);
+  return elements;
+}
+
+std::size_t export_safetensors(const Manifest& manifest, Blobs& blobs, const std::string& path,
+                               std::optional<DType> floating_type) {
+  std::vector<ExportedTensor> tensors;
+  for (const StoredTensor& stored : manifest.tensors) {
+    if (stored.role == detail::TensorRole::optimizer) continue;
+    DType dtype = is_floating(stored.dtype) ? floating_type.value_or(stored.dtype) : stored.dtype;
+    tensors.push_back({stored.name, &stored, dtype});
+    for (const std::string& alias : stored.aliases) tensors.push_back({alias, &stored, dtype});
+  }
+  // With the widest types first, every tensor is aligned.
+  std::ranges::stable_sort(tensors, std::greater<>(),
+                           [](const ExportedTensor& tensor) { return size_of(tensor.dtype); });
+  std::string partial = fmt::format("{}.partial-{}", path, ::getpid());
+  try {
+    write_file(partial, manifest, blobs, tensors);
+    if (::rename(partial.c_str(), path.c_str()) != 0)
+      throw_failure(system_error(errno, "cannot write " + path));
+  } catch (...) {
+    ::unlink(partial.c_str());
+    throw;
+  }
+  return tensors.size();
+}
+
+}  // namespace troupe::train

@@ -1,0 +1,44 @@
+// Reads and writes the safetensors format (https://github.com/huggingface/safetensors#format), a few elements
+// at a time.
+//
+// Threads and errors: see TensorSource.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "actors/train/checkpoint/manifest.h"
+#include "actors/train/checkpoint/tensor_source.h"
+#include "troupe/blob.h"
+
+namespace troupe::train {
+
+class SafetensorsReader : public TensorSource {
+ public:
+  // `path` is a file, or a directory whose *.safetensors files are the parts of one model.
+  explicit SafetensorsReader(const std::string& path);
+
+  const Shapes& shapes() const override { return shapes_; }
+  Tensor read(const std::string& name, std::int64_t offset, std::int64_t count) override;
+
+ private:
+  struct Location {
+    std::string file;
+    std::int64_t first_byte = 0;
+    DType dtype = DType::f32;
+  };
+  void add_file(const std::string& file);
+
+  Shapes shapes_;
+  std::map<std::string, Location> locations_;
+};
+
+// Writes the model's tensors without the optimizer state, and a tied tensor under each of its names.
+// `floating_type` converts the floating-point tensors. The file appears only when it is complete. Returns the
+// number of names.
+std::size_t export_safetensors(const Manifest& manifest, Blobs& blobs, const std::string& path,
+                               std::optional<DType> floating_type);
+
+}  // namespace troupe::train

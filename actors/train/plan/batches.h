@@ -1,0 +1,25 @@
+// Decides the size of each batch and the number of steps. Pure.
+#pragma once
+
+#include <cstdint>
+
+#include "troupe/detail/train_engine.h"
+
+namespace troupe::train {
+
+// True if the program has asked for a fixed order of summation, and so for unchanging results.
+bool has_fixed_shards(const Settings& settings);
+
+// Returns the length of the training, which has consumed `position` samples in `step` steps.
+std::uint64_t total_steps(const Settings& settings, std::uint64_t dataset_size, std::uint64_t step,
+                          std::uint64_t position);
+
+// With epochs(), the torch engine ends each epoch with a short batch, as PyTorch's DataLoader does. The
+// batches of other models span epochs, and only the last batch is short.
+detail::StepPlan plan_step(const Settings& settings, std::uint64_t dataset_size, std::uint64_t step,
+                           std::uint64_t steps, std::uint64_t position);
+
+// Returns the number of micro-batches into which the host engine splits each shard.
+std::uint32_t micro_batches_per_shard(const Settings& settings);
+
+}  // namespace troupe::train

@@ -1,0 +1,137 @@
+// The training loop of a rank.
+#include <cmath>
+
+#include "actors/train/job_label.h"
+#include "actors/train/plan/batches.h"
+#include "actors/train/plan/schedule.h"
+#include "actors/train/rank/rank.h"
+#include "troupe/metrics.h"
+
+namespace troupe::train {
+namespace {
+
+constexpr int kMaxSkippedInARow = 10;
+// The torch engine's checksums cost a pass over the state, so it does not compare them in every step.
+constexpr std::uint64_t kStepsBetweenComparisons = 50;
+
+void count_epochs(double epochs) {
+  counter("troupe_train_epochs_total", "Training epochs completed by ranks.", {{"job_id", billed_job_id()}})
+      .add(epochs);
+}
+
+}  // namespace
+
+Report Rank::train(const Orders& orders) {
+  leaving_->is_needed = true;
+  return together([&](Report& report) {
+    auto start = Clock::now();
+    std::uint64_t first_step = cursor_.step;
+    if (orders.checkpoint_id != 0 || orders.is_final) compare_replicas();
+    if (orders.checkpoint_id != 0) begin_checkpoint(orders.checkpoint_id, report);
+    auto end = start + std::chrono::milliseconds(orders.max_ms);
+    for (bool stops = false; cursor_.step < orders.until && !stops && report.problem.empty();) {
+      bool is_last = !last_step_time_ || Clock::now() + *last_step_time_ >= end;
+      stops = step(orders, leaving_->is_asked || (topology_.rank == 0 && is_last), report);
+    }
+    if (!report.problem.empty()) return;
+    if (!settings_.uses_torch_engine ||
+        cursor_.step / kStepsBetweenComparisons != first_step / kStepsBetweenComparisons)
+      compare_replicas();
+    count_epochs(static_cast<double>(report.samples) / static_cast<double>(model_->samples()));
+    if (auto part = saver_ ? saver_->take(orders.is_final) : std::nullopt)
+      report.written.push_back(std::move(*part));
+    report.is_sound = skipped_in_a_row_ == 0;
+    report.must_leave = leaving_->is_asked;
+  });
+}
+
+void Rank::begin_checkpoint(std::uint64_t checkpoint_id, Report& report) {
+  auto start = Clock::now();
+  if (auto previous = saver_->take(true)) report.written.push_back(std::move(*previous));
+  // A parameter server alone has the optimizer state.
+  bool has_one_writer = settings_.averaging == Averaging::parameter_server;
+  if (has_one_writer && topology_.rank != 0) return;
+  WrittenPart part;
+  part.checkpoint_id = checkpoint_id;
+  part.digest = settings_.uses_torch_engine ? 0 : engine_->checksums().replicated;
+  part.cursor = cursor_;
+  part.parts = has_one_writer ? 1 : topology_.ranks;
+  saver_->begin(std::move(part), engine_->tensors(),
+                has_one_writer ? share_of(engine_->tensors(), engine_->slices(), {}) : share(),
+                [&](const Slice& chunk, void* memory) { engine_->read(chunk, memory); });
+  report.checkpoint_stall_ms = std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - start).count();
+}
+
+// Returns whether all ranks stop after this step. All ranks see the same totals, so they decide alike.
+bool Rank::step(const Orders& orders, bool wants_to_stop, Report& report) {
+  telemetry::Span span("step", "train");
+  auto start = Clock::now();
+  std::uint64_t dataset_size = model_->samples();
+  detail::StepPlan plan = plan_step(settings_, dataset_size, cursor_.step, orders.steps, cursor_.position);
+  std::optional<detail::StepPlan> next;
+  if (plan.step + 1 < orders.steps)
+    next = plan_step(settings_, dataset_size, plan.step + 1, orders.steps, plan.position + plan.size);
+  detail::StepTotals totals = engine_->compute(plan, next, wants_to_stop);
+  report.busy_seconds += totals.busy_seconds;
+  report.samples += totals.samples;
+
+  double loss = totals.loss / totals.weight;
+  if (std::isfinite(loss) && cursor_.history.is_spike(loss, settings_.spike)) {
+    cursor_.position = plan.position + plan.size;
+    report.needs_rollback = true;
+    report.problem = "the loss spiked";
+    return true;
+  }
+  const std::vector<double>& rates = orders.learning_rates;
+  double lr = rates.empty() ? rate_at(settings_, plan.step, orders.steps)
+                            : rates.at(rates.size() - (orders.until - plan.step));
+  if (settings_.averaging == Averaging::parameter_server && topology_.rank != 0) has_state_ = false;
+  std::optional<double> grad_norm = std::isfinite(loss) ? engine_->update(lr) : std::nullopt;
+  cursor_.position = plan.position + plan.size;
+  last_step_time_ = Clock::now() - start;
+  if (!grad_norm) {
+    skip_batch(plan, report);
+    return totals.stops;
+  }
+  skipped_in_a_row_ = 0;
+  ++cursor_.step;
+  cursor_.loss = loss;
+  cursor_.history.add(loss);
+  if (topology_.rank == 0 || settings_.uses_torch_engine)
+    report.steps.push_back({cursor_.step, loss, lr, *grad_norm, plan.size, totals.weight,
+                            std::chrono::duration<double>(*last_step_time_).count(),
+                            std::move(totals.values)});
+  return totals.stops;
+}
+
+// One bad batch harms nothing. Many in a row mean that the parameters are bad.
+void Rank::skip_batch(const detail::StepPlan& plan, Report& report) {
+  ++cursor_.skipped_batches;
+  if (!report.first_skipped) report.first_skipped = plan;
+  if (++skipped_in_a_row_ < kMaxSkippedInARow) return;
+  report.needs_rollback = true;
+  report.problem = "the loss or gradient was NaN or infinite in " + std::to_string(kMaxSkippedInARow) +
+                   " batches in a row";
+}
+
+void Rank::compare_replicas() {
+  if (topology_.ranks == 1) return;
+  detail::Checksums own = engine_->checksums();
+  Tensor all = Tensor::empty(DType::u64, {topology_.ranks, 3});
+  detail::communicate([&] {
+    topology_.control
+        .all_gather(Tensor::from(std::vector<std::uint64_t>{own.replicated, own.sharded, topology_.shard}),
+                    all)
+        .get();
+  });
+  auto rows = all.view<std::uint64_t, 2>();
+  std::vector<std::optional<std::uint64_t>> of_shard(topology_.shards);
+  for (std::uint32_t rank = 0; rank < topology_.ranks; ++rank) {
+    std::optional<std::uint64_t>& expected = of_shard.at(rows(rank, 2));
+    if (rows(rank, 0) != own.replicated || rows(rank, 1) != expected.value_or(rows(rank, 1)))
+      throw detail::ReplicaMismatch(cursor_.step);
+    expected = rows(rank, 1);
+  }
+}
+
+}  // namespace troupe::train

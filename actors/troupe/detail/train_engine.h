@@ -1,0 +1,170 @@
+// The interface between a rank and the code that holds its tensors and computes its steps.
+//
+// An engine presents its state as named, row-major tensors, of which a rank holds slices. Checkpoints,
+// recovery and the result use only this view, so they do not depend on the device or on the sharding.
+//
+// Owner: the rank, which destroys the engine before the model. Thread: the rank's. Errors: CollectiveError
+// and ReplicaMismatch make the ranks form again. Any other exception fails the training.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "troupe/group.h"
+#include "troupe/train.h"
+
+namespace troupe::train::detail {
+
+// A `constant` is only read for the result. It is neither saved nor copied between ranks.
+enum class TensorRole : std::uint8_t { parameter, buffer, frozen, optimizer, constant };
+
+struct StateTensor {
+  std::string name;
+  std::vector<std::int64_t> shape;
+  DType dtype = DType::f32;
+  TensorRole role = TensorRole::parameter;
+  bool is_sharded = false;                // Otherwise, every rank holds all elements.
+  std::vector<std::string> aliases = {};  // The other names of a tied tensor.
+};
+
+std::int64_t element_count(const std::vector<std::int64_t>& shape);
+
+// The optimizer's tensors. The torch engine appends "/" and the parameter's name to the moments.
+inline constexpr const char* kFirstMoment = "optimizer/first";
+inline constexpr const char* kSecondMoment = "optimizer/second";
+inline constexpr const char* kStepCounts = "optimizer/steps";  // One count for each trainable parameter.
+
+// Consecutive elements of the tensor with that index in Engine::tensors().
+struct Slice {
+  std::uint32_t tensor = 0;
+  std::int64_t offset = 0, count = 0;
+  bool operator==(const Slice&) const = default;
+};
+
+// The ranks form a grid. Those of a shard group hold one copy of the state between them, and those of a
+// replica group hold the same shard. A group of one rank is Group().
+struct Topology {
+  std::uint32_t rank = 0, ranks = 1;
+  std::uint32_t shard = 0, shards = 1;
+  std::uint32_t replica = 0, replicas = 1;
+  Group control;                          // All ranks, for CPU tensors.
+  Group all, shard_group, replica_group;  // Over NCCL if the ranks have GPUs of their own.
+};
+
+// The global batch of a step.
+struct StepPlan {
+  std::uint64_t seed = 0, dataset_size = 0;
+  std::uint64_t step = 0, position = 0;  // The numbers of completed steps and of consumed samples.
+  std::uint32_t size = 0;
+};
+
+// Returns part `piece` of `pieces` equal parts of the batch. It may have no samples.
+Batch part_of_batch(const StepPlan& plan, std::uint32_t piece, std::uint32_t pieces);
+// Returns a rank's micro-batches. The last ranks may get empty parts of a short batch.
+std::vector<Batch> micro_batches_of(const StepPlan& plan, const Settings& settings, const Topology& topology);
+
+struct ParameterOptions {
+  double lr_scale = 1, weight_decay = 0;
+  bool operator==(const ParameterOptions&) const = default;
+};
+// Applies the parameter groups. Each element of `names` lists the names of one parameter. Throws
+// InvalidArgument if a pattern matches nothing.
+std::vector<ParameterOptions> options_of_parameters(const Settings& settings,
+                                                    const std::vector<std::vector<std::string>>& names);
+
+// Returns the settings while a rank constructs its model on this thread, and null otherwise.
+const Settings* construction_settings();
+
+// Another rank has failed, or has not arrived in time.
+class CollectiveError : public std::runtime_error {
+ public:
+  explicit CollectiveError(const Failure& cause)
+      : std::runtime_error(cause.what()), is_timeout_(cause.kind() == ErrorKind::deadline_exceeded) {}
+  bool is_timeout() const { return is_timeout_; }
+
+ private:
+  bool is_timeout_;
+};
+
+// Calls `function`, which uses a group, and converts its failure.
+template <class Function>
+auto communicate(Function function) {
+  try {
+    return function();
+  } catch (const Failure& failure) {
+    throw CollectiveError(failure);
+  }
+}
+
+struct ReplicaMismatch : std::runtime_error {
+  explicit ReplicaMismatch(std::uint64_t step)
+      : std::runtime_error("the parameters diverged between ranks after step " + std::to_string(step)) {}
+};
+
+struct StepTotals {
+  double loss = 0, weight = 0;  // Sums over all ranks.
+  bool stops = false;           // Whether any rank wants to stop after this step.
+  // Of this rank.
+  double busy_seconds = 0;
+  std::uint64_t samples = 0;
+  Metrics values = {};
+};
+
+struct Checksums {
+  std::uint64_t replicated = 0;  // Equal on all ranks.
+  std::uint64_t sharded = 0;     // Equal in a replica group.
+  bool operator==(const Checksums&) const = default;
+};
+
+class Engine {
+ public:
+  Engine() = default;
+  Engine(const Engine&) = delete;
+  Engine& operator=(const Engine&) = delete;
+  virtual ~Engine() = default;
+
+  // Equal on all ranks, and constant.
+  virtual const std::vector<StateTensor>& tensors() const = 0;
+  virtual bool is_on_gpu() const = 0;
+
+  // The topology stays valid until disconnect(), which is called after the rank has left its groups.
+  virtual void connect(const Topology& topology) = 0;
+  virtual void disconnect() = 0;
+  // Collective. Gives every rank its slices of the values that rank 0 has constructed. On rank 0, it must be
+  // the first use of the engine.
+  virtual void initialize() = 0;
+  // Lays out the state for the topology. The values are kept only if the rank's shard stays the same.
+  virtual void allocate() = 0;
+
+  // These require initialize() or allocate(). A slice may be part of one that slices() returns, and `memory`
+  // is host memory with any alignment.
+  virtual std::vector<Slice> slices() const = 0;
+  virtual void read(const Slice& slice, void* memory) = 0;
+  virtual void write(const Slice& slice, const void* memory) = 0;
+  virtual void finish_writing() = 0;
+  virtual Checksums checksums() = 0;
+
+  // Collective. Computes and sums the gradients. `next` is the expected next step, for prefetching.
+  virtual StepTotals compute(const StepPlan& plan, const std::optional<StepPlan>& next,
+                             bool wants_to_stop) = 0;
+  // Applies the gradients and returns their norm. If they are not finite, it changes and returns nothing.
+  virtual std::optional<double> update(double lr) = 0;
+  // Collective. Only the metrics of rank 0 count.
+  virtual Metrics evaluate() = 0;
+
+  // Returns the warnings for the user since the last call.
+  std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
+
+ protected:
+  void warn(std::string text) { warnings_.push_back(std::move(text)); }
+
+ private:
+  std::vector<std::string> warnings_;
+};
+
+}  // namespace troupe::train::detail
