@@ -95,6 +95,13 @@ if(TROUPE_HAS_TORCH)
   add_executable(test_torch torch/torch_test.cpp torch/lazy_test.cpp)
   target_link_libraries(test_torch PRIVATE troupe_torch troupe_train GTest::gtest GTest::gtest_main)
   gtest_discover_tests(test_torch DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${short_limit} LABELS torch)
+  add_executable(torch_trainee train/torch/trainee.cpp)
+  target_link_libraries(torch_trainee PRIVATE troupe_torch troupe_train)
+  foreach(test checkpoints parity recovery)
+    add_test(NAME TorchEngine.${test} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/train/torch/${test}_test.py)
+    set_tests_properties(TorchEngine.${test} PROPERTIES TIMEOUT ${chaos_limit} LABELS "torch;train"
+                         ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${troupe_BINARY_DIR}/bin)
+  endforeach()
   add_test(NAME Conv.ReachesItsAccuracy COMMAND troupe run --nodes 2 --cpus 4 $<TARGET_FILE:conv>)
   add_test(NAME Examples.LanguageModel COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin
                                                ../../examples/language_model/run.py 60)

@@ -26,6 +26,15 @@ class Folders(TraineeTest):
     def test_a_finished_training_has_the_same_outcome_again(self) -> None:
         self.assertEqual(self.result(f"in={self.folder}", "folder=run"), self.result(f"folder={self.folder}/run", "ranks=2"))
 
+    def test_a_resumed_training_names_the_changes(self) -> None:
+        self.result(f"folder={self.folder}")
+        self.assertNotIn("resumes", self.messages)
+        self.result(f"folder={self.folder}", "epochs=16")
+        self.assertIn(f"training resumes from step 300 in {self.folder}\n  epochs changed from 15 to 16\n", self.messages)
+
+    def test_a_final_checkpoint_that_fails_is_an_error_with_the_result(self) -> None:
+        self.assertRegex(self.failure("how=blocks", f"folder={self.folder}"), "the final checkpoint could not be written .* the result has slope 2.00")
+
     def test_what_does_not_fit_is_refused(self) -> None:
         self.result(f"folder={self.folder}")
         self.assertIn("with batch size 48", self.failure(f"folder={self.folder}", "batch=96", "epochs=30"))

@@ -10,11 +10,23 @@ class Models(TraineeTest):
         well = self.result("ranks=1")
         self.assertIn("slope=2.00 steps=300 seen=15..15", well)
         self.assertIn("slope=2.00 steps=300 seen=0..", self.result("how=nan"))
+        self.assertRegex(self.messages, r"skipped a batch .* its samples are (.*, )?123\b")
+        self.assertRegex(self.messages, r"skipped 1[56] batches in 300 steps")
         self.assertEqual(self.result("how=flips", f"folder={self.folder}/flips"), well)
         self.assertEqual(self.result("kill=300", f"until={self.folder}/never"), well)  # before it gives the result
         spiked = self.result("how=spikes", "spike=1000", f"folder={self.folder}/spikes")
         self.assertIn("slope=2.00 steps=300", spiked)
         self.assertNotEqual(spiked, well)  # it has gone past some samples
+
+    def test_a_rank_that_hangs_is_named_and_replaced(self) -> None:
+        well = self.result("ranks=1")
+        for ranks in (1, 2):
+            self.assertEqual(self.result("how=hangs", f"ranks={ranks}", "timeout=3", f"folder={self.folder}/{ranks}"), well)
+            self.assertRegex(self.messages, r"rank \d on .* has not responded")
+
+    def test_gradient_accumulation_makes_micro_batches_smaller_than_shards(self) -> None:
+        self.assertIn("out of memory", self.failure("how=tight"))
+        self.assertIn("slope=2.00 steps=300 seen=15..15", self.result("how=tight", "accumulate=16"))
 
     def test_an_invalid_setting_is_named_with_its_value(self) -> None:
         for setting, message in {

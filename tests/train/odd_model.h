@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <bit>
+#include <filesystem>
 #include <limits>
 #include <stdexcept>
 
@@ -31,6 +32,9 @@ class Odd : public train::Model {
 
   double gradients(const train::Batch& batch, const std::vector<Tensor>& sums) override {
     if (pause_ > 0) ::usleep(pause_ * static_cast<unsigned>(batch.samples.size()));
+    if (how_ == "tight" && batch.samples.size() > 1) throw std::runtime_error("out of memory");
+    if (how_ == "hangs" && batch.step == 50 && is_first()) ::pause();
+    if (how_ == "blocks" && batch.step == 299) block_last_checkpoint();
     double loss = 0;
     for (std::uint64_t sample : batch.samples) {
       if (how_ == "hopeless" || (sample == kBad && how_ == "nan"))
@@ -61,6 +65,9 @@ class Odd : public train::Model {
     if (how_ == "odd") throw 7;
     if (how_ == "flips" && is_first()) slope_.span<float>()[0] += 1;  // as bad memory would
     return how_ == "spikes" && seen_.span<float>()[kBad] == 3 && is_first() ? 1e9 : 0;
+  }
+  void block_last_checkpoint() const {
+    std::filesystem::create_directories(folder_ + "/names/steps/000000000300/taken");
   }
   bool is_first() const {
     int file = ::open((folder_ + "/happened").c_str(), O_CREAT | O_EXCL | O_WRONLY, 0600);

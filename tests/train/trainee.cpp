@@ -2,6 +2,7 @@
 //
 //   how, pause                                              the model: odd_model.h
 //   ranks, most, cpus, batch, epochs, spike, folder, seed   the trainer
+//   accumulate, timeout                                     the same
 //   in=FOLDER      goes there first
 //   until=FILE     reports after each epoch, and ends when that file is there
 //   kill=STEP      kills the first rank in the report of that step
@@ -45,6 +46,8 @@ void train_once(Words& words) {
   auto trainer = train::Trainer().ranks(number("ranks", 3), number("most", 0)).spread().sgd(0.1);
   trainer.cpus(words["cpus"].empty() ? 0.25 : std::stod(words["cpus"])).spike(number("spike", 0));
   trainer.batch(number("batch", Odd::kBatch)).epochs(number("epochs", 15)).seed(number("seed", 1));
+  trainer.gradient_accumulation(number("accumulate", 1));
+  if (words.contains("timeout")) trainer.step_timeout(std::chrono::seconds(number("timeout", 0)));
   int first = 0;  // the process of that rank
   if (!words["until"].empty())
     trainer.report_every(Odd::kSamples / Odd::kBatch, [&](std::int64_t step, const train::Numbers&) {
@@ -104,6 +107,10 @@ int main(int argc, char** argv) {
     else
       train_once(words);
     return 0;
+  } catch (const train::CheckpointError& error) {
+    std::printf("failed: %s; the result has slope %.2f\n", error.what(),
+                error.result().parameters[0].value.span<float>()[0]);
+    return 3;
   } catch (const std::exception& error) {
     std::printf("failed: %s\n", error.what());
     return 3;

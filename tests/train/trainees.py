@@ -15,6 +15,7 @@ class TraineeTest(unittest.TestCase):
     def run_trainee(self, status: int, words: tuple[str, ...]) -> str:
         done = subprocess.run(["trainee", *words], capture_output=True, text=True, check=False, timeout=200)
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        self.messages = done.stderr
         return done.stdout
 
     def result(self, *words: str) -> str:

@@ -1,0 +1,68 @@
+"""The checkpoints and the metrics of the torch engine, and the reproducible mode of a TorchModel."""
+
+import json
+import unittest
+
+from harness import TorchCase
+
+
+class Checkpoints(TorchCase):
+    def listed(self, directory):
+        return [json.loads(line) for line in self.checkpoint("list", directory, "--json").splitlines()]
+
+    def test_interval_retention_best_and_export(self):
+        # The highest validation loss counts as the best, so it is that of the first evaluation.
+        (trained,) = self.train("transformer ranks=2 stage=3 dir=run every=3 keep=2 evaluate=5 best=val_loss log=logs")
+        self.assertEqual([(entry["step"], entry["best"]) for entry in self.listed("run")], [(5, True), (18, False), (20, False)])
+        self.assertRegex(self.checkpoint("list", "run"), r"5 \(best\) .* val_loss")
+        self.assertIn("of step 5", self.checkpoint("export", "run", "best.safetensors", "--best"))
+        self.checkpoint("export", "run", "last.safetensors")
+        self.assertIn("--step must be 5, 18 or 20, got 7", self.checkpoint("export", "run", "x", "--step", "7", status=1))
+        self.assertIn("is not a checkpoint directory", self.checkpoint("list", "missing", status=1))
+        self.assertFalse((self.directory / "missing").exists())
+
+        lines = [json.loads(line) for line in (self.directory / "logs/metrics.jsonl").read_text().splitlines()]
+        steps = [line for line in lines if "train/loss" in line]
+        self.assertEqual([(line["step"], line["train/rows"]) for line in steps], [(step, 8) for step in range(1, 21)])
+        self.assertEqual([line["step"] for line in lines if "eval/val_loss" in line], [5, 10, 15, 20])
+
+        other, resumed, exported = self.train("moe dir=run", "transformer dir=run steps=21", "transformer weights=last.safetensors dir=again steps=1")
+        self.assertIn("checkpoints of a different model", other["error"])
+        self.assertEqual((resumed["resumed_from"], exported["resumed_from"]), (20, 0))
+        self.checkpoint("export", "again", "start.safetensors", "--step", "0")
+        size = sum(len(values) for values in trained["state"].values()) * 4
+        self.assertEqual(*((self.directory / name).read_bytes()[-size:] for name in ("start.safetensors", "last.safetensors")))
+
+    def test_a_damaged_checkpoint_is_skipped(self):
+        (whole,) = self.train("mlp ranks=2 stage=2 dir=run every=10")
+        newest, previous = (set((self.directory / f"run/names/steps/{step:012}").read_text().split()[1:]) for step in (20, 10))
+        chunk = min(newest - previous)
+        (self.directory / "run/files" / chunk[:2] / chunk[2:]).unlink()
+        self.checkpoint("export", "run", "model.safetensors", status=1)
+        self.assertEqual(list(self.directory.glob("model.safetensors*")), [])
+        (again,) = self.train("mlp ranks=2 stage=2 dir=run")
+        self.assertIn("skipping the unreadable checkpoint of step 20", self.messages)
+        self.assertEqual((again["resumed_from"], again["state"]), (10, whole["state"]))
+
+    def test_format_1_resumes_in_the_torch_engine(self):
+        cases = {
+            "batchnorm weights= exact=1 ranks=1": None,
+            "batchnorm weights= exact=1 ranks=3": None,
+            "transformer exact=1 ranks=2 steps=2 weights= dir=tied": None,
+            "mlp weights= exact=1 steps=10 dir=run": None,
+            "mlp weights= ranks=2 stage=3 dir=run": None,
+            "mlp weights= cpus=2 evaluate=20": None,
+        }
+        one, three, _, _, resumed, uninterrupted = self.train(*cases)
+        self.assertEqual(one["state"], three["state"])
+        self.assertEqual(one["state"]["layer1.norm.num_batches_tracked"], [20])
+        self.assertEqual(set(one["state"]["layer0.norm.running_mean"]), {0})
+        self.assertIn("BatchNorm and losses that compare samples see only one shard", self.messages)
+        self.assertEqual((resumed["resumed_from"], uninterrupted["evaluation"]["threads"]), (10, 2))
+        # The reproducible mode decays a parameter without a gradient.
+        for name in set(resumed["state"]) - {"spare"}:
+            self.assertLess(max(abs(a - b) for a, b in zip(resumed["state"][name], uninterrupted["state"][name], strict=True)), 1e-5, name)
+
+
+if __name__ == "__main__":
+    unittest.main()
