@@ -21,6 +21,11 @@ class HostPath final : public DataPath {
   Tensor packed_like(const Tensor& tensor) override { return Tensor::empty(tensor.dtype(), tensor.shape()); }
   void unpack(const Tensor& to, const Tensor& packed) override { to.copy_from(packed); }
 
+  bool allows_overlap(const Plan& plan) const override {
+    if (plan.operation->kind != OpKind::reduce_scatter) return DataPath::allows_overlap(plan);
+    return plan.out == plan.in + bounds_of(plan.out_counts, size_of(plan.dtype))[at(rank_)];
+  }
+
   bool run(const Plan& plan) override {
     switch (plan.operation->kind) {
       case OpKind::broadcast:
@@ -106,13 +111,8 @@ class HostPath final : public DataPath {
   }
 
   bool reduce_scatter(const Plan& plan) {
-    std::size_t total = bytes(plan, plan.in_counts[at(rank_)]);
-    auto own = std::make_unique_for_overwrite<std::byte[]>(total);
-    copy_bytes(own.get(), plan.in, total);
-    auto bounds = bounds_of(plan.out_counts, size_of(plan.dtype));
-    if (!combine(plan, own.get(), bounds)) return false;
-    copy_bytes(plan.out, own.get() + bounds[at(rank_)], bounds[at(rank_) + 1] - bounds[at(rank_)]);
-    return true;
+    return ring(plan, const_cast<std::byte*>(plan.in), bounds_of(plan.out_counts, size_of(plan.dtype)))
+        .reduce_scatter_to(plan.out, plan.operation->op, plan.dtype);
   }
 
   bool all_gather(const Plan& plan) {

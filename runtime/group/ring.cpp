@@ -1,6 +1,7 @@
 #include "runtime/group/ring.h"
 
 #include <algorithm>
+#include <cstring>
 #include <memory>
 
 #include "runtime/group/ring_pieces.h"
@@ -9,7 +10,9 @@ namespace troupe {
 
 bool Ring::reduce_scatter(ReduceOp op, DType dtype) {
   if (size == 1) return true;
-  if (dtype == DType::f16 || dtype == DType::bf16) return reduce_scatter_short(op, dtype);
+  auto me = static_cast<std::size_t>(rank);
+  if (dtype == DType::f16 || dtype == DType::bf16)
+    return reduce_scatter_short(memory + bounds[me], op, dtype);
   Pieces pieces(*this);
   int right = (rank + 1) % size, left = (rank - 1 + size) % size;
   auto arrived = std::make_unique_for_overwrite<std::byte[]>(2 * pieces.piece);
@@ -32,9 +35,51 @@ bool Ring::reduce_scatter(ReduceOp op, DType dtype) {
       if (give.bytes != 0) to_right->send(right, tag, give.at, give.bytes);
     }
   }
-  auto me = static_cast<std::size_t>(rank);
   if (op == ReduceOp::average)
     divide(dtype, memory + bounds[me], (bounds[me + 1] - bounds[me]) / size_of(dtype), size);
+  return !mesh.failed();
+}
+
+bool Ring::reduce_scatter_to(std::byte* result, ReduceOp op, DType dtype) {
+  auto me = static_cast<std::size_t>(rank);
+  if (size == 1) {
+    if (bounds.back() != 0) std::memmove(result, memory, bounds.back());
+    return true;
+  }
+  if (dtype == DType::f16 || dtype == DType::bf16) return reduce_scatter_short(result, op, dtype);
+  Pieces pieces(*this);
+  int right = (rank + 1) % size;
+  int left = (rank - 1 + size) % size;
+  std::size_t count = pieces.count();
+  // Piece i arrives in slot i, is combined there, and leaves as piece i + per_block.
+  std::size_t slots = size == 2 ? 2 : pieces.per_block + 2;
+  auto slot = [&](std::size_t i) { return i % slots * pieces.piece; };
+  auto sums = std::make_unique_for_overwrite<std::byte[]>(slots * pieces.piece);
+  auto partial = mesh.buffer(sums.get(), slots * pieces.piece);
+  auto own = mesh.buffer(memory, bounds.back());
+  for (std::size_t i = 0; i < count + 2; ++i) {
+    if (i >= 2) {
+      std::size_t now = i - 2;
+      auto got = pieces.at(now, rank - 2);
+      if (got.bytes != 0) {
+        if (!partial->wait_recv()) return false;
+        reduce_into(op, dtype, sums.get() + slot(now), memory + got.at, got.bytes / size_of(dtype));
+        if (now + pieces.per_block >= count)
+          std::memcpy(result + (got.at - bounds[me]), sums.get() + slot(now), got.bytes);
+      }
+      if (pieces.at(now, rank - 1).bytes != 0 && !(now < pieces.per_block ? own : partial)->wait_send())
+        return false;
+    }
+    if (i >= count) continue;
+    auto get = pieces.at(i, rank - 2);
+    auto give = pieces.at(i, rank - 1);
+    if (get.bytes != 0) partial->recv(left, tag, slot(i), get.bytes);
+    if (give.bytes != 0 && i < pieces.per_block)
+      own->send(right, tag, give.at, give.bytes);
+    else if (give.bytes != 0)
+      partial->send(right, tag, slot(i - pieces.per_block), give.bytes);
+  }
+  if (op == ReduceOp::average) divide(dtype, result, (bounds[me + 1] - bounds[me]) / size_of(dtype), size);
   return !mesh.failed();
 }
 

@@ -20,11 +20,14 @@ struct Ring {
 
   // Afterwards block `rank` holds the combination of that block of all ranks; the others hold anything.
   bool reduce_scatter(ReduceOp op, DType dtype);
+  // Writes the same combination to `result`, and only reads `memory`. `result` is either block `rank` or
+  // outside of `memory`.
+  bool reduce_scatter_to(std::byte* result, ReduceOp op, DType dtype);
   // Each rank has block `rank`; afterwards each has all.
   bool all_gather();
 
  private:
-  bool reduce_scatter_short(ReduceOp op, DType dtype);  // of 16-bit floats: ring_short.cpp
+  bool reduce_scatter_short(std::byte* result, ReduceOp op, DType dtype);  // of 16-bit floats: ring_short.cpp
 };
 
 // Bounds of so many elements cut into blocks of (almost) one size.

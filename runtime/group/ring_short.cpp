@@ -9,7 +9,7 @@
 
 namespace troupe {
 
-bool Ring::reduce_scatter_short(ReduceOp op, DType dtype) {
+bool Ring::reduce_scatter_short(std::byte* result, ReduceOp op, DType dtype) {
   Pieces pieces(*this, Pieces::kLargest / 2);
   int right = (rank + 1) % size, left = (rank - 1 + size) % size;
   std::size_t count = pieces.count(), first = pieces.per_block;  // pieces, and those of the first step
@@ -33,7 +33,7 @@ bool Ring::reduce_scatter_short(ReduceOp op, DType dtype) {
         reduce_wide(op, dtype, sum, memory + got.at, elements);
         if (now + first >= count) {
           if (op == ReduceOp::average) divide(DType::f32, sum, elements, size);
-          narrow(dtype, memory + got.at, sum, elements);
+          narrow(dtype, result + (got.at - bounds[static_cast<std::size_t>(rank)]), sum, elements);
         }
       }
       if (gave.bytes != 0 && !(now < first ? to_right : wide)->wait_send()) return false;
