@@ -335,14 +335,12 @@ bool Run::finish(Outcome& out) {
   show();
   if (out.skipped_batches > 0)
     announce(fmt::format("training skipped {} batches in {} steps", out.skipped_batches, out.step));
-  if (is_lost)
-    throw CheckpointError(
-        Error(ErrorKind::unavailable,
-              fmt::format(
-                  "training finished after {} steps, but the final checkpoint could not be written to {}: {}",
-                  out.step, settings_.folder, saves_.last_error())),
-        std::move(out));
-  return true;
+  if (!is_lost) return true;
+  Error error(
+      ErrorKind::unavailable,
+      fmt::format("training finished after {} steps, but the final checkpoint could not be written to {}: {}",
+                  out.step, settings_.folder, saves_.last_error()));
+  throw CheckpointError(error, std::move(out));
 }
 
 Outcome Run::go() {
