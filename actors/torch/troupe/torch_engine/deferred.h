@@ -3,6 +3,7 @@
 #pragma once
 
 #include <ATen/Functions.h>
+#include <malloc.h>
 #include <torch/nn/module.h>
 
 #include <functional>
@@ -23,6 +24,9 @@ using ModulePointer = std::shared_ptr<torch::nn::Module>;
 inline at::Tensor make_placeholder(at::IntArrayRef shape, const at::TensorOptions& options) {
   return at::full({}, std::numeric_limits<double>::quiet_NaN(), options.requires_grad(false)).expand(shape);
 }
+
+// glibc cannot reuse a freed tensor for an aligned allocation of the same size, and keeps its pages resident.
+inline void release_freed_memory() { ::malloc_trim(0); }
 
 struct DeferredBlock {
   struct Dropped {
@@ -47,6 +51,7 @@ struct DeferredBlock {
       parameter.set_data(placeholder.expand(parameter.sizes()));
       dropped[parameter.unsafeGetTensorImpl()] = {entry.key(), placeholder, parameter._version()};
     }
+    release_freed_memory();
   }
 };
 

@@ -3,8 +3,6 @@
 // Owner: the engine. Thread: the rank's. Errors: see Engine.
 #pragma once
 
-#include <malloc.h>
-
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -48,6 +46,7 @@ class ModelState {
   void initialize(const Topology& topology, Channel& all) {
     layout_.reset();
     for (Bucket& bucket : buckets) {
+      release_freed_memory();
       std::int64_t size = round_up(bucket.used, topology.shards * kElementAlignment);
       at::Tensor values = at::zeros({size}, bucket.options.dtype(bucket.master_type));
       for (std::size_t index : bucket.weights) {
@@ -220,7 +219,7 @@ class ModelState {
 
   void finish_layout(const Topology& topology) {
     layout_ = {topology.shard, topology.shards};
-    ::malloc_trim(0);  // Returns the memory of the constructed parameters to the system.
+    release_freed_memory();
   }
 
   Settings settings_;
