@@ -78,6 +78,11 @@ class Recovery(TorchCase):
         self.assertIn("changes the parameter embedding.weight in place", self.messages)
         self.assertNotIn("diverged", self.messages)
 
+    def test_a_validation_on_rank_0_leaves_the_parameters_unchanged(self):
+        plain, validated = self.train(*(f"transformer weights= ranks=2 max_norm=1 steps=1 batch=2 evaluate={every}" for every in (0, 1)))
+        self.assertEqual(validated["state"], plain["state"])
+        self.assertNotIn("diverged", self.messages)
+
 
 if __name__ == "__main__":
     unittest.main()

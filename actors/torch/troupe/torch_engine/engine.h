@@ -111,9 +111,7 @@ class TorchEngine : public Engine {
     prepare_module(false);
     Metrics metrics;
     if (topology_->rank == 0 || runner_.has_sharded_blocks()) {
-      AutocastScope autocast(state_.device.type(), autocast_type(settings_));
-      BlockRunner::Scope scope(&runner_);
-      metrics = hooks_.evaluate();
+      metrics = evaluate_module();
     }
     channels_.confirm();
     Flags no_flags;
@@ -168,6 +166,19 @@ class TorchEngine : public Engine {
     is_in_train_mode_ = is_training;
     channels_.shard.wait();
     is_gathered_ = true;
+  }
+
+  // Undoes the changes that the forward pass makes to weights, because the other ranks would not have them.
+  Metrics evaluate_module() {
+    std::vector<std::pair<at::Tensor, at::Tensor>> originals;
+    for (const Weight& weight : state_.weights) {
+      if (modified_names_.contains(weight.name())) originals.emplace_back(weight.view, weight.view.clone());
+    }
+    AutocastScope autocast(state_.device.type(), autocast_type(settings_));
+    BlockRunner::Scope scope(&runner_);
+    Metrics metrics = hooks_.evaluate();
+    for (const auto& [view, original] : originals) view.copy_(original);
+    return metrics;
   }
 
   StepTotals attempt(const StepPlan& plan, const std::optional<StepPlan>& next, bool wants_to_stop) {
@@ -272,7 +283,7 @@ class TorchEngine : public Engine {
     if (bucket.gathers_on_demand)
       reject("at zero_stage(3), the parameter " + weight.name() +
              " must not be changed by the forward pass; keep it outside of blocks");
-    if (topology_->ranks > 1 && modified_names_.insert(weight.name()).second)
+    if (modified_names_.insert(weight.name()).second && topology_->ranks > 1)
       warn("the forward pass changes the parameter " + weight.name() +
            " in place; all ranks continue with the changes of rank 0");
     channels_.all.broadcast(weight.view);
