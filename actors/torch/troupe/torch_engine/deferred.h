@@ -25,7 +25,7 @@ inline at::Tensor make_placeholder(at::IntArrayRef shape, const at::TensorOption
   return at::full({}, std::numeric_limits<double>::quiet_NaN(), options.requires_grad(false)).expand(shape);
 }
 
-// glibc cannot reuse a freed tensor for an aligned allocation of the same size, and keeps its pages resident.
+// Returns the pages of freed tensors to the system. Otherwise, they stay resident and raise the peak memory.
 inline void release_freed_memory() { ::malloc_trim(0); }
 
 struct DeferredBlock {
