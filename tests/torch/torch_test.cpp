@@ -125,7 +125,7 @@ void expect_as_by_hand(torch::Device device, torch::Dtype type) {
 
 TEST(TorchModel, IsTrainedInPlace) { expect_as_by_hand(torch::kCPU, torch::kFloat); }
 TEST(TorchModel, OfAnotherTypeIsTrainedThroughACopy) { expect_as_by_hand(torch::kCPU, torch::kDouble); }
-TEST(TorchModel, OnAGpuIsTrainedThroughACopy) {
+TEST(TorchModel, HostEngineTrainsAGpuModuleThroughACopy) {
   if (!torch::cuda::is_available()) GTEST_SKIP() << "libtorch has no GPU here";
   expect_as_by_hand(torch::kCUDA, torch::kFloat);
 }
