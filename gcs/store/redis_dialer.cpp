@@ -30,6 +30,7 @@ void RedisDialer::dial(Events events) {
   events_ = std::make_shared<Events>(std::move(events));
   if (!address_.sentinels.empty()) {
     sentinels_.find_master([this](const Result<Sentinels::Master>& master) {
+      has_found_master_ = static_cast<bool>(master);
       if (!master) return fail(master.error().message);
       try_master(master->first, master->second);
     });

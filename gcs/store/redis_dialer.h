@@ -34,6 +34,8 @@ class RedisDialer {
 
   void dial(Events events);
   void drop();  // the attempt
+  // Whether the sentinels named a master in the latest attempt.
+  bool has_found_master() const { return has_found_master_; }
 
  private:
   void fail(const std::string& why);
@@ -46,6 +48,7 @@ class RedisDialer {
   std::chrono::milliseconds patience_;
   std::shared_ptr<Events> events_;
   Sentinels sentinels_;
+  bool has_found_master_ = false;
   std::unique_ptr<RedisConnection> trying_;
   asio::steady_timer timer_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for timers

@@ -93,7 +93,10 @@ void RedisStore::connect() {
                   connection_ = std::move(made);
                   inspect([this] { claim(); });
                 },
-                [this](const std::string& why) { lost(why); },
+                [this](const std::string& why) {
+                  if (dialer_.has_found_master()) has_seen_failover_ = true;
+                  lost(why);
+                },
                 [this](const std::string& why) {
                   if (loading_) finish_load(Error(ErrorKind::unauthenticated, address_.shown() + ": " + why));
                   lost(why);
@@ -154,6 +157,7 @@ void RedisStore::confirmed(const std::vector<std::string>& words, std::function<
                        [this, numbers, done](const redisReply& reply) {
                          if (reply.type != REDIS_REPLY_INTEGER) return lost(text_of(reply));
                          if (reply.integer < address_.replicas) {
+                           has_seen_failover_ = true;
                            return lost(fmt::format("only {} of the {} required replicas confirmed a write",
                                                    reply.integer, address_.replicas));
                          }
@@ -316,10 +320,10 @@ void RedisStore::answered(std::uint64_t number) {
   done({});
 }
 
-Error RedisStore::unconfirmed(const std::string& what) const {
+Error RedisStore::unconfirmed(const std::string& what, std::chrono::milliseconds limit) const {
   return Error(ErrorKind::unavailable,
-               what + " within " + std::to_string(options_.timeout.count() / 1000.0).substr(0, 5) +
-                   " s: Redis at " + address_.shown() + " " +
+               what + " within " + std::to_string(limit.count() / 1000.0).substr(0, 5) + " s: Redis at " +
+                   address_.shown() + " " +
                    (ready_ ? "is not responding" : fmt::format("is unavailable: {}", trouble())));
 }
 
@@ -336,9 +340,18 @@ void RedisStore::arm() {
   });
 }
 
+void RedisStore::extend_load_for_failover() {
+  if (!has_seen_failover_ || load_timeout_ >= options_.failover_timeout) return;
+  load_deadline_ += options_.failover_timeout - load_timeout_;
+  load_timeout_ = options_.failover_timeout;
+  log(Level::info, fmt::format("waiting up to {} s for a failover of Redis at {}: {}",
+                               load_timeout_.count() / 1000, address_.shown(), trouble()));
+}
+
 void RedisStore::expire() {
   Clock::time_point now = Clock::now();
-  Error error = unconfirmed("the store did not confirm a write");
+  if (loading_ && load_deadline_ <= now) extend_load_for_failover();
+  Error error = unconfirmed("the store did not confirm a write", options_.timeout);
   bool silent = ready_;
   std::vector<Written> failed;
   while (!waiting_.empty() && waiting_.front().deadline <= now) {
@@ -348,12 +361,13 @@ void RedisStore::expire() {
   bool load_failed = loading_ && load_deadline_ <= now;
   if (silent && (!failed.empty() || load_failed)) lost("it did not respond in time");
   arm();
-  if (load_failed) finish_load(unconfirmed("the store could not be read"));
+  if (load_failed) finish_load(unconfirmed("the store could not be read", load_timeout_));
   for (Written& done : failed) done(error);
 }
 
 void RedisStore::load(Loaded done) {
   loading_ = std::move(done);
+  load_timeout_ = options_.timeout;
   load_deadline_ = Clock::now() + options_.timeout;
   loaded_ = {};
   arm();
@@ -382,7 +396,7 @@ void RedisStore::load_table(std::size_t table) {
 
 void RedisStore::read_journal(const std::string& actor, Found done) {
   if (!ready_) {
-    done(unconfirmed("a journal could not be read"));
+    done(unconfirmed("a journal could not be read", options_.timeout));
     return;
   }
   // A connection that ends says nothing to those who wait: whoever asked hears of it when this is let go.
@@ -414,6 +428,7 @@ void RedisStore::finish_load(Result<Tables> result) {
   Loaded done = std::move(loading_);
   load_sent_ = false;
   loading_ = nullptr;
+  has_seen_failover_ = false;
   arm();
   if (done) done(std::move(result));
 }

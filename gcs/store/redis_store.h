@@ -11,7 +11,8 @@
 // given up.
 //
 // A server that reads its data after a start is waited for as long as it gets on. One that may drop records
-// when its memory is full is refused, also when that is set later.
+// when its memory is full is refused, also when that is set later. During a failover, load() waits longer,
+// because sentinels can take 20 s or more to attach a replica to the new master.
 //
 // Owner: the head command. Thread: that of the io_context, which outlives it. Ignores SIGPIPE for the
 // process.
@@ -34,6 +35,8 @@ class RedisStore : public Store {
   struct Options {
     std::size_t most_waiting = 1000;  // batches
     std::chrono::milliseconds timeout{10'000};
+    // Replaces `timeout` for load() if replicas are missing or the sentinels' master is unavailable.
+    std::chrono::milliseconds failover_timeout{60'000};
     std::chrono::milliseconds first_retry{20};
     std::chrono::milliseconds slowest_retry{2'000};
     std::chrono::milliseconds silence{10'000};        // of a server: then the connection is given up
@@ -86,10 +89,11 @@ class RedisStore : public Store {
   void fence(const std::string& why);
   void arm();
   void expire();
+  void extend_load_for_failover();
   void finish_load(Result<Tables> result);
   std::vector<std::string> script(const Write* begin, const Write* end, std::uint64_t number) const;
   std::string key(const char* name) const { return options_.prefix + name; }
-  Error unconfirmed(const std::string& what) const;
+  Error unconfirmed(const std::string& what, std::chrono::milliseconds limit) const;
   std::string trouble() const;
 
   asio::io_context& io_;
@@ -121,6 +125,8 @@ class RedisStore : public Store {
   bool load_sent_ = false;
   Tables loaded_;
   Clock::time_point load_deadline_;
+  std::chrono::milliseconds load_timeout_{0};
+  bool has_seen_failover_ = false;                        // Since the last load ended.
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for posted work
 };
 

@@ -126,6 +126,9 @@ RedisGroup::RedisGroup(Scene& scene) {
     sentinels.push_back(std::make_unique<RedisServer>(
         scene, "sentinel-" + std::to_string(i),
         RedisServer::Options{.extra = watch, .environment = {}, .sentinel = true}));
+    // A sentinel that stalls for 2 s enters TILT mode for 30 s. With this short down-after-milliseconds, it
+    // then considers all replicas too old and never promotes any.
+    EXPECT_EQ(sentinels.back()->ask({"SENTINEL", "DEBUG", "tilt-trigger", "600000"}), "OK\n");
   }
   auto field = [](const std::string& lines, const std::string& key) {
     auto at = lines.find(key + "\n");

@@ -91,6 +91,22 @@ TEST_F(Failover, WithoutReplicasNothingIsAcknowledged) {
   end();
 }
 
+// After two failovers in a row, the master can be without a replica for longer than the store's timeout.
+TEST_F(Failover, AHeadThatStartsWithoutReplicasWaitsForThem) {
+  ask("spawns", "spawns go on");
+  kill_head();
+  RedisServer& master = group_->master();
+  for (auto& server : group_->servers)
+    if (server.get() != &master) server->stop();
+  head_ = scene_.start(
+      {bin("troupe"), "head", "--grace", "20", "--heartbeat-timeout", kHeartbeat, "--redis", group_->url(1)});
+  ASSERT_TRUE(head_.wait_for("waiting up to 60 s for a failover of Redis")) << head_.seen;
+  for (auto& server : group_->servers)
+    if (server.get() != &master) server->go_on();
+  ASSERT_TRUE(head_.wait_for("listening on")) << head_.seen;
+  EXPECT_NE(status().find("ready (redis+sentinel://"), std::string::npos) << status();
+}
+
 // A failover of Redis is not the end of the active head; its death is seen in the promoted Redis.
 TEST_F(Failover, OfRedisIsNoneOfTheHead) {
   auto standby =

@@ -300,6 +300,22 @@ TEST_F(RedisStoreTest, NothingIsAcknowledgedThatNoReplicaHolds) {
   EXPECT_TRUE(store.away());
 }
 
+TEST_F(RedisStoreTest, ALoadWithoutReplicasFailsAfterTheFailoverTimeout) {
+  RedisAddress replicated = address_;
+  replicated.replicas = 1;
+  RedisStore::Options options;
+  options.timeout = std::chrono::milliseconds(100);
+  options.failover_timeout = std::chrono::milliseconds(300);
+  options.silence = std::chrono::milliseconds(200);
+  RedisStore store(io_, replicated, options);
+  run_until([&] { return store.state().find("0 of the 1 required replicas") != std::string::npos; });
+  std::optional<Result<Tables>> loaded;
+  store.load([&](Result<Tables> result) { loaded.emplace(std::move(result)); });
+  run_until([&] { return loaded.has_value(); });
+  ASSERT_FALSE(*loaded);
+  EXPECT_NE(loaded->error().message.find("within 0.300 s"), std::string::npos) << loaded->error().message;
+}
+
 // WAIT tells of what its connection has written last: where that is nothing new, replicas that were cut off
 // seem to confirm.
 TEST_F(RedisStoreTest, WhoOnlyLooksWritesWhatReplicasCanConfirm) {
