@@ -38,16 +38,20 @@ void CheckpointReader::split_moment(std::size_t moment) {
   }
 }
 
+void CheckpointReader::read_chunk(const StoredTensor& tensor, std::size_t index, const Tensor& elements) {
+  if (elements.nbytes() == 0 ||
+      !unpack(blobs_.read(tensor.chunks[index]),
+              {static_cast<std::byte*>(elements.data()), elements.nbytes()}, size_of(tensor.dtype)))
+    throw_failure(Error(ErrorKind::mismatch, fmt::format("blob {} is not a valid chunk of tensor {}",
+                                                         tensor.chunks[index], tensor.name)));
+}
+
 const Tensor& CheckpointReader::chunk(const StoredTensor& tensor, std::size_t index) {
   if (cached_index_ == std::pair(&tensor, index)) return cached_chunk_;
   std::int64_t count = tensor.offset_of(index + 1) - tensor.offset_of(index);
   bool is_valid = count > 0 && count <= static_cast<std::int64_t>(kChunk);
   Tensor elements = Tensor::empty(tensor.dtype, {is_valid ? count : 0});
-  if (!is_valid ||
-      !unpack(blobs_.read(tensor.chunks[index]),
-              {static_cast<std::byte*>(elements.data()), elements.nbytes()}, size_of(tensor.dtype)))
-    throw_failure(Error(ErrorKind::mismatch, fmt::format("blob {} is not a valid chunk of tensor {}",
-                                                         tensor.chunks[index], tensor.name)));
+  read_chunk(tensor, index, elements);
   cached_index_ = {&tensor, index};
   cached_chunk_ = std::move(elements);
   return cached_chunk_;
@@ -66,8 +70,11 @@ Tensor CheckpointReader::read(const std::string& name, std::int64_t offset, std:
     std::int64_t begin = std::max(first, chunk_begin);
     std::int64_t end = std::min(first + count, tensor.offset_of(index + 1));
     if (begin >= end) continue;
-    result.slice(0, begin - first, end - first)
-        .copy_from(chunk(tensor, index).slice(0, begin - chunk_begin, end - chunk_begin));
+    Tensor part = result.slice(0, begin - first, end - first);
+    if (begin == chunk_begin && end == tensor.offset_of(index + 1))
+      read_chunk(tensor, index, part);
+    else
+      part.copy_from(chunk(tensor, index).slice(0, begin - chunk_begin, end - chunk_begin));
   }
   return result;
 }

@@ -32,6 +32,7 @@ class CheckpointReader : public TensorSource {
     std::int64_t offset = 0;
   };
   void split_moment(std::size_t moment);
+  void read_chunk(const StoredTensor& tensor, std::size_t index, const Tensor& elements);
   const Tensor& chunk(const StoredTensor& tensor, std::size_t index);
 
   Manifest manifest_;

@@ -78,6 +78,24 @@ TEST(TrainChunk, NumbersComeBackAsTheyWereAndTakeLess) {
   EXPECT_FALSE(unpack("", back));
 }
 
+TEST(TrainChunk, BytesAreStoredInPlanesForEveryWidthAndCount) {
+  for (std::size_t width : {1, 2, 4, 8}) {
+    for (std::size_t count : {1, 63, 64, 65, 1000}) {
+      std::vector<std::byte> elements(count * width);
+      std::vector<std::byte> planes(elements.size());
+      for (std::size_t i = 0; i < elements.size(); ++i) {
+        elements[i] = static_cast<std::byte>(i % 251);
+        planes[i % width * count + i / width] = elements[i];
+      }
+      std::string stored = pack(planes, 1);  // A width of 1 only compresses.
+      EXPECT_EQ(pack(elements, width), stored) << width << " " << count;
+      std::vector<std::byte> loaded(elements.size());
+      ASSERT_TRUE(unpack(stored, loaded, width));
+      EXPECT_EQ(loaded, elements) << width << " " << count;
+    }
+  }
+}
+
 class TrainCheckpoints : public ::testing::Test {
  protected:
   TrainCheckpoints() : folder_(fs::temp_directory_path() / ("troupe-train-" + std::to_string(::getpid()))) {}
