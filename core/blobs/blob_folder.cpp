@@ -27,11 +27,20 @@ namespace fs = std::filesystem;
 constexpr const char* kFormat = "troupe blobs 1\n";
 
 Result<std::string> read_whole(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  std::ostringstream text;
-  if (!in) return Error(ErrorKind::not_found, fmt::format("{} not found", path));
-  text << in.rdbuf();
-  return std::move(text).str();
+  UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  struct stat status {};
+  if (!file || ::fstat(file.get(), &status) != 0)
+    return Error(ErrorKind::not_found, fmt::format("{} not found", path));
+  std::string bytes(static_cast<std::size_t>(status.st_size), 0);
+  std::size_t size = 0;
+  while (size < bytes.size()) {
+    ssize_t more = ::read(file.get(), bytes.data() + size, bytes.size() - size);
+    if (more < 0 && errno == EINTR) continue;
+    if (more <= 0) break;  // The callers check the content.
+    size += static_cast<std::size_t>(more);
+  }
+  bytes.resize(size);
+  return bytes;
 }
 
 UniqueFd lock(const std::string& folder) {
@@ -219,8 +228,10 @@ Result<std::uint64_t> BlobFolder::collect(const std::vector<std::string>& at_onc
   }
   if (error) return system_error(error.value(), fmt::format("cannot list {}", path_));
   // Of writers that were killed.
-  for (fs::directory_iterator at(path_ + "/new", error), end; !error && at != end; at.increment(error))
+  for (fs::directory_iterator at(path_ + "/new", error), end; !error && at != end; at.increment(error)) {
+    if (!at->path().filename().string().starts_with(kPartialBlobPrefix)) continue;
     if (at->last_write_time(none) < young && !none) gone.push_back(at->path());
+  }
   for (const fs::path& file : gone) {
     std::uint64_t size = fs::file_size(file, none);
     if (fs::remove(file, none)) sum += size;

@@ -9,6 +9,7 @@
 #include <filesystem>
 
 #include "core/blobs/hash.h"
+#include "core/blobs/names.h"
 #include "core/os/fd.h"
 
 namespace troupe {
@@ -36,7 +37,7 @@ void make_folder(const fs::path& folder) {
 class Aside {
  public:
   Result<void> begin(const std::string& folder) {
-    path_ = folder + "/new/XXXXXX";
+    path_ = folder + "/new/" + kPartialBlobPrefix + "XXXXXX";
     file_ = UniqueFd(::mkostemp(path_.data(), O_CLOEXEC));
     if (file_) return {};
     return system_error(errno, "cannot write " + std::exchange(path_, {}));

@@ -8,6 +8,9 @@
 
 namespace troupe {
 
+// Starts the name of a blob's file while it is written. Other files in that directory may be the user's.
+inline constexpr const char* kPartialBlobPrefix = "troupe-partial-";
+
 // With slashes between its parts. invalid_argument: a part is empty, or longer than file systems take.
 Result<std::string> to_path(const std::string& name);
 std::string from_path(std::string_view path);

@@ -27,11 +27,19 @@ TEST_F(BlobFolderTest, NothingIsRemovedWhileANameCannotBeRead) {
 }
 
 TEST_F(BlobFolderTest, WhatKilledWritersLeftGoesAfterADay) {
-  for (const char* name : {"/new/old", "/new/young"}) std::ofstream(place_ + name) << "half";
-  fs::last_write_time(place_ + "/new/old", fs::file_time_type::clock::now() - std::chrono::hours(25));
+  auto writer = blobs_.write();
+  ASSERT_TRUE(writer);
+  fs::path partial = fs::directory_iterator(place_ + "/new")->path();
   ASSERT_TRUE(blobs_.collect({}));
-  EXPECT_FALSE(fs::exists(place_ + "/new/old"));
-  EXPECT_TRUE(fs::exists(place_ + "/new/young"));
+  EXPECT_TRUE(fs::exists(partial));
+
+  fs::path of_user = place_ + "/new/README";
+  std::ofstream(of_user) << "notes";
+  for (const fs::path& file : {partial, of_user})
+    fs::last_write_time(file, fs::file_time_type::clock::now() - std::chrono::hours(25));
+  ASSERT_TRUE(blobs_.collect({}));
+  EXPECT_FALSE(fs::exists(partial));
+  EXPECT_TRUE(fs::exists(of_user));
 }
 
 TEST_F(BlobFolderTest, ANameIsRefusedWhoseBlobsWereRemoved) {
