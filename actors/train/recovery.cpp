@@ -4,10 +4,12 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <cstring>
 
 #include "actors/train/announce.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
 #include "actors/train/checkpoint/safetensors.h"
+#include "actors/train/plan/batches.h"
 
 namespace troupe::train {
 namespace {
@@ -20,6 +22,19 @@ std::string list_some(std::vector<std::string> names) {
   names.resize(std::min(count, kMaxListed));
   return fmt::format("{}{}", fmt::join(names, ", "),
                      count > kMaxListed ? fmt::format(" and {} more", count - kMaxListed) : "");
+}
+
+bool have_equal_values(TensorSource& source, const StateTensor& tensor, const std::string& first,
+                       const std::string& second) {
+  constexpr std::int64_t kStride = 1 << 20;
+  std::int64_t size = detail::element_count(tensor.shape);
+  for (std::int64_t offset = 0; offset < size; offset += kStride) {
+    std::int64_t count = std::min(kStride, size - offset);
+    Tensor left = source.read(first, offset, count).to(tensor.dtype);
+    Tensor right = source.read(second, offset, count).to(tensor.dtype);
+    if (std::memcmp(left.data(), right.data(), left.nbytes()) != 0) return false;
+  }
+  return true;
 }
 
 }  // namespace
@@ -57,7 +72,7 @@ std::vector<Report> Recovery::adopt(const Cursor& cursor, Held held) {
 Cursor Recovery::as_new_lineage(Cursor cursor) const {
   cursor.lineage = crew_.source_rule().min_lineage + 1;
   if (!rollback_ || rollback_->position <= cursor.position) return cursor;
-  cursor.skipped_batches += (rollback_->position - cursor.position + settings_.batch - 1) / settings_.batch;
+  cursor.skipped_batches += batches_between(settings_, crew_.samples(), cursor.position, rollback_->position);
   cursor.position = rollback_->position;
   // The model from before the rollback would find the losses of an earlier step too high.
   cursor.history = {};
@@ -164,7 +179,8 @@ void Recovery::initialize() {
 
 void Recovery::check_initial_weights() const {
   const std::string& path = settings_.initial_weights;
-  TensorSource::Shapes unused = SafetensorsReader(path).shapes();
+  SafetensorsReader reader(path);
+  TensorSource::Shapes unused = reader.shapes();
   std::vector<std::string> missing_parameters;
   std::vector<std::string> missing_buffers;
   for (const StateTensor& tensor : crew_.tensors()) {
@@ -176,7 +192,7 @@ void Recovery::check_initial_weights() const {
                             tensor.name)));
     std::vector<std::string> names = tensor.aliases;
     names.push_back(tensor.name);
-    bool is_found = false;
+    std::string found;
     for (const std::string& name : names) {
       auto stored = unused.extract(name);
       if (stored && stored.mapped() != tensor.shape)
@@ -184,9 +200,16 @@ void Recovery::check_initial_weights() const {
             Error(ErrorKind::invalid_argument,
                   fmt::format("initial_weights(): {} has the shape [{}] in {}, but [{}] in the model", name,
                               fmt::join(stored.mapped(), ", "), path, fmt::join(tensor.shape, ", "))));
-      is_found |= !stored.empty();
+      if (!stored) continue;
+      if (!found.empty() && !have_equal_values(reader, tensor, found, name))
+        throw_failure(
+            Error(ErrorKind::invalid_argument,
+                  fmt::format("initial_weights(): {} and {} are tied in the model, but differ in {}; "
+                              "untie them, or remove one of them from the file",
+                              found, name, path)));
+      found = name;
     }
-    if (!is_found)
+    if (found.empty())
       (tensor.role == TensorRole::buffer ? missing_buffers : missing_parameters).push_back(tensor.name);
   }
   std::vector<std::string> unknown;

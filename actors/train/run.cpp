@@ -83,6 +83,7 @@ class Run {
   int setbacks_ = 0;
   std::shared_ptr<Notice> notice_ = std::make_shared<Notice>();
   std::uint64_t first_step_ = 0, went_back_at_ = 0;
+  std::uint64_t last_logged_step_ = 0;  // It is ahead of the course if the last call of the ranks failed.
   std::optional<std::uint64_t> evaluated_step_;
   Slowest slowest_;
   bool is_sound_ = true;  // the last batch had a loss
@@ -119,15 +120,16 @@ void Run::form() {
   std::optional<Cursor> cursor = problem.empty() ? recovery_.restore(problem) : std::nullopt;
   if (!cursor) return failed(problem);
   log_.set_job_id(crew_.job_id());
-  if (cursor->step < course_.step()) {
-    announce(fmt::format("training rolled back from step {} to {}", course_.step(), cursor->step));
+  std::uint64_t last_step = std::max(course_.step(), std::exchange(last_logged_step_, 0));
+  if (cursor->step < last_step) {
+    announce(fmt::format("training rolled back from step {} to {}", last_step, cursor->step));
     evaluated_step_.reset();
   }
   progress_.step = notice_->step = cursor->step;
   progress_.loss = cursor->loss;
   progress_.skipped_batches = cursor->skipped_batches;
   notice_->saved_step = saves_.saved_step().value_or(0);
-  course_.formed(cursor->step, crew_.samples(), cursor->position);
+  course_.formed(cursor->step, crew_.samples(), cursor->position, cursor->skipped_batches);
   if (!std::exchange(has_begun_, true)) first_step_ = cursor->step;
   if (is_saved()) course_.has_checkpoint(now());
   if (!course_.is_over()) saves_.expect_writable();
@@ -151,6 +153,7 @@ void Run::record_steps(const std::vector<Report>& reports) {
   if (steps.empty()) return;
   log_.add_steps(steps, progress_.skipped_batches);
   progress_.last_step = steps.back();
+  last_logged_step_ = steps.back().step;
   for (const StepMetrics& step : steps) {
     progress_.samples += step.samples;
     if (callbacks_.on_step) callbacks_.on_step(step);
@@ -288,7 +291,11 @@ bool Run::evaluate() {
     evaluated_step_.reset();
     return false;
   }
-  if (is_saved()) saves_.keep_as_best(progress_.evaluation);
+  if (is_saved())
+    saves_.keep_as_best(progress_.evaluation);
+  else
+    announce(fmt::format("step {} has the best {} so far, but it is not kept, because its checkpoint failed",
+                         course_.step(), settings_.best_metric));
   return true;
 }
 

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cmath>
 #include <utility>
 
@@ -65,8 +66,13 @@ Saves::Saves(const Settings& settings, bool has_lr_schedule)
   }
 }
 
-void Saves::expect_writable() const {
+void Saves::expect_writable() {
   if (lock_error_) std::rethrow_exception(lock_error_);
+  if (!saved_ || has_written_) return;
+  // A blob that exists already might not be written again.
+  auto unique = std::chrono::system_clock::now().time_since_epoch().count();
+  remove_blobs({checkpoints_->blobs().add(fmt::format("write test {}", unique))});
+  has_written_ = true;
 }
 
 std::optional<Manifest> Saves::read_manifest(const std::string& blob, std::string& damage) {
@@ -121,13 +127,13 @@ void Saves::commit_one(const Unfinished& checkpoint, bool is_fatal) {
     Manifest manifest = manifest_of(checkpoint);
     checkpoints_->commit(manifest);
     saved_ = std::move(manifest);
-    has_committed_ = true;
+    has_written_ = true;
     last_error_.clear();
   } catch (const AlreadyExists&) {
     throw;
   } catch (const Failure& failure) {
     remove_chunks(checkpoint);
-    if (is_fatal && !has_committed_) throw;
+    if (is_fatal && !has_written_) throw;
     last_error_ = failure.what();
     announce("failed to write a checkpoint: " + last_error_);
   }
@@ -140,8 +146,12 @@ void Saves::remove_chunks(const Unfinished& checkpoint) {
   for (const WrittenPart& part : checkpoint.parts) {
     for (const WrittenChunk& chunk : part.chunks) chunks.push_back(chunk.blob);
   }
+  remove_blobs(chunks);
+}
+
+void Saves::remove_blobs(const std::vector<std::string>& blobs) {
   try {
-    if (!chunks.empty()) checkpoints_->blobs().collect(chunks);
+    if (!blobs.empty()) checkpoints_->blobs().collect(blobs);
   } catch (const Failure&) {
     return;  // They are removed a day later.
   }

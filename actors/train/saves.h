@@ -25,8 +25,9 @@ class Saves {
 
   bool has_folder() const { return checkpoints_.has_value(); }
   Checkpoints& checkpoints() { return *checkpoints_; }
-  // Throws if the directory is read-only, in which case only a finished training can be read from it.
-  void expect_writable() const;
+  // Throws if the directory is read-only, in which case only a finished training can be read from it. A
+  // resumed run writes no checkpoint at its start, so this writes a small blob once.
+  void expect_writable();
   // Returns nothing, and sets `damage`, if the manifest is missing or corrupt.
   std::optional<Manifest> read_manifest(const std::string& blob, std::string& damage);
   // The ranks have loaded this checkpoint. `is_resume` announces it, with the settings that have changed.
@@ -40,7 +41,7 @@ class Saves {
   bool has_unfinished() const { return !unfinished_.empty(); }
   void abandon_unfinished() { unfinished_.clear(); }
   // Returns whether a checkpoint has ended, successfully or not. A failure is announced and kept in
-  // last_error(). It is also thrown if `is_fatal` is set and this run has not written a checkpoint yet.
+  // last_error(). It is also thrown if `is_fatal` is set and this run has not written anything yet.
   bool commit(bool is_fatal);
   const std::string& last_error() const { return last_error_; }
 
@@ -57,6 +58,7 @@ class Saves {
   Manifest manifest_of(const Unfinished& checkpoint) const;
   void commit_one(const Unfinished& checkpoint, bool is_fatal);
   void remove_chunks(const Unfinished& checkpoint);
+  void remove_blobs(const std::vector<std::string>& blobs);
 
   Settings settings_;
   bool has_lr_schedule_;
@@ -68,7 +70,7 @@ class Saves {
   std::optional<Manifest> saved_;
   std::optional<double> best_value_;
   std::string last_error_;
-  bool has_committed_ = false;
+  bool has_written_ = false;
 };
 
 }  // namespace troupe::train

@@ -110,6 +110,11 @@ Settings checked(Settings all) {
   check_optimizer(all);
   check_engine_options(all);
   check_checkpoint_options(all);
+  for (const auto& [option, path] :
+       {std::pair("log_dir()", all.log_dir), std::pair("initial_weights()", all.initial_weights)}) {
+    if (path.find("://") != std::string::npos)
+      refuse(fmt::format("{} must be a path in the file system, got \"{}\"", option, path));
+  }
   if (!all.initial_weights.empty())
     all.initial_weights = std::filesystem::absolute(all.initial_weights).string();
   check_non_negative("cpus()", all.cpus);

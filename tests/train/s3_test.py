@@ -54,6 +54,22 @@ class Bucket(unittest.TestCase):
         self.assertLessEqual(self.checkpoints("1"), 3)
         self.assertEqual(self.store.refused, [])
 
+    def test_a_resumed_training_checks_at_once_that_it_can_write(self) -> None:
+        self.assertEqual(self.digits("--steps", "20", "--checkpoint", "s3://runs/x").returncode, 0)
+        denied: list[Request] = []
+
+        def deny_writes(request: Request) -> Response | None:
+            if request.method != "PUT":
+                return None
+            denied.append(request)
+            return error(403, "AccessDenied")
+
+        self.store.intercept = deny_writes
+        done = self.digits("--steps", "200000", "--checkpoint", "s3://runs/x")
+        self.assertIn("AccessDenied", done.stderr)
+        self.assertNotIn("cannot write the checkpoint for step", done.stderr)
+        self.assertEqual(len(denied), 1)
+
     def test_two_programs_do_not_mix(self) -> None:
         first = self.begun("--steps", "200000", "--checkpoint", "s3://runs/x")
         self.assertTrue(eventually(lambda: self.checkpoints("x") > 0), self.store.refused)
@@ -77,6 +93,10 @@ class Bucket(unittest.TestCase):
         self.assertIn("AWS_ACCESS_KEY_ID", self.digits("--checkpoint", "s3://runs/x", AWS_ACCESS_KEY_ID="").stderr)
         self.assertIn("bucket none not found", self.digits("--checkpoint", "s3://none/x").stderr)
         self.assertIn("the signature is wrong", self.digits("--checkpoint", "s3://runs/x", AWS_SECRET_ACCESS_KEY="no").stderr)
+        command = ["troupe", "checkpoint", "list", "s3://runs/mistyped"]
+        listed = subprocess.run(command, env=self.environment, capture_output=True, text=True, check=False, timeout=200)
+        self.assertEqual(listed.returncode, 1)
+        self.assertIn("s3://runs/mistyped contains no checkpoint", listed.stderr)
 
 
 class Access(unittest.TestCase):

@@ -5,10 +5,12 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
 
+#include "actors/train/announce.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
 #include "actors/train/checkpoint/chunk.h"
 
@@ -49,6 +51,14 @@ std::string header_of(const Manifest& manifest, const std::vector<ExportedTensor
   return std::string(reinterpret_cast<const char*>(&size), sizeof size) + text;
 }
 
+bool overflows_f16(const Tensor& elements) {
+  constexpr float kFirstOverflow = 65520;  // Smaller values round to at most 65504.
+  Tensor floats = elements.to(DType::f32);
+  return std::ranges::any_of(floats.span<float>(), [](float value) {
+    return std::isfinite(value) && std::abs(value) >= kFirstOverflow;
+  });
+}
+
 void write_file(const std::string& path, const Manifest& manifest, Blobs& blobs,
                 const std::vector<ExportedTensor>& tensors) {
   CheckpointReader reader(manifest, blobs, false);
@@ -57,11 +67,16 @@ void write_file(const std::string& path, const Manifest& manifest, Blobs& blobs,
   for (const ExportedTensor& tensor : tensors) {
     std::int64_t size = detail::element_count(tensor.stored->shape);
     constexpr auto kStride = static_cast<std::int64_t>(kChunk);
+    bool overflows = false;
     for (std::int64_t offset = 0; file && offset < size; offset += kStride) {
-      Tensor elements =
-          reader.read(tensor.stored->name, offset, std::min(kStride, size - offset)).to(tensor.dtype);
+      Tensor stored = reader.read(tensor.stored->name, offset, std::min(kStride, size - offset));
+      overflows = overflows || (tensor.dtype == DType::f16 && overflows_f16(stored));
+      Tensor elements = stored.to(tensor.dtype);
       file.write(static_cast<const char*>(elements.data()), static_cast<std::streamsize>(elements.nbytes()));
     }
+    if (overflows)
+      announce(tensor.name +
+               " has values beyond the range of f16, which became infinite; bf16 can hold them");
   }
   if (file) file.close();
   if (!file) throw_failure(system_error(errno, "cannot write " + path));

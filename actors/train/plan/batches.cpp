@@ -11,6 +11,16 @@ std::uint64_t divide_up(std::uint64_t dividend, std::uint64_t divisor) {
   return (dividend + divisor - 1) / divisor;
 }
 
+// Counts the batches of the torch engine with epochs(). The rest of the current epoch decides the rounding,
+// because `position` may have been reached with another batch size.
+std::uint64_t batches_before(const Settings& settings, std::uint64_t dataset_size, std::uint64_t position) {
+  auto batches_in = [&](std::uint64_t samples) {
+    return settings.drop_last ? samples / settings.batch : divide_up(samples, settings.batch);
+  };
+  return (position / dataset_size + 1) * batches_in(dataset_size) -
+         batches_in(dataset_size - position % dataset_size);
+}
+
 }  // namespace
 
 bool has_fixed_shards(const Settings& settings) {
@@ -18,14 +28,22 @@ bool has_fixed_shards(const Settings& settings) {
 }
 
 std::uint64_t total_steps(const Settings& settings, std::uint64_t dataset_size, std::uint64_t step,
-                          std::uint64_t position) {
+                          std::uint64_t position, std::uint64_t skipped_batches) {
   if (settings.epochs == 0) return settings.steps;
-  if (settings.uses_torch_engine)
-    return settings.epochs *
-           (settings.drop_last ? dataset_size / settings.batch : divide_up(dataset_size, settings.batch));
+  if (settings.uses_torch_engine) {
+    std::uint64_t end =
+        step + skipped_batches + batches_before(settings, dataset_size, settings.epochs * dataset_size);
+    return end - std::min(end, batches_before(settings, dataset_size, position));
+  }
   // A finished run that is extended has had a short batch.
   std::uint64_t shortfall = step * settings.batch - std::min(position, step * settings.batch);
   return divide_up(settings.epochs * dataset_size + shortfall, settings.batch);
+}
+
+std::uint64_t batches_between(const Settings& settings, std::uint64_t dataset_size, std::uint64_t begin,
+                              std::uint64_t end) {
+  if (settings.epochs == 0 || !settings.uses_torch_engine) return divide_up(end - begin, settings.batch);
+  return batches_before(settings, dataset_size, end) - batches_before(settings, dataset_size, begin);
 }
 
 detail::StepPlan plan_step(const Settings& settings, std::uint64_t dataset_size, std::uint64_t step,

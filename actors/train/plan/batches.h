@@ -10,9 +10,14 @@ namespace troupe::train {
 // True if the program has asked for a fixed order of summation, and so for unchanging results.
 bool has_fixed_shards(const Settings& settings);
 
-// Returns the length of the training, which has consumed `position` samples in `step` steps.
+// Returns the length of the training, which has consumed `position` samples in `step` steps and in
+// `skipped_batches`. The batch size may have been different until now.
 std::uint64_t total_steps(const Settings& settings, std::uint64_t dataset_size, std::uint64_t step,
-                          std::uint64_t position);
+                          std::uint64_t position, std::uint64_t skipped_batches = 0);
+
+// Returns the number of batches from one position in the sample order to a later one.
+std::uint64_t batches_between(const Settings& settings, std::uint64_t dataset_size, std::uint64_t begin,
+                              std::uint64_t end);
 
 // With epochs(), the torch engine ends each epoch with a short batch, as PyTorch's DataLoader does. The
 // batches of other models span epochs, and only the last batch is short.

@@ -14,10 +14,11 @@ constexpr Course::Time kLeastInterval = 1'000;
 
 }  // namespace
 
-void Course::formed(std::uint64_t step, std::uint64_t samples, std::uint64_t position) {
+void Course::formed(std::uint64_t step, std::uint64_t samples, std::uint64_t position,
+                    std::uint64_t skipped_batches) {
   step_ = step;
   saved_step_ = std::min(saved_step_, step);
-  steps_ = total_steps(settings_, samples, step, position);
+  steps_ = total_steps(settings_, samples, step, position, skipped_batches);
 }
 
 void Course::has_checkpoint(Time now) {

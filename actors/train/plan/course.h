@@ -26,7 +26,8 @@ class Course {
 
   // All ranks stand at that step; the model has so many samples.
   void formed(std::uint64_t step, std::uint64_t samples) { formed(step, samples, step * settings_.batch); }
-  void formed(std::uint64_t step, std::uint64_t samples, std::uint64_t position);
+  void formed(std::uint64_t step, std::uint64_t samples, std::uint64_t position,
+              std::uint64_t skipped_batches = 0);
   // The current step has a checkpoint that next() did not ask for.
   void has_checkpoint(Time now);
   bool is_over() const { return step_ >= std::min(steps_, stop_); }

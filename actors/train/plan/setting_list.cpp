@@ -56,6 +56,8 @@ SettingList list_settings(const Settings& settings, std::uint64_t dataset_size, 
   add("zero_stage", settings.zero_stage);
   add("mixed_precision", enum_name(settings.mixed_precision, {"unchanged", "bf16", "fp16"}));
   add("initial_weights", settings.initial_weights.empty() ? "none" : settings.initial_weights);
+  const char* goal = settings.best_goal == MetricGoal::minimize ? "lowest " : "highest ";
+  add("keep_best_checkpoint", settings.best_metric.empty() ? "none" : goal + settings.best_metric);
   return list;
 }
 

@@ -1,6 +1,7 @@
 """The checkpoints and the metrics of the torch engine, and the reproducible mode of a TorchModel."""
 
 import json
+import struct
 import unittest
 
 from harness import TorchCase
@@ -20,6 +21,7 @@ class Checkpoints(TorchCase):
         self.assertIn("--step must be 5, 18 or 20, got 7", self.checkpoint("export", "run", "x", "--step", "7", status=1))
         self.assertIn("is not a checkpoint directory", self.checkpoint("list", "missing", status=1))
         self.assertFalse((self.directory / "missing").exists())
+        self.assertIn("FILE must be a local path", self.checkpoint("export", "run", "s3://bucket/model.safetensors", status=2))
 
         lines = [json.loads(line) for line in (self.directory / "logs/metrics.jsonl").read_text().splitlines()]
         steps = [line for line in lines if "train/loss" in line]
@@ -32,6 +34,37 @@ class Checkpoints(TorchCase):
         self.checkpoint("export", "again", "start.safetensors", "--step", "0")
         size = sum(len(values) for values in trained["state"].values()) * 4
         self.assertEqual(*((self.directory / name).read_bytes()[-size:] for name in ("start.safetensors", "last.safetensors")))
+
+    def test_a_resume_with_other_settings_trains_the_remaining_epochs(self):
+        _, resumed = self.train("mlp dir=run steps=4 batch=40", "mlp dir=run epochs=3 batch=40 evaluate=9 best=val_loss")
+        self.assertEqual((resumed["resumed_from"], resumed["step"]), (4, 8))
+        self.assertEqual(self.listed("run")[-1]["samples"], 300)
+        self.assertIn("keep_best_checkpoint changed from none to highest val_loss", self.messages)
+
+    def test_urls_are_not_taken_for_paths(self):
+        log, weights = self.train("mlp log=s3://bucket/logs", "mlp weights=s3://bucket/model.safetensors")
+        self.assertIn('log_dir() must be a path in the file system, got "s3://bucket/logs"', log["error"])
+        self.assertIn("initial_weights() must be a path in the file system", weights["error"])
+
+    def test_untied_weights_and_overflows_are_reported(self):
+        self.train("transformer weights= dir=run steps=1")
+        self.checkpoint("export", "run", "model.safetensors")
+        data = (self.directory / "model.safetensors").read_bytes()
+        start = 8 + int.from_bytes(data[:8], "little")
+        offsets = {name: entry.get("data_offsets") for name, entry in json.loads(data[8:start]).items()}
+
+        def write_with_a_large_value(file, *names):
+            changed = bytearray(data)
+            for name in names:
+                struct.pack_into("<f", changed, start + offsets[name][0], 1e5)
+            (self.directory / file).write_bytes(changed)
+
+        write_with_a_large_value("untied.safetensors", "head.weight")
+        write_with_a_large_value("large.safetensors", "head.weight", "embedding.weight")
+        untied, _ = self.train("transformer weights=untied.safetensors", "transformer weights=large.safetensors dir=large steps=1")
+        self.assertIn("are tied in the model, but differ in", untied["error"])
+        self.assertIn("beyond the range of f16", self.checkpoint("export", "large", "x", "--step", "0", "--dtype", "f16"))
+        self.assertNotIn("beyond the range", self.checkpoint("export", "run", "x", "--dtype", "f16"))
 
     def test_a_damaged_checkpoint_is_skipped(self):
         (whole,) = self.train("mlp ranks=2 stage=2 dir=run every=10")

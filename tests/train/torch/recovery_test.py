@@ -25,6 +25,8 @@ class Recovery(TorchCase):
         for index in (0, 1, 3):
             self.assertLessEqual([step["step"] for step in results[index]["steps"]].count(1), 1)
         self.assertEqual([step["step"] for step in results[2]["steps"]].count(1), 2)
+        numbers = [step["step"] for step in results[2]["steps"]]
+        self.assertIn(f"rolled back from step {numbers[numbers.index(1, 1) - 1]} to 0", self.messages)
 
     def test_a_diverged_replica_is_outvoted(self):
         (result,) = self.train("mlp ranks=3 fault=flip once=a dir=run steps=8")

@@ -45,6 +45,38 @@ TEST(TrainBatches, EpochsReadEachSampleOnce) {
   EXPECT_THAT(batch_sizes(settings, 10), ElementsAre(6, 6));
 }
 
+TEST(TrainBatches, AResumeAfterOtherBatchesFinishesTheEpochs) {
+  Settings settings;
+  settings.uses_torch_engine = true;
+  settings.epochs = 2;
+  settings.batch = 8;
+  EXPECT_THAT(batch_sizes(settings, 10, 6, 12), ElementsAre(8)) << "after six batches of 2";
+  EXPECT_THAT(batch_sizes(settings, 10, 3, 6), ElementsAre(4, 8, 2));
+  EXPECT_THAT(batch_sizes(settings, 10, 15, 30), IsEmpty()) << "after more epochs";
+  settings.batch = 4;
+  EXPECT_THAT(batch_sizes(settings, 10, 1, 9), ElementsAre(1, 4, 4, 2)) << "after a batch of 9";
+  settings.drop_last = true;
+  EXPECT_THAT(batch_sizes(settings, 10, 1, 9), ElementsAre(4, 4));
+}
+
+TEST(TrainBatches, SkippedBatchesDoNotChangeTheNumberOfSteps) {
+  Settings settings;
+  settings.uses_torch_engine = true;
+  settings.epochs = 2;
+  settings.batch = 4;
+  for (bool drops_last : {false, true}) {
+    settings.drop_last = drops_last;
+    std::uint64_t steps = total_steps(settings, 10, 0, 0);
+    std::uint64_t position = 0;
+    for (std::uint64_t skipped = 0; skipped < 30; ++skipped) {
+      EXPECT_EQ(batches_between(settings, 10, 0, position), skipped);
+      EXPECT_EQ(total_steps(settings, 10, 0, position, skipped), steps);
+      detail::StepPlan plan = plan_step(settings, 10, 0, steps, position);
+      position = plan.position + plan.size;
+    }
+  }
+}
+
 TEST(TrainBatches, MicroBatchesCoverEveryBatchWithinTheirSize) {
   Settings settings;
   settings.batch = 24;

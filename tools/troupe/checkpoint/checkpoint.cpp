@@ -99,8 +99,13 @@ std::vector<std::string> checkpoint_row(const ListedCheckpoint& listed) {
 
 int list_checkpoints(const CheckpointOptions& options) {
   train::Checkpoints checkpoints = open_checkpoints(options.directory);
+  std::vector<ListedCheckpoint> all = read_checkpoints(checkpoints);
+  // In S3, a mistyped prefix looks like an empty one.
+  if (all.empty() && options.directory.starts_with("s3://"))
+    throw Failed(options.directory +
+                 " contains no checkpoint; pass the path that was given to checkpoint_dir()");
   Table table({"STEP", "SAMPLES", "LOSS", "PARAMETERS", "EVALUATION"});
-  for (const ListedCheckpoint& listed : read_checkpoints(checkpoints)) {
+  for (const ListedCheckpoint& listed : all) {
     if (options.json) print_json(listed);
     table.add(checkpoint_row(listed));
   }
@@ -110,6 +115,8 @@ int list_checkpoints(const CheckpointOptions& options) {
 
 int export_checkpoint(const CheckpointOptions& options) {
   if (options.best && options.step) throw UsageError("use either --step or --best, got both");
+  if (options.output.starts_with("s3://"))
+    throw UsageError("FILE must be a local path, got " + options.output);
   train::Checkpoints checkpoints = open_checkpoints(options.directory);
   std::vector<ListedCheckpoint> all = read_checkpoints(checkpoints);
   if (all.empty()) throw Failed(options.directory + " contains no checkpoint");
@@ -135,7 +142,10 @@ int export_checkpoint(const CheckpointOptions& options) {
   fmt::print("exported {} of step {} to {}\n", count_of(count, "tensor", "tensors"), chosen->step,
              options.output);
   if (!chosen->manifest->is_sharded)
-    std::fputs("this checkpoint format does not store frozen parameters, so the file has none\n", stderr);
+    std::fputs(
+        "the file has no frozen parameters, and only the first name of a tied weight, because this "
+        "checkpoint format does not store more\n",
+        stderr);
   return kOk;
 }
 
