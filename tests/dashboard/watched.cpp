@@ -55,4 +55,6 @@ int main(int argc, char** argv) {
   std::puts("ready");
   std::fflush(stdout);
   (void)std::getchar();
+  // A spawn with a name returns only after the program has reached a head.
+  if (what == "follower") (void)troupe::spawn<Model>(troupe::ActorOptions().name("later").light());
 }

@@ -11,7 +11,7 @@ class Heads(Operating):
     def test_who_was_given_the_old_address_follows_the_head(self) -> None:
         old = self.head()
         node = self.node("--head", old.address)
-        program = self.start("troupe", "run", "watched", "first")
+        program = self.start("troupe", "run", "watched", "follower")
         self.says(program, "ready")
         self.end_alone(old)
         taken = self.enterContext(socket.socket())  # so that nobody else gets the port
