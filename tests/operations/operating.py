@@ -41,7 +41,11 @@ class Operating(unittest.TestCase):
     def done(self, *words: Any, status: int = 0, **variables: str) -> str:
         process = self.start(*words, **variables)
         process.stdin.close()
-        self.assertEqual(process.wait(100), status, process.said())
+        try:
+            process.wait(100)
+        except subprocess.TimeoutExpired as timeout:
+            self.fail(f"{timeout}; its output is:\n{process.said()}")
+        self.assertEqual(process.returncode, status, process.said())
         return process.said()
 
     def listed(self, what: str) -> Any:
