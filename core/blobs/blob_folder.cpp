@@ -26,21 +26,37 @@ namespace fs = std::filesystem;
 
 constexpr const char* kFormat = "troupe blobs 1\n";
 
-Result<std::string> read_whole(const std::string& path) {
+bool is_absent(int error) { return error == ENOENT || error == ENOTDIR || error == ENAMETOOLONG; }
+
+// Returns fewer than `max_size` bytes only at the end of the file.
+Result<std::string> read_file(const std::string& path, std::uint64_t offset = 0,
+                              std::uint64_t max_size = UINT64_MAX) {
   UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file && !is_absent(errno)) return system_error(errno, "cannot read " + path);
   struct stat status {};
-  if (!file || ::fstat(file.get(), &status) != 0)
+  if (!file || ::fstat(file.get(), &status) != 0 || S_ISDIR(status.st_mode))
     return Error(ErrorKind::not_found, fmt::format("{} not found", path));
-  std::string bytes(static_cast<std::size_t>(status.st_size), 0);
+  auto file_size = static_cast<std::uint64_t>(status.st_size);
+  std::string bytes(std::min(max_size, file_size - std::min(file_size, offset)), 0);
   std::size_t size = 0;
   while (size < bytes.size()) {
-    ssize_t more = ::read(file.get(), bytes.data() + size, bytes.size() - size);
+    ssize_t more =
+        ::pread(file.get(), bytes.data() + size, bytes.size() - size, static_cast<off_t>(offset + size));
     if (more < 0 && errno == EINTR) continue;
-    if (more <= 0) break;  // The callers check the content.
+    if (more < 0) return system_error(errno, "cannot read " + path);
+    if (more == 0) break;
     size += static_cast<std::size_t>(more);
   }
   bytes.resize(size);
   return bytes;
+}
+
+// Returns the blob that the file of a name refers to, or an empty string if there is no such name.
+Result<std::string> read_name(const std::string& path) {
+  auto text = read_file(path);
+  if (!text && text.error().kind != ErrorKind::not_found) return text;
+  std::string blob = text ? text->substr(0, text->find('\n')) : "";
+  return is_hash(blob) ? blob : "";
 }
 
 UniqueFd lock(const std::string& folder) {
@@ -64,7 +80,8 @@ Result<BlobFolder> BlobFolder::open(const std::string& path) {
   if (auto made = make_private_directory(path); !made) return made.error();
   for (const char* part : {"files", "names", "new"}) fs::create_directories(path + "/" + part, error);
   if (error) return system_error(error.value(), fmt::format("cannot create directories in {}", path));
-  auto format = read_whole(path + "/format");
+  auto format = read_file(path + "/format");
+  if (!format && format.error().kind != ErrorKind::not_found) return format.error();
   if (!format) {
     if (auto written = replace_file(path + "/format", kFormat); !written) return written.error();
   } else if (*format != kFormat) {
@@ -104,24 +121,18 @@ Result<std::string> BlobFolder::add_file(const std::string& path) const {
 Result<std::string> BlobFolder::read_piece(const std::string& blob, std::uint64_t at) const {
   if (!is_hash(blob))
     return Error(ErrorKind::invalid_argument, fmt::format("invalid blob hash \"{}\"", blob));
-  UniqueFd from(::open(path_of(blob).c_str(), O_RDONLY | O_CLOEXEC));
-  if (!from) return Error(ErrorKind::not_found, fmt::format("blob {} not found in {}", blob, path_));
-  std::string out(kPiece, 0);
-  std::size_t size = 0;
-  while (size < out.size()) {
-    ssize_t more = ::pread(from.get(), out.data() + size, out.size() - size, static_cast<off_t>(at + size));
-    if (more < 0 && errno == EINTR) continue;
-    if (more < 0) return system_error(errno, "cannot read " + path_of(blob));
-    if (more == 0) break;
-    size += static_cast<std::size_t>(more);
-  }
-  out.resize(size);
-  return out;
+  auto piece = read_file(path_of(blob), at, kPiece);
+  if (!piece && piece.error().kind == ErrorKind::not_found)
+    return Error(ErrorKind::not_found, fmt::format("blob {} not found in {}", blob, path_));
+  return piece;
 }
 
 Result<std::string> BlobFolder::read(const std::string& blob) const {
   if (!has(blob)) return Error(ErrorKind::not_found, fmt::format("blob {} not found in {}", blob, path_));
-  auto bytes = read_whole(path_of(blob));
+  auto bytes = read_file(path_of(blob));
+  // A bad sector is damage, like wrong content: reading again would not help.
+  if (!bytes && bytes.error().kind == ErrorKind::unavailable)
+    return Error(ErrorKind::mismatch, bytes.error().message);
   if (bytes && hash_of(*bytes) != blob)
     return Error(ErrorKind::mismatch,
                  fmt::format("blob {} is corrupt: its content does not match its hash", path_of(blob)));
@@ -140,8 +151,9 @@ Result<void> BlobFolder::bind(const std::string& name, const std::string& blob,
   if (!place) return place.error();
   UniqueFd locked = lock(path_);
   if (before) {
-    auto now = find(name);
-    if ((now ? *now : std::string()) != *before)
+    auto now = read_name(*place);
+    if (!now) return now.error();
+    if (*now != *before)
       return Error(ErrorKind::already_exists,
                    fmt::format("{} was modified concurrently by another writer", name));
   }
@@ -173,9 +185,8 @@ Result<void> BlobFolder::unbind(const std::string& name) const {
 Result<std::string> BlobFolder::find(const std::string& name) const {
   auto place = place_of(name);
   if (!place) return place.error();
-  auto text = read_whole(*place);
-  std::string blob = text ? text->substr(0, text->find('\n')) : "";
-  if (!is_hash(blob)) return Error(ErrorKind::not_found, fmt::format("{} not found", name));
+  auto blob = read_name(*place);
+  if (blob && blob->empty()) return Error(ErrorKind::not_found, fmt::format("{} not found", name));
   return blob;
 }
 
@@ -185,12 +196,13 @@ Result<std::vector<std::pair<std::string, std::string>>> BlobFolder::list(const 
   std::vector<std::pair<std::string, std::string>> out;
   std::error_code error;
   for (fs::recursive_directory_iterator at(*place, error), end; !error && at != end; at.increment(error)) {
-    if (!at->is_regular_file(error)) continue;
+    if (std::error_code unknown; !at->is_regular_file(unknown) && !unknown) continue;
     std::string name = folder + "/" + from_path(fs::relative(at->path(), *place, error).string());
-    auto text = read_whole(at->path().string());
-    std::string blob = text ? text->substr(0, text->find('\n')) : "";
-    if (is_hash(blob)) out.emplace_back(name, blob);
+    auto blob = read_name(at->path().string());
+    if (!blob) return blob.error();
+    if (!blob->empty()) out.emplace_back(name, *blob);
   }
+  if (error && !is_absent(error.value())) return system_error(error.value(), "cannot list " + *place);
   std::sort(out.begin(), out.end());
   return out;
 }

@@ -26,6 +26,18 @@ TEST_F(BlobFolderTest, NothingIsRemovedWhileANameCannotBeRead) {
   EXPECT_TRUE(blobs_.has(blob));
 }
 
+TEST_F(BlobFolderTest, AnUnreadableNameIsAnErrorInsteadOfBeingAbsent) {
+  std::string blob = *blobs_.add("content");
+  ASSERT_TRUE(blobs_.bind("steps/1", blob, std::nullopt, {}));
+  EXPECT_EQ(blobs_.find("steps").error().kind, ErrorKind::not_found);
+  EXPECT_TRUE(blobs_.list("absent")->empty());
+  fs::create_symlink("2", place_ + "/names/steps/2");
+  ASSERT_FALSE(blobs_.list("steps"));
+  EXPECT_NE(blobs_.list("steps").error().message.find("names/steps/2"), std::string::npos);
+  EXPECT_NE(blobs_.find("steps/2").error().kind, ErrorKind::not_found);
+  EXPECT_FALSE(blobs_.bind("steps/2", blob, "", {}));
+}
+
 TEST_F(BlobFolderTest, WhatKilledWritersLeftGoesAfterADay) {
   auto writer = blobs_.write();
   ASSERT_TRUE(writer);
