@@ -10,6 +10,7 @@
 
 #include "actors/train/announce.h"
 #include "troupe/runtime.h"
+#include "troupe/text.h"
 
 namespace troupe::train {
 namespace {
@@ -20,6 +21,7 @@ constexpr auto kPatience = 1s;  // with one that the others can do without
 constexpr auto kLong = 5s;      // to wait without a word
 constexpr auto kNotice = 10s;   // in which it leaves
 constexpr auto kGpuJoinTimeout = 5min;
+constexpr auto kRestartTimeout = 1min;
 constexpr int kLast = -1000;  // whoever wants the place comes before it
 constexpr int kRetries = 3;   // of a call whose rank died, one after the other
 
@@ -29,12 +31,16 @@ ActorOptions asking(ActorOptions options, const Settings& settings) {
   return options.max_restarts(-1);
 }
 
-// Returns false if the gang has its resources.
-bool tell_why_waiting(const Gang& gang) {
-  if (gang.size() == 0) return false;
+// Returns an empty string if the gang has its resources.
+std::string why_waiting(const Gang& gang) {
+  if (gang.size() == 0) return {};
   std::string problem;
   auto asked = gang.waiting();
-  std::string why = result_of(asked, problem).value_or("");
+  return result_of(asked, problem).value_or("");
+}
+
+bool tell_why_waiting(const Gang& gang) {
+  std::string why = why_waiting(gang);
   if (!why.empty()) announce("training is waiting for resources: " + why);
   return !why.empty();
 }
@@ -143,6 +149,15 @@ void Crew::add_rank(const Handle<Rank>& rank, const Prepared& prepared) {
   for (const std::string& warning : prepared.warnings) warn_once(warning);
 }
 
+// The time during which the ranks wait for resources does not count.
+bool Crew::wait_for_model(Future<Prepared>& call) const {
+  for (std::chrono::milliseconds waited{0}; waited.count() < call_timeout_ms(settings_); waited += kLong) {
+    if (call.wait_for(kLong)) return true;
+    if (!why_waiting(gang_).empty()) waited = 0ms;
+  }
+  return false;
+}
+
 void Crew::add_required(std::string& problem) {
   std::vector<Future<Prepared>> calls;
   calls.reserve(required_.size());
@@ -154,6 +169,13 @@ void Crew::add_required(std::string& problem) {
     if (!call.wait_for(kPatience)) relieve_extras();
     if (!call.wait_for(kLong) && !std::exchange(has_told, true) && !tell_why_waiting(gang_))
       announce(fmt::format("training is waiting for rank {} to construct its model", all.size()));
+    if (!wait_for_model(call)) {
+      problem = fmt::format(
+          "rank {} did not construct its model within {}; if it is only slow, increase step_timeout()",
+          all.size(), text::format_duration(static_cast<double>(call_timeout_ms(settings_)) / 1000));
+      (void)required_[all.size()].restart().wait_for(kRestartTimeout);
+      return;
+    }
     all.push_back(result_of(call, problem).value_or(Prepared()));
   }
   if (!problem.empty()) return;

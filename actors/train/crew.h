@@ -90,6 +90,7 @@ class Crew {
 
   static void prepare(Extra& extra);
   void add_rank(const Handle<Rank>& rank, const Prepared& prepared);
+  bool wait_for_model(Future<Prepared>& call) const;
   void add_required(std::string& problem);
   void add_extras();
   void wait_for_places() const;
