@@ -8,6 +8,7 @@
 
 #include "actors/train/announce.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
+#include "actors/train/checkpoint/chunk.h"
 #include "actors/train/checkpoint/safetensors.h"
 #include "actors/train/plan/batches.h"
 
@@ -26,7 +27,7 @@ std::string list_some(std::vector<std::string> names) {
 
 bool have_equal_values(TensorSource& source, const StateTensor& tensor, const std::string& first,
                        const std::string& second) {
-  constexpr std::int64_t kStride = 1 << 20;
+  constexpr auto kStride = static_cast<std::int64_t>(kChunk);
   std::int64_t size = detail::element_count(tensor.shape);
   for (std::int64_t offset = 0; offset < size; offset += kStride) {
     std::int64_t count = std::min(kStride, size - offset);

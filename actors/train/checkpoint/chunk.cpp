@@ -2,6 +2,7 @@
 
 #include <zstd.h>
 
+#include <memory>
 #include <vector>
 
 namespace troupe::train {
@@ -55,8 +56,8 @@ std::string pack(std::span<const std::byte> elements, std::size_t width) {
 
 bool unpack(const std::string& bytes, std::span<std::byte> elements, std::size_t width) {
   std::size_t count = elements.size() / width;
-  std::vector<std::byte> planes(elements.size());
-  if (ZSTD_decompress(planes.data(), planes.size(), bytes.data(), bytes.size()) != planes.size())
+  auto planes = std::make_unique_for_overwrite<std::byte[]>(elements.size());
+  if (ZSTD_decompress(planes.get(), elements.size(), bytes.data(), bytes.size()) != elements.size())
     return false;
   std::size_t in_blocks = count_in_blocks(count, width);
   for (std::size_t i = 0; i < in_blocks; i += kBlockElements) join_block(&elements[4 * i], &planes[i], count);
