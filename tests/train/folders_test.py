@@ -35,6 +35,12 @@ class Folders(TraineeTest):
     def test_a_final_checkpoint_that_fails_is_an_error_with_the_result(self) -> None:
         self.assertRegex(self.failure("how=blocks", f"folder={self.folder}"), "the final checkpoint could not be written .* the result has slope 2.00")
 
+    def test_a_resumed_training_continues_after_a_failed_checkpoint(self) -> None:
+        self.result(f"folder={self.folder}", "epochs=14")
+        self.result("how=blocks", f"folder={self.folder}", "epochs=16", "every=20")
+        self.assertIn("failed to write a checkpoint", self.messages)
+        self.assertEqual(max(self.folder.glob("names/steps/*")).name, "000000000320")
+
     def test_what_does_not_fit_is_refused(self) -> None:
         self.result(f"folder={self.folder}")
         self.assertIn("with batch size 48", self.failure(f"folder={self.folder}", "batch=96", "epochs=30"))

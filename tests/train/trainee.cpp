@@ -2,7 +2,7 @@
 //
 //   how, pause                                              the model: odd_model.h
 //   ranks, most, cpus, batch, epochs, spike, folder, seed   the trainer
-//   accumulate, timeout                                     the same
+//   accumulate, timeout, every                              the same
 //   in=FOLDER      goes there first
 //   until=FILE     reports after each epoch, and ends when that file is there
 //   kill=STEP      kills the first rank in the report of that step
@@ -48,6 +48,7 @@ void train_once(Words& words) {
   trainer.batch(number("batch", Odd::kBatch)).epochs(number("epochs", 15)).seed(number("seed", 1));
   trainer.gradient_accumulation(number("accumulate", 1));
   if (words.contains("timeout")) trainer.step_timeout(std::chrono::seconds(number("timeout", 0)));
+  if (words.contains("every")) trainer.checkpoint_every(number("every", 0));
   int first = 0;  // the process of that rank
   if (!words["until"].empty())
     trainer.report_every(Odd::kSamples / Odd::kBatch, [&](std::int64_t step, const train::Numbers&) {

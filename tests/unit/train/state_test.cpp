@@ -141,6 +141,17 @@ TEST_F(TrainCheckpoints, TheNewestThatIsWholeCounts) {
   EXPECT_EQ(newest(all), 90U);
 }
 
+TEST_F(TrainCheckpoints, ALostBestCheckpointIsReported) {
+  Checkpoints all(folder_);
+  save(all, 5);
+  all.load_newest([&](const Manifest& found) { all.set_best(found); });
+  ASSERT_EQ(all.best().value_or(Manifest()).step, 5U);
+  fs::remove(all.blobs().path(all.blobs().list("best").front().second));
+  ::testing::internal::CaptureStderr();
+  EXPECT_FALSE(all.best());
+  EXPECT_THAT(::testing::internal::GetCapturedStderr(), ::testing::HasSubstr("unreadable best checkpoint"));
+}
+
 TEST_F(TrainCheckpoints, TheLastThreeAreKept) {
   Checkpoints all(folder_);
   for (std::uint64_t step = 1; step <= 6; ++step) save(all, step);
