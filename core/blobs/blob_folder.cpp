@@ -118,18 +118,23 @@ Result<std::string> BlobFolder::add_file(const std::string& path) const {
   return writer->end();
 }
 
+Result<std::string> BlobFolder::read_range(const std::string& blob, std::uint64_t offset,
+                                           std::uint64_t max_size) const {
+  if (is_hash(blob)) {
+    auto bytes = read_file(path_of(blob), offset, max_size);
+    if (bytes || bytes.error().kind != ErrorKind::not_found) return bytes;
+  }
+  return Error(ErrorKind::not_found, fmt::format("blob {} not found in {}", blob, path_));
+}
+
 Result<std::string> BlobFolder::read_piece(const std::string& blob, std::uint64_t at) const {
   if (!is_hash(blob))
     return Error(ErrorKind::invalid_argument, fmt::format("invalid blob hash \"{}\"", blob));
-  auto piece = read_file(path_of(blob), at, kPiece);
-  if (!piece && piece.error().kind == ErrorKind::not_found)
-    return Error(ErrorKind::not_found, fmt::format("blob {} not found in {}", blob, path_));
-  return piece;
+  return read_range(blob, at, kPiece);
 }
 
 Result<std::string> BlobFolder::read(const std::string& blob) const {
-  if (!has(blob)) return Error(ErrorKind::not_found, fmt::format("blob {} not found in {}", blob, path_));
-  auto bytes = read_file(path_of(blob));
+  auto bytes = read_range(blob, 0, UINT64_MAX);
   // A bad sector is damage, like wrong content: reading again would not help.
   if (!bytes && bytes.error().kind == ErrorKind::unavailable)
     return Error(ErrorKind::mismatch, bytes.error().message);

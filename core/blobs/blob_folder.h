@@ -54,6 +54,7 @@ class BlobFolder : public BlobStore {
  private:
   explicit BlobFolder(std::string path) : path_(std::move(path)) {}
   Result<std::string> place_of(const std::string& name) const;
+  Result<std::string> read_range(const std::string& blob, std::uint64_t offset, std::uint64_t max_size) const;
   Result<std::set<std::string>> needed() const;
 
   std::string path_;

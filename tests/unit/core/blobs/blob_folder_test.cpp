@@ -38,6 +38,16 @@ TEST_F(BlobFolderTest, AnUnreadableNameIsAnErrorInsteadOfBeingAbsent) {
   EXPECT_FALSE(blobs_.bind("steps/2", blob, "", {}));
 }
 
+TEST_F(BlobFolderTest, AnUnreadableBlobIsNotReportedAsMissing) {
+  std::string blob = *blobs_.add("content");
+  fs::remove(blobs_.path_of(blob));
+  EXPECT_EQ(blobs_.read(blob).error().kind, ErrorKind::not_found);
+  fs::create_symlink(blobs_.path_of(blob), blobs_.path_of(blob));
+  Error error = blobs_.read(blob).error();
+  EXPECT_NE(error.kind, ErrorKind::not_found);
+  EXPECT_NE(error.message.find("cannot read " + blobs_.path_of(blob)), std::string::npos) << error.message;
+}
+
 TEST_F(BlobFolderTest, WhatKilledWritersLeftGoesAfterADay) {
   auto writer = blobs_.write();
   ASSERT_TRUE(writer);
