@@ -10,7 +10,6 @@
 
 #include "actors/train/announce.h"
 #include "troupe/runtime.h"
-#include "troupe/text.h"
 
 namespace troupe::train {
 namespace {
@@ -21,7 +20,6 @@ constexpr auto kPatience = 1s;  // with one that the others can do without
 constexpr auto kLong = 5s;      // to wait without a word
 constexpr auto kNotice = 10s;   // in which it leaves
 constexpr auto kGpuJoinTimeout = 5min;
-constexpr auto kRestartTimeout = 1min;
 constexpr int kLast = -1000;  // whoever wants the place comes before it
 constexpr int kRetries = 3;   // of a call whose rank died, one after the other
 
@@ -29,20 +27,6 @@ ActorOptions asking(ActorOptions options, const Settings& settings) {
   if (settings.cpus > 0) options.cpus(settings.cpus);
   if (settings.gpus > 0) options.gpus(settings.gpus);
   return options.max_restarts(-1);
-}
-
-// Returns an empty string if the gang has its resources.
-std::string why_waiting(const Gang& gang) {
-  if (gang.size() == 0) return {};
-  std::string problem;
-  auto asked = gang.waiting();
-  return result_of(asked, problem).value_or("");
-}
-
-bool tell_why_waiting(const Gang& gang) {
-  std::string why = why_waiting(gang);
-  if (!why.empty()) announce("training is waiting for resources: " + why);
-  return !why.empty();
 }
 
 }  // namespace
@@ -68,11 +52,21 @@ Crew::Crew(const detail::Recipe& recipe, const Settings& settings) : settings_(s
   }
 }
 
+// Returns false if the ranks have their resources.
+bool Crew::tell_why_waiting() const {
+  if (gang_.size() == 0) return false;
+  std::string problem;
+  auto asked = gang_.waiting();
+  std::string why = result_of(asked, problem).value_or("");
+  if (!why.empty()) announce("training is waiting for resources: " + why);
+  return !why.empty();
+}
+
 // Infeasible, when no cluster like this one has them.
 void Crew::wait_for_places() const {
   if (gang_.size() == 0) return;
   auto placed = gang_.placed();
-  if (!placed.wait_for(kLong)) tell_why_waiting(gang_);
+  if (!placed.wait_for(kLong)) tell_why_waiting();
   placed.get();
 }
 
@@ -149,15 +143,6 @@ void Crew::add_rank(const Handle<Rank>& rank, const Prepared& prepared) {
   for (const std::string& warning : prepared.warnings) warn_once(warning);
 }
 
-// The time during which the ranks wait for resources does not count.
-bool Crew::wait_for_model(Future<Prepared>& call) const {
-  for (std::chrono::milliseconds waited{0}; waited.count() < call_timeout_ms(settings_); waited += kLong) {
-    if (call.wait_for(kLong)) return true;
-    if (!why_waiting(gang_).empty()) waited = 0ms;
-  }
-  return false;
-}
-
 void Crew::add_required(std::string& problem) {
   std::vector<Future<Prepared>> calls;
   calls.reserve(required_.size());
@@ -167,13 +152,10 @@ void Crew::add_required(std::string& problem) {
   bool has_told = false;
   for (auto& call : calls) {
     if (!call.wait_for(kPatience)) relieve_extras();
-    if (!call.wait_for(kLong) && !std::exchange(has_told, true) && !tell_why_waiting(gang_))
+    if (!call.wait_for(kLong) && !std::exchange(has_told, true) && !tell_why_waiting())
       announce(fmt::format("training is waiting for rank {} to construct its model", all.size()));
-    if (!wait_for_model(call)) {
-      problem = fmt::format(
-          "rank {} did not construct its model within {}; if it is only slow, increase step_timeout()",
-          all.size(), text::format_duration(static_cast<double>(call_timeout_ms(settings_)) / 1000));
-      (void)required_[all.size()].restart().wait_for(kRestartTimeout);
+    if (std::string silence = wait_for_model(all.size(), call); !silence.empty()) {
+      problem = silence;
       return;
     }
     all.push_back(result_of(call, problem).value_or(Prepared()));

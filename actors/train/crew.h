@@ -84,15 +84,16 @@ class Crew {
   }
   Answer note_report(const Report& report, std::string& problem);
   std::string wait_for_answers(const Poll& poll, HangDetector::Call kind);
+  std::string wait_for_model(std::size_t rank, Future<Prepared>& call) const;
   std::string restart_hung_ranks(const std::vector<std::size_t>& hung, std::int64_t waited_ms);
   std::string describe_rank(std::size_t rank) const;
   void warn_once(const std::string& warning);
 
   static void prepare(Extra& extra);
   void add_rank(const Handle<Rank>& rank, const Prepared& prepared);
-  bool wait_for_model(Future<Prepared>& call) const;
   void add_required(std::string& problem);
   void add_extras();
+  bool tell_why_waiting() const;
   void wait_for_places() const;
   void relieve_extras();
   Formation make_formation();

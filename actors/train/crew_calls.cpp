@@ -25,6 +25,12 @@ std::string in_units(std::int64_t milliseconds) {
   return text::format_duration(static_cast<double>(milliseconds) / 1000);
 }
 
+void restart_hung_rank(const Handle<Rank>& rank, const std::string& problem) {
+  announce(problem + " and is restarted; if it is only slow, increase step_timeout()");
+  // The next call must not reach the incarnation that hangs.
+  (void)rank.restart().wait_for(std::chrono::milliseconds(kElasticTimeoutMs));
+}
+
 }  // namespace
 
 void Crew::warn_once(const std::string& warning) {
@@ -45,11 +51,29 @@ std::string Crew::restart_hung_ranks(const std::vector<std::size_t>& hung, std::
   std::string problem;
   for (std::size_t rank : hung) {
     problem = fmt::format("{} has not responded for {}", describe_rank(rank), in_units(waited_ms));
-    announce(problem + " and is restarted; if it is only slow, increase step_timeout()");
-    // The next call must not reach the incarnation that hangs.
-    (void)ranks_[rank].restart().wait_for(std::chrono::milliseconds(kElasticTimeoutMs));
+    restart_hung_rank(ranks_[rank], problem);
   }
   return problem;
+}
+
+// Returns the problem, if any. The time during which the ranks wait for resources does not count.
+std::string Crew::wait_for_model(std::size_t rank, Future<Prepared>& call) const {
+  std::int64_t start = steady_ms();
+  while (!call.wait_for(std::chrono::milliseconds(kReminderMs))) {
+    std::int64_t now = steady_ms();
+    if (tell_why_waiting()) {
+      start = now;
+      continue;
+    }
+    std::string problem =
+        fmt::format("rank {} has been constructing its model for {}", rank, in_units(now - start));
+    if (HangDetector(settings_, HangDetector::Call::other, start).is_hung(now)) {
+      restart_hung_rank(required_[rank], problem);
+      return problem;
+    }
+    announce(problem);
+  }
+  return {};
 }
 
 std::string Crew::wait_for_answers(const Poll& poll, HangDetector::Call kind) {

@@ -13,24 +13,18 @@ inline std::int64_t collective_timeout_ms(const Settings& settings) {
   return settings.step_timeout_ms.value_or(300'000);
 }
 
-// Returns the time limit of a call that is not a step, such as constructing the model or loading a
-// checkpoint.
-inline std::int64_t call_timeout_ms(const Settings& settings) {
-  return std::max<std::int64_t>(collective_timeout_ms(settings), 3'600'000);
-}
-
 class HangDetector {
  public:
-  // Other calls, such as loading a checkpoint or an evaluation, may take much longer than a step.
+  // Other calls, such as constructing the model or an evaluation, may take much longer than a step.
   enum class Call : std::uint8_t { steps, other };
 
-  static constexpr std::int64_t kGrace = 2'000;
+  static constexpr std::int64_t kGrace = 2'000, kMaxSilence = 3'600'000;
 
   HangDetector(const Settings& settings, Call call, std::int64_t now)
       : timeout_(collective_timeout_ms(settings)), call_(call) {
     bool limits_step = call == Call::steps && settings.step_timeout_ms;
     // With twice the grace period, the peers of a hung rank time out first, and only that rank is restarted.
-    deadline_ = now + (limits_step ? timeout_ + 2 * kGrace : call_timeout_ms(settings));
+    deadline_ = now + (limits_step ? timeout_ + 2 * kGrace : std::max(timeout_, kMaxSilence));
   }
 
   // `has_timed_out` tells that the rank has already waited for the others in vain.

@@ -148,7 +148,7 @@ TEST(TrainHoldings, ShardGroupsAreEqualOrAbsent) {
 TEST(TrainHangs, ByDefaultOnlyARankThatOthersWaitForIsHung) {
   HangDetector detector({}, HangDetector::Call::steps, 0);
   EXPECT_FALSE(detector.is_hung(1'800'000));
-  EXPECT_TRUE(detector.is_hung(3'600'000));
+  EXPECT_TRUE(detector.is_hung(HangDetector::kMaxSilence));
   detector.answered(1'000, false);
   EXPECT_FALSE(detector.is_hung(300'000)) << "a peer has died, and this rank may still be computing";
   detector.answered(2'000, true);
