@@ -12,7 +12,7 @@
 //
 // A server that reads its data after a start is waited for as long as it gets on. One that may drop records
 // when its memory is full is refused, also when that is set later. During a failover, load() waits longer,
-// because sentinels can take 20 s or more to attach a replica to the new master.
+// because sentinels can take more than 10 s to attach a replica to the new master.
 //
 // Owner: the head command. Thread: that of the io_context, which outlives it. Ignores SIGPIPE for the
 // process.
