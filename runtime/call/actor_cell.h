@@ -127,6 +127,7 @@ class ActorCell final : public Runnable {
   void set_gate(CallGate* gate) { gate_ = gate; }  // It is not owned, and may be null.
   void set_cpus(double cpus) { identity_->cpus = cpus; }
   bool busy() const { return active_ > 0; }
+  std::uint32_t mailbox_size() const { return waiting_; }
   std::uint32_t turns() const { return turns_; }  // calls started so far
   // For code that is to run later on this lane: points to null from when the object is gone.
   const std::shared_ptr<ActorCell*>& life();

@@ -94,6 +94,10 @@ TEST_P(RestartTest, OneThatGoesOnAfterItsEndHoldsUpNobody) {
   std::vector<Future<int>> behind;
   for (int i = 0; i < 1000; ++i) behind.push_back(zoo.call<&Zoo::legs>());
   await_busy(world, id);
+  // A call that arrives after the restart would go to the next incarnation instead of failing.
+  std::size_t queued = 0;
+  while (queued < behind.size())
+    World::on(world.worker(0), [&] { queued = world.worker(0).actors().at(id)->mailbox_size(); });
   world.make_again(id, 2, kZoo, 1);
   Error error = failure(std::move(call));
   EXPECT_EQ(error.kind, ErrorKind::actor_died) << error.describe();
