@@ -65,6 +65,7 @@ class TokeniserLearner {
 
  private:
   std::unordered_map<std::string, std::uint64_t> words_;  // The count of each word.
+  std::size_t words_after_pruning_ = 0;
 };
 using TokenizerTrainer = TokeniserLearner;
 

@@ -23,14 +23,24 @@ bool is_ascii(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char one) { return static_cast<signed char>(one) >= 0; });
 }
 
-// Of those beyond ASCII that are as wide as a space, or nothing at all: U+00A0, U+2000 to 200B, 202F, 3000,
-// and the mark U+FEFF.
+// Returns the size of the space character that starts the text, or 0.
 std::size_t space_at(std::string_view text) {
   if (text[0] == ' ' || text[0] == '\t' || text[0] == '\v' || text[0] == '\f') return 1;
   if (text.substr(0, 2) == "\u00A0") return 2;
   std::string_view three = text.substr(0, 3);
-  if (three >= "\u2000" && three <= "\u200B") return 3;
-  return three == "\u202F" || three == "\u3000" || three == "\uFEFF" ? 3 : 0;
+  if (three >= "\u2000" && three <= "\u200A") return 3;
+  return three == "\u202F" || three == "\u3000" ? 3 : 0;
+}
+
+std::string without_zero_width_spaces(std::string_view text) {
+  std::string out;
+  out.reserve(text.size());
+  while (!text.empty()) {
+    bool is_zero_width = text.starts_with("\u200B") || text.starts_with("\uFEFF");
+    if (!is_zero_width) out += text[0];
+    text.remove_prefix(is_zero_width ? 3 : 1);
+  }
+  return out;
 }
 
 }  // namespace
@@ -56,7 +66,9 @@ std::string normal_form(std::string_view text, std::string_view name) {
 }
 
 std::string tidy(std::string_view text) {
-  std::string whole = normal_form(text, "NFC"), out;
+  std::string whole =
+      is_ascii(text) ? std::string(text) : normal_form(without_zero_width_spaces(text), "NFC");
+  std::string out;
   out.reserve(whole.size());
   std::size_t lines = 0;  // that have ended since the last word
   bool has_space = false;

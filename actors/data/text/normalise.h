@@ -11,6 +11,7 @@ bool knows_normal_form(std::string_view name);
 std::string normal_form(std::string_view text, std::string_view name);
 
 // NFC; spaces and tabs of all kinds become one space and none at the ends of lines, several empty lines one.
+// Zero-width spaces (U+200B and U+FEFF) are removed.
 std::string tidy(std::string_view text);
 
 }  // namespace troupe::data

@@ -19,7 +19,7 @@ constexpr const char* kEnd = "<|endoftext|>";
 constexpr std::uint32_t kBytes = 256;
 constexpr std::size_t kMostWords = 4'000'000, kLongestWord = 256;  // what is longer is no word
 
-struct Word {
+struct CountedWord {
   std::vector<Token> parts;
   std::int64_t count = 0;
 };
@@ -55,7 +55,7 @@ class Learning {
     std::vector<std::pair<std::string, std::uint64_t>> sorted(words.begin(), words.end());
     std::sort(sorted.begin(), sorted.end());  // the same tokens from the same text
     for (auto& [text, count] : sorted) {
-      Word& word = words_.emplace_back();
+      CountedWord& word = words_.emplace_back();
       word.count = static_cast<std::int64_t>(count);
       for (char byte : text) word.parts.push_back(numbers_.at({byte}));
       for (std::size_t i = 1; i < word.parts.size(); ++i) note(word, word.parts[i - 1], word.parts[i], 1);
@@ -90,7 +90,7 @@ class Learning {
     return place->second;
   }
 
-  void note(const Word& word, Token left, Token right, int times) {
+  void note(const CountedWord& word, Token left, Token right, int times) {
     Use& use = uses_[{left, right}];
     use.count += word.count * times;
     if (times < 0) return;
@@ -106,7 +106,7 @@ class Learning {
     changed_.clear();
   }
 
-  void merge(Word& word, const Merge& by) {
+  void merge(CountedWord& word, const Merge& by) {
     auto& parts = word.parts;
     for (std::size_t i = 0; i + 1 < parts.size(); ++i) {
       if (parts[i] != by.left || parts[i + 1] != by.right) continue;
@@ -122,7 +122,7 @@ class Learning {
   std::vector<std::string> tokens_;
   std::unordered_map<std::string, Token> numbers_;
   std::vector<Merge> merges_;
-  std::vector<Word> words_;
+  std::vector<CountedWord> words_;
   std::unordered_map<std::pair<Token, Token>, Use, HashPair> uses_;
   std::vector<std::pair<Token, Token>> changed_;
   std::priority_queue<Best> best_;
@@ -135,7 +135,10 @@ void TokeniserLearner::add(std::string_view text) {
   words.cut(text, [this](std::string_view word, bool) {
     if (word.size() <= kLongestWord) ++words_[std::string(word)];
   });
-  if (words_.size() > kMostWords) std::erase_if(words_, [](const auto& word) { return word.second == 1; });
+  // The table grows by half between two scans, so the total time is linear.
+  if (words_.size() <= std::max(kMostWords, words_after_pruning_ + words_after_pruning_ / 2)) return;
+  std::erase_if(words_, [](const auto& word) { return word.second == 1; });
+  words_after_pruning_ = words_.size();
 }
 
 Tokeniser TokeniserLearner::learn(std::uint32_t size) const {

@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 #include <pcre2.h>
 
+#include "actors/data/tokens/regex_syntax.h"
 #include "troupe/errors.h"
 
 namespace troupe::data {
@@ -37,12 +38,14 @@ struct Pattern::Code {
 Pattern::Pattern(const std::string& expression) : is_of_words_(expression == kWords) {
   int error = 0;
   std::size_t where = 0;
-  pcre2_code* code = pcre2_compile(reinterpret_cast<const unsigned char*>(expression.data()),
-                                   expression.size(), PCRE2_UTF | PCRE2_UCP, &error, &where, nullptr);
+  std::string translated = to_pcre2_syntax(expression);
+  pcre2_code* code =
+      pcre2_compile(reinterpret_cast<const unsigned char*>(translated.data()), translated.size(),
+                    PCRE2_UTF | PCRE2_UCP | PCRE2_MULTILINE, &error, &where, nullptr);
   if (code == nullptr)
     throw_failure(Error(
         ErrorKind::invalid_argument,
-        fmt::format("invalid regular expression {} at offset {}: {}", expression, where, explain(error))));
+        fmt::format("invalid regular expression {} at offset {}: {}", translated, where, explain(error))));
   code_ = std::make_shared<const Code>(code);
   pcre2_jit_compile(code, PCRE2_JIT_COMPLETE);  // where it cannot, matching takes longer
 }

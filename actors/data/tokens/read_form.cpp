@@ -52,8 +52,8 @@ class Form {
   explicit Form(element root) : root_(root), model_(root["model"]) {}
 
   TokeniserForm read() {
-    if (text_of(model_, "type") != "BPE" && has(model_, "type"))
-      refuse(fmt::format("model.type must be BPE, got \"{}\"", text_of(model_, "type")));
+    if (std::string type = model_type(); type != "BPE")
+      refuse(fmt::format("model.type must be BPE, got \"{}\"", type));
     for (const char* key : {"dropout", "continuing_subword_prefix", "end_of_word_suffix"})
       if (has(model_, key) && text_of(model_, key).empty() == !model_[key].is_string())
         refuse(fmt::format("model.{} is not supported", key));
@@ -75,6 +75,14 @@ class Form {
   }
 
  private:
+  // Older files have no type, so it follows from their fields.
+  std::string model_type() const {
+    if (has(model_, "type")) return text_of(model_, "type");
+    if (has(model_, "merges")) return "BPE";
+    if (model_["vocab"].is_array()) return "Unigram";
+    return has(model_, "max_input_chars_per_word") ? "WordPiece" : "WordLevel";
+  }
+
   void put(std::uint64_t token, std::string bytes) {
     if (token >= kMostTokens) refuse(fmt::format("token IDs must be < {}, got {}", kMostTokens, token));
     if (token >= out_.tokens.size()) out_.tokens.resize(token + 1);

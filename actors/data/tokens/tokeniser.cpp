@@ -24,8 +24,10 @@ struct Tokeniser::State {
     for (Token i = 0; i < form.tokens.size(); ++i) numbers.emplace(form.tokens[i], i);
     std::string all;
     std::vector<std::string> texts;
-    for (const AddedToken& one : form.added)
+    for (const AddedToken& one : form.added) {
+      added_ids.emplace(one.text, one.token);
       if (!one.is_special && !one.text.empty()) texts.push_back(one.text);
+    }
     std::sort(texts.begin(), texts.end(), [](auto& a, auto& b) { return a.size() > b.size(); });
     for (const std::string& one : texts) all += (all.empty() ? "" : "|") + expression_of(one);
     if (!all.empty()) added.emplace(all);
@@ -48,7 +50,7 @@ struct Tokeniser::State {
   void encode(std::string_view text, std::vector<Token>& to) const {
     if (!added) return encode_between(text, to);
     added->cut(text, [&](std::string_view piece, bool is_added) {
-      is_added ? to.push_back(numbers.at(piece)) : encode_between(piece, to);
+      is_added ? to.push_back(added_ids.at(piece)) : encode_between(piece, to);
     });
   }
   bool has_only_words() const {
@@ -61,6 +63,8 @@ struct Tokeniser::State {
   std::vector<Pattern> patterns;
   std::optional<Pattern> added;
   std::unordered_map<std::string_view, Token> numbers;  // by bytes
+  std::unordered_map<std::string_view, Token>
+      added_ids;  // The vocabulary can have the same bytes under another ID.
   WordCoder words{[this](std::string_view word, std::vector<Token>& to) { merge(word, to); }};
 };
 
@@ -137,6 +141,7 @@ std::string Tokeniser::decode(std::span<const Token> tokens) const {
 }
 
 std::optional<Token> Tokeniser::find(std::string_view text) const {
+  if (auto added = state_->added_ids.find(text); added != state_->added_ids.end()) return added->second;
   auto found = state_->numbers.find(text);
   return found == state_->numbers.end() ? std::nullopt : std::optional(found->second);
 }

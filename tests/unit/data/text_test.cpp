@@ -35,6 +35,10 @@ TEST(DataText, TidyTextHasOneSpaceBetweenWords) {
   EXPECT_EQ(tidy("  e\u0301t\u00e9 \u00a0 is\t \r\n\r\n\r\n here  \n"), "\u00e9t\u00e9 is\n\nhere");
 }
 
+TEST(DataText, AZeroWidthSpaceDoesNotSplitAWord) {
+  EXPECT_EQ(tidy("hy\u200bphen \ufeff to\ufeffgether e\u200b\u0301"), "hyphen together \u00e9");
+}
+
 TEST(DataRecords, LinesAndParagraphs) {
   EXPECT_EQ(texts_of("one\r\n\r\n  \ntwo", {}), (Texts{"one", "two"}));
   Layout paragraphs{Format::text, Unit::paragraph};
