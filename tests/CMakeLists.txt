@@ -239,7 +239,7 @@ set_tests_properties(Train.s3 PROPERTIES TIMEOUT ${chaos_limit} SKIP_RETURN_CODE
 add_executable(data_probe data/probe.cpp)
 target_link_libraries(data_probe PRIVATE troupe_data)
 target_include_directories(data_probe SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
-foreach(test files memory mishaps near tokens workers)
+foreach(test cache files formats memory mishaps near tokens workers)
   add_test(NAME Data.${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin ../data/${test}_test.py)
   set_tests_properties(Data.${test} PROPERTIES TIMEOUT ${long_limit} LABELS data SKIP_RETURN_CODE 77)
 endforeach()

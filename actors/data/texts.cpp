@@ -13,22 +13,30 @@ namespace troupe::data {
 namespace detail {
 namespace {
 
-std::vector<Apply>& functions() {
-  static std::vector<Apply> all;
+std::vector<Implementation>& functions() {
+  static std::vector<Implementation> all;
   return all;
 }
 
 }  // namespace
 
-Function::Function(Apply apply) : number_(static_cast<std::uint16_t>(functions().size())) {
-  functions().push_back(apply);
+Function::Function(Implementation implementation) : number_(static_cast<std::uint16_t>(functions().size())) {
+  functions().push_back(implementation);
 }
 
-Apply Function::find(std::uint16_t number) {
+Implementation Function::find(std::uint16_t number) {
   if (number >= functions().size())
     throw_failure(Error(ErrorKind::invalid_argument,
                         fmt::format("pipeline function {} is not registered in this program", number)));
   return functions()[number];
+}
+
+std::string argument_bytes(const troupe::Writer& encoded) {
+  if (encoded.has_attachments())
+    throw_failure(Error(
+        ErrorKind::invalid_argument,
+        "the arguments of map() and filter() must be plain values, got an object reference or a GPU tensor"));
+  return {reinterpret_cast<const char*>(encoded.bytes().data()), encoded.bytes().size()};
 }
 
 }  // namespace detail
@@ -38,7 +46,7 @@ Texts::Texts(std::vector<std::string> places, const ReadOptions& options)
 
 Texts Texts::with(detail::Step step) const {
   Texts out = *this;
-  out.chain_.steps.push_back(step);
+  out.chain_.steps.push_back(std::move(step));
   return out;
 }
 
@@ -52,6 +60,18 @@ Texts Texts::deduplicate(double similarity, std::uint32_t words) const {
   return with({detail::StepKind::near, 0, bands.count, bands.rows, words, bands.equal});
 }
 
+Texts Texts::depends_on_file(const std::string& path) const {
+  Texts out = *this;
+  out.chain_.file_dependencies.push_back(path);
+  return out;
+}
+
+Texts Texts::depends_on_value(const std::string& value) const {
+  Texts out = *this;
+  out.chain_.value_dependencies.push_back(value);
+  return out;
+}
+
 Report Texts::for_each(const std::function<void(std::string_view)>& use) const {
   Flow flow(chain_, nullptr);
   while (auto block = flow.next())
@@ -61,6 +81,7 @@ Report Texts::for_each(const std::function<void(std::string_view)>& use) const {
 
 Tokeniser Texts::learn_tokeniser(std::uint32_t size) const {
   TokeniserLearner learner;
+  (void)learner.learn(size);  // Rejects an invalid size before the input is read.
   for_each([&](std::string_view text) { learner.add(text); });
   return learner.learn(size);
 }

@@ -22,6 +22,7 @@
 #include <string_view>
 #include <vector>
 
+#include "troupe/detail/data_arguments.h"
 #include "troupe/detail/data_chain.h"
 #include "troupe/tensor.h"
 #include "troupe/tokenizer.h"
@@ -39,14 +40,18 @@ struct Report {
   std::uint64_t records = 0;               // Records read, including the dropped records counted below.
   std::uint64_t filtered = 0, duplicates = 0, broken = 0;
   std::uint64_t tokens = 0;
-  std::vector<BrokenRecord> examples;  // The first malformed records.
+  std::vector<BrokenRecord> examples;      // The first malformed records.
+  std::vector<std::string> skipped_files;  // Companion files in the input directories, such as a README.
+  std::vector<std::string>
+      damaged_files;  // For each file that skip_damaged_files() skipped, its path and the cause.
 };
 
 // Configures how files are read.
 class ReadOptions {
  public:
   // By default, the extension before any .gz, .zst or .dz selects the format: .csv and .tsv are CSV; .json,
-  // .jsonl and .ndjson are JSON Lines; all other files are text.
+  // .jsonl and .ndjson are JSON Lines or a JSON array. The format of other files is detected from their
+  // content.
   ReadOptions& format(Format value) {
     settings_.format = value;
     return *this;
@@ -61,6 +66,12 @@ class ReadOptions {
     settings_.column = std::move(value);
     return *this;
   }
+  // Sets whether double quotes enclose CSV fields (standard) or are ordinary text (none). The default is like
+  // standard, but reports a TSV row as malformed if its lines could also be rows without quoting.
+  ReadOptions& quoting(Quoting value) {
+    settings_.quoting = value;
+    return *this;
+  }
   // Takes an iconv name such as "windows-1252" (default: detected from the BOM, otherwise UTF-8).
   ReadOptions& encoding(std::string value) {
     settings_.encoding = std::move(value);
@@ -69,6 +80,12 @@ class ReadOptions {
   // Makes a malformed record an error. By default, it is counted and skipped.
   ReadOptions& strict() {
     settings_.is_strict = true;
+    return *this;
+  }
+  // Skips the rest of a file that is truncated, corrupt or in an unsupported format, and reports it. Records
+  // that were read before the damage was detected are kept. By default, such a file is an error.
+  ReadOptions& skip_damaged_files() {
+    settings_.skips_damaged_files = true;
     return *this;
   }
   // Writes each malformed record and its location to this file as JSON Lines.
@@ -101,8 +118,8 @@ struct Batch {
   Tensor mask;    // A boolean tensor of the same shape, which is false for padding.
 };
 
-// A tokenized dataset that is cached as a blob. The cache key covers the input files, the program and the
-// pipeline. The cache keeps the last 32 datasets.
+// A tokenized dataset that is cached as a blob. The cache key covers the input files, the program with its
+// libraries, the pipeline and its declared dependencies. The cache keeps the last 32 datasets.
 class Prepared {
  public:
   // Opens a dataset by its name() on any node, and fetches it if necessary. Throws NotFound.
@@ -130,8 +147,12 @@ class Rows {
   Batches batch(std::uint32_t rows) const;  // The last batch may be smaller.
   // Runs the pipeline, unless its result is cached.
   Prepared prepare() const;
+  // Runs the pipeline even if its result is cached, and replaces the cached result.
+  Prepared rebuild() const;
 
  private:
+  Prepared build(const std::string& key) const;
+  std::string cache_key() const;
   friend class Batches;
   detail::Chain chain_;
   Tokenizer tokeniser_;
@@ -201,6 +222,16 @@ class Texts {
   Texts filter() const {
     return with(detail::known<&detail::filter_text<F>>.step());
   }
+  // These overloads call F(text, arguments...). The arguments are copied to the workers with each block, and
+  // are part of the cache key. Throws InvalidArgument if an argument refers to an object or a GPU tensor.
+  template <auto F, class First, class... Rest>
+  Texts map(const First& first, const Rest&... rest) const {
+    return with(detail::step_with_arguments<F, detail::StepRole::map>(first, rest...));
+  }
+  template <auto F, class First, class... Rest>
+  Texts filter(const First& first, const Rest&... rest) const {
+    return with(detail::step_with_arguments<F, detail::StepRole::filter>(first, rest...));
+  }
   // Applies Unicode NFC, collapses spaces, trims each line, and collapses runs of empty lines.
   Texts normalize() const { return with({detail::StepKind::tidy}); }
   // Drops exact duplicates of earlier texts, compared at this stage of the pipeline.
@@ -208,6 +239,12 @@ class Texts {
   // Drops near duplicates: texts whose n-grams of `words` words have at least this Jaccard similarity to an
   // earlier text, as estimated by MinHash with 128 hashes.
   Texts deduplicate(double similarity, std::uint32_t words = 3) const;
+
+  // Declares a file, directory or pattern that the functions read. If it changes, the cache is not used.
+  Texts depends_on_file(const std::string& path) const;
+  // Declares a value that is not an argument but affects the functions, such as a model version. Each value
+  // has its own cached result.
+  Texts depends_on_value(const std::string& value) const;
 
   Tokens tokenize(const Tokenizer& tokenizer) const { return {chain_, tokenizer}; }
   // Trains a tokenizer with at most `vocab_size` tokens.
@@ -225,7 +262,7 @@ class Texts {
   detail::Chain chain_;
 };
 
-// Reads files, directories (recursively) and glob patterns such as "books/*.txt".
+// Reads files, directories (recursively) and glob patterns such as "books/*.txt" or "books/**/*.txt".
 inline Texts read(std::vector<std::string> paths, const ReadOptions& options = {}) {
   return {std::move(paths), options};
 }

@@ -7,6 +7,14 @@
 std::string strip_notes(const std::string& text) { return text.substr(0, text.find(" [")); }
 bool long_enough(const std::string& text) { return text.size() > 20; }
 
+bool has_min_size(const std::string& text, std::size_t min_size) { return text.size() >= min_size; }
+
+[[maybe_unused]] static troupe::data::Texts without_short(const troupe::data::Texts& texts,
+                                                          std::size_t min_size) {
+  auto long_texts = texts.filter<&has_min_size>(min_size);
+  return long_texts;
+}
+
 // Reads one column of CSV files.
 [[maybe_unused]] static troupe::data::Texts read_reviews() {
   auto options = troupe::data::ReadOptions().column("review").bad_records_path("bad.jsonl");

@@ -77,7 +77,7 @@ class Files(unittest.TestCase):
             ("b.jsonl.bz2", bz2.compress(b"{}"), "bzip2"),
             ("c.txt.gz", gzip.compress(LINES.encode() * 100)[:-20], "truncated"),
             ("d.csv", b"PK\3\4 and more", "ZIP"),
-            ("e.json", json.dumps([{"text": "a"}], indent=1).encode(), "jq"),
+            ("e.json", b'[{"text": "a"}]\n[{"text": "b"}]\n', "jq"),
             ("f.txt", "grün\nüber\n".encode("latin-1"), "windows-1252"),
         ):
             with self.subTest(name):

@@ -1,18 +1,21 @@
 // data_probe: troupe::data as a command, for the tests.
 //
 //   data_probe records [--column NAME] [--unit paragraph|document] [--encoding NAME] [--aside FILE] [--strict]
-//                      [--cpus N] [--in FOLDER]
+//                      [--cpus N] [--in FOLDER] [--quoting none|standard] [--as-text] [--skip-damaged]
 //                      [--slow] [--equal] [--similar 0.8] PLACE…   each record as a JSON string, then the report
 //   data_probe tokens TOKENIZER FILE                  the tokens of the whole file, a line each
 //   data_probe learn SIZE TOKENIZER PLACE…            writes a tokeniser
 //   data_probe batches TOKENIZER LENGTH ROWS SEED PLACE…   the tokens of each batch on a line
 //   data_probe pass TOKENIZER pack|pad LENGTH PLACE…   makes batches, and tells the bytes read so far
+//   data_probe prepare TOKENIZER PLACE [--rebuild]   the text of each prepared row on a line
 #include <troupe/data.h>
 #include <troupe/runtime.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
@@ -54,6 +57,12 @@ int records(std::vector<std::string> words) {
       options.cpus(std::stod(words.at(++i)));
     else if (word == "--in")
       std::filesystem::current_path(words.at(++i));
+    else if (word == "--quoting")
+      options.quoting(words.at(++i) == "none" ? data::Quoting::none : data::Quoting::standard);
+    else if (word == "--skip-damaged")
+      options.skip_damaged_files();
+    else if (word == "--as-text")
+      options.format(data::Format::text);
     else if (word == "--strict")
       options.strict();
     else if (word == "--slow")
@@ -79,6 +88,8 @@ int records(std::vector<std::string> words) {
                            {"filtered", report.filtered},
                            {"duplicates", report.duplicates},
                            {"broken", report.broken},
+                           {"skipped_files", report.skipped_files},
+                           {"damaged_files", report.damaged_files},
                            {"examples", broken}}
                           .dump()
                           .c_str());
@@ -115,6 +126,49 @@ int batches(const std::vector<std::string>& words) {
   return 0;
 }
 
+// The filter's inputs come from the environment, so that the workers see them too.
+bool is_allowed(const std::string& text) {
+  const char* min_size = std::getenv("PROBE_MIN_SIZE");
+  if (min_size != nullptr && text.size() < std::stoul(min_size)) return false;
+  const char* blocklist = std::getenv("PROBE_BLOCKLIST");
+  std::ifstream blocked(blocklist == nullptr ? "" : blocklist);
+  for (std::string line; std::getline(blocked, line);)
+    if (line == text) return false;
+  return true;
+}
+
+bool lacks_all(std::string_view text, const std::vector<std::string>& words) {
+  return std::ranges::none_of(words, [&](const std::string& word) { return text.find(word) != text.npos; });
+}
+std::string with_suffix(const std::string& text, const std::string& suffix, int count) {
+  std::string out = text;
+  for (int i = 0; i < count; ++i) out += suffix;
+  return out;
+}
+
+int prepare(const std::vector<std::string>& words) {
+  auto tokenizer = data::Tokenizer::load(words.at(0));
+  data::ReadOptions options;
+  if (std::getenv("PROBE_SKIP_DAMAGED") != nullptr) options.skip_damaged_files();
+  if (const char* path = std::getenv("PROBE_BAD_RECORDS")) options.bad_records_path(path);
+  auto texts = data::read(words.at(1), options).filter<&is_allowed>().map<&checked>();
+  if (const char* min_size = std::getenv("PROBE_MIN_SIZE")) texts = texts.depends_on_value(min_size);
+  if (const char* blocklist = std::getenv("PROBE_BLOCKLIST")) texts = texts.depends_on_file(blocklist);
+  if (const char* word = std::getenv("PROBE_WITHOUT"))
+    texts = texts.filter<&lacks_all>(std::vector<std::string>{word});
+  if (const char* suffix = std::getenv("PROBE_SUFFIX")) texts = texts.map<&with_suffix>(suffix, 2);
+  auto rows = texts.tokenize(tokenizer).pad(64);
+  data::Prepared prepared = words.back() == "--rebuild" ? rows.rebuild() : rows.prepare();
+  for (std::uint64_t row = 0; row < prepared.rows(); ++row) {
+    data::Batch batch = prepared.take({&row, 1});
+    for (std::int32_t id : batch.tokens.span<const std::int32_t>())
+      if (auto token = static_cast<data::Token>(id); token != tokenizer.eos_id())
+        std::fputs(tokenizer.bytes(token).c_str(), stdout);
+    std::puts("");
+  }
+  return 0;
+}
+
 int pass(const std::vector<std::string>& words) {
   auto options = data::ReadOptions().on_progress([](const data::Report& now) {
     std::puts(std::to_string(now.bytes).c_str());
@@ -136,10 +190,11 @@ int pass(const std::vector<std::string>& words) {
 int main(int argc, char** argv) {
   std::vector<std::string> words(argv + 1, argv + argc);
   std::string what = words.empty() ? "" : words[0];
-  if (what == "tokens") return tokens({words.begin() + 1, words.end()});
-  troupe::Runtime runtime(argc, argv);
   try {
+    if (what == "tokens") return tokens({words.begin() + 1, words.end()});
+    troupe::Runtime runtime(argc, argv);
     if (what == "records") return records({words.begin() + 1, words.end()});
+    if (what == "prepare") return prepare({words.begin() + 1, words.end()});
     if (what == "pass") return pass({words.begin() + 1, words.end()});
     if (what == "learn") return learn({words.begin() + 1, words.end()});
     if (what == "batches") return batches({words.begin() + 1, words.end()});

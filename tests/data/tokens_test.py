@@ -1,6 +1,7 @@
 """Tokens are those of Hugging Face's library, for its files and for ours."""
 
 import gzip
+import json
 import random
 import shutil
 import sys
@@ -99,6 +100,44 @@ class Tokens(unittest.TestCase):
         theirs.add_tokens(["<tool>", "<tool>>"])
         self.expect_equal(theirs, all_kinds(300_000) + "a<tool>>b<tool>c e\u0301 \u1100\u1161")
         self.expect_equal(self.learnt(pre_tokenizer=pre_tokenizers.ByteLevel(add_prefix_space=True)), "begins without a space")
+
+    def with_split(self, expression: str, text: str) -> tokenizers.Tokenizer:
+        """A tokenizer in which every substring of up to 12 bytes is a token, so that the IDs show each split."""
+        bytes_only = pre_tokenizers.ByteLevel(add_prefix_space=False, use_regex=False)
+        ((spelled, _),) = bytes_only.pre_tokenize_str(text)
+        names = {spelled[at : at + size] for at in range(len(spelled)) for size in range(1, 13)}
+        made = tokenizers.Tokenizer(models.BPE({name: i for i, name in enumerate(sorted(names))}, [], ignore_merges=True))
+        made.pre_tokenizer = pre_tokenizers.Sequence([pre_tokenizers.Split(tokenizers.Regex(expression), "isolated"), bytes_only])
+        return made
+
+    def test_regular_expressions_have_the_same_meaning(self) -> None:
+        text = "ab  \ncd \u180e\u1820 \u6f22\u3001\u5b57\u3002\u30ab\u30fc\u30ca \x0b\x0c\x85e 1234 ]\n"
+        for expression in (r"\s+", r"\S+", r"[^\s]+", r" +$", r"^\p{L}", r"\p{Han}+", r"[\p{Katakana}]+", r"\p{^Han}", r"\v", r"\d{1,3}"):
+            with self.subTest(expression):
+                self.expect_equal(self.with_split(expression, text), text)
+
+    def test_regular_expressions_with_another_meaning_in_pcre2_are_rejected(self) -> None:
+        tokenizer, text = self.folder / "rejected.json", self.folder / "short.txt"
+        text.write_text("a")
+        for expression in (r"[\p{L}&&[^\p{Han}]]+", r"[a[bc]]", r"\h+", r"\w+", r"\d{1,3}+", r"a{,2}b", r"(?m:.)", r"a(?i)b|c"):
+            with self.subTest(expression):
+                self.with_split(expression, "a").save(str(tokenizer))
+                self.assertIn(f"{expression} uses", probe("tokens", str(tokenizer), str(text), status=1))
+
+    def test_an_added_token_has_its_own_id(self) -> None:
+        theirs = self.learnt()
+        self.assertIsNotNone(theirs.token_to_id("\u0120\u0120"))
+        theirs.add_tokens(["  ", "   "])
+        self.expect_equal(theirs, self.english[:100_000])
+
+    def test_a_model_without_a_type_is_rejected_by_its_name(self) -> None:
+        path = self.folder / "other.json"
+        for name, model in (("Unigram", models.Unigram([("a", -1.0)])), ("WordPiece", models.WordPiece({"a": 0}))):
+            with self.subTest(name):
+                saved = json.loads(tokenizers.Tokenizer(model).to_str())
+                del saved["model"]["type"]
+                path.write_text(json.dumps(saved))
+                self.assertIn(name, probe("tokens", str(path), str(path), status=1))
 
     def test_what_is_learnt_here_is_theirs_too(self) -> None:
         text, tokeniser = self.folder / "part.txt", self.folder / "own.json"

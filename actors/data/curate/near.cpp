@@ -1,6 +1,7 @@
 #include "actors/data/curate/near.h"
 
 #define XXH_INLINE_ALL
+#include <utf8proc.h>
 #include <xxhash.h>
 
 #include <algorithm>
@@ -28,12 +29,46 @@ const Functions& functions() {
   return all;
 }
 
+bool is_han_or_kana(utf8proc_int32_t code) {
+  return (code >= 0x2E80 && code <= 0x9FFF) || (code >= 0xF900 && code <= 0xFAFF) ||
+         (code >= 0xFF66 && code <= 0xFF9F) || (code >= 0x20000 && code <= 0x3FFFF);
+}
+
+// Thai, Lao, Tibetan, Myanmar and Khmer.
+bool is_unspaced_alphabet(utf8proc_int32_t code) {
+  return (code >= 0x0E00 && code <= 0x109F) || (code >= 0x1780 && code <= 0x17FF);
+}
+
+// Splits text that has no spaces. A Han or kana character is a word. In the alphabets, single letters would
+// make all long texts similar, so a word ends after about four letters, at positions that depend only on the
+// last two letters.
+void add_unspaced_words(std::string_view text, std::vector<std::uint64_t>& to) {
+  std::size_t begin = 0;
+  utf8proc_int32_t previous = 0;
+  for (std::size_t at = 0; at < text.size();) {
+    utf8proc_int32_t code = static_cast<unsigned char>(text[at]);
+    utf8proc_ssize_t size = 1;
+    if (code >= 0xE0)
+      size = utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data() + at),
+                              static_cast<utf8proc_ssize_t>(text.size() - at), &code);
+    at += static_cast<std::size_t>(std::max<utf8proc_ssize_t>(size, 1));
+    bool ends_word =
+        at == text.size() || is_han_or_kana(code) ||
+        (is_unspaced_alphabet(code) &&
+         order::mix(static_cast<std::uint64_t>(previous), static_cast<std::uint64_t>(code)) % 4 == 0);
+    previous = code;
+    if (!ends_word) continue;
+    to.push_back(XXH3_64bits(text.data() + begin, at - begin));
+    begin = at;
+  }
+}
+
 std::vector<std::uint64_t> words_of(std::string_view text) {
   constexpr std::string_view kSpace = " \t\r\n\v\f";
   std::vector<std::uint64_t> out;
   for (std::size_t at = text.find_first_not_of(kSpace); at != text.npos;) {
     std::size_t end = std::min(text.find_first_of(kSpace, at), text.size());
-    out.push_back(XXH3_64bits(text.data() + at, end - at));
+    add_unspaced_words(text.substr(at, end - at), out);
     at = text.find_first_not_of(kSpace, end);
   }
   return out;

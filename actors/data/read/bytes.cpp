@@ -19,17 +19,6 @@ namespace {
   throw_failure(Error(ErrorKind::invalid_argument, path + " " + why));
 }
 
-// Others, by how they begin.
-constexpr std::pair<std::string_view, const char*> kOthers[] = {
-    {"PK\3\4", "is a ZIP archive or an office document; extract it, or export it as CSV or text"},
-    {"\xFD"
-     "7zXZ",
-     "is compressed with xz; only gzip and zstd are supported"},
-    {"BZh", "is compressed with bzip2; only gzip and zstd are supported"},
-    {"%PDF-", "is a PDF file; extract its text first"},
-    {"PAR1", "is a Parquet file; convert it to JSON Lines"},
-    {"SQLite format 3", "is an SQLite database; export the table as CSV"}};
-
 // gzip, and files that are not packed.
 class GzipBytes final : public Bytes {
  public:
@@ -64,6 +53,9 @@ class ZstdBytes final : public Bytes {
         state_(ZSTD_createDStream(), ZSTD_freeDStream),
         packed_(ZSTD_DStreamInSize()) {
     if (!file_) throw_failure(system_error(errno, "cannot read " + path));
+    // The default limit rejects files that were compressed with `zstd --long=31`.
+    ZSTD_DCtx_setParameter(state_.get(), ZSTD_d_windowLogMax,
+                           ZSTD_dParam_getBounds(ZSTD_d_windowLogMax).upperBound);
   }
 
   std::size_t read(char* to, std::size_t room) override {
@@ -100,8 +92,6 @@ std::unique_ptr<Bytes> open_bytes(const std::string& path) {
   if (!file) throw_failure(system_error(errno, "cannot read " + path));
   char first[16] = {};
   std::string_view begin(first, std::fread(first, 1, sizeof first, file.get()));
-  for (auto& [mark, why] : kOthers)
-    if (begin.substr(0, mark.size()) == mark) refuse(path, why);
   // pzstd begins with a frame that is skipped.
   if (begin.starts_with("\x28\xB5\x2F\xFD") || begin.starts_with("P*M\x18"))
     return std::make_unique<ZstdBytes>(path);

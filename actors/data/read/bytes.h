@@ -1,7 +1,7 @@
 // The bytes of a file, unpacked if it is packed, whatever its name says: gzip or zstd.
 //
-// Owner: whoever reads. Thread: one at a time. Errors: NotFound; InvalidArgument: the file is damaged, cut
-// off, or packed in another way.
+// Owner: whoever reads. Thread: one at a time. Errors: NotFound; InvalidArgument: the file is damaged or
+// truncated.
 #pragma once
 
 #include <cstddef>

@@ -7,18 +7,45 @@
 #include <fstream>
 #include <utility>
 
+#include "actors/data/read/formats.h"
 #include "troupe/errors.h"
 #include "troupe/text.h"
 
 namespace troupe::data {
 
 Parts::Parts(const std::string& path, const detail::Settings& settings)
-    : path_(path), layout_(layout_of(path, settings)), file_(path, settings.encoding) {}
+    : path_(path), file_(path, settings.encoding), layout_(detect_layout(path, file_.head(), settings)) {
+  if (layout_.format == Format::json_lines && is_json_document(file_.head())) flattener_.emplace(path);
+}
+
+void Parts::check_header() const {
+  Layout layout = layout_;
+  std::string_view head = file_.head();
+  if (layout.format == Format::csv && lines_in(head) > kMaxHeaderRow)
+    (void)parse_header(head.substr(0, head.rfind('\n') + 1), layout);
+}
+
+std::size_t Parts::parse_header(std::string_view text, Layout& layout) const {
+  try {
+    return read_header(text, layout);
+  } catch (const InvalidArgument& error) {
+    throw_failure(Error(ErrorKind::invalid_argument, path_ + " " + error.error().message));
+  }
+}
+
+bool Parts::read_more() {
+  if (!flattener_) return file_.read(text_);
+  std::string more;
+  bool has_more = file_.read(more);
+  flattener_->add(more, text_);
+  if (!has_more) flattener_->finish();
+  return has_more;
+}
 
 bool Parts::has_free_lines() const {
   bool is_by_line =
       layout_.format == Format::json_lines || (layout_.format == Format::text && layout_.unit == Unit::line);
-  return is_by_line && file_.is_plain();
+  return is_by_line && file_.is_plain() && !flattener_;
 }
 
 // The rest of a record that was too long, and no more. Gives the lines that it had.
@@ -40,7 +67,7 @@ Part Parts::next() {
   Part out{{}, layout_, 0, false};
   std::size_t enough = kPart, end = 0;
   while (end == 0 && !has_ended_) {
-    has_ended_ = !file_.read(text_);
+    has_ended_ = !read_more();
     if (skips_) out.lines_before += skip();
     if (has_ended_ || text_.size() < enough) continue;
     end = end_of_records(text_, layout_);
@@ -58,16 +85,11 @@ Part Parts::next() {
   out.read = file_.position();
   out.is_last = has_ended_ && text_.empty();
   if (layout_.format != Format::csv || std::exchange(has_begun_, true) || is_blank(out.text)) return out;
-  try {
-    std::size_t header = read_header(out.text, layout_);
-    auto behind = out.text.begin() + static_cast<std::ptrdiff_t>(header);
-    out.lines_before = static_cast<std::uint64_t>(std::count(out.text.begin(), behind, '\n'));
-    out.text.erase(0, header);
-    out.layout = layout_;
-    return out;
-  } catch (const InvalidArgument& wrong) {
-    throw_failure(Error(ErrorKind::invalid_argument, path_ + " " + wrong.error().message));
-  }
+  std::size_t header = parse_header(out.text, layout_);
+  out.lines_before = lines_in(std::string_view(out.text).substr(0, header));
+  out.text.erase(0, header);
+  out.layout = layout_;
+  return out;
 }
 
 std::string read_lines(const std::string& path, std::uint64_t begin, std::uint64_t end) {

@@ -4,8 +4,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 
+#include "actors/data/read/json_syntax.h"
 #include "actors/data/read/records.h"
 #include "actors/data/read/text_file.h"
 
@@ -24,6 +27,8 @@ struct Part {
 class Parts {
  public:
   Parts(const std::string& path, const detail::Settings& settings);
+  // Throws if the first lines show that a CSV file lacks the column. Call it before next().
+  void check_header() const;
   Part next();  // behind the last one: an empty one
   // Whether it can be cut anywhere, and each node read a piece of its own.
   bool has_free_lines() const;
@@ -31,10 +36,13 @@ class Parts {
 
  private:
   std::uint64_t skip();
+  bool read_more();
+  std::size_t parse_header(std::string_view text, Layout& layout) const;
 
   std::string path_, text_;
-  Layout layout_;
   TextFile file_;
+  Layout layout_;
+  std::optional<JsonFlattener> flattener_;
   bool has_begun_ = false, has_ended_ = false, skips_ = false;
   bool is_in_line_ = false;  // what was skipped ends behind words of a line
 };

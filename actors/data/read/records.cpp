@@ -8,12 +8,6 @@
 namespace troupe::data {
 namespace {
 
-bool has_end(std::string_view name, std::initializer_list<std::string_view> ends) {
-  return std::any_of(ends.begin(), ends.end(), [&](std::string_view end) {
-    return name.size() > end.size() && name.substr(name.size() - end.size()) == end;
-  });
-}
-
 template <class F>
 void each_line(std::string_view text, F on_record) {
   Record record;  // its memory serves the next one, unless it is taken
@@ -75,19 +69,6 @@ std::uint64_t lines_in(std::string_view text) {
     all += some;
   }
   return all + static_cast<std::uint64_t>(std::count(text.begin(), text.end(), '\n'));
-}
-
-Layout layout_of(const std::string& path, const detail::Settings& settings) {
-  Layout layout{settings.format, settings.unit, settings.column, ',', 0, 0};
-  if (layout.format != Format::by_name) return layout;
-  std::string name = path;
-  std::transform(name.begin(), name.end(), name.begin(), [](unsigned char one) { return std::tolower(one); });
-  if (has_end(name, {".gz", ".gzip", ".zst", ".zstd", ".dz"})) name.erase(name.rfind('.'));
-  if (has_end(name, {".tsv"})) layout.separator = '\t';
-  layout.format = has_end(name, {".csv", ".tsv"})                 ? Format::csv
-                  : has_end(name, {".json", ".jsonl", ".ndjson"}) ? Format::json_lines
-                                                                  : Format::text;
-  return layout;
 }
 
 std::size_t end_of_records(std::string_view text, const Layout& layout) {

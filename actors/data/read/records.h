@@ -12,6 +12,7 @@
 namespace troupe::data {
 
 inline constexpr std::size_t kMostRecord = 16 << 20;  // a longer one is broken
+inline constexpr std::size_t kMaxHeaderRow = 20;      // A CSV header must be within this many rows.
 
 // How the records of a file lie in its text.
 struct Layout {
@@ -21,6 +22,7 @@ struct Layout {
   char separator = ',';               // of CSV: between cells
   std::uint32_t cell = 0, cells = 0;  // the text's place in a row, and how many it has
   bool is_spaced = false;  // the header has a space behind the separator, so that is no part of a text
+  Quoting quoting = Quoting::automatic;
 };
 
 struct Record {
@@ -30,8 +32,8 @@ struct Record {
 };
 using OnRecord = std::function<void(Record&& record)>;
 
-// By the file's name, unless the settings say it.
-Layout layout_of(const std::string& path, const detail::Settings& settings);
+// Returns whether the first row looks like a CSV header that has the column.
+bool starts_with_header(std::string_view text, const Layout& layout);
 // Of CSV: finds the header, below a title or not, and what separates cells. Gives how long text is up to its
 // end. InvalidArgument: no row has the column.
 std::size_t read_header(std::string_view begin, Layout& layout);

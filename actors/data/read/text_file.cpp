@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/data/read/formats.h"
 #include "troupe/errors.h"
 
 namespace troupe::data {
@@ -19,10 +20,10 @@ TextFile::TextFile(const std::string& path, const std::string& encoding) : bytes
   std::size_t size = 0;
   while (std::size_t more = size < kSome ? bytes_->read(begin.data() + size, kSome - size) : 0) size += more;
   begin.resize(size);
-  if (size >= 512 && begin.compare(256, 6, "\0ustar", 6) == 0)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("{} is a tar archive; extract it and read the directory", path)));
   text::Encoding found = text::detect_encoding(begin);
+  bool has_known_encoding = found.bom_size > 0 || !found.name.empty() || !encoding.empty();
+  if (std::string problem = unsupported_format(begin, has_known_encoding); !problem.empty())
+    throw_failure(Error(ErrorKind::invalid_argument, fmt::format("{} {}", path, problem)));
   if (found.bom_size == 0 && !encoding.empty()) found.name = encoding;
   if (!found.name.empty()) {
     auto converter = text::Converter::open(found.name);

@@ -1,10 +1,11 @@
 // The text of a file in UTF-8, with \n at the ends of lines or \r\n.
 //
-// Owner: whoever reads. Thread: one at a time. Errors: as Bytes.
+// Owner: whoever reads. Thread: one at a time. Errors: as Bytes; InvalidArgument if the file is not text.
 #pragma once
 
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "actors/data/read/bytes.h"
 #include "troupe/text.h"
@@ -14,7 +15,8 @@ namespace troupe::data {
 class TextFile {
  public:
   TextFile(const std::string& path, const std::string& encoding);
-  bool read(std::string& to);  // appends some more; false: the end
+  std::string_view head() const { return begin_; }  // The first text, until read() is called.
+  bool read(std::string& to);                       // appends some more; false: the end
   // Whether its bytes are the text, but for a mark at their beginning: then it can be read from any line.
   bool is_plain() const { return !bytes_->is_packed() && !converter_ && !has_old_lines_; }
   std::uint64_t position() const { return bytes_->position(); }

@@ -1,6 +1,9 @@
 // <troupe/data.h>: rows, kept or as they come, and batches of them.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstring>
+#include <filesystem>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -11,6 +14,7 @@
 #include "troupe/data.h"
 #include "troupe/errors.h"
 #include "troupe/order.h"
+#include "troupe/text.h"
 
 namespace troupe::data {
 namespace {
@@ -53,6 +57,7 @@ class RowFlow {
     }
     return packer_.take();
   }
+  const Report& report() const { return flow_.report(); }
 
  private:
   static constexpr std::size_t kSomeTokens = 1 << 14;  // a whole block of short texts, padded, has gigabytes
@@ -106,16 +111,35 @@ Batches Rows::batch(std::uint32_t rows) const {
   return {*this, rows};
 }
 
+std::string Rows::cache_key() const {
+  return key_of({chain_, tokeniser_, length_, pads_},
+                find_inputs(chain_.places, chain_.settings.aside).files);
+}
+
 Prepared Rows::prepare() const {
-  std::string key =
-      key_of({chain_, tokeniser_, length_, pads_}, files_of(chain_.places, chain_.settings.aside));
+  std::string key = cache_key();
+  const std::string& bad_records = chain_.settings.aside;
+  std::error_code ignored;
+  if (!bad_records.empty() && !std::filesystem::exists(bad_records, ignored)) return build(key);
+  std::optional<std::string> blob = Shelf().find(key);
+  if (!blob) return build(key);
+  Prepared cached(*blob);
+  text::StatusLine().print(
+      fmt::format("data: using {} cached rows of {}; call rebuild() to run the pipeline again", cached.rows(),
+                  chain_.places.front()));
+  return cached;
+}
+
+Prepared Rows::rebuild() const { return build(cache_key()); }
+
+Prepared Rows::build(const std::string& key) const {
   Shelf shelf;
-  if (auto blob = shelf.find(key)) return Prepared(*blob);
   RowFlow flow(chain_, tokeniser_, length_, pads_);
   RowsWriter writer(length_, tokeniser_.size());
   for (RowList rows = flow.next(); rows.size() > 0; rows = flow.next()) writer.add(rows);
   writer.finish();
-  return Prepared(shelf.add(key, writer.path()));
+  return Prepared(
+      shelf.add(flow.report().damaged_files.empty() ? key : key_of_incomplete(key), writer.path()));
 }
 
 struct Batches::Iterator::State {

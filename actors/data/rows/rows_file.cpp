@@ -31,12 +31,13 @@ RowsWriter::RowsWriter(std::uint32_t length, std::uint32_t tokens_below)
       width_(tokens_below <= 1 << 16 ? 2 : 4) {
   int file = ::mkostemp(path_.data(), O_CLOEXEC);
   if (file < 0) throw_failure(system_error(errno, "cannot write " + path_));
+  ::unlink(path_.c_str());
   file_.reset(::fdopen(file, "w"));
   Header empty;
   write(&empty, sizeof empty);
 }
 
-RowsWriter::~RowsWriter() { ::unlink(path_.c_str()); }
+std::string RowsWriter::path() const { return fmt::format("/proc/self/fd/{}", ::fileno(file_.get())); }
 
 void RowsWriter::write(const void* bytes, std::size_t size) {
   if (std::fwrite(bytes, 1, size, file_.get()) != size)

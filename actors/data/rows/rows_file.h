@@ -14,16 +14,14 @@
 
 namespace troupe::data {
 
-// Owner: whoever writes. Thread: one at a time. The file goes with it.
+// Owner: whoever writes. Thread: one at a time. The file is unlinked, so even a killed process leaves nothing
+// behind.
 class RowsWriter {
  public:
   RowsWriter(std::uint32_t length, std::uint32_t tokens_below);
-  ~RowsWriter();
-  RowsWriter(const RowsWriter&) = delete;
-  RowsWriter& operator=(const RowsWriter&) = delete;
   void add(const RowList& rows);
   void finish();
-  const std::string& path() const { return path_; }
+  std::string path() const;  // Only this process can open the path.
 
  private:
   void write(const void* bytes, std::size_t size);

@@ -20,6 +20,8 @@ struct Wanted {
 };
 // Changes when a file does, the program, the tokeniser or what is asked for.
 std::string key_of(const Wanted& wanted, const std::vector<File>& files);
+// The key of a result that lacks damaged files. Lookups never use it, so each run reports the damage.
+std::string key_of_incomplete(const std::string& key);
 
 class Shelf {
  public:

@@ -32,9 +32,12 @@ std::size_t cpus_of_cluster(double each) {
 Flow::Flow(const detail::Chain& chain, const Tokeniser* tokeniser)
     : chain_(chain),
       plan_{chain.steps, {}, static_cast<int>(chain.settings.cpus)},
-      sources_(files_of(chain.places, chain.settings.aside), chain.settings),
+      sources_(find_inputs(chain.places, chain.settings.aside), chain.settings),
       sieve_(chain.steps) {
   report_.all_bytes = sources_.bytes();
+  report_.skipped_files = sources_.skipped_files();
+  if (!chain.on_progress) status_.print(describe_inputs(sources_.files_by_format()));
+  if (!report_.skipped_files.empty()) status_.print(describe_skipped(report_.skipped_files));
   options_.cpus(chain.settings.cpus).retries(10);
   if (tokeniser != nullptr) plan_.tokeniser = put(tokeniser->json());
   if (const std::string& path = chain.settings.aside; !path.empty()) {
@@ -121,10 +124,17 @@ void Flow::show(bool is_end) {
 
 std::optional<Block> Flow::next() {
   fill();
+  for (std::string& problem : sources_.take_damaged_files()) {
+    status_.print("data: skipping the rest of a damaged file: " + problem);
+    report_.damaged_files.push_back(std::move(problem));
+  }
   if (flights_.empty()) {
     if (aside_.is_open() && !aside_.flush())
       throw_failure(system_error(errno, "cannot write " + chain_.settings.aside));
     show(true);
+    if (report_.records == 0 && !report_.damaged_files.empty())
+      throw_failure(Error(ErrorKind::invalid_argument,
+                          "no record could be read; the first error is: " + report_.damaged_files.front()));
     if (report_.records == 0 || report_.broken < report_.records) return std::nullopt;
     const BrokenRecord& first = report_.examples.front();
     throw_failure(

@@ -1,10 +1,29 @@
 #include "actors/data/run/progress.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
+#include <span>
 
 namespace troupe::data {
+
+std::string describe_inputs(const std::map<Format, std::size_t>& files_by_format) {
+  const std::map<Format, const char*> names{
+      {Format::text, "text"}, {Format::json_lines, "JSON"}, {Format::csv, "CSV"}};
+  std::vector<std::string> parts;
+  parts.reserve(files_by_format.size());
+  for (auto [format, count] : files_by_format)
+    parts.push_back(fmt::format("{} {} file{}", count, names.at(format), count == 1 ? "" : "s"));
+  return fmt::format("data: reading {}", fmt::join(parts, ", "));
+}
+
+std::string describe_skipped(const std::vector<std::string>& paths) {
+  constexpr std::size_t kMaxShown = 5;
+  auto shown = std::span(paths).first(std::min(paths.size(), kMaxShown));
+  return fmt::format("data: skipping companion files: {}{}. To read such a file, list it by name.",
+                     fmt::join(shown, ", "),
+                     paths.size() > kMaxShown ? fmt::format(" and {} more", paths.size() - kMaxShown) : "");
+}
 
 void show_progress(text::StatusLine& status, const Report& report, double seconds, std::size_t readers,
                    bool is_end) {

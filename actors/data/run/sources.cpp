@@ -14,6 +14,28 @@ constexpr int kRetries = 10;            // of a part whose reader dies
 
 }  // namespace
 
+Sources::Sources(Inputs inputs, detail::Settings settings)
+    : skipped_(std::move(inputs.skipped)), settings_(std::move(settings)) {
+  for (File& file : inputs.files) {
+    try {
+      Parts parts(file.path, settings_);
+      parts.check_header();
+      ++files_by_format_[parts.layout().format];
+      files_.push_back(std::move(file));
+    } catch (const InvalidArgument& error) {
+      skip_damaged(error);
+    }
+  }
+  if (files_.empty())
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        "no input file can be read; the first error is: " + damaged_.at(0)));
+}
+
+void Sources::skip_damaged(const InvalidArgument& error) {
+  if (!settings_.skips_damaged_files) throw_failure(error.error());
+  damaged_.push_back(error.error().message);
+}
+
 Sources::~Sources() {
   for (auto& reader : readers_) (void)reader.kill();
 }
@@ -68,7 +90,12 @@ Sources::Next Sources::cut(Lane& lane) {
 
 Sources::Next Sources::take(Lane& lane, std::size_t most) {
   bool has_waited = !lane.coming.front().ready();
-  Part part = outcome_of(lane.coming.front(), lane.file->path);
+  Part part{{}, lane.layout, 0, true};  // An empty last part ends a damaged file.
+  try {
+    part = outcome_of(lane.coming.front(), lane.file->path);
+  } catch (const InvalidArgument& error) {
+    skip_damaged(error);
+  }
   lane.coming.pop_front();
   pace_.took_part(has_waited, most);
   std::uint64_t done = part.is_last ? lane.file->size : std::min(part.read, lane.file->size);

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -15,6 +16,7 @@
 #include "actors/data/run/block.h"
 #include "actors/data/run/pace.h"
 #include "actors/data/run/reader.h"
+#include "troupe/errors.h"
 #include "troupe/future.h"
 #include "troupe/handle.h"
 
@@ -22,8 +24,8 @@ namespace troupe::data {
 
 class Sources {
  public:
-  Sources(std::vector<File> files, detail::Settings settings)
-      : files_(std::move(files)), settings_(std::move(settings)) {}
+  // Checks the start of every file, so that an unsupported file is rejected before any work is done.
+  Sources(Inputs inputs, detail::Settings settings);
   ~Sources();
   Sources(const Sources&) = delete;
   Sources& operator=(const Sources&) = delete;
@@ -37,6 +39,10 @@ class Sources {
   std::optional<Next> next(std::size_t most);
   std::size_t readers() const { return pace_.readers(); }
   std::uint64_t bytes() const;  // of all files
+  const std::map<Format, std::size_t>& files_by_format() const { return files_by_format_; }
+  const std::vector<std::string>& skipped_files() const { return skipped_; }
+  // Returns the errors of the damaged files that were skipped since the last call.
+  std::vector<std::string> take_damaged_files() { return std::exchange(damaged_, {}); }
 
  private:
   struct Lane {  // a file
@@ -49,6 +55,8 @@ class Sources {
     Handle<Reader> reader;
     std::deque<Future<Part>> coming;
   };
+  // Records the error if damaged files may be skipped, and throws it otherwise.
+  void skip_damaged(const InvalidArgument& error);
   void look_ahead();
   void ask(Lane& lane);
   Next cut(Lane& lane);
@@ -56,6 +64,8 @@ class Sources {
   void end_first();
 
   std::vector<File> files_;
+  std::vector<std::string> skipped_, damaged_;
+  std::map<Format, std::size_t> files_by_format_;
   detail::Settings settings_;
   std::size_t opened_ = 0;
   std::deque<Lane> lanes_;

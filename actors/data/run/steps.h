@@ -23,7 +23,8 @@ class Steps {
   void add(Block& out);
 
   struct Step : detail::Step {
-    detail::Apply apply;  // null: it is no function
+    detail::Apply apply;  // Set for a function without arguments.
+    detail::Bound bound;  // Set for a function with arguments.
   };
   std::vector<Step> steps_;
   bool are_texts_;

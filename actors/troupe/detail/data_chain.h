@@ -13,6 +13,7 @@ namespace troupe::data {
 
 enum class Format : std::uint8_t { by_name, text, json_lines, csv };
 enum class Unit : std::uint8_t { line, paragraph, document };
+enum class Quoting : std::uint8_t { automatic, standard, none };
 struct Report;
 
 namespace detail {
@@ -23,6 +24,8 @@ struct Settings {
   bool is_strict = false;
   double cpus = 1;
   std::string column = "text", encoding, aside;
+  bool skips_damaged_files = false;
+  Quoting quoting = Quoting::automatic;
 };
 
 enum class StepKind : std::uint8_t { function, tidy, deduplicate, near };
@@ -30,25 +33,34 @@ struct Step {
   StepKind kind = StepKind::function;
   std::uint16_t function = 0;
   std::uint32_t bands = 0, rows = 0, words = 0, equal = 0;  // of `near`
+  std::string arguments;                                    // Of a function, encoded.
 };
 
 // False: the record is left out.
 using Apply = bool (*)(std::string& text);
+// A function that has arguments is bound to them once for each block.
+using Bound = std::function<bool(std::string& text)>;
+using Bind = Bound (*)(const std::string& arguments);
+
+struct Implementation {  // Exactly one member is set.
+  Apply apply = nullptr;
+  Bind bind = nullptr;
+};
 
 // Made before main begins, in the same order in all processes of the program.
 class Function {
  public:
-  explicit Function(Apply apply);
-  static Apply find(std::uint16_t number);  // InvalidArgument
+  explicit Function(Implementation implementation);
+  static Implementation find(std::uint16_t number);  // InvalidArgument
   Step step() const { return {StepKind::function, number_}; }
 
  private:
   std::uint16_t number_;
 };
 
-template <auto F>
-bool map_text(std::string& text) {
-  auto made = F(std::as_const(text));  // a text that it breaks on is shown as it was
+template <auto F, class... Args>
+bool map_text(std::string& text, const Args&... arguments) {
+  auto made = F(std::as_const(text), arguments...);  // a text that it breaks on is shown as it was
   if constexpr (std::is_constructible_v<bool, decltype(made)> &&
                 !std::is_convertible_v<decltype(made), std::string>) {
     if (!made) return false;
@@ -61,19 +73,20 @@ bool map_text(std::string& text) {
   return true;
 }
 
-template <auto F>
-bool filter_text(std::string& text) {
-  return F(std::as_const(text));
+template <auto F, class... Args>
+bool filter_text(std::string& text, const Args&... arguments) {
+  return F(std::as_const(text), arguments...);
 }
 
 template <Apply A>
-inline const Function known{A};
+inline const Function known{{A, nullptr}};
 
 struct Chain {
   std::vector<std::string> places;
   Settings settings;
   std::vector<Step> steps;
   std::function<void(const Report&)> on_progress;
+  std::vector<std::string> file_dependencies, value_dependencies;
 };
 
 }  // namespace detail

@@ -1,0 +1,97 @@
+#include "actors/data/read/formats.h"
+
+#include <algorithm>
+#include <cctype>
+#include <filesystem>
+#include <initializer_list>
+
+#include "actors/data/read/json_syntax.h"
+#include "actors/data/text/utf8.h"
+
+namespace troupe::data {
+namespace {
+
+using namespace std::string_view_literals;
+
+struct Signature {
+  std::string_view bytes;
+  const char* problem;
+};
+
+constexpr const char* kArrowProblem = "is an Arrow or Feather file; convert it to JSON Lines";
+constexpr const char* kMediaProblem = "is an image, audio or video file, but only text can be read";
+constexpr Signature kSignatures[] = {
+    {"PK\3\4", "is a ZIP archive or an office document; extract it, or export it as CSV or text"},
+    {"7z\xBC\xAF", "is a 7-Zip archive; extract it"},
+    {"\3757zXZ", "is compressed with xz; only gzip and zstd are supported"},
+    {"BZh", "is compressed with bzip2; only gzip and zstd are supported"},
+    {"\x04\x22\x4D\x18", "is compressed with lz4; only gzip and zstd are supported"},
+    {"\x1F\x8B", "is compressed twice; decompress it once"},
+    {"\x28\xB5\x2F\xFD", "is compressed twice; decompress it once"},
+    {"%PDF-", "is a PDF file; extract its text first"},
+    {"PAR1", "is a Parquet file; convert it to JSON Lines"},
+    {"ARROW1\0"sv, kArrowProblem},
+    {"\xFF\xFF\xFF\xFF", kArrowProblem},
+    {"SQLite format 3", "is an SQLite database; export the table as CSV"},
+    {"\x93NUMPY", "is a NumPy array, but only text can be read"},
+    {"\x89PNG", kMediaProblem},
+    {"\xFF\xD8\xFF", kMediaProblem},
+    {"OggS\0"sv, kMediaProblem},
+    {"fLaC\0"sv, kMediaProblem},
+    {"version https://git-lfs.github.com/spec/",
+     "is a Git LFS pointer instead of the data; run `git lfs pull` in its repository"},
+    {"WARC/1.", "is a WARC or WET archive; extract its text first"},
+    {"WARC/0.", "is a WARC or WET archive; extract its text first"}};
+
+// About 10% of random bytes are control characters. Text in a single-byte encoding has almost none.
+bool looks_binary(std::string_view head) {
+  constexpr std::size_t kMinControls = 8;
+  auto controls = static_cast<std::size_t>(std::ranges::count_if(
+      head, [](unsigned char byte) { return byte < ' ' && byte != '\x1B' && std::isspace(byte) == 0; }));
+  head.remove_suffix(unfinished(head));
+  return controls >= std::max(kMinControls, head.size() / 20) && !is_utf8(head);
+}
+
+bool has_extension(std::string_view name, std::initializer_list<std::string_view> extensions) {
+  return std::ranges::any_of(extensions, [&](std::string_view one) { return name.ends_with(one); });
+}
+
+}  // namespace
+
+std::string unsupported_format(std::string_view head, bool has_known_encoding) {
+  for (const Signature& signature : kSignatures)
+    if (head.starts_with(signature.bytes)) return signature.problem;
+  if (head.size() >= 512 && head.substr(256).starts_with("\0ustar"sv))
+    return "is a tar archive; extract it and read the directory";
+  if (!has_known_encoding && looks_binary(head)) return "is a binary file, but only text can be read";
+  return {};
+}
+
+std::string uncompressed_name(const std::string& path) {
+  std::string name = std::filesystem::path(path).filename();
+  std::ranges::transform(name, name.begin(), [](unsigned char one) { return std::tolower(one); });
+  if (has_extension(name, {".gz", ".gzip", ".zst", ".zstd", ".dz"})) name.erase(name.rfind('.'));
+  return name;
+}
+
+Layout detect_layout(const std::string& path, std::string_view head, const detail::Settings& settings) {
+  Layout layout{settings.format, settings.unit, settings.column};
+  layout.quoting = settings.quoting;
+  if (layout.format != Format::by_name) return layout;
+  std::string name = uncompressed_name(path);
+  if (name.ends_with(".tsv")) layout.separator = '\t';
+  bool may_be_records = layout.unit == Unit::line;
+  if (has_extension(name, {".csv", ".tsv"})) {
+    layout.format = Format::csv;
+  } else if (has_extension(name, {".json", ".jsonl", ".ndjson"}) ||
+             (may_be_records && has_json_records(head))) {
+    layout.format = Format::json_lines;
+  } else {
+    bool is_table =
+        may_be_records && !has_extension(name, {".txt", ".md"}) && starts_with_header(head, layout);
+    layout.format = is_table ? Format::csv : Format::text;
+  }
+  return layout;
+}
+
+}  // namespace troupe::data
