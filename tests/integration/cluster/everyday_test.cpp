@@ -31,8 +31,8 @@ TEST_P(Everyday, Holds) {
   EXPECT_TRUE(scene.all_gone()) << scene.describe_processes();
 }
 INSTANTIATE_TEST_SUITE_P(Cases, Everyday,
-                         testing::Values("limits", "threads", "threads_light", "diaries_after_a_kill",
-                                         "ends_though_busy"),
+                         testing::Values("limits", "cancel_running_coroutine", "threads", "threads_light",
+                                         "diaries_after_a_kill", "ends_though_busy"),
                          [](const auto& info) { return std::string(info.param); });
 
 TEST_F(EverydayEnd, FilesOfActorsAreWholeHoweverTheProgramEnds) {

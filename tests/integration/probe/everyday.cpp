@@ -79,6 +79,43 @@ troupe::Task<int> wait_in_a_coroutine(Handle<Thinker> thinker, std::atomic<bool>
   co_return 0;
 }
 
+struct CancellationFlags {
+  std::atomic<bool> is_running = false;
+  std::atomic<bool> was_requested = false;
+  std::atomic<bool> has_cleaned_up = false;
+};
+
+// Is cancelled while it runs, and then awaits a call that does not return.
+troupe::Task<int> run_until_cancelled(Handle<Thinker> idle, Handle<Thinker> stuck, bool awaits_first,
+                                      std::shared_ptr<CancellationFlags> flags) {
+  if (awaits_first) co_await idle.call<&Thinker::wait>(1);
+  flags->is_running = true;
+  while (!flags->was_requested) std::this_thread::yield();
+  std::this_thread::sleep_for(20ms);  // After such a long turn, the next call processes the cancellation.
+  try {
+    co_await stuck.call<&Thinker::wait>(600'000);
+  } catch (const troupe::Cancelled&) {  // NOLINT(bugprone-empty-catch): the cleanup follows.
+  }
+  // A cancellation interrupts only one wait.
+  co_await idle.call<&Thinker::wait>(1);
+  co_await idle.call<&Thinker::wait>(1);
+  flags->has_cleaned_up = true;
+  co_return 0;
+}
+
+void cancel_running_coroutine() {
+  auto idle = troupe::spawn<Thinker>(ActorOptions());
+  auto stuck = troupe::spawn<Thinker>(ActorOptions().light());
+  for (bool awaits_first : {false, true}) {
+    auto flags = std::make_shared<CancellationFlags>();
+    auto started = troupe::start(run_until_cancelled(idle, stuck, awaits_first, flags));
+    eventually([&] { return flags->is_running.load(); }, "the coroutine runs");
+    started.cancel();
+    flags->was_requested = true;
+    eventually([&] { return flags->has_cleaned_up.load(); }, "the coroutine is cancelled and cleans up");
+  }
+}
+
 void limits() {
   auto thinker = troupe::spawn<Thinker>(ActorOptions().light());
   for (auto left : {-10ms, 0ms}) {
@@ -147,6 +184,7 @@ void ends_though_busy() {
 std::map<std::string, std::function<void()>> everyday_cases() {
   return {{"threads", [] { threads_of(ActorOptions()); }},
           {"limits", limits},
+          {"cancel_running_coroutine", cancel_running_coroutine},
           {"threads_light", [] { threads_of(ActorOptions().light()); }},
           {"diaries_at_the_end", diaries_at_the_end},
           {"diaries_and_exit", [] { diaries_and_then([] { std::exit(0); }); }},
