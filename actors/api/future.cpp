@@ -91,9 +91,30 @@ namespace {
 
 constinit thread_local CallState* suspended_on = nullptr;
 
+// The result of the running program coroutine, if an earlier wait has already delivered its cancellation.
+constinit thread_local const CallState* cancellation_delivered = nullptr;
+
+// Call this before a program coroutine resumes. A coroutine that is cancelled follows no further wait, so a
+// source exists only if the cancellation arrived during the last wait, possibly too late to interrupt it.
+bool has_delivered_cancellation(CallState& result) {
+  if (!result.done()) return false;
+  std::vector<CallState*> sources;
+  result.add_sources(sources);
+  return sources.empty() ||
+         (sources[0]->status() == CallState::kFailed && sources[0]->error().kind == ErrorKind::cancelled);
+}
+
+// A cancellation that arrives while the coroutine is not waiting interrupts its next wait.
+void program_coroutine_waits(CallState& result, CallState* state) {
+  if (state == nullptr || !result.done())
+    result.follow(state);
+  else if (&result != cancellation_delivered)
+    state->cancel(Error(ErrorKind::cancelled, "the caller cancelled the call"));
+}
+
 void note_waiting(const Current& who, CallState* state) {
   if (who.cell == nullptr) {
-    if (who.result != nullptr) who.result->follow(state);  // of a coroutine of the program
+    if (who.result != nullptr) program_coroutine_waits(*who.result, state);
     return;
   }
   who.cell->waits_for(state);
@@ -154,8 +175,11 @@ void Resume::run() {
   if (!handle) return;
   Current before = std::exchange(current(), as);
   if (as.cell != nullptr) as.cell->enter();
+  bool is_delivered = as.cell == nullptr && as.result != nullptr && has_delivered_cancellation(*as.result);
+  const CallState* outer = std::exchange(cancellation_delivered, is_delivered ? as.result : nullptr);
   note_waiting(as, nullptr);
   Running().code([&] { handle.resume(); });
+  cancellation_delivered = outer;
   current() = before;
   if (as.cell != nullptr) as.cell->leave();
 }
