@@ -161,10 +161,15 @@ void Lane::post(LaneTask* task) {
 }
 
 void Lane::schedule_from_anywhere(Runnable* item) {
+  // Disposes of the item if the lane ends before the task runs.
+  struct Discard {
+    void operator()(Runnable* unscheduled) const { unscheduled->discard(); }
+  };
   if (current_lane == this)
     schedule(item);
   else
-    post_function([this, item] { schedule(item); });
+    post_function(
+        [this, owned = std::unique_ptr<Runnable, Discard>(item)]() mutable { schedule(owned.release()); });
 }
 
 void Lane::take_baton() {

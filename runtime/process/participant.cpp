@@ -116,7 +116,7 @@ Supervisor::Hooks Participant::supervision() {
                                 [this, done = std::move(done)](std::shared_ptr<Error> threw) {
                                   post([done, threw] { done(threw); });
                                 });
-    lane->post_function([lane, item] { lane->schedule(item); });
+    lane->schedule_from_anywhere(item);
   };
   hooks.fail = [this](ActorId owner, Error why) { fail_owner(owner, std::move(why)); };
   return hooks;

@@ -305,5 +305,21 @@ TEST_F(LaneTest, WaitingAfterStopFailsInsteadOfHanging) {
   EXPECT_THROW(Future<int>(state).get(), Cancelled);
 }
 
+TEST(LaneEnd, WorkThatArrivesAfterTheStopIsDiscarded) {
+  struct Work final : Runnable {
+    void run() override { ++runs; }
+    void discard() override { ++discards; }
+    int runs = 0;
+    int discards = 0;
+  } work;
+  {
+    World world;
+    world.driver().stop("the test stops it");
+    world.driver().schedule_from_anywhere(&work);
+  }
+  EXPECT_EQ(work.runs, 0);
+  EXPECT_EQ(work.discards, 1);
+}
+
 }  // namespace
 }  // namespace troupe::test
