@@ -3,6 +3,7 @@ proportion to the weights of their queues. See README.md."""
 
 import json
 import shutil
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -34,21 +35,23 @@ def main() -> int:
         submit("train", "research", "--nodes", "2", "--", digits, "--steps", "300"): "training, --nodes 2",
         submit("script", "students", "--", sys.executable, "-c", "print(sum(range(10**7)))"): "script",
     }
-    used = {"research": 0.0, "students": 0.0}
+    samples: dict[str, list[float]] = {"research": [], "students": []}
     while True:
         jobs = {job["job"]: job for job in map(json.loads, troupe("job", "list", "--json").splitlines())}
         if all(jobs[number]["ended"] for number in submitted):
             break
         queues = {view["queue"]: view for view in map(json.loads, troupe("queue", "list", "--json").splitlines())}
         # The weights apply only while both queues have pending work.
-        if all(queues[name]["waiting"] for name in used):
-            for name in used:
-                used[name] += queues[name]["share"]
+        if all(queues[name]["waiting"] for name in samples):
+            for name, shares in samples.items():
+                shares.append(queues[name]["share"])
         time.sleep(0.1)
     for number, kind in submitted.items():
         job = jobs[number]
         print(f"{job['name']:8} {kind:24} {job['state']}")
     shutil.rmtree(results)
+    # The sweep that starts first fills the cluster until its first trials end. The median ignores that phase.
+    used = {name: statistics.median(shares or [0.0]) for name, shares in samples.items()}
     total = sum(used.values())
     for name, share in used.items():
         print(f"queue {name}: {share / total:.0%} while both queues had pending work" if total else f"queue {name}: never busy")
