@@ -103,7 +103,7 @@ class Formats(unittest.TestCase):
                 self.assertEqual(sorted(records("--in", str(self.directory), pattern).texts), expected)
 
     def test_companion_files_are_skipped_and_reported(self):
-        companions = [self.write(name, "not data") for name in ("LICENSE", "README.md", "data/_SUCCESS")]
+        companions = [self.write(name, "not data") for name in ("LICENSE", "README.md", "data/_SUCCESS", "data/cover.PNG")]
         self.write("data/train-0.jsonl", JSON_LINES)
         for place in (self.directory, self.directory / "**"):
             read = records(str(place))
@@ -126,7 +126,7 @@ class Formats(unittest.TestCase):
             self.write(f"set/{i:02}.txt.gz", gzip.compress(b"text"))
         for name, content, cause in (
             ("z.txt.xz", lzma.compress(b"text"), "xz"),
-            ("z.png", b"\x89PNG\r\n\x1a\nscraps", "image"),
+            ("z.dat", b"\x89PNG\r\n\x1a\nscraps", "image"),
             ("z.arrow", b"\xff\xff\xff\xff\x70\0\0\0", "Arrow"),
             ("z.parquet.gz", gzip.compress(b"PAR1\x15\x04"), "Parquet"),
             ("z.bin", random.Random(1).randbytes(10_000), "binary"),

@@ -14,6 +14,8 @@ constexpr std::string_view kDocumentExtensions[] = {"", ".md", ".txt", ".rst", "
 constexpr std::string_view kMetadata[] = {"_success",          "_metadata",          "_common_metadata",
                                           "dataset_info.json", "dataset_infos.json", "dataset_dict.json",
                                           "md5sums",           "sha256sums"};
+constexpr std::string_view kMediaExtensions[] = {".png",  ".jpg", ".jpeg", ".gif", ".webp", ".bmp", ".tif",
+                                                 ".tiff", ".ico", ".wav",  ".mp3", ".flac", ".ogg", ".mp4"};
 constexpr std::string_view kSplits[] = {"train", "test", "validation", "valid", "val", "dev", "eval"};
 
 template <class Names>
@@ -39,7 +41,8 @@ std::string split_of(const std::filesystem::path& relative) {
 
 bool is_companion_file(const std::filesystem::path& relative) {
   std::filesystem::path name = uncompressed_name(relative);
-  if (is_listed(kMetadata, name.string())) return true;
+  if (is_listed(kMetadata, name.string()) || is_listed(kMediaExtensions, name.extension().string()))
+    return true;
   // Deeper in the tree, a README can be a document of a source code corpus.
   return !relative.has_parent_path() && is_listed(kDocuments, name.stem().string()) &&
          is_listed(kDocumentExtensions, name.extension().string());

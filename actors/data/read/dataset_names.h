@@ -7,8 +7,8 @@
 
 namespace troupe::data {
 
-// Returns whether a file describes the dataset instead of holding records. The path is relative to the
-// dataset's directory.
+// Returns whether a file describes the dataset or holds media instead of text records. The path is relative
+// to the dataset's directory.
 bool is_companion_file(const std::filesystem::path& relative);
 
 // If every file belongs to a split such as train or test, returns the first file of each split. Otherwise,

@@ -20,9 +20,10 @@ std::string describe_inputs(const std::map<Format, std::size_t>& files_by_format
 std::string describe_skipped(const std::vector<std::string>& paths) {
   constexpr std::size_t kMaxShown = 5;
   auto shown = std::span(paths).first(std::min(paths.size(), kMaxShown));
-  return fmt::format("data: skipping companion files: {}{}. To read such a file, list it by name.",
-                     fmt::join(shown, ", "),
-                     paths.size() > kMaxShown ? fmt::format(" and {} more", paths.size() - kMaxShown) : "");
+  return fmt::format(
+      "data: skipping metadata and media files: {}{}. To read a text file among them, list it by name.",
+      fmt::join(shown, ", "),
+      paths.size() > kMaxShown ? fmt::format(" and {} more", paths.size() - kMaxShown) : "");
 }
 
 void show_progress(text::StatusLine& status, const Report& report, double seconds, std::size_t readers,
