@@ -1,6 +1,6 @@
 // The bytes of a file, unpacked if it is packed, whatever its name says: gzip or zstd.
 //
-// Owner: whoever reads. Thread: one at a time. Errors: NotFound; InvalidArgument: the file is damaged or
+// The reader owns it and uses it from one thread. Errors: NotFound; InvalidArgument: the file is damaged or
 // truncated.
 #pragma once
 

@@ -1,6 +1,6 @@
 // The text of a file in UTF-8, with \n at the ends of lines or \r\n.
 //
-// Owner: whoever reads. Thread: one at a time. Errors: as Bytes; InvalidArgument if the file is not text.
+// The reader owns it and uses it from one thread. Errors: as Bytes; InvalidArgument if the file is not text.
 #pragma once
 
 #include <memory>

@@ -14,8 +14,8 @@
 
 namespace troupe::data {
 
-// Owner: whoever writes. Thread: one at a time. The file is unlinked, so even a killed process leaves nothing
-// behind.
+// The caller owns it and uses it from one thread. The file is unlinked, so even a killed process leaves
+// nothing behind.
 class RowsWriter {
  public:
   RowsWriter(std::uint32_t length, std::uint32_t tokens_below);
