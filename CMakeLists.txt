@@ -23,6 +23,7 @@ include(troupe_options)
 include(troupe_dependencies)
 include(troupe_targets)
 include(troupe_batches)
+include(troupe_python)
 
 add_subdirectory(core)
 add_subdirectory(gcs)

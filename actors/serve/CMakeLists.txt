@@ -1,13 +1,7 @@
 # Serving: a library on the public headers alone, used by the command and by programs that push and serve models.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
 # The library embeds the Python runner.
-file(GLOB_RECURSE python_files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/python CONFIGURE_DEPENDS python/*.py)
-set(PYTHON_FILES "")
-foreach(name ${python_files})
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/python/${name})
-  file(READ python/${name} text)
-  string(APPEND PYTHON_FILES "      {\"${name}\", R\"PYTHON(${text})PYTHON\"},\n")
-endforeach()
+troupe_embed_python(PYTHON_FILES)
 configure_file(model/process/python_files.cpp.in python_files.cpp @ONLY)
 add_library(troupe_serve STATIC ${sources} ${CMAKE_CURRENT_BINARY_DIR}/python_files.cpp)
 troupe_includes(troupe_serve ${CMAKE_CURRENT_SOURCE_DIR}/..)

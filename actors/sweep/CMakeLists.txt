@@ -1,13 +1,7 @@
 # Sweeps: a library on the public headers alone, linked by the `troupe` command and by programs that sweep their own code.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
 # The library embeds the Python modules that trials load, and the page of the report.
-file(GLOB_RECURSE python_files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/python CONFIGURE_DEPENDS python/*.py)
-set(PYTHON_HOOK_FILES "")
-foreach(name ${python_files})
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/python/${name})
-  file(READ python/${name} text)
-  string(APPEND PYTHON_HOOK_FILES "      {\"${name}\", R\"PYTHON(${text})PYTHON\"},\n")
-endforeach()
+troupe_embed_python(PYTHON_HOOK_FILES)
 string(SHA1 digest "${PYTHON_HOOK_FILES}")
 string(SUBSTRING ${digest} 0 8 PYTHON_HOOKS_DIGEST)
 include(report/page.cmake)

@@ -1,15 +1,9 @@
 #include "actors/serve/model/process/model_process.h"
 
-#include <fcntl.h>
 #include <fmt/core.h>
-#include <poll.h>
-#include <sys/socket.h>
-#include <sys/un.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
-#include <cstring>
 #include <nlohmann/json.hpp>
 
 #include "actors/serve/engine/local_engine.h"
@@ -17,7 +11,7 @@
 #include "actors/serve/model/probe.h"
 #include "actors/serve/model/process/shared_memory.h"
 #include "actors/serve/protocol/bad_request.h"
-#include "actors/support/folders/temporary.h"
+#include "actors/support/bridge/channel.h"
 #include "troupe/errors.h"
 #include "troupe/metrics.h"
 #include "troupe/text.h"
@@ -31,8 +25,7 @@ using Clock = std::chrono::steady_clock;
 
 constexpr auto kExiting = 3s;  // For its atexit handlers and destructors.
 // The process's output is read at this interval, so that it does not block on a full pipe.
-constexpr auto kOutputPollInterval = 50ms;
-constexpr std::size_t kLongestLine = std::size_t{16} << 20;
+constexpr auto kOutputPollInterval = bridge::Channel::kIdleInterval;
 constexpr std::uint32_t kDefaultConcurrency = 1024;
 
 [[noreturn]] void fail(const std::string& why) { throw_failure(Error(ErrorKind::actor_error, why)); }
@@ -46,14 +39,11 @@ std::vector<Port> read_ports(const ordered_json& from) {
 }  // namespace
 
 struct ModelProcess::State {
-  folders::TemporaryFolder folder;  // with the socket and the memory
-  std::string place = folder.path();
+  bridge::Channel channel;  // Its directory also has the shared memory.
   std::string title;
   bool has_begun = false;
-  int listener = -1, link = -1, short_way = -1;
   std::unique_ptr<SharedMemory> memory;
   std::unique_ptr<ReplicaProgram> program;
-  std::string seen;  // words that have come
   bool generates = false;
   std::shared_ptr<LocalEngine> engine;
   std::optional<HangWatch> engine_hangs;
@@ -66,28 +56,7 @@ struct ModelProcess::State {
   std::stop_token unwanted;  // while it is loaded
   bool has_ended = false;
 
-  ~State() {
-    program.reset();
-    for (int one : {listener, link, short_way})
-      if (one >= 0) ::close(one);
-  }
-
-  void make_place() {
-    sockaddr_un at{};
-    at.sun_family = AF_UNIX;
-    std::string path = place + "/socket";
-    if (path.size() >= sizeof at.sun_path) {
-      short_way = ::open(place.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
-      if (short_way < 0) throw_failure(system_error(errno, "cannot open " + place));
-      place = "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(short_way);
-      path = place + "/socket";
-    }
-    std::memcpy(at.sun_path, path.c_str(), path.size() + 1);
-    listener = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (::bind(listener, reinterpret_cast<sockaddr*>(&at), sizeof at) != 0 || ::listen(listener, 1) != 0)
-      throw_failure(system_error(errno, "cannot listen on " + path));
-    memory = std::make_unique<SharedMemory>(place + "/memory");
-  }
+  ~State() { program.reset(); }
 
   bool runs(std::chrono::milliseconds limit = 0ms) { return program->runs(limit); }
   // What it wrote may be about other clients' requests: only who deploys it is told.
@@ -99,10 +68,8 @@ struct ModelProcess::State {
     throw_failure(Error(ErrorKind::actor_died, what + (is_told ? ":\n" + said : "")));
   }
 
-  void wait_for(int descriptor, Clock::time_point limit) {
-    for (;;) {
-      pollfd ready{descriptor, POLLIN, 0};
-      if (::poll(&ready, 1, static_cast<int>(kOutputPollInterval.count())) > 0) return;
+  bridge::Channel::OnIdle watch_until(Clock::time_point limit) {
+    return [this, limit] {
       if (!runs()) ended("the model's process " + program->ending());
       if (unwanted.stop_requested()) fail("the replica is no longer needed");
       if (Clock::now() > limit) {
@@ -111,15 +78,14 @@ struct ModelProcess::State {
                           text::format_duration(std::chrono::duration<double>(timeout).count()),
                           timeout_key));
       }
-    }
+    };
   }
 
   static std::string dump(const ordered_json& json) {
     return json.dump(-1, ' ', true, ordered_json::error_handler_t::replace);
   }
   void say(const std::string& words) {
-    std::string line = words + "\n";
-    if (::send(link, line.data(), line.size(), MSG_NOSIGNAL) == static_cast<ssize_t>(line.size())) return;
+    if (channel.send(words + "\n", watch_until(Clock::now() + timeout))) return;
     (void)runs();
     ended("the model's process closed its connection");
   }
@@ -141,22 +107,14 @@ struct ModelProcess::State {
   }
 
   ordered_json hear(Clock::time_point limit) {
-    std::size_t end = 0;
-    while ((end = seen.find('\n')) == seen.npos) {
-      wait_for(link, limit);
-      char part[4096];
-      ssize_t got = ::recv(link, part, sizeof part, 0);
-      if (got > 0) seen.append(part, static_cast<std::size_t>(got));
-      if (got == 0 || seen.size() > kLongestLine) {
-        while (runs(kOutputPollInterval) && Clock::now() < limit) {
-        }
-        ended("the model's process " + program->ending());
+    std::optional<std::string> line = channel.receive_line(watch_until(limit));
+    if (!line) {
+      while (runs(kOutputPollInterval) && Clock::now() < limit) {
       }
+      ended("the model's process " + program->ending());
     }
-    auto out =
-        ordered_json::parse(seen.begin(), seen.begin() + static_cast<std::ptrdiff_t>(end), nullptr, false);
+    auto out = ordered_json::parse(*line, nullptr, false);
     if (out.is_discarded()) ended("the model's process sent invalid JSON");
-    seen.erase(0, end + 1);
     return out;
   }
 };
@@ -178,13 +136,12 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
   now.timeout = options.limits.load;
   now.cold_calls.fill(std::max<std::size_t>(options.warmup_requests, 1));
   now.title = options.title;
-  now.make_place();
+  now.memory = std::make_unique<SharedMemory>(now.channel.directory() + "/memory");
   ProcessOptions with_place = options;
-  with_place.command.push_back(now.place);
+  with_place.command.push_back(now.channel.directory());
   now.program = std::make_unique<ReplicaProgram>(with_place);
   auto limit = Clock::now() + now.timeout;
-  now.wait_for(now.listener, limit);
-  now.link = ::accept4(now.listener, nullptr, nullptr, SOCK_CLOEXEC);
+  now.channel.accept(now.watch_until(limit));
   try {
     ordered_json begun = now.hear(limit);
     now.has_begun = true;
@@ -194,7 +151,7 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
     now.generates = begun.value("generates", false);
     if (begun.value("concurrent", false)) {
       now.engine = std::make_shared<LocalEngine>(
-          EngineAddress{0, now.place + "/stream"}, EngineDialect(),
+          EngineAddress{0, now.channel.directory() + "/stream"}, EngineDialect(),
           options.max_concurrency > 0 ? options.max_concurrency : kDefaultConcurrency);
       now.engine_hangs.emplace(HangLimits{options.limits.hang, options.limits.hang, options.limits.hang});
     }
@@ -208,7 +165,7 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
 ModelProcess::~ModelProcess() {
   if (state_->engine) state_->engine->drain(state_->limits.drain, [this] { return has_ended(); });
   if (state_->has_ended) return;
-  ::shutdown(state_->link, SHUT_RDWR);
+  state_->channel.shut_down();
   for (auto end = Clock::now() + kExiting; Clock::now() < end && state_->runs(kOutputPollInterval);) {
   }
 }

@@ -1,0 +1,11 @@
+# troupe_embed_python(RESULT): sets RESULT to the files below python/ as C++ initializers of the form {"path", "content"}.
+function(troupe_embed_python result)
+  file(GLOB_RECURSE names RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/python CONFIGURE_DEPENDS python/*.py)
+  set(initializers "")
+  foreach(name ${names})
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/python/${name})
+    file(READ python/${name} text)
+    string(APPEND initializers "      {\"${name}\", R\"PYTHON(${text})PYTHON\"},\n")
+  endforeach()
+  set(${result} "${initializers}" PARENT_SCOPE)
+endfunction()
