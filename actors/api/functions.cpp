@@ -9,6 +9,7 @@
 
 #include "actors/api/crew/function_pools.h"
 #include "actors/api/crew/function_worker.h"
+#include "troupe/detail/function_workers.h"
 #include "troupe/function.h"
 
 namespace troupe {
@@ -115,6 +116,15 @@ void submit_function(Lane& lane, const FunctionOptions& options, Piece* piece) {
     return worker->submit(options, piece);
   if (OnLane here(lane); here) return FunctionPools::of(lane).pool_for(options).submit(piece);
   lane.post_function([&lane, options, piece] { FunctionPools::of(lane).pool_for(options).submit(piece); });
+}
+
+bool waits_for_function_workers(const FunctionOptions& options) {
+  Lane& lane = calling_lane();
+  Inside inside;
+  // The nested functions of a function can use its resources.
+  if (FunctionWorker::of(current().cell) != nullptr) return false;
+  OnLane here(lane);
+  return here && FunctionPools::of(lane).pool_for(options).is_stalled();
 }
 
 }  // namespace detail

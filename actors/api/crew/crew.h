@@ -66,6 +66,7 @@ class Crew final : public std::enable_shared_from_this<Crew> {
   void dropped(Piece& piece);    // the lane ends
   void close(const Error& why);  // all members end, and all pieces
   bool lacks_members() const { return plan_.waiting() > 0 && plan_.asks(); }
+  bool is_stalled() const { return plan_.waiting() > 0 && plan_.members() == 0; }
   bool has_busy_stand_in() const { return stand_in_ && stand_in_->pieces > 0; }
   // A member fails a call with this error to return the piece unstarted. The piece does not lose a retry.
   static Error refusal();

@@ -1,0 +1,49 @@
+#include "troupe/detail/s3_objects.h"
+
+#include <fmt/core.h>
+
+#include "core/blobs/s3/client.h"
+#include "core/blobs/s3/listing.h"
+#include "troupe/errors.h"
+
+namespace troupe::detail {
+
+S3Objects::S3Objects(const std::string& bucket) {
+  auto client = s3::Client::connect("s3://" + bucket);
+  if (!client) throw_failure(client.error());
+  client_ = std::move(*client);
+}
+
+std::vector<S3Objects::Object> S3Objects::list(const std::string& prefix) const {
+  auto found = s3::list_all_pages([&](const std::string& token) -> Result<std::string> {
+    s3::Request request;
+    request.fields = {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", prefix}};
+    if (!token.empty()) request.fields.emplace_back("continuation-token", token);
+    auto answer = client_->ask(request);
+    if (!answer) return answer.error();
+    if (answer->status == 404)
+      return Error(ErrorKind::not_found,
+                   fmt::format("the bucket {} does not exist", client_->address().bucket));
+    return std::move(answer->body);
+  });
+  if (!found) throw_failure(found.error());
+  std::vector<Object> objects;
+  for (s3::Object& object : *found) objects.push_back({std::move(object.key), object.size, object.modified});
+  return objects;
+}
+
+S3Objects::Range S3Objects::read(const std::string& key, std::uint64_t offset, std::uint64_t size) const {
+  s3::Request request;
+  request.key = key;
+  request.condition = fmt::format("Range: bytes={}-{}", offset, offset + size - 1);
+  auto answer = client_->ask(request);
+  if (!answer) throw_failure(answer.error());
+  if (answer->status == 404)
+    throw_failure(Error(ErrorKind::not_found,
+                        fmt::format("s3://{}/{} does not exist", client_->address().bucket, key)));
+  // A server may ignore the range and send the whole object.
+  if (answer->status == 200) answer->body.erase(0, offset);
+  return {std::move(answer->body), std::move(answer->etag)};
+}
+
+}  // namespace troupe::detail
