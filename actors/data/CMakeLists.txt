@@ -1,11 +1,14 @@
 # Data: a library on the public headers alone, for what comes before training.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
-add_library(troupe_data STATIC ${sources})
+# The library embeds the Python worker and the PyTorch reader.
+troupe_embed_python(PYTHON_FILES)
+configure_file(bridge/python_files.cpp.in python_files.cpp @ONLY)
+add_library(troupe_data STATIC ${sources} ${CMAKE_CURRENT_BINARY_DIR}/python_files.cpp)
 troupe_includes(troupe_data ${CMAKE_CURRENT_SOURCE_DIR}/..)
 target_include_directories(troupe_data SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${SIMDJSON_INCLUDE} ${ZSTD_INCLUDE} ${XXHASH_INCLUDE}
-                           ${PCRE2_INCLUDE} ${UTF8PROC_INCLUDE})
+                           ${PCRE2_INCLUDE} ${UTF8PROC_INCLUDE} ${ARCHIVE_INCLUDE})
 target_link_libraries(troupe_data PUBLIC troupe_actors PRIVATE ${SIMDJSON_LIBRARY} ${ZSTD_LIBRARY} ${PCRE2_LIBRARY}
-                      ${UTF8PROC_LIBRARY} TBB::tbb ZLIB::ZLIB)
+                      ${UTF8PROC_LIBRARY} TBB::tbb ZLIB::ZLIB OpenSSL::Crypto ${CMAKE_DL_LIBS})
 set_target_properties(troupe_data PROPERTIES EXPORT_NAME data)
 add_library(troupe::data ALIAS troupe_data)
 troupe_batches(troupe_data)

@@ -73,7 +73,7 @@ Texts Texts::depends_on_value(const std::string& value) const {
 }
 
 Report Texts::for_each(const std::function<void(std::string_view)>& use) const {
-  Flow flow(chain_, nullptr);
+  Flow flow(chain_, find_inputs(chain_.places, chain_.settings), nullptr);
   while (auto block = flow.next())
     each_text(*block, block->text, [&](const char* text, std::size_t size) { use({text, size}); });
   return flow.report();

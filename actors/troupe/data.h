@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <functional>
 #include <iterator>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -35,6 +36,14 @@ struct BrokenRecord {
   std::string problem, text;
 };
 
+// The counts of one step in a pipeline of records (<troupe/records.h>).
+struct StepReport {
+  std::string name;
+  std::uint64_t input = 0, output = 0;
+  std::map<std::string, std::uint64_t>
+      notes;  // The number of records that were malformed, truncated and so on.
+};
+
 struct Report {
   std::uint64_t bytes = 0, all_bytes = 0;  // Input bytes read so far, and in total.
   std::uint64_t records = 0;               // Records read, including the dropped records counted below.
@@ -44,14 +53,15 @@ struct Report {
   std::vector<std::string> skipped_files;  // Companion files in the input directories, such as a README.
   std::vector<std::string>
       damaged_files;  // For each file that skip_damaged_files() skipped, its path and the cause.
+  std::vector<StepReport> steps;
+  std::uint64_t cached_blocks = 0;  // Blocks that an earlier run has processed.
 };
 
 // Configures how files are read.
 class ReadOptions {
  public:
-  // By default, the extension before any .gz, .zst or .dz selects the format: .csv and .tsv are CSV; .json,
-  // .jsonl and .ndjson are JSON Lines or a JSON array. The format of other files is detected from their
-  // content.
+  // By default, the extension before that of a compression selects the format: .csv and .tsv are CSV; .json,
+  // .jsonl and .ndjson are JSON Lines or a JSON array. Other formats are detected from the content.
   ReadOptions& format(Format value) {
     settings_.format = value;
     return *this;
@@ -61,9 +71,19 @@ class ReadOptions {
     settings_.unit = value;
     return *this;
   }
-  // Names the CSV column or JSON field that holds the text (default: "text").
+  // Names the column or field that holds the text (default: "text"). A dot selects a nested field.
   ReadOptions& column(std::string value) {
     settings_.column = std::move(value);
+    return *this;
+  }
+  // Names the columns of CSV files that have no header.
+  ReadOptions& column_names(std::vector<std::string> value) {
+    settings_.column_names = std::move(value);
+    return *this;
+  }
+  // Selects one split of a dataset directory, such as "train".
+  ReadOptions& split(std::string value) {
+    settings_.split = std::move(value);
     return *this;
   }
   // Sets whether double quotes enclose CSV fields (standard) or are ordinary text (none). The default is like
@@ -109,6 +129,7 @@ class ReadOptions {
 
  private:
   friend class Texts;
+  friend class Records;
   detail::Settings settings_;
   std::function<void(const Report&)> on_progress_;
 };
@@ -118,11 +139,20 @@ struct Batch {
   Tensor mask;    // A boolean tensor of the same shape, which is false for padding.
 };
 
+// Rows for fine-tuning. All tensors have the shape [rows, length].
+struct TrainingBatch {
+  Tensor tokens;     // i32
+  Tensor mask;       // Boolean; false for padding.
+  Tensor loss_mask;  // Boolean; true for the tokens to predict.
+  Tensor positions;  // i32; 0 at the start of each row, of each document and of the padding.
+};
+
 // A tokenized dataset that is cached as a blob. The cache key covers the input files, the program with its
 // libraries, the pipeline and its declared dependencies. The cache keeps the last 32 datasets.
 class Prepared {
  public:
-  // Opens a dataset by its name() on any node, and fetches it if necessary. Throws NotFound.
+  // Opens a dataset by its name() on any node, and fetches it if necessary. On the machine that pinned it,
+  // the pinned name works too. Throws NotFound.
   explicit Prepared(const std::string& name);
   const std::string& name() const { return name_; }
   std::uint64_t rows() const;
@@ -130,6 +160,16 @@ class Prepared {
   Batch take(std::span<const std::uint64_t> rows) const;
   // Returns a batch by its index over all epochs. The result depends only on the arguments.
   Batch batch(std::uint64_t seed, std::uint64_t number, std::uint32_t size) const;
+  // These are like take() and batch(), but also return the loss mask and the document boundaries.
+  TrainingBatch take_for_training(std::span<const std::uint64_t> rows) const;
+  TrainingBatch training_batch(std::uint64_t seed, std::uint64_t number, std::uint32_t size) const;
+  // Returns the kept fields of the documents that start in a row, as JSON Lines.
+  std::string_view kept_fields(std::uint64_t row) const;
+  // Returns a JSON object that describes how the rows were made. It is empty for a pipeline of texts.
+  std::string_view metadata() const;
+  // Keeps the dataset until it is deleted, under a name such as "chat" or "chat/validation". This replaces an
+  // earlier dataset with that name.
+  void pin(const std::string& name) const;
 
  private:
   struct State;
@@ -151,8 +191,7 @@ class Rows {
   Prepared rebuild() const;
 
  private:
-  Prepared build(const std::string& key) const;
-  std::string cache_key() const;
+  Prepared build(bool may_use_cache) const;
   friend class Batches;
   detail::Chain chain_;
   Tokenizer tokeniser_;
@@ -262,7 +301,7 @@ class Texts {
   detail::Chain chain_;
 };
 
-// Reads files, directories (recursively) and glob patterns such as "books/*.txt" or "books/**/*.txt".
+// Reads files, directories (recursively), s3:// URLs and glob patterns such as "books/**/*.txt".
 inline Texts read(std::vector<std::string> paths, const ReadOptions& options = {}) {
   return {std::move(paths), options};
 }

@@ -1,7 +1,10 @@
-// Byte-level BPE tokenizers, trained on text or loaded from a Hugging Face tokenizer.json. Link troupe::data.
+// Tokenizers, trained on text or loaded from a Hugging Face tokenizer.json. Link troupe::data.
 //
 //   auto tokenizer = troupe::data::Tokenizer::load("tokenizer.json");
 //   std::vector<troupe::data::Token> tokens = tokenizer.encode("some text");
+//
+// Byte-level BPE runs in C++. Other kinds, such as WordPiece and Unigram, run in a Python process with the
+// `tokenizers` package. They reject invalid UTF-8, and support bytes() only for added tokens.
 //
 // Input text is never parsed for special tokens such as <|endoftext|>, as with encode_special_tokens in
 // Hugging Face's library. The post-processor is not applied, so the program adds those tokens itself.
@@ -49,6 +52,7 @@ class Tokeniser {
   Token end() const;  // An alias of eos_id().
 
  private:
+  friend class TokenReader;
   struct State;
   explicit Tokeniser(std::shared_ptr<const State> state) : state_(std::move(state)) {}
   std::shared_ptr<const State> state_;
@@ -76,8 +80,13 @@ class TokenReader {
   std::string add(Token token);  // Returns the characters that are now complete, which may be none.
 
  private:
+  std::string add_in_context(Token token);
+
   Tokenizer tokeniser_;
   std::string rest_;
+  // Unless tokens stand for fixed bytes, a token is decoded together with the previous ones.
+  std::vector<Token> context_;
+  std::size_t returned_tokens_ = 0;  // The first tokens of the context, whose text is in `rest_`.
 };
 
 }  // namespace troupe::data

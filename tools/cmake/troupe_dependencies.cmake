@@ -29,6 +29,7 @@ find_path(YAML_INCLUDE yaml.h REQUIRED)
 find_library(YAML_LIBRARY yaml REQUIRED)
 find_path(ZSTD_INCLUDE zstd.h REQUIRED)
 find_library(ZSTD_LIBRARY zstd REQUIRED)
+find_path(ARCHIVE_INCLUDE archive.h REQUIRED)  # The library is loaded when it is needed.
 find_path(SIMDJSON_INCLUDE simdjson.h REQUIRED)
 find_library(SIMDJSON_LIBRARY simdjson REQUIRED)
 find_path(PCRE2_INCLUDE pcre2.h REQUIRED)

@@ -44,8 +44,8 @@ endforeach()
 set(CPACK_DEBIAN_TROUPE_PACKAGE_NAME troupe)
 set(CPACK_DEBIAN_TROUPE_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_TROUPE_DESCRIPTION "The command-line tool that starts and manages a cluster, with systemd\nservices for the head and nodes.")
-# libcurl is opened when it is needed; depends.cmake adds what is linked.
-set(CPACK_DEBIAN_TROUPE_PACKAGE_DEPENDS "redis-server, passwd, libcurl4t64 | libcurl4")
+# libcurl and libarchive are opened when they are needed; depends.cmake adds what is linked.
+set(CPACK_DEBIAN_TROUPE_PACKAGE_DEPENDS "redis-server, passwd, libcurl4t64 | libcurl4, libarchive13t64 | libarchive13")
 set(CPACK_DEBIAN_TROUPE_PACKAGE_RECOMMENDS "ca-certificates, python3, python3-numpy")
 set(CPACK_DEBIAN_TROUPE_PACKAGE_SUGGESTS "bash-completion, libgrpc++1.51t64 | libgrpc++1.51, libtroupe-dev, python3-torch, python3-onnxruntime")
 set(CPACK_DEBIAN_TROUPE_PACKAGE_CONTROL_EXTRA ${debian}/conffiles ${debian}/postinst ${debian}/prerm ${debian}/postrm)
@@ -56,7 +56,7 @@ set(CPACK_DEBIAN_LIBRARY_DESCRIPTION "Headers and static libraries, for find_pac
 # What the headers include, TroupeConfig.cmake looks for, and the static libraries are linked with.
 string(JOIN ", " CPACK_DEBIAN_LIBRARY_PACKAGE_DEPENDS "troupe (= ${troupe_VERSION}-${CPACK_DEBIAN_PACKAGE_RELEASE})" pkgconf
        libasio-dev libcapnp-dev libcereal-dev libdw-dev libfmt-dev libgloo-dev libpcre2-dev libsimdjson-dev libspdlog-dev libssl-dev
-       libtbb-dev libutf8proc-dev libxxhash-dev libyaml-dev libzstd-dev zlib1g-dev)
+       libtbb-dev libutf8proc-dev libxxhash-dev libyaml-dev libzstd-dev nlohmann-json3-dev zlib1g-dev)
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_RECOMMENDS "g++, cmake, make")
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_SUGGESTS "libdlpack-dev, libtorch-dev")
 include(CPack)

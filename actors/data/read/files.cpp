@@ -12,6 +12,7 @@
 #include <set>
 
 #include "actors/data/read/dataset_names.h"
+#include "actors/data/read/s3_inputs.h"
 #include "troupe/errors.h"
 
 namespace troupe::data {
@@ -102,10 +103,10 @@ std::vector<std::string> expand(const std::string& place) {
   if (fs::is_directory(place)) return files_below(place);
   if (fs::exists(place)) return {place};
   if (place.find("://") != std::string::npos)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("the input must be a path, got the URL {}; download the data, or mount "
-                                    "the bucket on all nodes",
-                                    place)));
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("the input must be a path or an s3:// URL, got the URL {}; download the data first",
+                          place)));
   std::set<std::string> matches;
   add_matches(place, matches);
   std::vector<std::string> found;
@@ -116,78 +117,164 @@ std::vector<std::string> expand(const std::string& place) {
   return found;
 }
 
-// Returns the directory if the place means all its files, as "data", "data/*" and "data/**" do.
-std::optional<fs::path> whole_directory(const std::string& place) {
-  fs::path path = place;
-  while (path.filename() == "*" || path.filename() == "**") path = path.parent_path();
-  if (path.empty()) path = ".";
-  return fs::is_directory(path) ? std::optional(path) : std::nullopt;
-}
-
-void select_records(const fs::path& directory, std::vector<std::string>& paths, Inputs& inputs) {
-  std::vector<std::string> kept;
-  std::vector<fs::path> names;
-  for (const std::string& path : paths) {
-    fs::path name = fs::path(path).lexically_relative(directory);
-    if (is_companion_file(name)) {
-      inputs.skipped.push_back(path);
-    } else {
-      kept.push_back(path);
-      names.push_back(name);
-    }
-  }
-  if (kept.empty() && !paths.empty())
-    throw_failure(Error(ErrorKind::not_found,
-                        fmt::format("no input files found at {}: it has only companion files, such as {}",
-                                    directory.string(), paths.front())));
-  if (auto splits = first_file_of_each_split(names); splits.size() > 1)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("{} has several splits ({}); select a split with a pattern, or list each "
-                                    "split to read them together",
-                                    directory.string(), fmt::join(splits, ", "))));
-  paths = std::move(kept);
-}
-
-void add_described(const std::string& place, const std::vector<std::string>& paths, std::vector<File>& to) {
-  if (paths.empty())
-    throw_failure(Error(ErrorKind::not_found, fmt::format("no input files found at {}", place)));
-  for (const std::string& path : paths) to.push_back(described(path));
-}
-
-}  // namespace
-
-Inputs find_inputs(const std::vector<std::string>& places, const std::string& output) {
-  if (places.empty())
-    throw_failure(Error(ErrorKind::not_found, "no input files: the list of paths is empty"));
-  auto is_output = [&](const std::string& path) {
-    std::error_code missing;
-    return !output.empty() && fs::equivalent(path, output, missing);
-  };
-  Inputs inputs;
+std::vector<File> expand_to_files(const std::string& place, const std::string& output) {
+  std::vector<File> files;
+  if (is_s3_url(place)) files = find_s3_objects(place);
   try {
-    for (const std::string& place : places) {
-      if (is_output(place))
+    for (const std::string& path : is_s3_url(place) ? std::vector<std::string>() : expand(place)) {
+      std::error_code missing;
+      if (output.empty() || !fs::equivalent(path, output, missing))
+        files.push_back(described(path));
+      else if (path == place)
         throw_failure(Error(ErrorKind::invalid_argument,
                             fmt::format("bad_records_path() must not be an input file, got {}", place)));
-      std::vector<std::string> paths = expand(place);
-      std::erase_if(paths, is_output);
-      if (auto directory = whole_directory(place)) select_records(*directory, paths, inputs);
-      add_described(place, paths, inputs.files);
     }
   } catch (const fs::filesystem_error& error) {
     throw_failure(Error(ErrorKind::not_found, error.what()));
+  }
+  if (files.empty())
+    throw_failure(Error(ErrorKind::not_found, fmt::format("no input files found at {}", place)));
+  return files;
+}
+
+// Returns the directory if the place means all its files, as "data", "data/*" and "data/**" do.
+std::optional<fs::path> whole_directory(const std::string& place, const std::vector<File>& files) {
+  fs::path path = place;
+  while (path.filename() == "*" || path.filename() == "**") path = path.parent_path();
+  if (path.empty()) path = ".";
+  bool is_directory =
+      is_s3_url(place) ? files.front().path.starts_with((path / "").string()) : fs::is_directory(path);
+  return is_directory ? std::optional(path) : std::nullopt;
+}
+
+// Returns the directory that precedes the first wildcard of a pattern.
+fs::path fixed_directory_of(const std::string& pattern) {
+  fs::path directory = fs::path(pattern.substr(0, pattern.find_first_of("*?["))).parent_path();
+  return directory.empty() ? "." : directory;
+}
+
+// The files of one dataset directory.
+class DatasetDirectory {
+ public:
+  DatasetDirectory(const fs::path& directory, std::vector<File> files)
+      : path_(directory), files_(std::move(files)) {
+    fs::path base = is_s3_url(path_) ? directory : fs::absolute(directory);
+    for (const File& file : files_) names_.push_back(fs::path(file.path).lexically_relative(base));
+  }
+
+  void remove_companions(std::vector<std::string>& skipped) {
+    std::vector<bool> is_companion = find_companion_files(names_);
+    for (std::size_t i = 0; i < names_.size(); ++i)
+      if (is_companion[i]) skipped.push_back(fs::path(path_) / names_[i]);
+    keep([&](std::size_t i) { return !is_companion[i]; });
+    if (files_.empty())
+      throw_failure(Error(ErrorKind::not_found,
+                          fmt::format("no input files found at {}: it has only companion files, such as {}",
+                                      path_, skipped.back())));
+  }
+
+  std::vector<std::string> splits() const {
+    std::vector<std::string> found;
+    for (const fs::path& name : first_file_of_each_split(names_)) found.push_back(split_of(name));
+    return found;
+  }
+
+  std::vector<File> select(const std::string& split, std::vector<std::string>& skipped) && {
+    if (!split.empty()) {
+      std::set<std::string> found;
+      for (const fs::path& name : names_) found.insert(split_of(name));
+      found.erase("");
+      for (const fs::path& name : names_)
+        if (split_of(name).empty()) skipped.push_back(fs::path(path_) / name);
+      if (!found.contains(split))
+        throw_failure(Error(ErrorKind::not_found,
+                            fmt::format("{} has no split named \"{}\" (found: {}{})", path_, split,
+                                        fmt::join(found, ", "), found.empty() ? "none" : "")));
+      keep([&](std::size_t i) { return split_of(names_[i]) == split; });
+    } else if (RelativePaths first = first_file_of_each_split(names_); first.size() > 1) {
+      throw_failure(
+          Error(ErrorKind::invalid_argument,
+                fmt::format("{} has several splits ({}); set the option split, or list each split to read "
+                            "them together",
+                            path_, fmt::join(std::vector<std::string>(first.begin(), first.end()), ", "))));
+    }
+    if (auto configurations = configurations_of(names_); configurations.size() > 1)
+      throw_failure(
+          Error(ErrorKind::invalid_argument,
+                fmt::format("{} has several configurations ({}); select the directory of one, or list each "
+                            "directory to read them together",
+                            path_, fmt::join(configurations, ", "))));
+    if (RelativePaths shards = conflicting_shards(names_); !shards.empty())
+      throw_failure(
+          Error(ErrorKind::invalid_argument,
+                fmt::format("{} has shards of two versions of the dataset, {} and {}; delete the old shards, "
+                            "or select the current ones with a pattern",
+                            path_, shards[0].string(), shards[1].string())));
+    return std::move(*this).with_partitions();
+  }
+
+  std::vector<File> with_partitions() && {
+    std::vector<std::string> partitions = partitions_of(names_);
+    for (std::size_t i = 0; i < files_.size(); ++i) files_[i].partition = std::move(partitions[i]);
+    return std::move(files_);
+  }
+
+ private:
+  template <class Predicate>
+  void keep(Predicate is_kept) {
+    std::vector<File> files;
+    RelativePaths names;
+    for (std::size_t i = 0; i < files_.size(); ++i) {
+      if (!is_kept(i)) continue;
+      files.push_back(files_[i]);
+      names.push_back(names_[i]);
+    }
+    files_ = std::move(files);
+    names_ = std::move(names);
+  }
+
+  std::string path_;
+  std::vector<File> files_;
+  RelativePaths names_;
+};
+
+}  // namespace
+
+Inputs find_inputs(const std::vector<std::string>& places, const detail::Settings& settings) {
+  if (places.empty())
+    throw_failure(Error(ErrorKind::not_found, "no input files: the list of paths is empty"));
+  Inputs inputs;
+  for (const std::string& place : places) {
+    std::vector<File> files = expand_to_files(place, settings.aside);
+    if (auto directory = whole_directory(place, files)) {
+      DatasetDirectory dataset(*directory, std::move(files));
+      dataset.remove_companions(inputs.skipped);
+      files = std::move(dataset).select(settings.split, inputs.skipped);
+    } else if (!settings.split.empty()) {
+      throw_failure(Error(ErrorKind::invalid_argument,
+                          fmt::format("the option split requires a directory as the input, got {}", place)));
+    } else {
+      DatasetDirectory matches(fixed_directory_of(place), std::move(files));
+      if (std::vector<std::string> splits = matches.splits(); splits.size() > 1)
+        inputs.warnings.push_back(fmt::format("data: {} matches several splits ({}), which are read together",
+                                              place, fmt::join(splits, ", ")));
+      files = std::move(matches).with_partitions();
+    }
+    inputs.files.insert(inputs.files.end(), files.begin(), files.end());
   }
   return inputs;
 }
 
-std::vector<File> find_files(const std::string& place) {
-  std::vector<File> files;
-  try {
-    add_described(place, expand(place), files);
-  } catch (const fs::filesystem_error& error) {
-    throw_failure(Error(ErrorKind::not_found, error.what()));
-  }
-  return files;
+std::vector<std::string> find_splits(const std::string& place) {
+  std::vector<File> files = find_files(place);
+  std::optional<fs::path> directory = whole_directory(place, files);
+  if (!directory) return {};
+  DatasetDirectory dataset(*directory, std::move(files));
+  std::vector<std::string> companions;
+  dataset.remove_companions(companions);
+  return dataset.splits();
 }
+
+std::vector<File> find_files(const std::string& place) { return expand_to_files(place, {}); }
 
 }  // namespace troupe::data

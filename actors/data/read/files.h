@@ -5,23 +5,30 @@
 #include <string>
 #include <vector>
 
+#include "troupe/detail/data_chain.h"
+
 namespace troupe::data {
 
 struct File {
-  std::string path;  // Absolute.
+  std::string path;  // Absolute, or an s3:// URL.
   std::uint64_t size = 0;
   std::int64_t modified_ns = 0;
   std::int64_t changed_ns = 0;  // The inode's change time, which tools cannot preserve.
+  std::string partition;        // A JSON object with the fields that KEY=VALUE directories give, or empty.
 };
 
 struct Inputs {
   std::vector<File> files;           // In the order of the list, and by name in each directory and pattern.
   std::vector<std::string> skipped;  // Companion files, such as a README.
+  std::vector<std::string> warnings;
 };
 
-// Hidden files and the `output` file are not inputs. Any thread. Throws NotFound if a place has no files, and
-// InvalidArgument if it is a URL, a pipe or `output`, or if it is a directory that has several splits.
-Inputs find_inputs(const std::vector<std::string>& places, const std::string& output);
+// Hidden files and the file for bad records are not inputs. Any thread. Throws NotFound if a place has no
+// files, and InvalidArgument if it is a pipe, or a directory with several splits of which none is selected.
+Inputs find_inputs(const std::vector<std::string>& places, const detail::Settings& settings);
+
+// Returns the names of a dataset directory's splits.
+std::vector<std::string> find_splits(const std::string& place);
 
 // Like find_inputs(), but returns all files regardless of their names.
 std::vector<File> find_files(const std::string& place);

@@ -18,20 +18,14 @@ struct Signature {
   const char* problem;
 };
 
-constexpr const char* kArrowProblem = "is an Arrow or Feather file; convert it to JSON Lines";
 constexpr const char* kMediaProblem = "is an image, audio or video file, but only text can be read";
 constexpr Signature kSignatures[] = {
     {"PK\3\4", "is a ZIP archive or an office document; extract it, or export it as CSV or text"},
     {"7z\xBC\xAF", "is a 7-Zip archive; extract it"},
-    {"\3757zXZ", "is compressed with xz; only gzip and zstd are supported"},
-    {"BZh", "is compressed with bzip2; only gzip and zstd are supported"},
-    {"\x04\x22\x4D\x18", "is compressed with lz4; only gzip and zstd are supported"},
+    {"\3757zXZ", "is compressed twice; decompress it once"},
     {"\x1F\x8B", "is compressed twice; decompress it once"},
     {"\x28\xB5\x2F\xFD", "is compressed twice; decompress it once"},
     {"%PDF-", "is a PDF file; extract its text first"},
-    {"PAR1", "is a Parquet file; convert it to JSON Lines"},
-    {"ARROW1\0"sv, kArrowProblem},
-    {"\xFF\xFF\xFF\xFF", kArrowProblem},
     {"SQLite format 3", "is an SQLite database; export the table as CSV"},
     {"\x93NUMPY", "is a NumPy array, but only text can be read"},
     {"\x89PNG", kMediaProblem},
@@ -39,9 +33,7 @@ constexpr Signature kSignatures[] = {
     {"OggS\0"sv, kMediaProblem},
     {"fLaC\0"sv, kMediaProblem},
     {"version https://git-lfs.github.com/spec/",
-     "is a Git LFS pointer instead of the data; run `git lfs pull` in its repository"},
-    {"WARC/1.", "is a WARC or WET archive; extract its text first"},
-    {"WARC/0.", "is a WARC or WET archive; extract its text first"}};
+     "is a Git LFS pointer instead of the data; run `git lfs pull` in its repository"}};
 
 // About 10% of random bytes are control characters. Text in a single-byte encoding has almost none.
 bool looks_binary(std::string_view head) {
@@ -61,27 +53,42 @@ bool has_extension(std::string_view name, std::initializer_list<std::string_view
 std::string unsupported_format(std::string_view head, bool has_known_encoding) {
   for (const Signature& signature : kSignatures)
     if (head.starts_with(signature.bytes)) return signature.problem;
-  if (head.size() >= 512 && head.substr(256).starts_with("\0ustar"sv))
-    return "is a tar archive; extract it and read the directory";
   if (!has_known_encoding && looks_binary(head)) return "is a binary file, but only text can be read";
   return {};
+}
+
+std::optional<Format> detect_container(std::string_view head) {
+  if (head.starts_with("PAR1\x15")) return Format::parquet;
+  if (head.starts_with("ARROW1\0"sv) || head.starts_with("\xFF\xFF\xFF\xFF")) return Format::arrow;
+  if (head.starts_with("WARC/1.") || head.starts_with("WARC/0.")) return Format::wet;
+  if (head.size() >= 512 && head.substr(256).starts_with("\0ustar"sv)) return Format::webdataset;
+  return std::nullopt;
+}
+
+const char* format_name(Format format) {
+  constexpr const char* kNames[] = {"unknown", "text",  "JSON",       "CSV",
+                                    "Parquet", "Arrow", "WebDataset", "WET"};
+  return kNames[static_cast<std::size_t>(format)];
 }
 
 std::string uncompressed_name(const std::string& path) {
   std::string name = std::filesystem::path(path).filename();
   std::ranges::transform(name, name.begin(), [](unsigned char one) { return std::tolower(one); });
-  if (has_extension(name, {".gz", ".gzip", ".zst", ".zstd", ".dz"})) name.erase(name.rfind('.'));
+  if (has_extension(name, {".gz", ".gzip", ".zst", ".zstd", ".dz", ".xz", ".bz2", ".lz4"}))
+    name.erase(name.rfind('.'));
   return name;
 }
 
 Layout detect_layout(const std::string& path, std::string_view head, const detail::Settings& settings) {
   Layout layout{settings.format, settings.unit, settings.column};
   layout.quoting = settings.quoting;
+  layout.has_fields = settings.has_fields;
+  layout.names = settings.column_names;
   if (layout.format != Format::by_name) return layout;
   std::string name = uncompressed_name(path);
   if (name.ends_with(".tsv")) layout.separator = '\t';
   bool may_be_records = layout.unit == Unit::line;
-  if (has_extension(name, {".csv", ".tsv"})) {
+  if (has_extension(name, {".csv", ".tsv"}) || !layout.names.empty()) {
     layout.format = Format::csv;
   } else if (has_extension(name, {".json", ".jsonl", ".ndjson"}) ||
              (may_be_records && has_json_records(head))) {

@@ -1,12 +1,20 @@
 #include <fmt/core.h>
 #include <simdjson.h>
 
+#include <algorithm>
+
 #include "actors/data/read/json_syntax.h"
 #include "actors/data/read/records.h"
 #include "actors/data/text/utf8.h"
 
 namespace troupe::data {
 namespace {
+
+// Converts a nested field such as doc.text to /doc/text.
+std::string json_pointer_of(std::string field) {
+  std::ranges::replace(field, '.', '/');
+  return "/" + field;
+}
 
 // What is wrong with it, or nothing.
 std::string read_text(simdjson::dom::parser& parser, std::string_view line, const std::string& column,
@@ -22,7 +30,8 @@ std::string read_text(simdjson::dom::parser& parser, std::string_view line, cons
   }
   if (record.is_array()) return "the line is a JSON array; use `jq -c .[]` to write one record per line";
   if (!record.is_object()) return "the line is not a JSON object";
-  if (record[column].get(value) != simdjson::SUCCESS) {
+  if (record[column].get(value) != simdjson::SUCCESS &&
+      record.at_pointer(json_pointer_of(column)).get(value) != simdjson::SUCCESS) {
     std::string names;
     for (auto field : simdjson::dom::object(record)) (names += names.empty() ? "" : ", ") += field.key;
     return fmt::format(
@@ -45,8 +54,9 @@ void each_json_line(std::string_view text, const Layout& layout, const OnRecord&
   for (std::size_t at = 0; at < text.size(); ++number) {
     std::string_view line = next_line(text, at);
     if (is_blank(line)) continue;
-    Record record{std::string(line), number, {}};
-    record.problem = line.size() > kMostRecord ? "" : read_text(parser, line, layout.column, record.text);
+    RawRecord record{std::string(line), number, {}};
+    if (!layout.has_fields && line.size() <= kMostRecord)
+      record.problem = read_text(parser, line, layout.column, record.text);
     on_record(std::move(record));
   }
 }

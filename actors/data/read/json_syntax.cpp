@@ -7,6 +7,7 @@
 
 #include "actors/data/read/records.h"
 #include "troupe/errors.h"
+#include "troupe/text.h"
 
 namespace troupe::data {
 namespace {
@@ -64,6 +65,23 @@ void append_without_lone_surrogates(std::string_view text, std::string& out) {
   }
 }
 
+template <class Integer>
+bool overflows(std::string_view digits) {
+  Integer value = 0;
+  auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
+  return error == std::errc::result_out_of_range && end == digits.data() + digits.size();
+}
+
+bool is_python_extension(std::string_view token) {
+  if (token.starts_with('"')) {
+    std::string cleaned;
+    append_without_lone_surrogates(token, cleaned);
+    return cleaned != token;
+  }
+  if (token == "NaN" || token == "Infinity" || token == "-Infinity") return true;
+  return token.starts_with('-') ? overflows<std::int64_t>(token) : overflows<std::uint64_t>(token);
+}
+
 }  // namespace
 
 bool is_json_document(std::string_view head) {
@@ -103,6 +121,22 @@ std::string without_python_extensions(std::string_view line) {
       size = 1;
       out += line[0];
     }
+    line.remove_prefix(size);
+  }
+  return out;
+}
+
+std::string with_tagged_extensions(std::string_view line) {
+  std::string out;
+  while (!line.empty()) {
+    std::size_t size = line[0] == '"'
+                           ? json_string_end(line)
+                           : std::clamp<std::size_t>(line.find_first_of("\"[]{},: \t\r\n"), 1, line.size());
+    std::string_view token = line.substr(0, size);
+    if (is_python_extension(token))
+      out += fmt::format(R"({{"{}":{}}})", kRawJsonKey, text::quote_json(token));
+    else
+      out += token;
     line.remove_prefix(size);
   }
   return out;

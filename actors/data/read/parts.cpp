@@ -13,9 +13,11 @@
 
 namespace troupe::data {
 
-Parts::Parts(const std::string& path, const detail::Settings& settings)
-    : path_(path), file_(path, settings.encoding), layout_(detect_layout(path, file_.head(), settings)) {
-  if (layout_.format == Format::json_lines && is_json_document(file_.head())) flattener_.emplace(path);
+Parts::Parts(const File& file, const detail::Settings& settings)
+    : path_(file.path), file_(file, settings), layout_(detect_layout(path_, file_.head(), settings)) {
+  layout_.partition = file.partition;
+  if (file_.container()) layout_.format = Format::json_lines;
+  if (layout_.format == Format::json_lines && is_json_document(file_.head())) flattener_.emplace(path_);
 }
 
 void Parts::check_header() const {
@@ -27,7 +29,10 @@ void Parts::check_header() const {
 
 std::size_t Parts::parse_header(std::string_view text, Layout& layout) const {
   try {
-    return read_header(text, layout);
+    if (layout.names.empty())
+      return layout.has_fields ? read_any_header(text, layout) : read_header(text, layout);
+    apply_column_names(text, layout);
+    return 0;
   } catch (const InvalidArgument& error) {
     throw_failure(Error(ErrorKind::invalid_argument, path_ + " " + error.error().message));
   }
@@ -83,10 +88,14 @@ Part Parts::next() {
   out.text = text_.substr(0, end);
   text_.erase(0, end);
   out.read = file_.position();
+  out.schema = file_.schema();
   out.is_last = has_ended_ && text_.empty();
   if (layout_.format != Format::csv || std::exchange(has_begun_, true) || is_blank(out.text)) return out;
   std::size_t header = parse_header(out.text, layout_);
   out.lines_before = lines_in(std::string_view(out.text).substr(0, header));
+  if (layout_.has_fields && out.lines_before > 1)
+    out.warnings.push_back(
+        fmt::format("data: skipping the title of {}; its header is line {}", path_, out.lines_before));
   out.text.erase(0, header);
   out.layout = layout_;
   return out;

@@ -22,17 +22,20 @@ struct Part {
   std::uint64_t lines_before = 0;  // that it does not have, since the part before: titles and headers
   bool is_last = false;
   std::uint64_t read = 0;  // bytes of the file, so far
+  std::string schema;      // The Arrow schema of a table.
+  std::vector<std::string> warnings;
 };
 
 class Parts {
  public:
-  Parts(const std::string& path, const detail::Settings& settings);
+  Parts(const File& file, const detail::Settings& settings);
   // Throws if the first lines show that a CSV file lacks the column. Call it before next().
   void check_header() const;
   Part next();  // behind the last one: an empty one
   // Whether it can be cut anywhere, and each node read a piece of its own.
   bool has_free_lines() const;
   const Layout& layout() const { return layout_; }
+  Format stored_format() const { return file_.container().value_or(layout_.format); }
 
  private:
   std::uint64_t skip();

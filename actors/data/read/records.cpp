@@ -10,7 +10,7 @@ namespace {
 
 template <class F>
 void each_line(std::string_view text, F on_record) {
-  Record record;  // its memory serves the next one, unless it is taken
+  RawRecord record;  // its memory serves the next one, unless it is taken
   std::uint64_t number = 0;
   for (std::size_t at = 0; at < text.size(); ++number) {
     std::string_view line = next_line(text, at);
@@ -86,7 +86,7 @@ std::size_t end_of_records(std::string_view text, const Layout& layout) {
 }
 
 void each_record(std::string_view text, const Layout& layout, const OnRecord& on_record) {
-  auto checked = [&](Record&& record) {
+  auto checked = [&](RawRecord&& record) {
     if (record.text.size() > kMostRecord) {
       record.problem = fmt::format("the record is larger than {}MiB", kMostRecord >> 20);
       record.text.resize(80);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/data/read/containers.h"
 #include "actors/data/read/formats.h"
 #include "troupe/errors.h"
 
@@ -13,17 +14,46 @@ namespace {
 
 constexpr std::size_t kSome = 1 << 16;
 
+std::unique_ptr<Bytes> open_container(Format format, const File& file, const detail::Settings& settings,
+                                      std::unique_ptr<Bytes> source) {
+  if (format == Format::webdataset) return open_webdataset(file, settings, std::move(source));
+  if (format == Format::wet) return open_wet(file, std::move(source));
+  return open_table(file, format, settings, std::move(source));
+}
+
+// Without this check, a failed download named train.parquet would be read as text.
+void check_expected_container(const File& file, Format requested, std::optional<Format> found) {
+  Format expected = requested;
+  if (requested == Format::by_name) {
+    std::string name = uncompressed_name(file.path);
+    if (found || !(name.ends_with(".parquet") || name.ends_with(".arrow"))) return;
+    expected = name.ends_with(".parquet") ? Format::parquet : Format::arrow;
+  }
+  if (found && found != expected)
+    reject_file(file.path, fmt::format("is a {} file, but the format is set to {}", format_name(*found),
+                                       format_name(expected)));
+  if (!found && expected >= Format::parquet)
+    reject_file(file.path, fmt::format("does not start like a file in {} format", format_name(expected)));
+}
+
 }  // namespace
 
-TextFile::TextFile(const std::string& path, const std::string& encoding) : bytes_(open_bytes(path)) {
-  std::string begin(kSome, 0);
-  std::size_t size = 0;
-  while (std::size_t more = size < kSome ? bytes_->read(begin.data() + size, kSome - size) : 0) size += more;
-  begin.resize(size);
+TextFile::TextFile(const File& file, const detail::Settings& settings) {
+  auto peeked = std::make_unique<PeekedBytes>(open_decompressed(file), kSome);
+  container_ = detect_container(peeked->head());
+  bytes_ = std::move(peeked);
+  if (container_) {
+    check_expected_container(file, settings.format, container_);
+    bytes_ = open_container(*container_, file, settings, std::move(bytes_));
+    return;
+  }
+  const std::string begin = bytes_->read_up_to(kSome);
+  const std::string& encoding = settings.encoding;
   text::Encoding found = text::detect_encoding(begin);
   bool has_known_encoding = found.bom_size > 0 || !found.name.empty() || !encoding.empty();
   if (std::string problem = unsupported_format(begin, has_known_encoding); !problem.empty())
-    throw_failure(Error(ErrorKind::invalid_argument, fmt::format("{} {}", path, problem)));
+    reject_file(file.path, problem);
+  check_expected_container(file, settings.format, container_);
   if (found.bom_size == 0 && !encoding.empty()) found.name = encoding;
   if (!found.name.empty()) {
     auto converter = text::Converter::open(found.name);
@@ -32,8 +62,9 @@ TextFile::TextFile(const std::string& path, const std::string& encoding) : bytes
   }
   take(std::string_view(begin).substr(found.bom_size), begin_);
   std::size_t first_return = begin_.find('\r');
-  has_old_lines_ = begin_.find('\n') == begin_.npos && first_return != begin_.npos &&
-                   (size < kSome || first_return + 1 < begin_.size());  // or its \n may be still to come
+  has_old_lines_ =
+      begin_.find('\n') == begin_.npos && first_return != begin_.npos &&
+      (begin.size() < kSome || first_return + 1 < begin_.size());  // or its \n may be still to come
   if (has_old_lines_) std::replace(begin_.begin(), begin_.end(), '\r', '\n');
 }
 
@@ -48,10 +79,10 @@ bool TextFile::read(std::string& to) {
     to += std::exchange(begin_, {});
     return true;
   }
-  char some[kSome];
-  std::size_t size = bytes_->read(some, sizeof some);
-  take({some, size}, to);
-  return size > 0 || (converter_ && converter_->finish(to));
+  // Full reads make the boundaries of the parts independent of how the source delivers its bytes.
+  std::string some = bytes_->read_up_to(kSome);
+  take(some, to);
+  return !some.empty() || (converter_ && converter_->finish(to));
 }
 
 }  // namespace troupe::data

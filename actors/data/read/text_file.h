@@ -1,30 +1,36 @@
-// The text of a file in UTF-8, with \n at the ends of lines or \r\n.
+// The text of a file in UTF-8, with \n at the ends of lines or \r\n. A container such as Parquet gives JSON
+// Lines.
 //
 // The reader owns it and uses it from one thread. Errors: as Bytes; InvalidArgument if the file is not text.
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "actors/data/read/bytes.h"
+#include "troupe/detail/data_chain.h"
 #include "troupe/text.h"
 
 namespace troupe::data {
 
 class TextFile {
  public:
-  TextFile(const std::string& path, const std::string& encoding);
+  TextFile(const File& file, const detail::Settings& settings);
+  const std::optional<Format>& container() const { return container_; }
+  std::string schema() const { return bytes_->schema(); }
   std::string_view head() const { return begin_; }  // The first text, until read() is called.
   bool read(std::string& to);                       // appends some more; false: the end
   // Whether its bytes are the text, but for a mark at their beginning: then it can be read from any line.
-  bool is_plain() const { return !bytes_->is_packed() && !converter_ && !has_old_lines_; }
+  bool is_plain() const { return bytes_->is_local_file() && !converter_ && !has_old_lines_; }
   std::uint64_t position() const { return bytes_->position(); }
 
  private:
   void take(std::string_view bytes, std::string& to);
 
   std::unique_ptr<Bytes> bytes_;
+  std::optional<Format> container_;
   std::string begin_;  // was read already
   std::unique_ptr<text::Converter> converter_;
   bool has_old_lines_ = false;  // that end with \r alone

@@ -1,44 +1,40 @@
 // <troupe/data.h>: rows, kept or as they come, and batches of them.
-#include <fmt/core.h>
-
 #include <algorithm>
-#include <cstring>
-#include <filesystem>
 #include <memory>
 #include <optional>
 #include <utility>
 
+#include "actors/data/cache/code_identity.h"
+#include "actors/data/cache/hash.h"
+#include "actors/data/cache/shelf.h"
+#include "actors/data/rows/batch_tensors.h"
 #include "actors/data/rows/rows_file.h"
-#include "actors/data/rows/shelf.h"
 #include "actors/data/run/flow.h"
 #include "troupe/data.h"
 #include "troupe/errors.h"
 #include "troupe/order.h"
-#include "troupe/text.h"
 
 namespace troupe::data {
 namespace {
 
-Batch batch_of(const RowList& rows, std::size_t from, std::size_t count) {
-  Dims shape{static_cast<std::int64_t>(count), rows.length};
-  Batch out{Tensor::empty(DType::i32, shape), Tensor::empty(DType::boolean, shape)};
-  auto tokens = out.tokens.span<std::int32_t>();
-  auto mask = out.mask.span<bool>();
-  if (count > 0) std::memcpy(tokens.data(), &rows.tokens[from * rows.length], tokens.size_bytes());
-  for (std::size_t row = 0; row < count; ++row) {
-    bool* begin = &mask[row * rows.length];
-    std::uint32_t used = std::min(rows.used[from + row], rows.length);
-    std::memset(begin, 1, used);
-    std::memset(begin + used, 0, rows.length - used);
+std::string key_of_steps(const detail::Chain& chain, const Tokeniser& tokeniser) {
+  Hash hash;
+  bool has_function_without_arguments = false;
+  for (const detail::Step& step : chain.steps) {
+    hash.add(static_cast<int>(step.kind)).add(step.bands).add(step.rows).add(step.words).add(step.equal);
+    if (step.kind != detail::StepKind::function) continue;
+    hash.add(program_identity()).add(step.function).add(step.arguments);
+    has_function_without_arguments |= step.arguments.empty();
   }
-  return out;
+  hash.add(
+      dependency_identity(chain.file_dependencies, chain.value_dependencies, has_function_without_arguments));
+  return hash.add(tokeniser.json()).end();
 }
 
 // Gives the texts of a chain as rows.
 class RowFlow {
  public:
-  RowFlow(const detail::Chain& chain, const Tokeniser& tokeniser, std::uint32_t length, bool pads)
-      : flow_(chain, &tokeniser), packer_(length, tokeniser.end(), pads) {}
+  RowFlow(Flow& flow, Packer packer) : flow_(flow), packer_(std::move(packer)) {}
   // Some more; empty at the end.
   RowList next() {
     while (!is_over_ && packer_.tokens() < kSomeTokens) {
@@ -57,12 +53,11 @@ class RowFlow {
     }
     return packer_.take();
   }
-  const Report& report() const { return flow_.report(); }
 
  private:
   static constexpr std::size_t kSomeTokens = 1 << 14;  // a whole block of short texts, padded, has gigabytes
 
-  Flow flow_;
+  Flow& flow_;
   Packer packer_;
   Block block_;
   std::size_t text_ = 0;  // the next of it
@@ -70,28 +65,6 @@ class RowFlow {
 };
 
 }  // namespace
-
-struct Prepared::State {
-  explicit State(const std::string& path) : file(path) {}
-  RowsFile file;
-};
-
-Prepared::Prepared(const std::string& name)
-    : name_(name), state_(std::make_shared<const State>(Blobs().path(name))) {}
-std::uint64_t Prepared::rows() const { return state_->file.rows(); }
-std::uint32_t Prepared::length() const { return state_->file.length(); }
-
-Batch Prepared::take(std::span<const std::uint64_t> rows) const {
-  RowList out{length(), {}, {}};
-  for (std::uint64_t row : rows) state_->file.add(row, out);
-  return batch_of(out, 0, rows.size());
-}
-
-Batch Prepared::batch(std::uint64_t seed, std::uint64_t number, std::uint32_t size) const {
-  if (rows() == 0)
-    throw_failure(Error(ErrorKind::invalid_argument, "cannot create a batch: the dataset has no rows"));
-  return take(order::samples_between(seed, number * size, (number + 1) * size, rows()));
-}
 
 Rows::Rows(detail::Chain chain, Tokeniser tokeniser, std::uint32_t length, bool pads)
     : chain_(std::move(chain)), tokeniser_(std::move(tokeniser)), length_(length), pads_(pads) {
@@ -111,43 +84,42 @@ Batches Rows::batch(std::uint32_t rows) const {
   return {*this, rows};
 }
 
-std::string Rows::cache_key() const {
-  return key_of({chain_, tokeniser_, length_, pads_},
-                find_inputs(chain_.places, chain_.settings.aside).files);
-}
+Prepared Rows::prepare() const { return build(true); }
+Prepared Rows::rebuild() const { return build(false); }
 
-Prepared Rows::prepare() const {
-  std::string key = cache_key();
-  const std::string& bad_records = chain_.settings.aside;
-  std::error_code ignored;
-  if (!bad_records.empty() && !std::filesystem::exists(bad_records, ignored)) return build(key);
-  std::optional<std::string> blob = Shelf().find(key);
-  if (!blob) return build(key);
-  Prepared cached(*blob);
-  text::StatusLine().print(
-      fmt::format("data: using {} cached rows of {}; call rebuild() to run the pipeline again", cached.rows(),
-                  chain_.places.front()));
-  return cached;
-}
-
-Prepared Rows::rebuild() const { return build(cache_key()); }
-
-Prepared Rows::build(const std::string& key) const {
+Prepared Rows::build(bool may_use_cache) const {
+  const detail::Settings& settings = chain_.settings;
+  Inputs inputs = find_inputs(chain_.places, settings);
+  std::string plan_key = key_of_steps(chain_, tokeniser_);
+  std::string key = Hash()
+                        .add(plan_key)
+                        .add(settings)
+                        .add(settings.is_strict)
+                        .add(inputs.files)
+                        .add(length_)
+                        .add(pads_)
+                        .end();
   Shelf shelf;
-  RowFlow flow(chain_, tokeniser_, length_, pads_);
+  // The file of bad records is written from the cached blocks.
+  if (may_use_cache && settings.aside.empty())
+    if (auto cached = shelf.find(key, chain_.places.front())) return *cached;
+  Flow flow(chain_, inputs, &tokeniser_, may_use_cache ? BlockCache::Mode::reuse : BlockCache::Mode::replace,
+            plan_key);
+  RowFlow row_flow(flow, {length_, tokeniser_.end(), pads_});
   RowsWriter writer(length_, tokeniser_.size());
-  for (RowList rows = flow.next(); rows.size() > 0; rows = flow.next()) writer.add(rows);
+  for (RowList rows = row_flow.next(); rows.size() > 0; rows = row_flow.next()) writer.add(rows);
   writer.finish();
-  return Prepared(
-      shelf.add(flow.report().damaged_files.empty() ? key : key_of_incomplete(key), writer.path()));
+  return shelf.add(key, writer.path(), flow.report());
 }
 
 struct Batches::Iterator::State {
   State(const Rows& rows, std::uint32_t its_size) : size(its_size), seed(rows.seed_) {
-    if (rows.is_shuffled_)
+    if (rows.is_shuffled_) {
       prepared.emplace(rows.prepare());
-    else
-      flow.emplace(rows.chain_, rows.tokeniser_, rows.length_, rows.pads_);
+    } else {
+      blocks.emplace(rows.chain_, find_inputs(rows.chain_.places, rows.chain_.settings), &rows.tokeniser_);
+      flow.emplace(*blocks, Packer(rows.length_, rows.tokeniser_.end(), rows.pads_));
+    }
     rest.length = rows.length_;
   }
 
@@ -178,8 +150,9 @@ struct Batches::Iterator::State {
   std::uint32_t size;
   std::uint64_t seed, number = 0;
   std::optional<Prepared> prepared;
-  std::optional<RowFlow> flow;  // else
-  RowList rest;                 // that has come, from `at` on
+  std::optional<Flow> blocks;  // else
+  std::optional<RowFlow> flow;
+  RowList rest;  // that has come, from `at` on
   std::size_t at = 0;
   bool is_over = false;
   Batch batch;

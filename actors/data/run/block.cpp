@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "actors/data/records/record_work.h"
 #include "actors/data/run/slices.h"
 #include "actors/data/run/steps.h"
 #include "actors/data/text/utf8.h"
@@ -11,19 +12,6 @@
 
 namespace troupe::data {
 namespace {
-
-// The last one stays: the next piece wants the same.
-Tokeniser tokeniser_of(const ObjectRef<std::string>& json) {
-  static std::mutex mutex;
-  static ObjectId last;
-  static std::optional<Tokeniser> known;
-  std::lock_guard lock(mutex);
-  if (!known || last != json.id()) {
-    known.emplace(Tokeniser::parse(std::string(*json.get())));
-    last = json.id();
-  }
-  return *known;
-}
 
 Block block_of_text(const Plan& plan, std::string_view text, const Layout& layout, bool tries_each) {
   std::optional<Tokeniser> tokeniser;
@@ -40,29 +28,36 @@ Block block_of_text(const Plan& plan, std::string_view text, const Layout& layou
   if (plan.threads <= 1) {
     Block out;
     out.text.reserve(text.size());
-    each_record(text, layout, [&](Record&& record) { steps.take(record, out); });
+    each_record(text, layout, [&](RawRecord&& record) { steps.take(record, out); });
     return finished(std::move(out));
   }
-  std::vector<Record> records;
-  each_record(text, layout, [&](Record&& record) { records.push_back(std::move(record)); });
-  return in_slices(records, plan.threads, [&](std::span<Record> some) {
+  std::vector<RawRecord> records;
+  each_record(text, layout, [&](RawRecord&& record) { records.push_back(std::move(record)); });
+  return in_slices(records, plan.threads, [&](std::span<RawRecord> some) {
     Block slice;
     Steps its_steps = steps;
-    for (Record& record : some) its_steps.take(record, slice);
+    for (RawRecord& record : some) its_steps.take(record, slice);
     return finished(std::move(slice));
   });
+}
+
+Block process_texts(const Plan& plan, std::string_view text, const Layout& layout) {
+  try {
+    return block_of_text(plan, text, layout, false);
+  } catch (const InvalidArgument&) {  // the tokeniser gets all texts at once, and fails on one of them
+    return block_of_text(plan, text, layout, true);
+  }
 }
 
 Block block_of(const Plan& plan, const Piece& piece) {
   std::string own;
   if (piece.end > 0) own = read_lines(piece.path, piece.begin, piece.end);
   const std::string& text = piece.end > 0 ? own : piece.part.text;
-  Block out;
-  try {
-    out = block_of_text(plan, text, piece.part.layout, false);
-  } catch (const InvalidArgument&) {  // the tokeniser gets all texts at once, and fails on one of them
-    out = block_of_text(plan, text, piece.part.layout, true);
-  }
+  const Layout& layout = piece.part.layout;
+  Block out = layout.has_fields ? process_records(plan, text, layout) : process_texts(plan, text, layout);
+  out.warnings.insert(out.warnings.end(), piece.part.warnings.begin(), piece.part.warnings.end());
+  out.schema = piece.part.schema;
+  for (Origin& origin : out.origins) origin.line += piece.part.lines_before;
   out.lines = lines_in(text) + piece.part.lines_before;
   for (BrokenRecord& broken : out.broken) broken.line += piece.part.lines_before;
   return out;
@@ -72,16 +67,29 @@ bool fits_a_message(const Block& block) {
   constexpr std::size_t kMost = 56 << 20;  // of 64 MiB
   std::size_t size = block.text.size() + std::span(block.tokens).size_bytes() +
                      std::span(block.digests).size_bytes() + 2 * std::span(block.ends).size_bytes();
+  size += block.loss_mask.size() + std::span(block.origins).size_bytes();
   for (const BrokenRecord& one : block.broken) size += sizeof one + one.problem.size() + one.text.size();
   return size < kMost;
 }
 
 }  // namespace
 
+Tokeniser tokeniser_of(const ObjectRef<std::string>& json) {
+  static std::mutex mutex;
+  static ObjectId last;
+  static std::optional<Tokeniser> known;
+  std::lock_guard lock(mutex);
+  if (!known || last != json.id()) {
+    known.emplace(Tokeniser::parse(std::string(*json.get())));
+    last = json.id();
+  }
+  return *known;
+}
+
 Worked work(const Plan& plan, const Piece& piece) {
   Block block = block_of(plan, piece);
-  if (!fits_a_message(block)) return {{}, piece};
-  return {std::move(block), std::nullopt};
+  if (!fits_a_message(block)) return {{}, true};
+  return {std::move(block), false};
 }
 
 // A function of its own, so that it runs again when the object is lost.

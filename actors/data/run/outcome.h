@@ -8,6 +8,8 @@
 
 namespace troupe::data {
 
+inline constexpr int kMaxRetries = 10;  // Of work whose process dies.
+
 // Errors of the library keep their kind; a death names the place.
 template <class R>
 R outcome_of(Future<R>& future, const std::string& place) {

@@ -5,15 +5,16 @@
 #include <algorithm>
 #include <span>
 
+#include "actors/data/read/formats.h"
+#include "troupe/text.h"
+
 namespace troupe::data {
 
 std::string describe_inputs(const std::map<Format, std::size_t>& files_by_format) {
-  const std::map<Format, const char*> names{
-      {Format::text, "text"}, {Format::json_lines, "JSON"}, {Format::csv, "CSV"}};
   std::vector<std::string> parts;
   parts.reserve(files_by_format.size());
   for (auto [format, count] : files_by_format)
-    parts.push_back(fmt::format("{} {} file{}", count, names.at(format), count == 1 ? "" : "s"));
+    parts.push_back(fmt::format("{} {} file{}", count, format_name(format), count == 1 ? "" : "s"));
   return fmt::format("data: reading {}", fmt::join(parts, ", "));
 }
 
@@ -26,19 +27,34 @@ std::string describe_skipped(const std::vector<std::string>& paths) {
       paths.size() > kMaxShown ? fmt::format(" and {} more", paths.size() - kMaxShown) : "");
 }
 
-void show_progress(text::StatusLine& status, const Report& report, double seconds, std::size_t readers,
-                   bool is_end) {
+std::string describe_progress(const Report& report, double seconds, std::size_t readers) {
   auto done = static_cast<double>(report.bytes);
-  std::string line = fmt::format(
-      "data: {}/{}  {} records, {} malformed  {} tokens  {}/s  {} readers", text::format_size(done),
-      text::format_size(static_cast<double>(report.all_bytes)), report.records, report.broken, report.tokens,
-      text::format_size(done / std::max(seconds, 1e-3)), readers);
-  if (!is_end) return status.update(line);
-  if (status.is_terminal()) status.print(line);
-  if (report.broken == 0) return;
-  const BrokenRecord& first = report.examples[0];
-  status.print(fmt::format("data: skipped {} malformed records of {}. The first is {}:{}: {}", report.broken,
-                           report.records, first.file, first.line, first.problem));
+  std::string output = fmt::format("{} tokens", report.tokens);
+  if (report.tokens == 0 && !report.steps.empty())
+    output = fmt::format("{} after {}", report.steps.back().output, report.steps.back().name);
+  return fmt::format("data: {}/{}  {} records, {} malformed  {}  {}/s  {} readers", text::format_size(done),
+                     text::format_size(static_cast<double>(report.all_bytes)), report.records, report.broken,
+                     output, text::format_size(done / std::max(seconds, 1e-3)), readers);
+}
+
+std::string describe_step(const StepReport& step) {
+  std::vector<std::string> notes;
+  notes.reserve(step.notes.size());
+  for (const auto& [note, count] : step.notes) notes.push_back(fmt::format("{} {}", count, note));
+  std::string line = fmt::format("{}: {} -> {} records", step.name, step.input, step.output);
+  return notes.empty() ? line : fmt::format("{} ({})", line, fmt::join(notes, ", "));
+}
+
+std::string describe_result(const Report& report) {
+  std::vector<std::string> lines;
+  lines.reserve(report.steps.size() + 1);
+  for (const StepReport& step : report.steps) lines.push_back("data: " + describe_step(step));
+  if (report.broken > 0) {
+    const BrokenRecord& first = report.examples[0];
+    lines.push_back(fmt::format("data: skipped {} malformed records of {}. The first is {}:{}: {}",
+                                report.broken, report.records, first.file, first.line, first.problem));
+  }
+  return fmt::format("{}", fmt::join(lines, "\n"));
 }
 
 }  // namespace troupe::data

@@ -9,10 +9,10 @@ const LibraryClasses<Reader> known;
 
 }  // namespace
 
-Part Reader::read(const std::string& path, const detail::Settings& settings, std::uint64_t number) {
-  if (!parts_ || path != path_ || number < next_) {
-    parts_ = std::make_unique<Parts>(path, settings);
-    path_ = path;
+Part Reader::read(const File& file, const detail::Settings& settings, std::uint64_t number) {
+  if (!parts_ || file.path != path_ || number < next_) {
+    parts_ = std::make_unique<Parts>(file, settings);
+    path_ = file.path;
     next_ = 0;
   }
   for (; next_ < number; ++next_) (void)parts_->next();

@@ -15,7 +15,7 @@ namespace troupe::data {
 class Reader {
  public:
   // The part of that number. Whoever asks for one after the other gets each at once.
-  Part read(const std::string& path, const detail::Settings& settings, std::uint64_t number);
+  Part read(const File& file, const detail::Settings& settings, std::uint64_t number);
 
  private:
   std::string path_;

@@ -25,7 +25,8 @@ void append(Block& to, const Block& more) {
 
 }  // namespace
 
-Block in_slices(std::span<Record> records, int threads, const std::function<Block(std::span<Record>)>& work) {
+Block in_slices(std::span<RawRecord> records, int threads,
+                const std::function<Block(std::span<RawRecord>)>& work) {
 #ifdef __SANITIZE_THREAD__  // libtbb is built without the sanitizer, which would take its tasks for races
   threads = 1;
 #endif

@@ -10,6 +10,7 @@
 namespace troupe::data {
 
 // The same block as `work` makes of all records at once.
-Block in_slices(std::span<Record> records, int threads, const std::function<Block(std::span<Record>)>& work);
+Block in_slices(std::span<RawRecord> records, int threads,
+                const std::function<Block(std::span<RawRecord>)>& work);
 
 }  // namespace troupe::data

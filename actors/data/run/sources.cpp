@@ -10,23 +10,23 @@ namespace troupe::data {
 namespace {
 
 constexpr std::size_t kMostLanes = 64;  // files that are looked at
-constexpr int kRetries = 10;            // of a part whose reader dies
 
 }  // namespace
 
-Sources::Sources(Inputs inputs, detail::Settings settings)
-    : skipped_(std::move(inputs.skipped)), settings_(std::move(settings)) {
-  for (File& file : inputs.files) {
+Sources::Sources(const std::vector<File>& files, detail::Settings settings,
+                 std::function<Progress(const File&)> progress_of)
+    : progress_of_(std::move(progress_of)), settings_(std::move(settings)) {
+  for (const File& file : files) {
     try {
-      Parts parts(file.path, settings_);
+      Parts parts(file, settings_);
       parts.check_header();
-      ++files_by_format_[parts.layout().format];
-      files_.push_back(std::move(file));
+      ++files_by_format_[parts.stored_format()];
+      inputs_.push_back({file, parts.layout(), parts.has_free_lines()});
     } catch (const InvalidArgument& error) {
       skip_damaged(error);
     }
   }
-  if (files_.empty())
+  if (inputs_.empty())
     throw_failure(Error(ErrorKind::invalid_argument,
                         "no input file can be read; the first error is: " + damaged_.at(0)));
 }
@@ -41,27 +41,26 @@ Sources::~Sources() {
 }
 
 std::uint64_t Sources::bytes() const {
-  return std::accumulate(files_.begin(), files_.end(), std::uint64_t{0},
-                         [](std::uint64_t sum, const File& file) { return sum + file.size; });
+  return std::accumulate(inputs_.begin(), inputs_.end(), std::uint64_t{0},
+                         [](std::uint64_t sum, const Input& input) { return sum + input.file.size; });
 }
 
 void Sources::ask(Lane& lane) {
   std::size_t ahead = &lane == &lanes_.front() ? Pace::kAheadInTurn : Pace::kAheadBehind;
   while (lane.coming.size() < ahead)
-    lane.coming.push_back(lane.reader.with(CallOptions().retries(kRetries))
-                              .call<&Reader::read>(lane.file->path, settings_, lane.at++));
+    lane.coming.push_back(lane.reader.with(CallOptions().retries(kMaxRetries))
+                              .call<&Reader::read>(lane.input->file, settings_, lane.next_request++));
 }
 
 void Sources::look_ahead() {
-  auto busy = static_cast<std::size_t>(
-      std::count_if(lanes_.begin(), lanes_.end(), [](const Lane& lane) { return !lane.is_free; }));
-  while (opened_ < files_.size() && (lanes_.empty() || (busy < readers() && lanes_.size() < kMostLanes))) {
+  auto busy = static_cast<std::size_t>(std::ranges::count_if(lanes_, &Lane::has_reader));
+  while (opened_ < inputs_.size() && (lanes_.empty() || (busy < readers() && lanes_.size() < kMostLanes))) {
     Lane& lane = lanes_.emplace_back();
-    lane.file = &files_[opened_++];
-    Parts parts(lane.file->path, settings_);
-    lane.layout = parts.layout();
-    lane.is_free = parts.has_free_lines();
-    if (lane.is_free) continue;
+    lane.input = &inputs_[opened_++];
+    lane.progress = progress_of_(lane.input->file);
+    lane.next_request = lane.progress.pieces;
+    lane.has_reader = !lane.input->is_free && !lane.progress.is_complete;
+    if (!lane.has_reader) continue;
     ++busy;
     if (idle_.empty()) {
       readers_.push_back(spawn<Reader>(ActorOptions().max_restarts(-1)));
@@ -74,48 +73,50 @@ void Sources::look_ahead() {
 }
 
 void Sources::end_first() {
-  if (!lanes_.front().is_free) idle_.push_back(lanes_.front().reader);
+  if (lanes_.front().has_reader) idle_.push_back(lanes_.front().reader);
   lanes_.pop_front();
 }
 
-Sources::Next Sources::cut(Lane& lane) {
-  std::uint64_t end = std::min<std::uint64_t>(lane.at + kPart, lane.file->size);
-  Next out{{lane.file->path, lane.at, end, {{}, lane.layout}},
-           end - lane.at,
-           !std::exchange(lane.has_begun, true)};
-  lane.at = end;
-  if (end == lane.file->size) end_first();
-  return out;
+void Sources::cut(const Lane& lane, Next& next) const {
+  std::uint64_t begin = next.number * kPart;
+  std::uint64_t end = std::min<std::uint64_t>(begin + kPart, next.file->size);
+  next.piece = {next.file->path, begin, end, {{}, lane.input->layout}};
+  next.bytes = end - begin;
+  next.ends_file = end == next.file->size;
 }
 
-Sources::Next Sources::take(Lane& lane, std::size_t most) {
+void Sources::take(Lane& lane, std::size_t most, Next& next) {
   bool has_waited = !lane.coming.front().ready();
-  Part part{{}, lane.layout, 0, true};  // An empty last part ends a damaged file.
+  Part part{{}, lane.input->layout, 0, true};  // An empty last part ends a damaged file.
   try {
-    part = outcome_of(lane.coming.front(), lane.file->path);
+    part = outcome_of(lane.coming.front(), next.file->path);
   } catch (const InvalidArgument& error) {
     skip_damaged(error);
+    next.is_damaged = true;
   }
   lane.coming.pop_front();
   pace_.took_part(has_waited, most);
-  std::uint64_t done = part.is_last ? lane.file->size : std::min(part.read, lane.file->size);
-  bool is_last = part.is_last;
-  Next out{{lane.file->path, 0, 0, std::move(part)},
-           done - std::exchange(lane.done, done),
-           !std::exchange(lane.has_begun, true)};
-  is_last ? end_first() : ask(lane);
-  return out;
+  std::uint64_t done = part.is_last ? next.file->size : std::min(part.read, next.file->size);
+  next.bytes = done - std::min(std::exchange(lane.progress.bytes, done), done);
+  next.ends_file = part.is_last;
+  next.piece = {next.file->path, 0, 0, std::move(part)};
+  if (!next.ends_file) ask(lane);
 }
 
 std::optional<Sources::Next> Sources::next(std::size_t most) {
-  for (;;) {
-    look_ahead();
-    if (lanes_.empty()) return std::nullopt;
-    Lane& lane = lanes_.front();
-    if (!lane.is_free) return take(lane, most);
-    if (lane.at < lane.file->size) return cut(lane);
-    end_first();  // an empty one
-  }
+  look_ahead();
+  if (lanes_.empty()) return std::nullopt;
+  Lane& lane = lanes_.front();
+  Next next{&lane.input->file, lane.next_piece++};
+  next.is_done = next.number < lane.progress.pieces;
+  if (next.is_done)
+    next.ends_file = lane.progress.is_complete && lane.next_piece == lane.progress.pieces;
+  else if (lane.has_reader)
+    take(lane, most, next);
+  else
+    cut(lane, next);
+  if (next.ends_file) end_first();
+  return next;
 }
 
 }  // namespace troupe::data

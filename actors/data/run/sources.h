@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -24,34 +25,47 @@ namespace troupe::data {
 
 class Sources {
  public:
+  struct Progress {  // The first pieces of a file, which need not be read.
+    std::uint64_t pieces = 0;
+    std::uint64_t bytes = 0;
+    bool is_complete = false;
+  };
   // Checks the start of every file, so that an unsupported file is rejected before any work is done.
-  Sources(Inputs inputs, detail::Settings settings);
+  Sources(const std::vector<File>& files, detail::Settings settings,
+          std::function<Progress(const File&)> progress_of);
   ~Sources();
   Sources(const Sources&) = delete;
   Sources& operator=(const Sources&) = delete;
 
   struct Next {
+    const File* file = nullptr;  // Valid as long as the sources.
+    std::uint64_t number = 0;    // Of the piece in its file.
+    bool is_done = false;        // Progress covers it, and the members below are not set.
     Piece piece;
     std::uint64_t bytes = 0;  // of the file, that are dealt with after it
-    bool begins_file = false;
+    bool ends_file = false;
+    bool is_damaged = false;
   };
   // Waits until it is read. `most`: readers that may be at work.
   std::optional<Next> next(std::size_t most);
   std::size_t readers() const { return pace_.readers(); }
   std::uint64_t bytes() const;  // of all files
   const std::map<Format, std::size_t>& files_by_format() const { return files_by_format_; }
-  const std::vector<std::string>& skipped_files() const { return skipped_; }
   // Returns the errors of the damaged files that were skipped since the last call.
   std::vector<std::string> take_damaged_files() { return std::exchange(damaged_, {}); }
 
  private:
-  struct Lane {  // a file
-    const File* file;
-    bool is_free;            // cut anywhere, and read by whoever works on it
-    std::uint64_t at = 0;    // the next byte to be given, or the next part to be asked for
-    std::uint64_t done = 0;  // bytes that its parts have come from
-    bool has_begun = false;
+  struct Input {
+    File file;
     Layout layout;
+    bool is_free = false;  // It can be cut anywhere, and the workers read it themselves.
+  };
+  struct Lane {  // An open file.
+    const Input* input = nullptr;
+    Progress progress;
+    bool has_reader = false;
+    std::uint64_t next_piece = 0;
+    std::uint64_t next_request = 0;  // The next part that the reader is asked for.
     Handle<Reader> reader;
     std::deque<Future<Part>> coming;
   };
@@ -59,12 +73,13 @@ class Sources {
   void skip_damaged(const InvalidArgument& error);
   void look_ahead();
   void ask(Lane& lane);
-  Next cut(Lane& lane);
-  Next take(Lane& lane, std::size_t most);
+  void cut(const Lane& lane, Next& next) const;
+  void take(Lane& lane, std::size_t most, Next& next);
   void end_first();
 
-  std::vector<File> files_;
-  std::vector<std::string> skipped_, damaged_;
+  std::vector<Input> inputs_;
+  std::vector<std::string> damaged_;
+  std::function<Progress(const File&)> progress_of_;
   std::map<Format, std::size_t> files_by_format_;
   detail::Settings settings_;
   std::size_t opened_ = 0;

@@ -1,7 +1,6 @@
 #include "actors/data/run/steps.h"
 
 #define XXH_INLINE_ALL
-#include <fmt/core.h>
 #include <xxhash.h>
 
 #include <exception>
@@ -11,21 +10,8 @@
 #include "actors/data/text/normalise.h"
 #include "actors/data/text/utf8.h"
 #include "troupe/errors.h"
-#include "troupe/text.h"
 
 namespace troupe::data {
-namespace {
-
-std::string not_utf8(std::string_view text) {
-  std::size_t at = text::valid_utf8_prefix(text);
-  return fmt::format(
-      "invalid UTF-8: byte {} is 0x{:02X}; if the file uses another encoding, set it, for example with "
-      "ReadOptions().encoding(\"windows-1252\")",
-      at + 1, static_cast<unsigned>(static_cast<unsigned char>(text[at])));
-}
-
-}  // namespace
-
 Steps::Steps(const std::vector<detail::Step>& steps, bool are_texts, const Tokeniser* tried)
     : are_texts_(are_texts), tried_(tried) {
   for (const detail::Step& step : steps) {
@@ -64,12 +50,12 @@ inline void Steps::add(Block& out) {
   digests_.clear();
 }
 
-void Steps::take(Record& record, Block& out) {
+void Steps::take(RawRecord& record, Block& out) {
   if (record.problem.empty() && is_blank(record.text)) return;
   ++out.records;
   if (record.problem.empty() && !are_texts_) {
     if (!is_utf8(record.text))
-      record.problem = not_utf8(record.text);
+      record.problem = describe_invalid_utf8(record.text);
     else if (record.text.find('\0') != record.text.npos)
       record.problem = "the record contains a NUL byte";
   }

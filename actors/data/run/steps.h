@@ -16,7 +16,7 @@ class Steps {
   // `are_texts`: all records are known to be UTF-8 without a byte 0. `tried`, if any, is the last step: what
   // it cannot take is broken.
   Steps(const std::vector<detail::Step>& steps, bool are_texts, const Tokeniser* tried);
-  void take(Record& record, Block& out);  // as text
+  void take(RawRecord& record, Block& out);  // as text
 
  private:
   bool is_wanted(std::string& text);

@@ -1,7 +1,8 @@
-// UTF-8 checks for bulk data. Both functions are pure.
+// UTF-8 checks for bulk data. All functions are pure.
 #pragma once
 
 #include <cstddef>
+#include <string>
 #include <string_view>
 
 namespace troupe::data {
@@ -10,5 +11,9 @@ namespace troupe::data {
 bool is_utf8(std::string_view text);
 // Returns the number of bytes (0 to 3) of an incomplete character at the end.
 std::size_t unfinished(std::string_view text);
+// Returns a message about the first invalid byte of the text.
+std::string describe_invalid_utf8(std::string_view text);
+// Returns whether valid UTF-8 has a character that this system's version of Unicode does not define.
+bool has_unassigned_character(std::string_view text);
 
 }  // namespace troupe::data

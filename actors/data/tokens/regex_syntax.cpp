@@ -8,6 +8,7 @@
 #include <cctype>
 #include <utility>
 
+#include "actors/data/tokens/newer_characters.h"
 #include "troupe/errors.h"
 
 namespace troupe::data {
@@ -74,12 +75,19 @@ class RegexTranslator {
   // In PCRE2, the bare name of a script also matches the punctuation that the script shares with others.
   void translate_property(std::string_view escape) {
     if (!rest_.starts_with('{')) reject(fmt::format("{} without braces", escape));
-    out_ += escape;
-    out_ += take(rest_.starts_with("{^") ? 2 : 1);
+    bool is_negated = (escape[1] == 'P') != (take(rest_.starts_with("{^") ? 2 : 1).size() == 2);
     std::string_view name = take(rest_.find('}'));
-    if (is_script_name(name)) out_ += "sc:";
-    out_ += name;
-    out_ += take(1);
+    add_property(is_script_name(name) ? fmt::format("sc:{}", name) : std::string(name), is_negated, take(1));
+  }
+
+  void add_property(const std::string& name, bool is_negated, std::string_view closing) {
+    std::string newer = newer_characters(name);
+    if (newer.empty() || (in_class_ && is_negated))
+      out_ += fmt::format("\\{}{{{}{}", is_negated ? 'P' : 'p', name, closing);
+    else if (in_class_)  // The property comes last, so that a following hyphen does not extend a range.
+      out_ += fmt::format("{}\\p{{{}{}", newer, name, closing);
+    else
+      out_ += fmt::format("[{}\\p{{{}{}{}]", is_negated ? "^" : "", name, closing, newer);
   }
 
   void translate_in_class() {

@@ -7,65 +7,46 @@
 #include <sstream>
 #include <utility>
 
-#include "actors/data/text/normalise.h"
 #include "actors/data/text/utf8.h"
-#include "actors/data/tokens/form.h"
-#include "actors/data/tokens/merger.h"
-#include "actors/data/tokens/pattern.h"
-#include "actors/data/tokens/word_coder.h"
+#include "actors/data/tokens/byte_level_bpe.h"
+#include "actors/data/tokens/package_tokenizer.h"
 #include "troupe/errors.h"
-#include "troupe/text.h"
 
 namespace troupe::data {
+namespace {
+
+void check_token(Token token, std::uint32_t size) {
+  if (token >= size)
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("token ID {} is out of range: the vocabulary size is {}", token, size)));
+}
+
+}  // namespace
 
 struct Tokeniser::State {
-  explicit State(std::string its_json) : json(std::move(its_json)), form(read_form(json)), merger(form) {
-    for (const std::string& one : form.expressions) patterns.emplace_back(one);
-    for (Token i = 0; i < form.tokens.size(); ++i) numbers.emplace(form.tokens[i], i);
-    std::string all;
-    std::vector<std::string> texts;
-    for (const AddedToken& one : form.added) {
-      added_ids.emplace(one.text, one.token);
-      if (!one.is_special && !one.text.empty()) texts.push_back(one.text);
+  explicit State(std::string its_json) : json(std::move(its_json)) {
+    try {
+      native.emplace(json);
+    } catch (const InvalidArgument& unsupported) {
+      reason = unsupported.error().message;
+      use_package();
     }
-    std::sort(texts.begin(), texts.end(), [](auto& a, auto& b) { return a.size() > b.size(); });
-    for (const std::string& one : texts) all += (all.empty() ? "" : "|") + expression_of(one);
-    if (!all.empty()) added.emplace(all);
   }
 
-  void cut(std::string_view text, std::size_t level, std::vector<Token>& to) const {
-    if (level == patterns.size()) return merge(text, to);
-    std::uint64_t end = text.size();
-    if (level + 1 == patterns.size()) return words.encode(text, {&end, 1}, patterns.back(), to);
-    patterns[level].cut(text, [&](std::string_view piece, bool) { cut(piece, level + 1, to); });
+  void use_package() {
+    try {
+      package.emplace(json);
+    } catch (const Failure& failure) {
+      throw_failure(
+          Error(ErrorKind::invalid_argument, fmt::format("{}; {}", reason, failure.error().message)));
+    }
   }
-  void merge(std::string_view word, std::vector<Token>& to) const {
-    auto whole = form.takes_whole_words ? numbers.find(word) : numbers.end();
-    whole != numbers.end() ? to.push_back(whole->second) : merger.encode(word, to);
-  }
-  void encode_between(std::string_view text, std::vector<Token>& to) const {
-    if (!form.begins_with_space || text.empty() || text[0] == ' ') return cut(text, 0, to);
-    cut(" " + std::string(text), 0, to);
-  }
-  void encode(std::string_view text, std::vector<Token>& to) const {
-    if (!added) return encode_between(text, to);
-    added->cut(text, [&](std::string_view piece, bool is_added) {
-      is_added ? to.push_back(added_ids.at(piece)) : encode_between(piece, to);
-    });
-  }
-  bool has_only_words() const {
-    return patterns.size() == 1 && !added && !form.begins_with_space && form.normal_forms.empty();
-  }
+  const std::vector<AddedToken>& added() const { return native ? native->form().added : package->added(); }
 
   std::string json;
-  TokeniserForm form;
-  Merger merger;
-  std::vector<Pattern> patterns;
-  std::optional<Pattern> added;
-  std::unordered_map<std::string_view, Token> numbers;  // by bytes
-  std::unordered_map<std::string_view, Token>
-      added_ids;  // The vocabulary can have the same bytes under another ID.
-  WordCoder words{[this](std::string_view word, std::vector<Token>& to) { merge(word, to); }};
+  std::optional<ByteLevelBpe> native;
+  std::optional<PackageTokenizer> package;  // Used if there is no native tokenizer, for this reason.
+  std::string reason;
 };
 
 Tokeniser Tokeniser::parse(std::string json) {
@@ -86,7 +67,10 @@ void Tokeniser::save(const std::string& path) const {
 }
 
 const std::string& Tokeniser::json() const { return state_->json; }
-std::uint32_t Tokeniser::size() const { return static_cast<std::uint32_t>(state_->form.tokens.size()); }
+std::uint32_t Tokeniser::size() const {
+  return state_->native ? static_cast<std::uint32_t>(state_->native->form().tokens.size())
+                        : state_->package->size();
+}
 
 std::vector<Token> Tokeniser::encode(std::string_view text) const {
   std::vector<Token> out;
@@ -96,16 +80,9 @@ std::vector<Token> Tokeniser::encode(std::string_view text) const {
 }
 
 void Tokeniser::encode(std::string_view text, std::vector<Token>& to) const {
-  const bool is_whole = is_utf8(text);  // asked once: for each rest it would take quadratic time
-  while (!text.empty()) {
-    std::size_t good = is_whole ? text.size() : text::valid_utf8_prefix(text);
-    std::string_view piece = text.substr(0, good);
-    std::string normal;
-    for (const std::string& form : state_->form.normal_forms) piece = normal = normal_form(piece, form);
-    if (!piece.empty()) state_->encode(piece, to);
-    if (good < text.size()) state_->merger.encode(text.substr(good++, 1), to);
-    text.remove_prefix(good);
-  }
+  if (state_->native) return state_->native->encode(text, to);
+  std::uint64_t end = text.size();
+  state_->package->encode(text, {&end, 1}, to);
 }
 
 void Tokeniser::encode(std::string_view texts, std::span<std::uint64_t> ends, std::vector<Token>& to) const {
@@ -113,50 +90,56 @@ void Tokeniser::encode(std::string_view texts, std::span<std::uint64_t> ends, st
     throw_failure(
         Error(ErrorKind::invalid_argument,
               fmt::format("encode(): ends must be sorted and at most the size of texts ({})", texts.size())));
-  auto splits_a_character = [&](std::uint64_t end) {
-    return end < texts.size() && (texts[end] & 0xC0) == 0x80;
-  };
-  if (state_->has_only_words() && is_utf8(texts) &&
-      std::none_of(ends.begin(), ends.end(), splits_a_character))
-    return state_->words.encode(texts, ends, state_->patterns[0], to);
-  std::uint64_t begin = 0;
-  for (std::uint64_t& end : ends) {
-    encode(texts.substr(begin, end - begin), to);
-    begin = std::exchange(end, to.size());
-  }
+  state_->native ? state_->native->encode(texts, ends, to) : state_->package->encode(texts, ends, to);
 }
 
 const std::string& Tokeniser::bytes(Token token) const {
-  if (token >= size())
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              fmt::format("token ID {} is out of range: the vocabulary size is {}", token, size())));
-  return state_->form.tokens[token];
+  check_token(token, size());
+  if (state_->native) return state_->native->form().tokens[token];
+  auto added = std::ranges::find(state_->added(), token, &AddedToken::token);
+  if (added != state_->added().end()) return added->text;
+  throw_failure(
+      Error(ErrorKind::invalid_argument,
+            "only the tokens of byte-level BPE stand for fixed bytes; use decode() with this tokenizer"));
 }
 
 std::string Tokeniser::decode(std::span<const Token> tokens) const {
+  if (state_->package) {
+    for (Token token : tokens) check_token(token, size());
+    return state_->package->decode(tokens);
+  }
   std::string out;
   for (Token token : tokens) out += bytes(token);
   return out;
 }
 
 std::optional<Token> Tokeniser::find(std::string_view text) const {
-  if (auto added = state_->added_ids.find(text); added != state_->added_ids.end()) return added->second;
-  auto found = state_->numbers.find(text);
-  return found == state_->numbers.end() ? std::nullopt : std::optional(found->second);
+  return state_->native ? state_->native->find(text) : state_->package->find(text);
 }
 
 Token Tokeniser::end() const {
-  for (const char* name : {"<|endoftext|>", "<|end_of_text|>", "</s>", "<eos>"})
-    for (const AddedToken& one : state_->form.added)
+  for (const char* name : {"<|endoftext|>", "<|end_of_text|>", "</s>", "<eos>", "[SEP]"})
+    for (const AddedToken& one : state_->added())
       if (one.text == name) return one.token;
-  for (const AddedToken& one : state_->form.added)
+  for (const AddedToken& one : state_->added())
     if (one.is_special) return one.token;
   throw_failure(Error(ErrorKind::invalid_argument,
                       "the tokenizer has no special token to use as the end-of-sequence token"));
 }
 
+std::string TokenReader::add_in_context(Token token) {
+  context_.push_back(token);
+  std::string text = tokeniser_.decode(context_);
+  if (text.size() <= rest_.size() || text.ends_with("\uFFFD")) return {};
+  text.erase(0, rest_.size());
+  context_.erase(context_.begin(), context_.begin() + static_cast<std::ptrdiff_t>(returned_tokens_));
+  returned_tokens_ = context_.size();
+  rest_ = tokeniser_.decode(context_);
+  return text;
+}
+
 std::string TokenReader::add(Token token) {
+  if (tokeniser_.state_->package) return add_in_context(token);
   rest_ += tokeniser_.bytes(token);
   std::size_t whole = rest_.size() - unfinished(rest_);
   std::string out = rest_.substr(0, whole);

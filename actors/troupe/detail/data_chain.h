@@ -11,7 +11,7 @@
 
 namespace troupe::data {
 
-enum class Format : std::uint8_t { by_name, text, json_lines, csv };
+enum class Format : std::uint8_t { by_name, text, json_lines, csv, parquet, arrow, webdataset, wet };
 enum class Unit : std::uint8_t { line, paragraph, document };
 enum class Quoting : std::uint8_t { automatic, standard, none };
 struct Report;
@@ -26,6 +26,11 @@ struct Settings {
   std::string column = "text", encoding, aside;
   bool skips_damaged_files = false;
   Quoting quoting = Quoting::automatic;
+  std::string split;
+  std::vector<std::string> column_names;
+  bool has_fields = false;  // Whether whole records are read instead of one column.
+  // The fields that the steps use. A reader may omit other fields, unless both lists are empty.
+  std::vector<std::string> needed_fields, optional_fields;
 };
 
 enum class StepKind : std::uint8_t { function, tidy, deduplicate, near };

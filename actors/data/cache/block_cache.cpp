@@ -1,0 +1,115 @@
+#include "actors/data/cache/block_cache.h"
+
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <fstream>
+#include <span>
+#include <vector>
+
+#include "actors/data/cache/hash.h"
+#include "troupe/blob.h"
+#include "troupe/errors.h"
+#include "troupe/text.h"
+
+namespace troupe::data {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::uint64_t kMinFreeBytes = std::uint64_t{1} << 30;
+
+std::string block_header(const std::string& key, std::string_view content) {
+  return fmt::format("troupe block 1 {}\n", Hash().add(key).add(content).end());
+}
+
+}  // namespace
+
+BlockCache::BlockCache(Mode mode) : mode_(mode) {
+  if (!is_on()) return;
+  if (const char* size = std::getenv("TROUPE_DATA_CACHE_SIZE"); size != nullptr && *size != 0) {
+    try {
+      max_other_bytes_ = static_cast<std::uint64_t>(text::parse_size(size));
+    } catch (const InvalidArgument& error) {
+      throw_failure(Error(ErrorKind::invalid_argument, "TROUPE_DATA_CACHE_SIZE: " + error.error().message));
+    }
+  }
+  (void)Blobs();  // Creates the blob directory, or throws.
+  directory_ = fs::path(*blobs_path()) / "data-blocks";
+  if (max_other_bytes_ == 0) mode_ = Mode::off;
+}
+
+BlockCache::~BlockCache() {
+  if (stored_bytes_ > 0 || max_other_bytes_ == 0) evict();
+}
+
+std::optional<Block> BlockCache::find(const std::string& key) {
+  // When blocks are replaced, a block that this run has stored is still valid.
+  if (mode_ != Mode::reuse && !used_keys_.contains(key)) return std::nullopt;
+  std::error_code missing;
+  std::uint64_t size = fs::file_size(path_of(key), missing);
+  std::size_t header_size = block_header(key, {}).size();
+  if (missing || size < header_size) return std::nullopt;
+  std::string bytes(size, 0);
+  std::ifstream(path_of(key), std::ios::binary).read(bytes.data(), static_cast<std::streamsize>(size));
+  std::string_view content = std::string_view(bytes).substr(header_size);
+  if (!bytes.starts_with(block_header(key, content))) return std::nullopt;
+  fs::last_write_time(path_of(key), fs::file_time_type::clock::now(), missing);
+  used_keys_.insert(key);
+  Block block;
+  troupe::Reader reader(std::as_bytes(std::span(content)));
+  troupe::decode(reader, block);
+  return block;
+}
+
+// The rename protects concurrent readers. After a power loss, the checksum rejects an incomplete file.
+void BlockCache::store(const std::string& key, const Block& block) {
+  if (!is_on() || is_full_) return;
+  troupe::Writer encoded;
+  troupe::encode(encoded, block);
+  std::string_view content(reinterpret_cast<const char*>(encoded.bytes().data()), encoded.size());
+  std::error_code error;
+  fs::create_directories(path_of(key).parent_path(), error);
+  // The result of the run needs about as much space as its blocks.
+  bool has_space = !error && fs::space(directory_, error).available > kMinFreeBytes + stored_bytes_;
+  fs::path staged = fmt::format("{}.{}", path_of(key).string(), ::gettid());
+  bool is_written =
+      has_space && (std::ofstream(staged, std::ios::binary) << block_header(key, content) << content).flush();
+  if (is_written) fs::rename(staged, path_of(key), error);
+  if (is_written && !error) {
+    stored_bytes_ += content.size();
+    used_keys_.insert(key);
+    return;
+  }
+  fs::remove(staged, error);
+  is_full_ = true;
+  fmt::print(stderr,
+             "data: {} is short of space or not writable, so this run cannot be resumed beyond this point\n",
+             directory_.string());
+}
+
+void BlockCache::remove_used_blocks() {
+  std::error_code ignored;
+  for (const std::string& key : used_keys_) fs::remove(path_of(key), ignored);
+  used_keys_.clear();
+}
+
+void BlockCache::evict() const {
+  std::vector<std::pair<fs::file_time_type, fs::path>> others;
+  std::error_code error;
+  std::error_code ignored;
+  for (fs::recursive_directory_iterator at(directory_, error), end; !error && at != end; at.increment(error))
+    if (at->is_regular_file(ignored) && !used_keys_.contains(at->path().filename()))
+      others.emplace_back(at->last_write_time(ignored), at->path());
+  std::ranges::sort(others, std::greater());
+  std::uint64_t total = 0;
+  for (const auto& [time, path] : others) {
+    std::uint64_t size = fs::file_size(path, error);
+    total += error ? 0 : size;
+    if (total > max_other_bytes_) fs::remove(path, ignored);
+  }
+}
+
+}  // namespace troupe::data

@@ -1,0 +1,93 @@
+#include "actors/data/cache/code_identity.h"
+
+#include <link.h>
+
+#include <algorithm>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <set>
+#include <span>
+
+#include "actors/data/cache/hash.h"
+
+namespace troupe::data {
+namespace {
+
+// Returns the GNU build ID of a loaded executable or library, or an empty string.
+std::string build_id_of(const dl_phdr_info& object) {
+  for (const auto& segment : std::span(object.dlpi_phdr, object.dlpi_phnum)) {
+    if (segment.p_type != PT_NOTE) continue;
+    std::size_t alignment = std::max<std::size_t>(segment.p_align, 4);
+    auto aligned = [&](std::size_t size) { return (size + alignment - 1) / alignment * alignment; };
+    // NOLINTNEXTLINE(performance-no-int-to-ptr): the loader reports addresses as integers.
+    std::string_view notes(reinterpret_cast<const char*>(object.dlpi_addr + segment.p_vaddr),
+                           segment.p_memsz);
+    for (ElfW(Nhdr) note{}; notes.size() >= sizeof note;) {
+      std::memcpy(&note, notes.data(), sizeof note);
+      std::size_t content = aligned(sizeof note + note.n_namesz);
+      if (content + note.n_descsz > notes.size()) break;
+      if (note.n_type == NT_GNU_BUILD_ID && notes.substr(sizeof note).starts_with("GNU"))
+        return std::string(notes.substr(content, note.n_descsz));
+      notes.remove_prefix(std::min(content + aligned(note.n_descsz), notes.size()));
+    }
+  }
+  return {};
+}
+
+std::string hash_of_content(const std::string& path) {
+  std::ifstream in(path, std::ios::binary);
+  Hash hash;
+  std::vector<char> buffer(1 << 20);
+  while (in) {
+    in.read(buffer.data(), static_cast<std::streamsize>(buffer.size()));
+    hash.add(std::string_view(buffer.data(), static_cast<std::size_t>(in.gcount())));
+  }
+  return hash.end();
+}
+
+void add_command_line(Hash& hash) {
+  std::ifstream arguments("/proc/self/cmdline");
+  std::string argument;
+  std::getline(arguments, argument, '\0');  // The program's name.
+  while (std::getline(arguments, argument, '\0')) {
+    hash.add(argument);
+    for (const std::string& path : {argument, argument.substr(argument.find('=') + 1)}) {
+      std::error_code not_a_path;
+      if (std::filesystem::is_regular_file(path, not_a_path)) hash.add(find_files(path));
+    }
+  }
+}
+
+}  // namespace
+
+const std::string& program_identity() {
+  static const std::string identity = [] {
+    std::set<std::string> objects{hash_of_content("/proc/self/exe")};
+    ::dl_iterate_phdr(
+        [](dl_phdr_info* object, std::size_t, void* all) {
+          // The executable and the kernel's vDSO have no path.
+          if (std::strchr(object->dlpi_name, '/') == nullptr) return 0;
+          std::string id = build_id_of(*object);
+          static_cast<std::set<std::string>*>(all)->insert(id.empty() ? hash_of_content(object->dlpi_name)
+                                                                      : id);
+          return 0;
+        },
+        &objects);
+    Hash hash;
+    for (const std::string& object : objects) hash.add(object);
+    return hash.end();
+  }();
+  return identity;
+}
+
+std::string dependency_identity(const std::vector<std::string>& files, const std::vector<std::string>& values,
+                                bool has_function_without_arguments) {
+  Hash hash;
+  hash.add(values);
+  for (const std::string& place : files) hash.add(find_files(place));
+  if (has_function_without_arguments && files.empty() && values.empty()) add_command_line(hash);
+  return hash.end();
+}
+
+}  // namespace troupe::data

@@ -1,0 +1,1 @@
+"""The operations of the Python worker of Troupe data pipelines."""

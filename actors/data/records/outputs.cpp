@@ -1,0 +1,158 @@
+// <troupe/records.h>: the calls that run a pipeline.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <deque>
+#include <filesystem>
+#include <utility>
+
+#include "actors/data/cache/hash.h"
+#include "actors/data/cache/shelf.h"
+#include "actors/data/records/record_json.h"
+#include "actors/data/records/record_run.h"
+#include "actors/data/records/tokenize_setup.h"
+#include "actors/data/rows/rows_file.h"
+#include "actors/data/run/progress.h"
+#include "actors/data/write/shard_writer.h"
+#include "troupe/errors.h"
+#include "troupe/records.h"
+
+namespace troupe::data {
+namespace {
+
+void require_output(const Report& report) {
+  auto empty = std::ranges::find(report.steps, 0U, &StepReport::output);
+  if (report.steps.back().output == 0)
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        "no record remains after the step " + describe_step(*empty) +
+                            (empty->name == "split validation" ? "; increase the fraction" : "")));
+}
+
+void check_not_an_input(const ShardWriter& writer, const detail::RecordPipeline& pipeline) {
+  for (const std::string& place : pipeline.places) writer.check_not_below(place);
+  for (const File& file : pipeline.inputs.files) writer.check_not_inside(file.path);
+  for (const detail::RecordPipeline& input : pipeline.mixed) check_not_an_input(writer, input);
+}
+
+void add_type_edits(const detail::RecordPipeline& pipeline, InputTypes& types) {
+  for (const detail::RecordPipeline& input : pipeline.mixed) add_type_edits(input, types);
+  for (const detail::RecordStep& step : pipeline.steps) {
+    if (step.kind != detail::RecordStepKind::rename && step.kind != detail::RecordStepKind::cast) continue;
+    Record settings = parse_json(step.settings);
+    types.edits.push_back({settings.value("field", ""), settings.value("to", "")});
+  }
+}
+
+// Files of an earlier run with other splits would be read along with the new ones.
+void check_only_splits(const std::filesystem::path& directory, const std::vector<NamedRecords>& splits) {
+  std::error_code missing;
+  for (const std::filesystem::path& path : std::filesystem::directory_iterator(directory, missing)) {
+    std::string name = path.filename();
+    if (!name.starts_with('.') && std::ranges::count(splits, name, &NamedRecords::name) == 0)
+      throw_failure(Error(ErrorKind::already_exists,
+                          fmt::format("the output directory {} must have only the splits of this run, but "
+                                      "has {}; remove it or choose another directory",
+                                      directory.string(), name)));
+  }
+}
+
+void pack_block(const Block& block, ExamplePacker& packer) {
+  std::uint64_t begin = 0;
+  for (std::size_t i = 0; i < block.token_ends.size(); begin = block.token_ends[i++]) {
+    std::size_t count = block.token_ends[i] - begin;
+    Example example{std::span(block.tokens).subspan(begin, count), {}, line_at(block, i)};
+    if (!block.loss_mask.empty()) example.loss_mask = std::span(block.loss_mask).subspan(begin, count);
+    packer.add(example);
+  }
+}
+
+Record metadata_of(Record description, Packing packing, const Report& report, std::uint64_t loss_tokens) {
+  constexpr const char* kPackingNames[] = {"none", "best_fit", "concatenate"};
+  description.update({{"packing", kPackingNames[static_cast<std::size_t>(packing)]},
+                      {"documents", report.steps.back().output},
+                      {"tokens", report.tokens},
+                      {"loss_tokens", loss_tokens}});
+  for (const StepReport& step : report.steps)
+    description["steps"].push_back(
+        {{"name", step.name}, {"input", step.input}, {"output", step.output}, {"notes", step.notes}});
+  description["damaged_files"] = report.damaged_files;
+  return description;
+}
+
+}  // namespace
+
+Report Records::for_each(const std::function<void(Record)>& use) const {
+  BlockCache none(BlockCache::Mode::off);
+  RecordRun run(resolve(*pipeline_), none, none);
+  while (std::optional<Block> block = run.next())
+    for (std::size_t i = 0; i < block->ends.size(); ++i) use(parse_json(line_at(*block, i)));
+  return run.report();
+}
+
+Report Records::write(const std::string& directory, const WriteOptions& options) const {
+  return write_splits({{"", *this}}, directory, options).front();
+}
+
+std::vector<Report> Records::write_splits(const std::vector<NamedRecords>& splits,
+                                          const std::string& directory, const WriteOptions& options) {
+  if (splits.size() > 1) check_only_splits(directory, splits);
+  std::vector<detail::RecordPipeline> pipelines;
+  std::deque<ShardWriter> writers;
+  for (const NamedRecords& split : splits) {
+    pipelines.push_back(resolve(*split.records.pipeline_));
+    writers.emplace_back(split.name.empty() ? directory : directory + "/" + split.name, options);
+    check_not_an_input(writers.back(), pipelines.back());
+    writers.back().begin();
+  }
+  BlockCache none(BlockCache::Mode::off);
+  BlockCache batches(options.resume ? BlockCache::Mode::reuse : BlockCache::Mode::replace);
+  std::vector<Report> reports;
+  for (std::size_t i = 0; i < splits.size(); ++i) {
+    if (splits.size() > 1 && !pipelines[i].on_progress)
+      fmt::print(stderr, "data: writing the split {}\n", splits[i].name);
+    RecordRun run(pipelines[i], none, batches);
+    while (std::optional<Block> block = run.next())
+      for (std::size_t record = 0; record < block->ends.size(); ++record)
+        writers[i].add(line_at(*block, record));
+    require_output(reports.emplace_back(run.report()));
+    InputTypes types{run.schemas()};
+    add_type_edits(pipelines[i], types);
+    writers[i].finish(types);
+  }
+  for (ShardWriter& writer : writers) writer.commit();
+  batches.remove_used_blocks();
+  return reports;
+}
+
+Prepared TokenizedRecords::build(bool may_use_cache) const {
+  ResolvedTokenizer tokenizer = resolve_tokenizer(options_);
+  detail::RecordPipeline pipeline = *pipeline_;
+  pipeline.steps.push_back(tokenizer.step);
+  pipeline = resolve(std::move(pipeline));
+  std::string key = Hash()
+                        .add(key_of_pipeline(pipeline))
+                        .add(options_.length)
+                        .add(static_cast<int>(options_.packing))
+                        .end();
+  Shelf shelf;
+  // The file of bad records is written from the cached blocks.
+  if (may_use_cache && pipeline.settings.aside.empty())
+    if (auto cached = shelf.find(key, describe_source(pipeline))) return *cached;
+
+  BlockCache cache(may_use_cache ? BlockCache::Mode::reuse : BlockCache::Mode::replace);
+  RecordRun run(std::move(pipeline), cache, cache, tokenizer.native_json);
+  ExampleRowsWriter writer(options_.length, tokenizer.vocab_size, tokenizer.padding, !options_.keep.empty());
+  ExamplePacker packer(options_.length, options_.packing, [&](const ExampleRow& row) { writer.add(row); });
+  std::uint64_t loss_tokens = 0;
+  while (std::optional<Block> block = run.next()) {
+    pack_block(*block, packer);
+    loss_tokens += block->tokens.size() - static_cast<std::size_t>(std::ranges::count(block->loss_mask, 0));
+  }
+  require_output(run.report());
+  packer.finish();
+  writer.finish(metadata_of(tokenizer.description, options_.packing, run.report(), loss_tokens)
+                    .dump(-1, ' ', true, Record::error_handler_t::replace));
+  return shelf.add(key, writer.path(), run.report());
+}
+
+}  // namespace troupe::data

@@ -1,0 +1,40 @@
+// The description of a pipeline of records, and its resolution against the files and the code that exist now.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "actors/data/read/files.h"
+#include "troupe/data.h"
+#include "troupe/detail/record_steps.h"
+
+namespace troupe::data {
+
+// Plain data. Its records come either from `places` or from `mixed`.
+struct detail::RecordPipeline {
+  std::vector<std::string> places;
+  Settings settings;
+  std::function<void(const Report&)> on_progress;
+  std::vector<RecordPipeline> mixed;
+  std::vector<double> weights;
+  bool repeats = false;
+  std::vector<RecordStep> steps;
+  std::vector<std::string> file_dependencies, value_dependencies;  // Including those of `mixed`.
+
+  // resolve() sets these members.
+  Inputs inputs;
+  std::string dependency_key;
+};
+
+// Lists the input files, identifies the code of the functions, and finds the fields that must be read. Any
+// thread. Throws NotFound and InvalidArgument.
+detail::RecordPipeline resolve(detail::RecordPipeline pipeline);
+
+// These take a resolved pipeline, and are pure.
+std::string key_of_record_steps(const detail::RecordPipeline& pipeline,
+                                const std::vector<detail::RecordStep>& steps);
+std::string key_of_pipeline(const detail::RecordPipeline& pipeline);
+std::string describe_source(const detail::RecordPipeline& pipeline);
+
+}  // namespace troupe::data

@@ -1,0 +1,54 @@
+// The stages of a running pipeline of records. Each stage pulls blocks from the previous one, which gives
+// backpressure. One thread uses them. Errors: as SourceBlocks and BlockQueue.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "actors/data/run/block.h"
+#include "actors/data/run/tally.h"
+
+namespace troupe::data {
+
+class RecordStream {
+ public:
+  virtual ~RecordStream() = default;
+  RecordStream() = default;
+  RecordStream(const RecordStream&) = delete;
+  RecordStream& operator=(const RecordStream&) = delete;
+  virtual std::optional<Block> next() = 0;  // A block can be empty. Returns nothing at the end.
+};
+using StreamPointer = std::unique_ptr<RecordStream>;
+
+// The entry of a step in the report of a run.
+struct StepCounts {
+  StepReport* operator->() const { return &tally->report().steps[index]; }
+  Tally* tally = nullptr;
+  std::size_t index = 0;
+};
+
+inline std::string_view line_at(const Block& block, std::size_t index) {
+  std::uint64_t begin = index == 0 ? 0 : block.ends[index - 1];
+  return std::string_view(block.text).substr(begin, block.ends[index] - begin);
+}
+
+inline void copy_record(const Block& from, std::size_t index, Block& to) {
+  to.text += line_at(from, index);
+  to.ends.push_back(to.text.size());
+  to.origins.push_back(from.origins[index]);
+}
+
+// The stages below run in the driver, and only select records.
+
+// Applies a deduplicate or split step, whose digests are in the blocks.
+StreamPointer select_by_digest(StreamPointer input, const detail::RecordStep& step, StepCounts counts);
+StreamPointer take_first(StreamPointer input, std::uint64_t count, StepCounts counts);
+// `open` starts the input with an index, and is called again to repeat it.
+StreamPointer mix_streams(std::function<StreamPointer(std::size_t)> open, const std::vector<double>& weights,
+                          bool repeats, StepCounts counts);
+
+}  // namespace troupe::data

@@ -1,0 +1,30 @@
+// Applies the steps of a plan to the records of one piece. This runs in a worker, on any thread.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "actors/data/run/block.h"
+#include "troupe/detail/record_functions.h"
+
+namespace troupe::data {
+
+inline constexpr const char* kMalformedNote = "malformed";
+
+struct NumberedRecord {
+  Record record;
+  std::uint64_t line = 0;  // In the piece.
+};
+
+// Reports the record as malformed in the block's current step.
+void reject_record(const NumberedRecord& item, std::string problem, Block& block);
+
+// A tokenize, deduplicate or split step can only be the last one. Throws if a step cannot run at all.
+Block process_records(const Plan& plan, std::string_view text, const Layout& layout);
+
+// Returns the rule of a deduplicate step, for the sieve.
+detail::Step deduplication_rule(const Record& settings);
+
+}  // namespace troupe::data

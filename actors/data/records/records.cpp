@@ -1,0 +1,224 @@
+// <troupe/records.h>: builds pipelines.
+#include "troupe/records.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <filesystem>
+
+#include "actors/data/curate/near.h"
+#include "actors/data/records/pipeline.h"
+#include "actors/data/records/record_json.h"
+#include "troupe/errors.h"
+
+namespace troupe::data {
+namespace {
+
+using detail::RecordPipeline;
+using detail::RecordStep;
+using detail::RecordStepKind;
+
+std::vector<detail::BindRecordFunction>& record_functions() {
+  static std::vector<detail::BindRecordFunction> all;
+  return all;
+}
+
+void require_argument(bool condition, const std::string& message) {
+  if (!condition) throw_failure(Error(ErrorKind::invalid_argument, message));
+}
+
+RecordStep field_step(RecordStepKind kind, const char* verb, const std::string& field,
+                      Record settings = Record::object()) {
+  settings["field"] = field;
+  return {kind, field.empty() ? verb : fmt::format("{} {}", verb, field), dump_json(settings)};
+}
+
+RecordStep python_step(const char* role, const PythonFunction& function) {
+  std::size_t colon = function.target.rfind(':');
+  require_argument(colon != std::string::npos && colon > 0 && colon + 1 < function.target.size(),
+                   fmt::format("{}: a Python function must be FILE.py:NAME or MODULE:NAME, got \"{}\"", role,
+                               function.target));
+  require_argument(function.arguments.is_object(), fmt::format("{}: arguments must be a mapping, got {}",
+                                                               role, function.arguments.type_name()));
+  Record settings = {{"role", role},
+                     {"target", function.target},
+                     {"arguments", function.arguments},
+                     {"directory", std::filesystem::current_path().string()}};
+  return {RecordStepKind::python, fmt::format("{} {}", role, function.target), dump_json(settings)};
+}
+
+bool has_pool(const RecordPipeline& pipeline) {
+  return std::ranges::any_of(pipeline.steps, &RecordStep::runs_on_pool) ||
+         std::ranges::any_of(pipeline.mixed, has_pool);
+}
+
+void append_all(const std::vector<std::string>& more, std::vector<std::string>& to) {
+  to.insert(to.end(), more.begin(), more.end());
+}
+
+}  // namespace
+
+std::uint16_t detail::register_record_function(BindRecordFunction bind) {
+  record_functions().push_back(bind);
+  return static_cast<std::uint16_t>(record_functions().size() - 1);
+}
+
+detail::RecordFunction detail::bind_record_function(const RecordStep& step) {
+  require_argument(step.function < record_functions().size(),
+                   fmt::format("pipeline function {} is not registered in this program", step.function));
+  return record_functions()[step.function](step.arguments);
+}
+
+Records::Records(RecordPipeline pipeline)
+    : pipeline_(std::make_shared<const RecordPipeline>(std::move(pipeline))) {}
+
+Records::Records(std::vector<std::string> places, const ReadOptions& options) {
+  RecordPipeline pipeline{std::move(places), options.settings_, options.on_progress_};
+  pipeline.settings.has_fields = true;
+  pipeline.settings.column = detail::Settings().column;
+  pipeline_ = std::make_shared<const RecordPipeline>(std::move(pipeline));
+}
+
+Records Records::mix(const std::vector<MixInput>& inputs, bool repeats) {
+  require_argument(!inputs.empty(), "mix: the list of inputs must not be empty");
+  RecordPipeline mixture;
+  mixture.repeats = repeats;
+  for (const MixInput& input : inputs) {
+    require_argument(input.weight > 0 && std::isfinite(input.weight),
+                     fmt::format("mix: weight must be > 0, got {}", input.weight));
+    const RecordPipeline& part = mixture.mixed.emplace_back(*input.records.pipeline_);
+    mixture.weights.push_back(input.weight);
+    append_all(part.file_dependencies, mixture.file_dependencies);
+    append_all(part.value_dependencies, mixture.value_dependencies);
+    // These options apply to a whole run.
+    mixture.settings.is_strict |= part.settings.is_strict;
+    require_argument(mixture.settings.aside.empty() || part.settings.aside.empty() ||
+                         mixture.settings.aside == part.settings.aside,
+                     fmt::format("mix: the inputs share one bad_records_path, got {} and {}",
+                                 mixture.settings.aside, part.settings.aside));
+    if (mixture.settings.aside.empty()) mixture.settings.aside = part.settings.aside;
+    if (!mixture.on_progress) mixture.on_progress = part.on_progress;
+  }
+  return Records(std::move(mixture));
+}
+
+Records Records::with(RecordStep step) const {
+  RecordPipeline longer = *pipeline_;
+  longer.steps.push_back(std::move(step));
+  return Records(std::move(longer));
+}
+
+Records Records::on_pool(RecordStep step, const BatchOptions& options) const {
+  require_argument(options.batch_size > 0, "map_batches: batch_size must be >= 1, got 0");
+  require_argument(options.concurrency > 0, "map_batches: concurrency must be >= 1, got 0");
+  Record settings = parse_json(step.settings);
+  settings["batch_size"] = options.batch_size;
+  step.settings = dump_json(settings);
+  step.runs_on_pool = true;
+  step.placement =
+      dump_json({{"concurrency", options.concurrency}, {"cpus", options.cpus}, {"gpus", options.gpus}});
+  return with(std::move(step));
+}
+
+Records Records::select(const std::vector<std::string>& fields) const {
+  require_argument(!fields.empty(), "select: the list of fields must not be empty");
+  return with({RecordStepKind::select, "select", dump_json({{"fields", fields}})});
+}
+
+Records Records::drop(const std::vector<std::string>& fields) const {
+  return with({RecordStepKind::drop, "drop", dump_json({{"fields", fields}})});
+}
+
+Records Records::rename(const std::string& from, const std::string& to) const {
+  return with(field_step(RecordStepKind::rename, "rename", from, {{"to", to}}));
+}
+
+Records Records::cast(const std::string& field, FieldType type) const {
+  return with(field_step(RecordStepKind::cast, "cast", field, {{"type", type}}));
+}
+
+Records Records::normalize(const std::string& field) const {
+  return with(field_step(RecordStepKind::normalize, "normalize", field));
+}
+
+Records Records::filter(const FieldCondition& condition) const {
+  Record settings = {{"one_of", condition.one_of}, {"none_of", condition.none_of}};
+  if (condition.min) settings["min"] = *condition.min;
+  if (condition.max) settings["max"] = *condition.max;
+  if (condition.min_length) settings["min_length"] = *condition.min_length;
+  if (condition.max_length) settings["max_length"] = *condition.max_length;
+  require_argument(
+      settings.size() > 2 || !condition.one_of.empty() || !condition.none_of.empty(),
+      fmt::format(
+          "filter: the condition on \"{}\" must set min, max, min_length, max_length, one_of or none_of",
+          condition.field));
+  return with(field_step(RecordStepKind::condition, "filter", condition.field, std::move(settings)));
+}
+
+Records Records::python_map(const PythonFunction& function) const {
+  return with(python_step("map", function));
+}
+Records Records::python_filter(const PythonFunction& function) const {
+  return with(python_step("filter", function));
+}
+Records Records::python_flat_map(const PythonFunction& function) const {
+  return with(python_step("flat_map", function));
+}
+Records Records::python_map_batches(const PythonFunction& function, const BatchOptions& options) const {
+  return on_pool(python_step("map_batches", function), options);
+}
+
+Records Records::deduplicate(const std::string& field) const {
+  return with(field_step(RecordStepKind::deduplicate, "deduplicate", field));
+}
+
+Records Records::deduplicate(const std::string& field, double similarity, std::uint32_t words) const {
+  require_argument(!field.empty(), "deduplicate: similarity requires a field");
+  require_argument(similarity > 0 && similarity <= 1,
+                   fmt::format("deduplicate: similarity must be > 0 and <= 1, got {}", similarity));
+  require_argument(words > 0, "deduplicate: words must be >= 1, got 0");
+  Bands bands = bands_for(similarity);
+  return with(
+      field_step(RecordStepKind::deduplicate, "deduplicate", field,
+                 {{"bands", bands.count}, {"rows", bands.rows}, {"words", words}, {"equal", bands.equal}}));
+}
+
+Records Records::take(std::uint64_t count) const {
+  require_argument(count > 0, "take: the count must be >= 1, got 0");
+  RecordStep step{RecordStepKind::take, "take"};
+  step.placement = dump_json({{"count", count}});
+  return with(std::move(step));
+}
+
+RecordSplits Records::split(const SplitOptions& options) const {
+  double fraction = options.validation_fraction;
+  require_argument(fraction > 0 && fraction < 1,
+                   fmt::format("the validation fraction must be > 0 and < 1, got {}", fraction));
+  require_argument(!options.field.empty() || !has_pool(*pipeline_),
+                   "a validation split after map_batches requires a field such as an id, because the results "
+                   "of a model can vary");
+  auto side = [&](bool is_validation) {
+    RecordStep step = field_step(RecordStepKind::split, "", options.field, {{"seed", options.seed}});
+    step.name = is_validation ? "split validation" : "split train";
+    step.placement = dump_json({{"fraction", fraction}, {"is_validation", is_validation}});
+    return with(std::move(step));
+  };
+  return {side(false), side(true)};
+}
+
+Records Records::depends_on_file(const std::string& path) const {
+  RecordPipeline changed = *pipeline_;
+  changed.file_dependencies.push_back(path);
+  return Records(std::move(changed));
+}
+
+Records Records::depends_on_value(const std::string& value) const {
+  RecordPipeline changed = *pipeline_;
+  changed.value_dependencies.push_back(value);
+  return Records(std::move(changed));
+}
+
+TokenizedRecords Records::tokenize(const TokenizeOptions& options) const { return {pipeline_, options}; }
+
+}  // namespace troupe::data

@@ -1,0 +1,27 @@
+// Loads the tokenizer of a tokenize step in the driver, and derives the settings for the workers. Any thread.
+// Errors: InvalidArgument and NotFound.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "troupe/records.h"
+
+namespace troupe::data {
+
+struct ResolvedTokenizer {
+  detail::RecordStep step;
+  std::string
+      native_json;  // A tokenizer.json for plain text, or empty if only transformers gives the right ids.
+  std::uint32_t vocab_size = 0;
+  Token padding = 0;
+  Record description;  // For the metadata of the dataset.
+};
+
+ResolvedTokenizer resolve_tokenizer(const TokenizeOptions& options);
+
+// Decodes each list of ids with the tokenizer that has this description.
+std::vector<std::string> decode_with(const Record& description, const std::vector<std::vector<Token>>& ids);
+
+}  // namespace troupe::data

@@ -1,0 +1,34 @@
+// Processes pieces elsewhere in the cluster, and returns their blocks in order.
+//
+// A stage of the pipeline owns a queue and uses it from one thread. The destructor cancels unfinished work.
+// Errors: those of the steps, and ActorDied if a piece kills every worker that processes it.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <string>
+
+#include "actors/data/run/block.h"
+#include "actors/data/run/tally.h"
+
+namespace troupe::data {
+
+class BlockQueue {
+ public:
+  virtual ~BlockQueue() = default;
+  BlockQueue() = default;
+  BlockQueue(const BlockQueue&) = delete;
+  BlockQueue& operator=(const BlockQueue&) = delete;
+
+  virtual std::size_t workers() = 0;  // Returns how many pieces can be processed at a time.
+  std::size_t window() { return 2 * workers() + 2; }
+  virtual void push(Piece piece) = 0;
+  virtual Block pop(const std::string& place) = 0;  // `place` describes the oldest piece in errors.
+};
+
+// Runs each piece as a remote function that reserves `cpus`. The tally must outlive the queue.
+std::unique_ptr<BlockQueue> make_task_queue(Plan plan, double cpus, Tally& tally);
+// Runs the map_batches step on a pool of actors, which starts with the first piece.
+std::unique_ptr<BlockQueue> make_pool_queue(detail::RecordStep step, Tally& tally);
+
+}  // namespace troupe::data

@@ -1,0 +1,46 @@
+// The first stage of a pipeline: it reads the input files, and returns their processed blocks in order.
+// Blocks that are cached are not read again.
+//
+// The run owns the object and uses it from one thread. The tally and the cache must outlive it. Errors: as
+// Sources, BlockQueue and Tally.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "actors/data/cache/block_cache.h"
+#include "actors/data/run/block_queue.h"
+#include "actors/data/run/sources.h"
+
+namespace troupe::data {
+
+class SourceBlocks {
+ public:
+  // `plan_key` identifies the steps of the plan in the cache.
+  SourceBlocks(const Inputs& inputs, const detail::Settings& settings, Plan plan, const std::string& plan_key,
+               Tally& tally, BlockCache& cache);
+  // The block's malformed records have been reported, and its origins refer to the files.
+  std::optional<Block> next();
+
+ private:
+  struct Pending {
+    Sources::Next piece;  // Without its text.
+    std::string key;
+  };
+  std::string key_of(const File& file, std::uint64_t number) const;
+  Sources::Progress cached_progress(const File& file);
+  void fill();
+  Block take(const Pending& pending);
+
+  std::string key_;
+  Tally& tally_;
+  BlockCache& cache_;
+  Sources sources_;
+  std::unique_ptr<BlockQueue> queue_;
+  std::deque<Pending> pending_;
+  Origin next_origin_;
+};
+
+}  // namespace troupe::data

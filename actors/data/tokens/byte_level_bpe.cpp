@@ -1,0 +1,85 @@
+#include "actors/data/tokens/byte_level_bpe.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/data/text/normalise.h"
+#include "actors/data/text/utf8.h"
+#include "troupe/text.h"
+
+namespace troupe::data {
+
+ByteLevelBpe::ByteLevelBpe(const std::string& json) : form_(read_form(json)), merger_(form_) {
+  for (const std::string& one : form_.expressions) patterns_.emplace_back(one);
+  for (Token i = 0; i < form_.tokens.size(); ++i) numbers_.emplace(form_.tokens[i], i);
+  std::string all;
+  std::vector<std::string> texts;
+  for (const AddedToken& one : form_.added) {
+    added_ids_.emplace(one.text, one.token);
+    if (!one.is_special && !one.text.empty()) texts.push_back(one.text);
+  }
+  std::sort(texts.begin(), texts.end(), [](auto& a, auto& b) { return a.size() > b.size(); });
+  for (const std::string& one : texts) all += (all.empty() ? "" : "|") + expression_of(one);
+  if (!all.empty()) added_.emplace(all);
+}
+
+void ByteLevelBpe::cut(std::string_view text, std::size_t level, std::vector<Token>& to) const {
+  if (level == patterns_.size()) return merge(text, to);
+  std::uint64_t end = text.size();
+  if (level + 1 == patterns_.size()) return words_.encode(text, {&end, 1}, patterns_.back(), to);
+  patterns_[level].cut(text, [&](std::string_view piece, bool) { cut(piece, level + 1, to); });
+}
+
+void ByteLevelBpe::merge(std::string_view word, std::vector<Token>& to) const {
+  auto whole = form_.takes_whole_words ? numbers_.find(word) : numbers_.end();
+  whole != numbers_.end() ? to.push_back(whole->second) : merger_.encode(word, to);
+}
+
+void ByteLevelBpe::encode_between(std::string_view text, std::vector<Token>& to) const {
+  if (!form_.begins_with_space || text.empty() || text[0] == ' ') return cut(text, 0, to);
+  cut(" " + std::string(text), 0, to);
+}
+
+void ByteLevelBpe::encode_normalized(std::string_view text, std::vector<Token>& to) const {
+  if (!added_) return encode_between(text, to);
+  added_->cut(text, [&](std::string_view piece, bool is_added) {
+    is_added ? to.push_back(added_ids_.at(piece)) : encode_between(piece, to);
+  });
+}
+
+void ByteLevelBpe::encode(std::string_view text, std::vector<Token>& to) const {
+  const bool is_whole = is_utf8(text);  // Checking each remainder would take quadratic time.
+  while (!text.empty()) {
+    std::size_t good = is_whole ? text.size() : text::valid_utf8_prefix(text);
+    std::string_view piece = text.substr(0, good);
+    std::string normal;
+    for (const std::string& form : form_.normal_forms) piece = normal = normal_form(piece, form);
+    if (!piece.empty()) encode_normalized(piece, to);
+    if (good < text.size()) merger_.encode(text.substr(good++, 1), to);
+    text.remove_prefix(good);
+  }
+}
+
+void ByteLevelBpe::encode(std::string_view texts, std::span<std::uint64_t> ends,
+                          std::vector<Token>& to) const {
+  auto splits_a_character = [&](std::uint64_t end) {
+    return end < texts.size() && (texts[end] & 0xC0) == 0x80;
+  };
+  bool has_only_words =
+      patterns_.size() == 1 && !added_ && !form_.begins_with_space && form_.normal_forms.empty();
+  if (has_only_words && is_utf8(texts) && std::none_of(ends.begin(), ends.end(), splits_a_character))
+    return words_.encode(texts, ends, patterns_[0], to);
+  std::uint64_t begin = 0;
+  for (std::uint64_t& end : ends) {
+    encode(texts.substr(begin, end - begin), to);
+    begin = std::exchange(end, to.size());
+  }
+}
+
+std::optional<Token> ByteLevelBpe::find(std::string_view text) const {
+  if (auto added = added_ids_.find(text); added != added_ids_.end()) return added->second;
+  auto found = numbers_.find(text);
+  return found == numbers_.end() ? std::nullopt : std::optional(found->second);
+}
+
+}  // namespace troupe::data
