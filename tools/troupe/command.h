@@ -59,6 +59,7 @@ Run add_completion(CLI::App& app);
 Run add_version(CLI::App& app);
 Run add_bench(CLI::App& app);
 Run add_sweep(CLI::App& app);
+Run add_data(CLI::App& app);
 Run add_checkpoint(CLI::App& app);
 Run add_model(CLI::App& app);
 Run add_serve(CLI::App& app);

@@ -35,6 +35,7 @@ const Command kCommands[] = {
     {"job", "submit and manage batch jobs", add_job},
     {"queue", "list and configure scheduling queues", add_queue},
     {"sweep", "run and inspect hyperparameter sweeps", add_sweep},
+    {"data", "prepare, inspect and export datasets", add_data},
     {"checkpoint", "list and export the checkpoints of a training", add_checkpoint},
     {"model", "manage the model registry on this machine", add_model},
     {"serve", "serve models over HTTP and gRPC", add_serve},
@@ -236,10 +237,11 @@ int main(int argc, char** argv) {
     return troupe::node_tasks::serve_supervisor_requests();
   if (command == troupe::serve::kKeeperArgument) return troupe::tools::keep_replica({argv + 2, argv + argc});
   troupe::tools::program_arguments() = {argc, argv};
-  // Sweeps and serving are programs of the cluster, and their workers are this executable too.
+  // Sweeps, serving and data pipelines are programs of the cluster, and their workers are this executable
+  // too.
   bool is_worker =
       std::getenv(troupe::kRoleVariable) != nullptr && std::getenv(troupe::kLauncherVariable) == nullptr;
-  if (is_worker && (command == "sweep" || command == "serve" || command == "job"))
+  if (is_worker && (command == "sweep" || command == "serve" || command == "job" || command == "data"))
     troupe::Runtime(argc, argv);
   if (is_worker && command == "doctor") troupe::tools::host_doctor_actors(argc, argv);
   // The node agent starts workers of programs that cannot be forked through this executable.
