@@ -32,6 +32,7 @@ class Cache(unittest.TestCase):
         # A cluster of its own gives the workers the same environment.
         done = subprocess.run(["troupe", "run", "--local", *command], env=environment, capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
+        self.messages = done.stderr
         return done.stdout.splitlines(), "cached rows" in done.stderr
 
     def test_a_hit_is_announced_and_can_be_refused(self):
@@ -91,8 +92,23 @@ class Cache(unittest.TestCase):
         for _ in range(2):
             self.assertEqual(self.prepare(PROBE_BAD_RECORDS=bad_records), (["good"], False))
             self.assertIn("a trap", bad_records.read_text())
-            self.assertEqual(self.prepare(PROBE_BAD_RECORDS=bad_records), (["good"], True))
-            bad_records.unlink()
+            self.assertEqual(self.prepare(PROBE_BAD_RECORDS=bad_records), (["good"], False))
+            self.assertIn("a trap", bad_records.read_text())
+            bad_records.write_text("from another run")
+
+    def test_a_hit_repeats_the_warning_about_bad_records(self):
+        self.input.write_text("good\na trap\n")
+        self.prepare()
+        self.assertEqual(self.prepare(), (["good"], True))
+        self.assertIn("skipped 1 malformed records", self.messages)
+
+    def test_without_declarations_the_command_line_and_its_files_enter_the_key(self):
+        table = self.directory / "table"
+        table.write_text("old")
+        hits = [self.prepare(option)[1] for option in ("--size=1", "--size=2", "--size=1", f"--table={table}")]
+        table.write_text("new")
+        self.assertEqual([*hits, self.prepare(f"--table={table}")[1]], [False, False, True, False, False])
+        self.assertEqual([self.prepare(option, PROBE_MIN_SIZE=1)[1] for option in ("--rate=1", "--rate=2")], [False, True])
 
     def test_a_killed_program_leaves_no_file(self):
         self.input.write_text("a line\n" * 3_000_000)

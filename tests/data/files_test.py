@@ -74,7 +74,7 @@ class Files(unittest.TestCase):
     def test_what_cannot_be_read_is_told(self) -> None:
         for name, content, cause in (
             ("a.csv", b"id,body\n1,a\n", "id, body"),
-            ("b.jsonl.bz2", bz2.compress(b"{}"), "bzip2"),
+            ("b.jsonl.bz2", bz2.compress(b"{}")[:-9], "bzip2"),
             ("c.txt.gz", gzip.compress(LINES.encode() * 100)[:-20], "truncated"),
             ("d.csv", b"PK\3\4 and more", "ZIP"),
             ("e.json", b'[{"text": "a"}]\n[{"text": "b"}]\n', "jq"),

@@ -125,10 +125,10 @@ class Formats(unittest.TestCase):
         for i in range(80):
             self.write(f"set/{i:02}.txt.gz", gzip.compress(b"text"))
         for name, content, cause in (
-            ("z.txt.xz", lzma.compress(b"text"), "xz"),
+            ("z.txt.xz", lzma.compress(b"text")[:-9], "xz"),
             ("z.dat", b"\x89PNG\r\n\x1a\nscraps", "image"),
-            ("z.arrow", b"\xff\xff\xff\xff\x70\0\0\0", "Arrow"),
-            ("z.parquet.gz", gzip.compress(b"PAR1\x15\x04"), "Parquet"),
+            ("z.arrow", b"Not Found", "Arrow"),
+            ("z.parquet", b"PAR1\x15\x04", "Parquet"),
             ("z.bin", random.Random(1).randbytes(10_000), "binary"),
             ("z.jsonl", b"version https://git-lfs.github.com/spec/v1\noid sha256:00\n", "git lfs pull"),
             ("z.csv", b"id,body\n" * 30, "no column"),
@@ -153,7 +153,7 @@ class Formats(unittest.TestCase):
         self.assertIn("no input file can be read", self.error("--skip-damaged", early))
 
     def test_a_url_is_rejected(self):
-        self.assertIn("got the URL s3://bucket/a.txt", self.error("s3://bucket/a.txt"))
+        self.assertIn("got the URL http://localhost/a.txt", self.error("http://localhost/a.txt"))
 
     def test_zstd_with_a_long_window(self):
         packed = subprocess.run(["zstd", "-q", "--long=31"], input=JSON_LINES.encode(), capture_output=True, check=True).stdout

@@ -4,6 +4,7 @@
 //                      [--cpus N] [--in FOLDER] [--quoting none|standard] [--as-text] [--skip-damaged]
 //                      [--slow] [--equal] [--similar 0.8] PLACE…   each record as a JSON string, then the report
 //   data_probe tokens TOKENIZER FILE                  the tokens of the whole file, a line each
+//   data_probe stream TOKENIZER FILE                  the file, encoded and then decoded token by token
 //   data_probe learn SIZE TOKENIZER PLACE…            writes a tokeniser
 //   data_probe batches TOKENIZER LENGTH ROWS SEED PLACE…   the tokens of each batch on a line
 //   data_probe pass TOKENIZER pack|pad LENGTH PLACE…   makes batches, and tells the bytes read so far
@@ -105,6 +106,15 @@ int tokens(const std::vector<std::string>& words) {
   return std::fwrite(out.data(), 1, out.size(), stdout) == out.size() ? 0 : 1;
 }
 
+int stream(const std::vector<std::string>& words) {
+  std::ostringstream text;
+  text << std::ifstream(words.at(1), std::ios::binary).rdbuf();
+  auto tokenizer = data::Tokenizer::load(words.at(0));
+  data::TokenReader reader(tokenizer);
+  for (data::Token token : tokenizer.encode(text.str())) std::fputs(reader.add(token).c_str(), stdout);
+  return 0;
+}
+
 int learn(const std::vector<std::string>& words) {
   data::read({words.begin() + 2, words.end()})
       .learn_tokeniser(static_cast<std::uint32_t>(std::stoul(words.at(0))))
@@ -192,6 +202,7 @@ int main(int argc, char** argv) {
   std::string what = words.empty() ? "" : words[0];
   try {
     if (what == "tokens") return tokens({words.begin() + 1, words.end()});
+    if (what == "stream") return stream({words.begin() + 1, words.end()});
     troupe::Runtime runtime(argc, argv);
     if (what == "records") return records({words.begin() + 1, words.end()});
     if (what == "prepare") return prepare({words.begin() + 1, words.end()});

@@ -2,11 +2,13 @@
 
 import gzip
 import json
+import os
 import random
 import shutil
 import sys
 import tempfile
 import unittest
+import unittest.mock
 from pathlib import Path
 
 from data_probe import probe
@@ -14,7 +16,7 @@ from data_probe import probe
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "serve"))
 from support import need
 
-need("tokenizers==0.21.0")
+PACKAGES = need("tokenizers==0.21.0")
 import tokenizers  # noqa: E402
 from huggingface_hub import hf_hub_download  # noqa: E402
 from tokenizers import decoders, models, normalizers, pre_tokenizers, trainers  # noqa: E402
@@ -138,6 +140,21 @@ class Tokens(unittest.TestCase):
                 del saved["model"]["type"]
                 path.write_text(json.dumps(saved))
                 self.assertIn(name, probe("tokens", str(path), str(path), status=1))
+
+    def test_other_kinds_run_in_the_package(self) -> None:
+        text = self.english[:5000] + " caf\u00e9"
+        for model, trainer, splitter, decoder in (
+            (models.WordPiece(), trainers.WordPieceTrainer, pre_tokenizers.Whitespace(), decoders.WordPiece()),
+            (models.Unigram(), trainers.UnigramTrainer, pre_tokenizers.Metaspace(), decoders.Metaspace()),
+        ):
+            theirs = tokenizers.Tokenizer(model)
+            theirs.pre_tokenizer = splitter
+            theirs.decoder = decoder
+            theirs.train_from_iterator([text], trainer(vocab_size=500, special_tokens=["[UNK]"], show_progress=False))
+            with unittest.mock.patch.dict(os.environ, PYTHONPATH=PACKAGES):
+                self.expect_equal(theirs, text)
+                streamed = probe("stream", str(self.folder / "tokenizer.json"), str(self.folder / "text"))
+            self.assertEqual(streamed, theirs.decode(theirs.encode(text).ids))
 
     def test_what_is_learnt_here_is_theirs_too(self) -> None:
         text, tokeniser = self.folder / "part.txt", self.folder / "own.json"

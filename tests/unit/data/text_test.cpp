@@ -11,7 +11,7 @@ namespace {
 
 std::vector<std::string> texts_of(std::string_view text, const Layout& layout) {
   std::vector<std::string> out;
-  each_record(text, layout, [&](Record&& record) {
+  each_record(text, layout, [&](RawRecord&& record) {
     out.push_back(record.problem.empty() ? record.text : std::to_string(record.line) + " " + record.problem);
   });
   return out;
