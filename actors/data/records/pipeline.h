@@ -6,8 +6,7 @@
 #include <vector>
 
 #include "actors/data/read/files.h"
-#include "troupe/data.h"
-#include "troupe/detail/record_steps.h"
+#include "troupe/records.h"
 
 namespace troupe::data {
 
