@@ -27,8 +27,10 @@ struct Libarchive {
   }
 
   void* handle = ::dlopen(kName, RTLD_NOW | RTLD_LOCAL);
+  // NOLINTBEGIN(bugprone-macro-parentheses): the macro declares a member.
 #define TROUPE_ARCHIVE_FUNCTION(name) \
   decltype(::archive_##name)* name = find<decltype(::archive_##name)>("archive_" #name)
+  // NOLINTEND(bugprone-macro-parentheses)
   TROUPE_ARCHIVE_FUNCTION(read_new);
   TROUPE_ARCHIVE_FUNCTION(read_free);
   TROUPE_ARCHIVE_FUNCTION(read_open);
