@@ -159,7 +159,8 @@ class Records {
   // Writes part-00000.parquet and further shards, and then the file _SUCCESS. Throws AlreadyExists if the
   // directory is not empty, and InvalidArgument if no record remains.
   Report write(const std::string& directory, const WriteOptions& options = {}) const;
-  // Writes each split to a subdirectory. The splits share the results of map_batches, and appear together.
+  // Writes each split to a subdirectory. The splits share the results of map_batches. No split appears
+  // before all are computed, and each has its own _SUCCESS file.
   static std::vector<Report> write_splits(const std::vector<NamedRecords>& splits,
                                           const std::string& directory, const WriteOptions& options = {});
 

@@ -114,6 +114,12 @@ class Rows(PipelineCase):
         self.write("mine/part-time.txt", "not from Troupe")
         self.assertIn("must be empty", self.prepare("--overwrite", input="in.jsonl", output={"directory": "mine"}, status=1).stderr)
 
+    def test_a_failed_run_removes_the_directories_that_it_created(self):
+        steps = [{"filter": {"field": "text", "max_length": 0}}]
+        message = self.error(input="in.jsonl", steps=steps, validation={"fraction": 0.2}, output={"directory": "new/out", "format": "jsonl"})
+        self.assertIn("no record remains", message)
+        self.assertFalse((self.directory / "new").exists())
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -97,10 +97,10 @@ void each_row(std::string_view text, const Layout& layout, const OnRecord& on_re
       if (end == text.npos) end = std::min(text.find('\n', at), text.size() - 1) + 1;
       on_record({std::string(text.substr(at, end - at)), line, "the row has an unterminated quote"});
     } else if (may_be_unquoted_rows(text.substr(at, end - at), layout)) {
-      on_record(
-          {std::string(text.substr(at, end - at)), line,
-           "quotes join several lines that each look like a row; set ReadOptions().quoting() to "
-           "Quoting::none if quotes are ordinary text, or to Quoting::standard if they enclose fields"});
+      on_record({std::string(text.substr(at, end - at)), line,
+                 "quotes join several lines that each look like a row; set ReadOptions().quoting() to "
+                 "Quoting::none if quotes are ordinary text, or to Quoting::standard if they enclose fields "
+                 "(in a pipeline file, set read.quoting to none or standard)"});
     } else if (std::any_of(cells.begin(), cells.end(), [](auto& cell) { return !is_blank(cell); })) {
       while (cells.size() > layout.cells && is_blank(cells.back())) cells.pop_back();
       if (!layout.has_fields && layout.is_spaced && layout.cell < cells.size() &&

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "actors/data/read/dataset_names.h"
+#include "troupe/http.h"
 #include "troupe/text.h"
 
 namespace troupe::data {
@@ -13,24 +14,11 @@ namespace {
 
 constexpr std::string_view kNullPartition = "__HIVE_DEFAULT_PARTITION__";
 
-std::string percent_decoded(const std::string& text) {
-  std::string decoded;
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    unsigned char byte = 0;
-    const char* digits = text.c_str() + at + 1;
-    bool is_escape = text[at] == '%' && at + 2 < text.size() &&
-                     std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2;
-    decoded += is_escape ? static_cast<char>(byte) : text[at];
-    at += is_escape ? 2 : 0;
-  }
-  return decoded;
-}
-
 std::map<std::string, std::string> partition_values(const std::filesystem::path& file) {
   std::map<std::string, std::string> values;
   for (const std::string name : file.parent_path())
     if (std::size_t sign = name.find('='); sign != name.npos && sign > 0)
-      values[percent_decoded(name.substr(0, sign))] = percent_decoded(name.substr(sign + 1));
+      values[decode_url(name.substr(0, sign))] = decode_url(name.substr(sign + 1));
   return values;
 }
 

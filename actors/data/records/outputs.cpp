@@ -102,8 +102,8 @@ std::vector<Report> Records::write_splits(const std::vector<NamedRecords>& split
     pipelines.push_back(resolve(*split.records.pipeline_));
     writers.emplace_back(split.name.empty() ? directory : directory + "/" + split.name, options);
     check_not_an_input(writers.back(), pipelines.back());
-    writers.back().begin();
   }
+  for (ShardWriter& writer : writers) writer.begin();
   BlockCache none(BlockCache::Mode::off);
   BlockCache batches(options.resume ? BlockCache::Mode::reuse : BlockCache::Mode::replace);
   std::vector<Report> reports;

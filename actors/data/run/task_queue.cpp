@@ -7,6 +7,7 @@
 #include "actors/data/run/outcome.h"
 #include "troupe/detail/function_workers.h"
 #include "troupe/function.h"
+#include "troupe/nodes.h"
 #include "troupe/runtime.h"
 
 namespace troupe::data {
@@ -75,9 +76,9 @@ class TaskQueue final : public BlockQueue {
 
   bool are_all_cpus_held() const {
     bool could_fit = false;
-    for (const NodeDescription& node : nodes()) {
-      if (node.alive && node.free.amount("cpu") >= cpus_) return false;
-      could_fit |= node.alive && node.total.amount("cpu") >= cpus_;
+    for (const NodeDescription& node : schedulable_nodes()) {
+      if (node.free.amount("cpu") >= cpus_) return false;
+      could_fit |= node.total.amount("cpu") >= cpus_;
     }
     return could_fit;
   }

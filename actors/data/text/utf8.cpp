@@ -26,7 +26,7 @@ std::string describe_invalid_utf8(std::string_view text) {
   std::size_t at = text::valid_utf8_prefix(text);
   return fmt::format(
       "invalid UTF-8: byte {} is 0x{:02X}; if the file uses another encoding, set it, for example with "
-      "ReadOptions().encoding(\"windows-1252\")",
+      "ReadOptions().encoding(\"windows-1252\") in C++ or read.encoding in a pipeline file",
       at + 1, static_cast<unsigned>(static_cast<unsigned char>(text[at])));
 }
 

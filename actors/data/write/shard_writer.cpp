@@ -48,13 +48,16 @@ ShardWriter::ShardWriter(const std::string& directory, const WriteOptions& optio
   if (options.shard_size == 0) reject("shard_size must be >= 1, got 0");
   directory_ = fs::weakly_canonical(fs::absolute(directory));
   staging_ = directory_ / ".incomplete";
+  std::error_code error;
+  for (fs::path path = directory_; !fs::exists(path, error) && !error; path = path.parent_path())
+    new_directories_.push_back(path);
 }
 
 ShardWriter::~ShardWriter() {
   if (lock_ < 0) return;
   std::error_code ignored;
   if (!is_committing_) fs::remove_all(staging_, ignored);
-  if (has_created_directory_) fs::remove(directory_, ignored);  // Only if it is empty.
+  for (const fs::path& path : new_directories_) fs::remove(path, ignored);  // Only if it is empty.
   ::close(lock_);
 }
 
@@ -102,7 +105,7 @@ void ShardWriter::check_directory() const {
 
 void ShardWriter::begin() {
   std::error_code error;
-  has_created_directory_ = fs::create_directories(directory_, error);
+  fs::create_directories(directory_, error);
   int lock = error ? -1 : ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (lock < 0)
     throw_failure(system_error(error ? error.value() : errno, "cannot create " + directory_.string()));

@@ -53,8 +53,8 @@ class ShardWriter {
   std::filesystem::path staging_;
   WriteOptions options_;
   int lock_ = -1;
-  bool has_created_directory_ = false;
-  bool is_committing_ = false;  // The staged shards may be the only copy.
+  std::vector<std::filesystem::path> new_directories_;  // Missing at construction, innermost first.
+  bool is_committing_ = false;                          // The staged shards may be the only copy.
   std::unique_ptr<gzFile_s, int (*)(gzFile_s*)> shard_;
   std::size_t shards_ = 0;
   std::uint64_t shard_bytes_ = 0;
