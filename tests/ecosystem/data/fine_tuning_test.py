@@ -1,4 +1,4 @@
-"""Token rows from `troupe data prepare`, compared with transformers, and batch inference with MiniLM."""
+"""Token rows from `troupe data prepare`, compared with transformers; Parquet output; and batch inference with MiniLM."""
 
 import gzip
 import json
@@ -215,6 +215,22 @@ class Chat(DataCase):
                 losses.append(model(**batch).loss.item())
         self.assertLess(len(dataset), 20)
         self.assertAlmostEqual(*losses, places=4)
+
+
+class Parquet(DataCase):
+    def test_pyarrow_reads_back_the_table_that_it_wrote(self):
+        from pyarrow import parquet
+
+        records = [
+            {"id": i, "messages": chat, "meta": {"score": i / 7 if i % 5 else None, "image": bytes([i % 256, 0])}}
+            for i, chat in enumerate(conversations(500))
+        ]
+        self.write_table("in.parquet", records)
+        self.finish(self.start_pipeline(input="in.parquet", output={"directory": "out", "shard_size": "64KiB"}))
+        self.assertGreater(len(list(self.work.glob("out/*.parquet"))), 1)
+        expected, actual = (parquet.read_table(self.work / name) for name in ("in.parquet", "out"))
+        self.assertEqual(actual.schema, expected.schema)
+        self.assertEqual(actual.to_pylist(), records)
 
 
 class Inference(DataCase):
