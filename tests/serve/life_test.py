@@ -53,13 +53,17 @@ class Life(unittest.TestCase):
         self.assertEqual(load.failures, [])
 
     def test_a_gateway_that_dies_comes_back_with_all_that_it_served(self) -> None:
-        os.kill(support.pid_of("::Gateway"), signal.SIGKILL)
+        old = support.pid_of("::Gateway")
+        os.kill(old, signal.SIGKILL)
+        self.assertTrue(support.eventually(lambda: support.pid_of("::Gateway") not in (0, old)))
+        self.assertTrue(support.eventually(lambda: support.ask(self.address)[0] == 200))
 
-        def answers() -> bool:
-            status = support.run("serve", "status", "--json", check=False).stdout
-            return '"live":true' in status and support.ask(support.address_of("digits"))[0] == 200
+        # The status can be live, then without an address, and then live again, so each check reads it only once.
+        def is_reported():
+            status = support.status_of("digits")
+            return status["live"] and status["addresses"] == [self.address]
 
-        self.assertTrue(support.eventually(answers))
+        self.assertTrue(support.eventually(is_reported))
 
     def test_a_version_that_fails_every_request_takes_nobodys_place(self) -> None:
         one = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}]}
@@ -89,16 +93,16 @@ class Life(unittest.TestCase):
 
     def test_a_python_model_may_die_hang_and_refuse(self) -> None:
         support.push("sleeper", {"model.py": SLEEPER})
-        address = support.deploy(support.python_plan("sleeper", "timeout: 2s", "replicas: 2"))
+        address = support.deploy(support.python_plan("sleeper", "replicas: 2"))
 
         def say(what: str) -> int:
             one = {"name": "do", "datatype": "BYTES", "shape": [1], "data": [what]}
             return support.ask(address + "/infer", {"inputs": [one]})[0]
 
-        # A process that died is made again, which may take longer than the time-out when both are gone.
-        for what, status in (("die", 500), ("refuse", 400), ("hang", 504)):
-            self.assertTrue(support.eventually(lambda: say("x") == 200), what)
-            self.assertEqual(say(what), status, what)
+        self.assertEqual([say(what) for what in ("x", "die", "x", "refuse", "x")], [200, 500, 200, 400, 200])
+        # On a busy machine, any request can exceed this timeout, so only the request that hangs has a fixed result.
+        support.deploy(support.python_plan("sleeper", "timeout: 2s", "replicas: 2"))
+        self.assertEqual(say("hang"), 504)
         self.assertTrue(support.eventually(lambda: say("x") == 200))
 
 
