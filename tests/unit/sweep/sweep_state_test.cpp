@@ -105,13 +105,20 @@ class Play {
   std::string decisions_;
 };
 
+#ifdef __SANITIZE_THREAD__
+constexpr std::uint64_t kSeeds = 4;  // The test has one thread, and ThreadSanitizer makes it 50 times slower.
+#else
+constexpr std::uint64_t kSeeds = 40;
+#endif
+
 class Resumed : public testing::TestWithParam<const char*> {};
 
 TEST_P(Resumed, ASweepThatWasKilledDecidesAsAnUndisturbedOne) {
   Plan of = plan(GetParam());
   std::string undisturbed = Play(of, 1, 0).run();
   EXPECT_NE(undisturbed.find("start 30 "), undisturbed.npos);
-  for (std::uint64_t seed = 1; seed <= 40; ++seed) ASSERT_EQ(Play(of, seed, 0.05).run(), undisturbed) << seed;
+  for (std::uint64_t seed = 1; seed <= kSeeds; ++seed)
+    ASSERT_EQ(Play(of, seed, 0.05).run(), undisturbed) << seed;
 }
 
 INSTANTIATE_TEST_SUITE_P(
