@@ -218,7 +218,7 @@ class Chat(DataCase):
 
 
 class Parquet(DataCase):
-    def test_pyarrow_reads_back_the_table_that_it_wrote(self):
+    def test_pyarrow_reads_the_output_back_unchanged(self):
         from pyarrow import parquet
 
         records = [

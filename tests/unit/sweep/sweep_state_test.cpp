@@ -106,7 +106,7 @@ class Play {
 };
 
 #ifdef __SANITIZE_THREAD__
-constexpr std::uint64_t kSeeds = 4;  // The test has one thread, and ThreadSanitizer makes it 50 times slower.
+constexpr std::uint64_t kSeeds = 4;  // The test has one thread, and is very slow under ThreadSanitizer.
 #else
 constexpr std::uint64_t kSeeds = 40;
 #endif
