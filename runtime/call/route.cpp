@@ -269,6 +269,9 @@ void RouteTable::submit_encoded(Route& route, std::unique_ptr<QueuedCall> call) 
 }
 
 void RouteTable::enqueue(Route& route, std::unique_ptr<QueuedCall> call) {
+  // shutdown() has closed only the routes that existed then, and nothing would end this call.
+  if (lane_.is_disconnected())
+    return fail_call(route, *call, Error(ErrorKind::cancelled, "the process is exiting"));
   if (route.waiting.size() >= kMostWaiting) {
     return fail_call(
         route, *call,

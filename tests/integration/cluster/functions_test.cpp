@@ -28,7 +28,7 @@ INSTANTIATE_TEST_SUITE_P(Cases, Functions,
                          testing::Values("functions", "functions_many", "functions_some", "functions_nested",
                                          "functions_die", "functions_end", "functions_make_room", "pool",
                                          "timers", "lives", "arguments", "bases", "exceptions", "counted",
-                                         "pinned"),
+                                         "pinned", "calls_while_exiting"),
                          [](const auto& info) { return std::string(info.param); });
 
 // The same without a cluster: all actors inside of the program.

@@ -2,7 +2,9 @@
 
 #include <sched.h>
 
+#include <atomic>
 #include <chrono>
+#include <cstdio>
 #include <cstdlib>
 #include <numeric>
 
@@ -173,6 +175,22 @@ void restarted_in_line() {
         "there is one node: " + nowhere.describe());
 }
 
+// The first call ends when the program disconnects. Its continuation makes the first call to another actor.
+void calls_while_exiting() {
+  static std::atomic<bool> has_ended = false;
+  std::atexit([] {
+    if (has_ended) return;
+    std::fputs("a call that was made during the exit never ended\n", stderr);
+    std::_Exit(1);
+  });
+  auto watched = troupe::spawn<Shop>(ActorOptions().detached().name("watched"));
+  watched.ready().get();
+  auto unused = troupe::spawn<Shop>(ActorOptions());
+  troupe::detail::when_done(watched.ended().release(), [unused](const auto&) {
+    troupe::detail::when_done(unused.call<&Shop::sell>(1).release(), [](const auto&) { has_ended = true; });
+  });
+}
+
 void pinned() {
   auto one = troupe::spawn<Shop>(ActorOptions().cpus(1).pinned()).call<&Shop::cpus>().get();
   check(one.size() == 1, "a pinned actor runs on " + std::to_string(one.size()) + " CPUs");
@@ -185,6 +203,7 @@ std::map<std::string, std::function<void()>> call_cases() {
           {"bases", bases},
           {"exceptions", exceptions},
           {"counted", counted},
+          {"calls_while_exiting", calls_while_exiting},
           {"pinned", pinned},
           {"restarted_in_line", restarted_in_line},
           {"functions_wait_for_actors",
