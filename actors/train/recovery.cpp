@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <fnmatch.h>
 
 #include <algorithm>
 #include <cstring>
@@ -210,7 +211,10 @@ void Recovery::check_initial_weights() const {
                               found, name, path)));
       found = name;
     }
-    if (found.empty())
+    bool is_new = std::ranges::any_of(settings_.new_parameters, [&](const std::string& pattern) {
+      return ::fnmatch(pattern.c_str(), tensor.name.c_str(), 0) == 0;
+    });
+    if (found.empty() && !is_new)
       (tensor.role == TensorRole::buffer ? missing_buffers : missing_parameters).push_back(tensor.name);
   }
   std::vector<std::string> unknown;

@@ -271,7 +271,7 @@ void Run::train() {
 
 bool Run::needs_evaluation() const {
   return evaluated_step_ != course_.step() &&
-         (course_.reports() || (course_.evaluates() && course_.step() > 0));
+         (course_.reports() || (course_.evaluates() && (course_.step() > 0 || settings_.evaluates_at_start)));
 }
 
 bool Run::evaluate() {
@@ -286,6 +286,7 @@ bool Run::evaluate() {
   progress_.evaluated = course_.step();
   evaluated_step_ = course_.step();
   log_.add_evaluation(course_.step(), progress_.evaluation);
+  if (callbacks_.on_evaluation) callbacks_.on_evaluation(course_.step(), progress_.evaluation);
   if (!saves_.improves(progress_.evaluation)) return true;
   if (!save()) {
     evaluated_step_.reset();

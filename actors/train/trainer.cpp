@@ -84,6 +84,8 @@ void check_checkpoint_options(const Settings& all) {
     refuse(fmt::format("step_timeout() must be from 1 ms to 1 year, got {} ms", *all.step_timeout_ms));
   if (!all.best_metric.empty() && all.evaluate_every == 0 && all.report_every == 0)
     refuse("keep_best_checkpoint() requires evaluate_every() or report_every()");
+  if (all.evaluates_at_start && all.evaluate_every == 0)
+    refuse("evaluate_at_start() requires evaluate_every()");
   if (!all.folder.empty()) return;
   if (!all.best_metric.empty()) refuse("keep_best_checkpoint() requires checkpoint_dir()");
   if (all.checkpoint_every_steps || all.checkpoint_every_ms)

@@ -139,6 +139,8 @@ struct Settings {
   MetricGoal best_goal = MetricGoal::minimize;
   std::string initial_weights = {}, log_dir = {};
   std::uint64_t log_every = 0;
+  std::vector<std::string> new_parameters = {};  // Patterns of the names that `initial_weights` may lack.
+  bool evaluates_at_start = false;
 };
 
 // Receives the loss of a step and the metrics of Model::evaluate(). Returning false stops the training.
@@ -153,6 +155,7 @@ struct Callbacks {
   std::function<void(const StepMetrics&)> on_step;
   OnReport on_report;
   LrSchedule lr_schedule;
+  std::function<void(std::uint64_t, const Metrics&)> on_evaluation;
 };
 }  // namespace detail
 
@@ -185,6 +188,11 @@ class Trainer {
   // Starts from a safetensors file, or from a directory of such files, which all nodes can read. It must hold
   // every parameter. A checkpoint in checkpoint_dir() takes precedence.
   Trainer& initial_weights(std::string path) { return set(settings_.initial_weights, std::move(path)); }
+  // Takes shell patterns of the parameters that initial_weights() may lack, such as a new head or adapters.
+  // They keep the values that the constructor has given them.
+  Trainer& new_parameters(std::vector<std::string> patterns) {
+    return set(settings_.new_parameters, std::move(patterns));
+  }
 
   // The default is Averaging::fast for a TorchModel, and Averaging::deterministic with 16 shards for other
   // models. Shards are the parts of a batch whose gradients are summed in a fixed order. There must be at
@@ -270,6 +278,13 @@ class Trainer {
 
   // Calls Model::evaluate() on the ranks at this interval and at the end (default: never).
   Trainer& evaluate_every(std::uint64_t steps) { return set(settings_.evaluate_every, steps); }
+  // With evaluate_every(), also evaluates the model before the first step.
+  Trainer& evaluate_at_start(bool value = true) { return set(settings_.evaluates_at_start, value); }
+  // Calls `callback` after each evaluation, while the ranks wait. A step can be evaluated again after a
+  // rollback or a resume.
+  Trainer& on_evaluation(std::function<void(std::uint64_t step, const Metrics& values)> callback) {
+    return set(callbacks_.on_evaluation, std::move(callback));
+  }
   // Calls `callback` once at each interval and after the last step, while the ranks wait. Use it to report to
   // a sweep or for early stopping.
   Trainer& report_every(std::uint64_t steps, OnReport callback) {

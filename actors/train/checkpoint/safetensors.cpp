@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "actors/train/announce.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
@@ -27,21 +28,16 @@ constexpr std::uint64_t kMaxHeaderBytes = 100'000'000;  // The format's limit.
                       fmt::format("{} is not a valid safetensors file: {}", file, reason)));
 }
 
-struct ExportedTensor {
-  std::string name;
-  const StoredTensor* stored = nullptr;
-  DType dtype = DType::f32;
-};
-
-std::string header_of(const Manifest& manifest, const std::vector<ExportedTensor>& tensors) {
+std::string header_of(const TensorSource& source, const std::vector<ExportedTensor>& tensors,
+                      std::uint64_t step) {
   nlohmann::ordered_json header;
-  header["__metadata__"] = {{"format", "pt"}, {"step", std::to_string(manifest.step)}};
+  header["__metadata__"] = {{"format", "pt"}, {"step", std::to_string(step)}};
   std::size_t offset = 0;
   for (const ExportedTensor& tensor : tensors) {
-    std::size_t end = offset + static_cast<std::size_t>(detail::element_count(tensor.stored->shape)) *
-                                   size_of(tensor.dtype);
+    const std::vector<std::int64_t>& shape = source.shapes().at(tensor.source_name);
+    std::size_t end = offset + static_cast<std::size_t>(detail::element_count(shape)) * size_of(tensor.dtype);
     header[tensor.name] = {{"dtype", kSafetensorsTypes.at(static_cast<std::size_t>(tensor.dtype))},
-                           {"shape", tensor.stored->shape},
+                           {"shape", shape},
                            {"data_offsets", {offset, end}}};
     offset = end;
   }
@@ -59,17 +55,16 @@ bool overflows_f16(const Tensor& elements) {
   });
 }
 
-void write_file(const std::string& path, const Manifest& manifest, Blobs& blobs,
-                const std::vector<ExportedTensor>& tensors) {
-  CheckpointReader reader(manifest, blobs, false);
+void write_file(TensorSource& source, const std::vector<ExportedTensor>& tensors, std::uint64_t step,
+                const std::string& path) {
   std::ofstream file(path, std::ios::binary);
-  file << header_of(manifest, tensors);
+  file << header_of(source, tensors, step);
   for (const ExportedTensor& tensor : tensors) {
-    std::int64_t size = detail::element_count(tensor.stored->shape);
+    std::int64_t size = detail::element_count(source.shapes().at(tensor.source_name));
     constexpr auto kStride = static_cast<std::int64_t>(kChunk);
     bool overflows = false;
     for (std::int64_t offset = 0; file && offset < size; offset += kStride) {
-      Tensor stored = reader.read(tensor.stored->name, offset, std::min(kStride, size - offset));
+      Tensor stored = source.read(tensor.source_name, offset, std::min(kStride, size - offset));
       overflows = overflows || (tensor.dtype == DType::f16 && overflows_f16(stored));
       Tensor elements = stored.to(tensor.dtype);
       file.write(static_cast<const char*>(elements.data()), static_cast<std::streamsize>(elements.nbytes()));
@@ -89,12 +84,28 @@ SafetensorsReader::SafetensorsReader(const std::string& path) {
     add_file(path);
     return;
   }
+  if (std::string index = path + "/model.safetensors.index.json"; std::filesystem::exists(index)) {
+    add_indexed_files(index);
+    return;
+  }
   for (const auto& entry : std::filesystem::directory_iterator(path)) {
     bool is_hidden = entry.path().filename().string().starts_with('.');
     if (entry.path().extension() == ".safetensors" && !is_hidden) add_file(entry.path());
   }
   if (shapes_.empty())
     throw_failure(Error(ErrorKind::not_found, path + " contains no *.safetensors file with tensors"));
+}
+
+void SafetensorsReader::add_indexed_files(const std::string& index) {
+  std::set<std::string> files;
+  try {
+    auto content = nlohmann::json::parse(std::ifstream(index));
+    for (const auto& file : content.at("weight_map")) files.insert(file.get<std::string>());
+  } catch (const nlohmann::json::exception& error) {
+    throw_failure(
+        Error(ErrorKind::invalid_argument, fmt::format("{} is not a valid index: {}", index, error.what())));
+  }
+  for (const std::string& file : files) add_file(std::filesystem::path(index).parent_path() / file);
 }
 
 void SafetensorsReader::add_file(const std::string& file) {
@@ -146,27 +157,33 @@ Tensor SafetensorsReader::read(const std::string& name, std::int64_t offset, std
   return elements;
 }
 
-std::size_t export_safetensors(const Manifest& manifest, Blobs& blobs, const std::string& path,
-                               std::optional<DType> floating_type) {
-  std::vector<ExportedTensor> tensors;
-  for (const StoredTensor& stored : manifest.tensors) {
-    if (stored.role == detail::TensorRole::optimizer) continue;
-    DType dtype = is_floating(stored.dtype) ? floating_type.value_or(stored.dtype) : stored.dtype;
-    tensors.push_back({stored.name, &stored, dtype});
-    for (const std::string& alias : stored.aliases) tensors.push_back({alias, &stored, dtype});
-  }
-  // With the widest types first, every tensor is aligned.
-  std::ranges::stable_sort(tensors, std::greater<>(),
-                           [](const ExportedTensor& tensor) { return size_of(tensor.dtype); });
+void write_safetensors(TensorSource& source, const std::vector<ExportedTensor>& tensors, std::uint64_t step,
+                       const std::string& path) {
   std::string partial = fmt::format("{}.partial-{}", path, ::getpid());
   try {
-    write_file(partial, manifest, blobs, tensors);
+    write_file(source, tensors, step, partial);
     if (::rename(partial.c_str(), path.c_str()) != 0)
       throw_failure(system_error(errno, "cannot write " + path));
   } catch (...) {
     ::unlink(partial.c_str());
     throw;
   }
+}
+
+std::size_t export_safetensors(const Manifest& manifest, Blobs& blobs, const std::string& path,
+                               std::optional<DType> floating_type) {
+  std::vector<ExportedTensor> tensors;
+  for (const StoredTensor& stored : manifest.tensors) {
+    if (stored.role == detail::TensorRole::optimizer) continue;
+    DType dtype = is_floating(stored.dtype) ? floating_type.value_or(stored.dtype) : stored.dtype;
+    tensors.push_back({stored.name, stored.name, dtype});
+    for (const std::string& alias : stored.aliases) tensors.push_back({alias, stored.name, dtype});
+  }
+  // With the widest types first, every tensor is aligned.
+  std::ranges::stable_sort(tensors, std::greater<>(),
+                           [](const ExportedTensor& tensor) { return size_of(tensor.dtype); });
+  CheckpointReader reader(manifest, blobs, false);
+  write_safetensors(reader, tensors, manifest.step, path);
   return tensors.size();
 }
 

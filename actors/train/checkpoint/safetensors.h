@@ -17,7 +17,8 @@ namespace troupe::train {
 
 class SafetensorsReader : public TensorSource {
  public:
-  // `path` is a file, or a directory whose *.safetensors files are the parts of one model.
+  // `path` is a file or a directory. The parts of a directory's model are the files that its
+  // model.safetensors.index.json lists, or else all of its *.safetensors files.
   explicit SafetensorsReader(const std::string& path);
 
   const Shapes& shapes() const override { return shapes_; }
@@ -30,10 +31,21 @@ class SafetensorsReader : public TensorSource {
     DType dtype = DType::f32;
   };
   void add_file(const std::string& file);
+  void add_indexed_files(const std::string& index);
 
   Shapes shapes_;
   std::map<std::string, Location> locations_;
 };
+
+struct ExportedTensor {
+  std::string name;
+  std::string source_name;
+  DType dtype = DType::f32;
+};
+
+// Writes tensors of the source in the given order. The file appears only when it is complete.
+void write_safetensors(TensorSource& source, const std::vector<ExportedTensor>& tensors, std::uint64_t step,
+                       const std::string& path);
 
 // Writes the model's tensors without the optimizer state, and a tied tensor under each of its names.
 // `floating_type` converts the floating-point tensors. The file appears only when it is complete. Returns the
