@@ -110,7 +110,11 @@ TEST(Death, OfTheOnlyNodeOfALocalClusterEndsTheProgram) {
 }
 
 TEST(ManyClusters, StartAndEndAtTheSameMoment) {
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+  constexpr int kClusters = 10;  // A sanitized process takes several times as long to start.
+#else
   constexpr int kClusters = 30;
+#endif
   Scene scene;
   std::vector<Scene::Process> runs;
   for (int i = 0; i < kClusters; ++i)
