@@ -22,7 +22,7 @@ endif()
 
 # One program per layer keeps linking light; each test is found by ctest on its own.
 function(troupe_tests name)
-  cmake_parse_arguments(ARG "" "TIMEOUT" "DEPENDS" ${ARGN})
+  cmake_parse_arguments(ARG "" "TIMEOUT;SERIAL" "DEPENDS" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${name}/*.cpp)
   if(NOT sources)
     return()
@@ -35,7 +35,13 @@ function(troupe_tests name)
   if(name MATCHES "^integration")
     set(early COST 50)
   endif()
-  gtest_discover_tests(test_${target} DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${target} ${early})
+  set(filter "")
+  if(ARG_SERIAL)
+    set(filter TEST_FILTER -${ARG_SERIAL})
+    gtest_discover_tests(test_${target} DISCOVERY_TIMEOUT 60 TEST_FILTER ${ARG_SERIAL}
+                         PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${target} RUN_SERIAL ON)
+  endif()
+  gtest_discover_tests(test_${target} DISCOVERY_TIMEOUT 60 ${filter} PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${target} ${early})
 endfunction()
 
 troupe_tests(unit/core TIMEOUT ${short_limit} DEPENDS troupe_core)
@@ -56,6 +62,8 @@ troupe_tests(unit/sweep TIMEOUT ${short_limit} DEPENDS troupe_sweep)
 troupe_tests(unit/serve TIMEOUT ${short_limit} DEPENDS troupe_serve)
 troupe_tests(unit/train TIMEOUT ${short_limit} DEPENDS troupe_train)
 troupe_tests(unit/data TIMEOUT ${short_limit} DEPENDS troupe_data)
+troupe_tests(unit/finetune TIMEOUT ${short_limit} DEPENDS troupe_finetune)
+target_include_directories(test_unit_finetune SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 set_source_files_properties(unit/sweep/pruners_test.cpp PROPERTIES COMPILE_DEFINITIONS
                             TROUPE_PRUNERS="${CMAKE_CURRENT_SOURCE_DIR}/unit/sweep/optuna_pruners.py")
 set_source_files_properties(unit/gcs/queue/replay_test.cpp PROPERTIES COMPILE_DEFINITIONS
@@ -80,7 +88,8 @@ foreach(build 1 2)
   target_link_libraries(ledger_${build} PRIVATE troupe_actors)
   target_compile_definitions(ledger_${build} PRIVATE BUILD=${build})
 endforeach()
-troupe_tests(integration/cluster TIMEOUT ${long_limit})
+# Starting many clusters at once takes all CPUs, so the heartbeats of any test beside it would time out.
+troupe_tests(integration/cluster TIMEOUT ${long_limit} SERIAL ManyClusters.*)
 add_library(slow_sync MODULE integration/slow_sync/slow_sync.cpp)
 target_compile_options(slow_sync PRIVATE -fno-sanitize=all)  # redis-server has no sanitizer
 target_link_options(slow_sync PRIVATE -fno-sanitize=all)
@@ -103,11 +112,17 @@ if(TROUPE_HAS_TORCH)
                          ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${troupe_BINARY_DIR}/bin)
   endforeach()
   add_test(NAME Conv.ReachesItsAccuracy COMMAND troupe run --nodes 2 --cpus 4 $<TARGET_FILE:conv>)
-  add_test(NAME Examples.LanguageModel COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin
-                                               ../../examples/language_model/run.py 60)
+  # The C++ APIs of data, training and serving in one program.
+  add_executable(language_model train/language_model/main.cpp train/language_model/definitions.cpp)
+  add_executable(language_model_answers train/language_model/answers.cpp)
+  target_link_libraries(language_model PRIVATE troupe::data troupe::serve troupe::torch troupe::train)
+  target_link_libraries(language_model_answers PRIVATE troupe::data troupe::serve troupe::torch)
+  target_include_directories(language_model_answers SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
+  add_test(NAME Train.language_model COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/serve/run ${troupe_BINARY_DIR}/bin
+                                               ../train/language_model/run.py 60)
   add_test(NAME Snippets.TorchTraining COMMAND troupe run --local --cpus 4 $<TARGET_FILE:snippet_torch_training>)
   set_tests_properties(Conv.ReachesItsAccuracy Snippets.TorchTraining PROPERTIES TIMEOUT ${long_limit} LABELS torch)
-  set_tests_properties(Examples.LanguageModel PROPERTIES TIMEOUT ${chaos_limit} LABELS torch)
+  set_tests_properties(Train.language_model PROPERTIES TIMEOUT ${chaos_limit} LABELS torch)
 endif()
 
 # The simulator: a library, its command (tools/sim) and its tests.
@@ -280,7 +295,7 @@ foreach(file python scikit)
            ${troupe_SOURCE_DIR}/examples/sweep_digits/${file}.yaml --trials 2)
   set_tests_properties(Examples.Sweep.${file} PROPERTIES TIMEOUT ${long_limit} PASS_REGULAR_EXPRESSION "best accuracy: 0.* 0 failed")
 endforeach()
-foreach(guide autoscaling jobs serving slurm sweeps)
+foreach(guide autoscaling jobs serving slurm sweeps workflows)
   add_test(NAME Guides.${guide} COMMAND ${troupe_SOURCE_DIR}/docs/guides/run ${troupe_SOURCE_DIR}/docs/guides/${guide}.md
            ${troupe_BINARY_DIR}/bin)
   set_tests_properties(Guides.${guide} PROPERTIES TIMEOUT ${long_limit} LABELS guides SKIP_RETURN_CODE 77)
@@ -295,7 +310,7 @@ add_test(NAME Examples.Autoscale COMMAND ${with_programs} ${troupe_SOURCE_DIR}/e
 set_tests_properties(Autoscaler.local Autoscaler.slurm Examples.Autoscale PROPERTIES TIMEOUT ${long_limit} LABELS autoscaler SKIP_RETURN_CODE 77)
 
 # Batch jobs on private clusters.
-foreach(test agents chaos commands environment exec heads launch limits output)
+foreach(test agents chaos commands environment exec heads launch limits output workflow workflow_chaos)
   add_test(NAME Jobs.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/jobs/${test}_test.py)
   set_tests_properties(Jobs.${test} PROPERTIES TIMEOUT ${long_limit} LABELS jobs)
 endforeach()

@@ -16,7 +16,7 @@ MAY_USE = {
     "examples": {"examples", "actors"},
 }
 # Libraries that users could have written: they see the public headers and themselves.
-ON_PUBLIC_HEADERS = ("actors/data", "actors/support", "actors/serve", "actors/sweep", "actors/train")
+ON_PUBLIC_HEADERS = ("actors/data", "actors/support", "actors/serve", "actors/sweep", "actors/train", "actors/workflow")
 # They grew together, and nothing may join them.
 KNOWN_CIRCLE = {"runtime/call", "runtime/durable", "runtime/lane"}
 

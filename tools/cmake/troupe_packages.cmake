@@ -3,7 +3,7 @@ set(debian ${troupe_SOURCE_DIR}/tools/debian)
 
 # Target `packaged`: what goes into them.
 add_custom_target(packaged)
-foreach(target troupe troupe_train troupe_data troupe-torchscript troupe-onnx troupe-grpc)
+foreach(target troupe troupe_train troupe_data troupe_finetune troupe-torchscript troupe-onnx troupe-grpc)
   if(TARGET ${target})
     add_dependencies(packaged ${target})
   endif()

@@ -60,6 +60,8 @@ Run add_version(CLI::App& app);
 Run add_bench(CLI::App& app);
 Run add_sweep(CLI::App& app);
 Run add_data(CLI::App& app);
+Run add_train(CLI::App& app);
+Run add_workflow(CLI::App& app);
 Run add_checkpoint(CLI::App& app);
 Run add_model(CLI::App& app);
 Run add_serve(CLI::App& app);

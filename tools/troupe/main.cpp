@@ -22,6 +22,7 @@
 #include "tools/troupe/observe/commands.h"
 #include "tools/troupe/serve/keeper.h"
 #include "tools/troupe/supervisor/supervise.h"
+#include "tools/troupe/workflow/controller.h"
 #include "troupe/runtime.h"
 
 namespace troupe::tools {
@@ -36,6 +37,8 @@ const Command kCommands[] = {
     {"queue", "list and configure scheduling queues", add_queue},
     {"sweep", "run and inspect hyperparameter sweeps", add_sweep},
     {"data", "prepare, inspect and export datasets", add_data},
+    {"train", "fine-tune or pretrain a language model", add_train},
+    {"workflow", "run jobs that depend on each other's files", add_workflow},
     {"checkpoint", "list and export the checkpoints of a training", add_checkpoint},
     {"model", "manage the model registry on this machine", add_model},
     {"serve", "serve models over HTTP and gRPC", add_serve},
@@ -236,6 +239,8 @@ int main(int argc, char** argv) {
   if (command == troupe::node_tasks::kSuperviseArgument)
     return troupe::node_tasks::serve_supervisor_requests();
   if (command == troupe::serve::kKeeperArgument) return troupe::tools::keep_replica({argv + 2, argv + argc});
+  if (command == troupe::tools::kControllerArgument)
+    return troupe::tools::control_workflow({argv + 2, argv + argc});
   troupe::tools::program_arguments() = {argc, argv};
   // Sweeps, serving and data pipelines are programs of the cluster, and their workers are this executable
   // too.

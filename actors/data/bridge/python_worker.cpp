@@ -106,6 +106,12 @@ class PythonWorker::Process {
 };
 
 PythonWorker::PythonWorker() = default;
+
+void PythonWorker::stop() {
+  std::lock_guard lock(mutex_);
+  process_.reset();
+}
+
 PythonWorker::~PythonWorker() = default;
 
 PythonWorker& PythonWorker::shared() {

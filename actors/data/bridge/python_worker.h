@@ -33,6 +33,8 @@ class PythonWorker {
   static PythonWorker& shared();
 
   PythonReply call(std::string_view operation, nlohmann::ordered_json request, std::string_view payload = {});
+  // Ends the process to free its memory. The next call starts another one.
+  void stop();
 
  private:
   class Process;

@@ -8,7 +8,7 @@ import sys
 import threading
 import traceback
 
-from _troupe_data import fingerprint, model_tokenizer, table_reader, table_writer, tokenizer_file, user_steps
+from _troupe_data import fingerprint, model_files, model_tokenizer, table_reader, table_writer, tokenizer_file, user_steps
 from _troupe_data.messages import InputError, MissingPackageError, Operation, Reply, Request, printable
 
 OPERATIONS: dict[str, Operation] = {
@@ -21,6 +21,8 @@ OPERATIONS: dict[str, Operation] = {
     "describe_model": model_tokenizer.describe,
     "tokenize": model_tokenizer.tokenize,
     "decode_model": model_tokenizer.decode,
+    "download_model": model_files.download,
+    "describe_environment": model_files.describe_environment,
     "use_tokenizer_file": tokenizer_file.use,
 }
 

@@ -57,6 +57,8 @@ ProgramOptions TrialSetup::prepare(const Plan& plan, const std::string& director
   out.environment = {
       "TROUPE_TRIAL=" + values.trial,
       "TROUPE_TRIAL_DIR=" + values.trial_directory,
+      "TROUPE_TRIAL_CPUS=" + show_number(plan.needs.cpus),
+      "TROUPE_TRIAL_GPUS=" + show_number(plan.needs.gpus),
       "TROUPE_RESULTS_PATH=" + (rendezvous.node_rank == 0 ? own + "/results.jsonl" : "/dev/null"),
       "TROUPE_PARAMETERS=" + json,
       "TROUPE_PARAMETERS_PATH=" + json_file,

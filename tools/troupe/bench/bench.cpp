@@ -31,6 +31,7 @@ namespace {
 std::string script_of_case(const std::string& name) {
   if (name.starts_with("job_")) return "jobs";
   if (name == "train_ddp" || name == "train_memory" || name.starts_with("train_zero3")) return "train_torch";
+  if (name.starts_with("finetune_")) return "finetune";
   if (name.starts_with("data_parquet")) return "data_parquet";
   return name.starts_with("serve_llm") ? "serve_llm" : "";
 }
@@ -59,12 +60,14 @@ Run add_bench(CLI::App& app) {
       throw Failed("the benchmark is not built: cmake --build build/release --target troupe-bench");
     if (options->list)
       become({"/bin/sh", "-c", R"(for program in "$0" "$@"; do "$program" --list || exit; done)", bench,
-              folder / "jobs", folder / "serve_llm", folder / "train_torch", folder / "data_parquet"});
+              folder / "jobs", folder / "serve_llm", folder / "train_torch", folder / "data_parquet",
+              folder / "finetune"});
     if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
     std::string script = script_of_case(options->cases.front());
     if (std::ranges::any_of(options->cases, [&](const auto& name) { return script_of_case(name) != script; }))
       throw UsageError(
-          "the job_, serve_llm, data_parquet and libtorch cases need their own cluster; run them separately "
+          "the job_, serve_llm, data_parquet, finetune_ and libtorch cases need their own cluster; run them "
+          "separately "
           "from the other cases");
     // How many far hosts a case needs, and the rate of each host's link.
     static const std::map<std::string, std::string> remote = {

@@ -169,6 +169,8 @@ bool is_job_file(const std::string& path) {
   return end == ".yaml" || end == ".yml";
 }
 
+JobPlan read_job_keys(const Section& keys, const std::string& path) { return read_plan(keys, path); }
+
 JobPlan read_job_file(const std::string& path) {
   try {
     YamlNode tree = settings::parse_yaml(read_text(path), path);

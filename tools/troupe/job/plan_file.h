@@ -11,11 +11,14 @@
 
 #include <string>
 
+#include "actors/support/settings/section.h"
 #include "tools/troupe/job/plan.h"
 
 namespace troupe::tools {
 
 bool is_job_file(const std::string& path);  // It checks only the name.
 JobPlan read_job_file(const std::string& path);
+// Reads the keys of a job from a mapping in the file `path`. Throws InvalidArgument.
+JobPlan read_job_keys(const settings::Section& keys, const std::string& path);
 
 }  // namespace troupe::tools

@@ -15,6 +15,7 @@
 #include "tools/troupe/command.h"
 #include "tools/troupe/job/presentation.h"
 #include "tools/troupe/serve/facts.h"
+#include "tools/troupe/serve/lineage.h"
 
 namespace troupe::tools {
 namespace {
@@ -151,8 +152,11 @@ int list(const Options& options) {
 int show(const Options& options) {
   Blobs blobs;
   auto version = serve::Registry(blobs).find(options.model);
+  ordered_json lineage = read_lineage(version, blobs);
   if (options.json) {
-    print(to_json(version));
+    ordered_json out = to_json(version);
+    if (!lineage.is_null()) out["lineage"] = lineage;
+    print(out);
     return kOk;
   }
   std::printf("%s\nid      %s\nformat  %s\nlabels  %s\n", version.name().c_str(), version.id.c_str(),
@@ -160,6 +164,7 @@ int show(const Options& options) {
   for (const auto& [name, value] : version.facts) std::printf("%s = %s\n", name.c_str(), value.c_str());
   for (const auto& file : version.files)
     std::printf("%12llu  %s\n", static_cast<unsigned long long>(file.size), file.path.c_str());
+  if (!lineage.is_null()) std::printf("lineage\n%s", describe_lineage(lineage).c_str());
   return kOk;
 }
 
@@ -256,7 +261,7 @@ Run add_model(CLI::App& app) {
   constexpr Command kCommands[] = {
       {"push", "register a file or directory as a new version of a model", add_push},
       {"list", "list models and their versions", add_listing},
-      {"show", "show the metadata and files of a model version", add_show},
+      {"show", "show the metadata, files and lineage of a model version", add_show},
       {"promote", "assign a label to a model version", add_promote},
       {"delete", "delete a model version", add_delete},
       {"pull", "copy the files of a model version to a directory", add_pull},

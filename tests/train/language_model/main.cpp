@@ -1,5 +1,5 @@
 // Builds a dataset from a dictionary, trains a small transformer on it, and pushes the result to the model
-// registry. See README.md.
+// registry.
 #include <signal.h>
 #include <troupe/data.h>
 #include <troupe/runtime.h>

@@ -1,6 +1,6 @@
 """Trains a small language model, deploys it, and prompts it to define a few words.
 
-troupe run --nodes 2 --cpus 4 python3 examples/language_model/run.py [STEPS]
+troupe run --nodes 2 --cpus 4 python3 tests/train/language_model/run.py [STEPS]
 """
 
 import json

@@ -1,0 +1,36 @@
+// Finds the files of the model that a run starts from, and downloads them if necessary.
+//
+// Any thread. Errors: NotFound, and InvalidArgument for a model that cannot be trained.
+#pragma once
+
+#include <array>
+#include <string>
+
+#include "actors/finetune/files.h"
+#include "troupe/finetune.h"
+
+namespace troupe::finetune {
+
+// The files that a trained model takes over from its base model.
+inline constexpr std::array kInheritedFiles = {
+    "generation_config.json",  "tokenizer.json",    "tokenizer.model", "tokenizer_config.json",
+    "special_tokens_map.json", "added_tokens.json", "vocab.json",      "merges.txt",
+    "chat_template.jinja",     "chat_template.json"};
+
+struct BaseModel {
+  std::string directory;
+  DecoderConfig decoder;
+  std::string name;  // A name on the Hub or a directory, from which peft can load the model.
+  Json version;      // It changes whenever the weights or the architecture do.
+  Json lineage;
+};
+
+// A version of the registry is copied into the output directory.
+BaseModel locate_base_model(const Config& config);
+
+// Returns the path from which SafetensorsReader reads the weights of a model's directory.
+std::string weights_path(const std::string& directory);
+// Throws if the weights are unreadable, or if they contradict the tie of the embeddings.
+void check_weights(const std::string& directory, bool ties_embeddings);
+
+}  // namespace troupe::finetune

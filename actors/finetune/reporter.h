@@ -1,0 +1,47 @@
+// Reports the progress of a run on standard output, in metrics.jsonl and to a sweep. The file has one line
+// for each step, also after a rollback or a resume.
+//
+// Owner: the run. Thread: the one that calls Trainer::run(). Errors: Failure if a file cannot be written.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <vector>
+
+#include "actors/finetune/files.h"
+#include "troupe/finetune.h"
+#include "troupe/text.h"
+
+namespace troupe::finetune {
+
+// Returns val_loss, base_val_loss and their perplexities, as far as they are known.
+Json describe_validation(std::optional<double> loss, std::optional<double> base_loss);
+
+class Reporter {
+ public:
+  Reporter(const Config& config, std::uint64_t steps);
+
+  void add_step(const train::StepMetrics& step);
+  void add_evaluation(std::uint64_t step, double loss, std::optional<double> base_loss);
+  void add_straggler(const std::string& description);
+  void print(const std::string& line) { status_.print(line); }
+
+ private:
+  struct Line {
+    std::uint64_t step = 0, end = 0;  // `end` is an offset in the file.
+  };
+  void write_line(const Json& values);
+  Json read_line(std::uint64_t step) const;
+
+  std::filesystem::path path_;
+  std::uint64_t steps_;
+  double ranks_, peak_flops_;
+  bool reports_steps_to_sweep_;
+  std::vector<Line> lines_;
+  double mean_seconds_ = 0;
+  std::string straggler_;
+  text::StatusLine status_{stdout};
+  std::optional<std::chrono::steady_clock::time_point> printed_at_;
+};
+
+}  // namespace troupe::finetune

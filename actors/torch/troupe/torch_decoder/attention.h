@@ -1,0 +1,116 @@
+// Causal attention within the documents of a packed sequence.
+//
+// A layout is immutable, and any thread may use it. Errors: those of libtorch.
+#pragma once
+
+#include <bit>
+#include <map>
+#include <vector>
+
+#include "troupe/decoder_config.h"
+#include "troupe/torch_decoder/operations.h"
+
+namespace troupe::finetune::detail {
+
+// Fused attention takes a batch of sequences of equal length. Documents whose lengths differ by less than a
+// factor of two are therefore padded into one batch. The padding follows each document, so no token sees it.
+class PackedLayout {
+ public:
+  PackedLayout(const std::vector<std::int64_t>& lengths, const DecoderConfig& config,
+               const at::TensorOptions& options) {
+    std::map<int, std::vector<Document>> by_size;
+    std::vector<std::int64_t> positions;
+    for (std::int64_t length : lengths) {
+      by_size[static_cast<int>(std::bit_width(static_cast<std::uint64_t>(length - 1)))].push_back(
+          {std::ssize(positions), length});
+      for (std::int64_t position = 0; position < length; ++position) positions.push_back(position);
+    }
+    std::vector<std::int64_t> sources;
+    std::vector<std::int64_t> places(positions.size());
+    for (const auto& [size, documents] : by_size) add_group(documents, sources, places);
+    if (groups_.size() > 1 || sources.size() > places.size()) {
+      sources_ = at::tensor(sources, at::kLong).to(options.device());
+      places_ = at::tensor(places, at::kLong).to(options.device());
+    }
+    at::Tensor angles =
+        at::outer(at::tensor(positions, at::kFloat), at::tensor(config.rope_frequencies, at::kFloat))
+            .unsqueeze(1)
+            .to(options.device());
+    at::Tensor cos = angles.cos() * config.rope_amplitude;
+    at::Tensor sin = angles.sin() * config.rope_amplitude;
+    cos_ = at::cat({cos, cos}, 2).to(options.dtype());
+    signed_sin_ = at::cat({-sin, sin}, 2).to(options.dtype());
+  }
+
+  // Applies rotary position embeddings (Su et al., 2021) to [tokens, heads, head_dim].
+  at::Tensor rotate(const at::Tensor& x) const {
+    return at::addcmul(x * cos_, x.roll({x.size(2) / 2}, {2}), signed_sin_);
+  }
+
+  // All tensors have the shape [tokens, heads, head_dim]. Keys and values may have fewer heads.
+  at::Tensor attend(const at::Tensor& queries, const at::Tensor& keys, const at::Tensor& values,
+                    std::int64_t window, double dropout) const {
+    variable_list q = in_groups(queries);
+    variable_list k = in_groups(keys);
+    variable_list v = in_groups(values);
+    variable_list outputs;
+    for (std::size_t i = 0; i < groups_.size(); ++i)
+      outputs.push_back(attend_in_batch(q[i], k[i], v[i], window, dropout)
+                            .transpose(1, 2)
+                            .flatten(0, 1)
+                            .to(queries.scalar_type()));
+    at::Tensor padded = outputs.size() == 1 ? outputs.front() : at::cat(outputs);
+    return places_.defined() ? padded.index_select(0, places_) : padded;
+  }
+
+ private:
+  struct Document {
+    std::int64_t begin = 0, length = 0;
+  };
+  struct Group {
+    std::int64_t documents = 0, length = 0;
+  };
+
+  void add_group(const std::vector<Document>& documents, std::vector<std::int64_t>& sources,
+                 std::vector<std::int64_t>& places) {
+    std::int64_t longest = std::ranges::max(documents, {}, &Document::length).length;
+    groups_.push_back({std::ssize(documents), longest});
+    for (const Document& document : documents) {
+      for (std::int64_t i = 0; i < longest; ++i) {
+        if (i < document.length) places[static_cast<std::size_t>(document.begin + i)] = std::ssize(sources);
+        sources.push_back(document.begin + std::min(i, document.length - 1));
+      }
+    }
+  }
+
+  // Returns [documents, heads, length, head_dim] for each group.
+  variable_list in_groups(const at::Tensor& x) const {
+    std::vector<std::int64_t> sizes;
+    for (const Group& group : groups_) sizes.push_back(group.documents * group.length);
+    variable_list parts =
+        (sources_.defined() ? x.index_select(0, sources_) : x).to(product_type(x)).split_with_sizes(sizes);
+    for (std::size_t i = 0; i < parts.size(); ++i)
+      parts[i] = parts[i].unflatten(0, {groups_[i].documents, groups_[i].length}).transpose(1, 2);
+    return parts;
+  }
+
+  static at::Tensor attend_in_batch(const at::Tensor& q, const at::Tensor& k, const at::Tensor& v,
+                                    std::int64_t window, double dropout) {
+    std::optional<at::Tensor> mask;
+    if (window > 0 && q.size(2) > window)
+      mask = at::ones({q.size(2), q.size(2)}, q.options().dtype(at::kBool)).tril_().triu_(1 - window);
+    if (q.is_cpu() || (!mask && q.scalar_type() != at::kFloat))
+      return at::scaled_dot_product_attention(q, k, v, mask, dropout, !mask, std::nullopt, true);
+    // The only fused GPU kernel for masks and for f32 does not share heads.
+    std::int64_t copies = q.size(1) / k.size(1);
+    return at::scaled_dot_product_attention(q, k.repeat_interleave(copies, 1), v.repeat_interleave(copies, 1),
+                                            mask, dropout, !mask);
+  }
+
+  std::vector<Group> groups_;
+  // The token at each padded place, and the place of each token. Both are undefined if they are the identity.
+  at::Tensor sources_, places_;
+  at::Tensor cos_, signed_sin_;
+};
+
+}  // namespace troupe::finetune::detail

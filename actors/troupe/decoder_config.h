@@ -1,0 +1,50 @@
+// The architecture of a decoder of the Llama family, and its weights on disk. Link troupe::finetune. The
+// libtorch module is in <troupe/torch_decoder.h>.
+//
+// Plain data, which any thread may use. Errors: InvalidArgument and NotFound, which name the file and key.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "troupe/tensor.h"
+
+namespace troupe::finetune {
+
+struct DecoderConfig {
+  // Reads the config.json of a Hugging Face model with the model_type llama, mistral, mixtral or qwen2.
+  // Rejects every other architecture, and every option that the decoder would not compute as transformers
+  // does.
+  static DecoderConfig load(const std::string& directory);
+
+  std::string model_type;
+  std::int64_t vocab_size = 0, hidden_size = 0, intermediate_size = 0;
+  std::int64_t layers = 0, heads = 0, kv_heads = 0, head_dim = 0, max_positions = 0;
+  std::int64_t experts = 0, experts_per_token = 0;  // Both are 0 for a dense model.
+  std::int64_t pad_token = -1;                      // Its embedding gets no gradient. -1 stands for none.
+  bool qkv_bias = false, output_bias = false, mlp_bias = false, ties_embeddings = false;
+  double norm_epsilon = 0, attention_dropout = 0, initializer_range = 0;
+  // For each layer, the number of tokens that a token attends to, including itself. 0 is unlimited.
+  std::vector<std::int64_t> windows;
+  std::vector<float> rope_frequencies;  // In radians per position, after scaling. It has head_dim / 2 items.
+  double rope_amplitude = 1;            // YaRN multiplies the cosines and sines by it.
+};
+
+// Low-rank adaptation (Hu et al., 2021): a frozen weight W acts as W + alpha / rank * B A.
+struct LoraConfig {
+  std::int64_t rank = 8;
+  double alpha = 16, dropout = 0;
+  // Names of linear layers, such as "q_proj". The default is all of lora_targets().
+  std::vector<std::string> targets = {};
+};
+
+// Returns the names of the layers that can have adapters. They do not include the experts of Mixtral.
+std::vector<std::string> lora_targets(const DecoderConfig& config);
+
+// Calls `use` with each named tensor of a model's safetensors files, as a CPU tensor in its stored type.
+void read_weights(const std::string& directory, const std::vector<std::string>& names,
+                  const std::function<void(const std::string& name, const Tensor& values)>& use);
+
+}  // namespace troupe::finetune

@@ -1,0 +1,110 @@
+// The settings and the result of fine-tuning a language model. Link troupe::finetune. The function run() is
+// in <troupe/torch_finetune.h>, and docs/reference/training-file.md describes each setting.
+//
+// Plain data, which any thread may use. Errors: InvalidArgument and NotFound.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "troupe/decoder_config.h"
+#include "troupe/detail/record_steps.h"
+#include "troupe/train.h"
+
+namespace troupe::finetune {
+
+enum class DataFormat : std::uint8_t { automatic, chat, completion, text };
+enum class Precision : std::uint8_t { f32, bf16 };
+
+struct DataConfig {
+  std::vector<std::string> files = {}, validation_files = {};
+  std::string prepared = {};  // A dataset of `troupe data prepare`, which replaces all other members.
+  DataFormat format = DataFormat::automatic;
+  std::string field = {};  // The default is "messages" for chats and "text" for texts.
+  std::uint32_t max_length = 1024;
+  data::Packing packing = data::Packing::none;
+  bool loss_on_all_tokens = false;
+  std::string chat_template = {};  // Jinja source that replaces the model's template.
+  // The share of the records to hold out if there are no validation_files. The default is 0.05, or 0 for
+  // fewer than 100 records.
+  std::optional<double> validation_fraction = {};
+  // The run fails if a larger share of the records is malformed or has nothing to predict.
+  double max_dropped_fraction = 0.5;
+};
+
+// AdamW, with the defaults and the schedules of transformers' Trainer.
+struct OptimizerConfig {
+  std::optional<double> lr = {};  // The default is 2e-4 with LoRA, and 2e-5 without.
+  double weight_decay = 0, beta1 = 0.9, beta2 = 0.999, epsilon = 1e-8, max_grad_norm = 1;
+  std::uint64_t warmup_steps = 0;
+  train::Schedule schedule = train::Schedule::linear;
+};
+
+struct ParallelConfig {
+  std::uint32_t ranks = 1, zero = 0;
+  // Of each rank. By default, the ranks share the free CPUs, and each takes a GPU if the cluster has any.
+  std::optional<double> cpus = {}, gpus = {};
+};
+
+struct Config {
+  std::string model = {};     // A directory, a name on the Hugging Face Hub, or a version in the registry.
+  std::string revision = {};  // A branch, tag or commit on the Hub.
+  bool starts_from_random_weights = false;
+  DataConfig data = {};
+  std::optional<LoraConfig> lora = {};  // Without it, all weights are trained.
+  OptimizerConfig optimizer = {};
+  std::uint32_t batch_size = 8, gradient_accumulation = 1;
+  std::uint64_t steps = 0, epochs = 0;  // Exactly one of them must be set.
+  std::uint64_t seed = 1;
+  Precision precision = Precision::f32;
+  bool activation_checkpointing = false;
+  ParallelConfig parallel = {};
+  // In steps. By default, there are four evaluations, and Trainer chooses when to save checkpoints.
+  std::uint64_t evaluate_every = 0, checkpoint_every = 0;
+  std::uint32_t keep_checkpoints = 2;
+  double peak_tflops = 0;  // Of one rank, for the MFU. The default is measured with a matrix product.
+  std::string output = {};
+  bool overwrite = false;            // Removes an earlier run from `output` instead of resuming it.
+  std::string code_directory = ".";  // The lineage records the commit of the Git repository around it.
+};
+
+// Reads a training file. Each override has the form "optimizer.lr=1e-4". Paths in the file are relative to
+// its directory, and those in overrides to the current directory. In a trial of a sweep, the output directory
+// is the trial's unless an override sets it.
+Config read_config(const std::string& file, const std::vector<std::string>& overrides = {});
+
+struct Result {
+  std::uint64_t step = 0;
+  double loss = 0;  // Of the last step, per predicted token.
+  // They are empty without validation data. The perplexity is the exponential of the loss.
+  std::optional<double> val_loss = {}, base_val_loss = {};
+  std::uint32_t restarts = 0;
+  std::string model_directory = {}, adapter_directory = {};
+};
+
+namespace detail {
+
+// The argument from which each rank constructs its model.
+struct ModelSpec {
+  DecoderConfig decoder;
+  std::optional<LoraConfig> lora;
+  bool starts_from_random_weights = false, uses_gpu = false;
+  Precision precision = Precision::f32;
+  std::string train_rows, validation_rows;  // Names of prepared datasets. The second one may be empty.
+  std::uint32_t micro_batch_size = 1;
+};
+
+// The part of a run that is compiled with the program's libtorch.
+struct Backend {
+  std::string version;
+  bool has_cuda = false;
+  std::function<train::Result(const train::Trainer&, const ModelSpec&)> train;
+};
+
+Result run(const Config& config, const Backend& backend);
+
+}  // namespace detail
+}  // namespace troupe::finetune

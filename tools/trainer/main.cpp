@@ -1,0 +1,28 @@
+// troupe-train FILE [--overwrite] [KEY=VALUE...]: the program that `troupe train` starts.
+#include <troupe/runtime.h>
+#include <troupe/torch_finetune.h>
+
+#include <cstdio>
+#include <string>
+#include <vector>
+
+int main(int argc, char** argv) {
+  try {
+    troupe::Runtime runtime(argc, argv);
+    if (argc < 2) {
+      std::fputs("usage: troupe-train FILE [--overwrite] [KEY=VALUE...]\n", stderr);
+      return 2;
+    }
+    std::vector<std::string> overrides(argv + 2, argv + argc);
+    bool overwrites = std::erase(overrides, "--overwrite") > 0;
+    troupe::finetune::Config config = troupe::finetune::read_config(argv[1], overrides);
+    config.overwrite = overwrites;
+    troupe::finetune::run(config);
+    return 0;
+  } catch (const troupe::Failure& failure) {
+    std::fprintf(stderr, "troupe train: %s\n", failure.error().message.c_str());
+  } catch (const std::exception& error) {
+    std::fprintf(stderr, "troupe train: %s\n", error.what());
+  }
+  return 1;
+}
