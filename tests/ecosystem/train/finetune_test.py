@@ -24,11 +24,10 @@ output: run
 
 
 def encode(tokenizer, chats):
-    """The targets are the tokens of the answer, including its end-of-sequence token."""
+    """The targets are all tokens after the generation prompt."""
     rows = []
     for messages in chats:
         ids = tokenizer.apply_chat_template(messages, return_dict=True)["input_ids"]
-        ids = ids[: len(ids) - ids[::-1].index(tokenizer.eos_token_id)]
         prompt = len(tokenizer.apply_chat_template(messages[:-1], add_generation_prompt=True, return_dict=True)["input_ids"])
         rows.append((torch.tensor(ids), torch.tensor([-100] * prompt + ids[prompt:])))
 
