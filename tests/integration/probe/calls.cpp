@@ -186,8 +186,11 @@ void calls_while_exiting() {
   auto watched = troupe::spawn<Shop>(ActorOptions().detached().name("watched"));
   watched.ready().get();
   auto unused = troupe::spawn<Shop>(ActorOptions());
-  troupe::detail::when_done(watched.ended().release(), [unused](const auto&) {
-    troupe::detail::when_done(unused.call<&Shop::sell>(1).release(), [](const auto&) { has_ended = true; });
+  auto first = watched.ended().release();
+  if (!first) return;
+  troupe::detail::when_done(first, [unused](const auto&) {
+    if (auto second = unused.call<&Shop::sell>(1).release())
+      troupe::detail::when_done(second, [](const auto&) { has_ended = true; });
   });
 }
 
