@@ -35,7 +35,7 @@ std::string normalized(const Workflow& workflow, const std::string& path) {
   return *relative.begin() == ".." ? absolute : relative;
 }
 
-// Returns whether `inner` is `outer` or lies in it.
+// Returns whether `inner` is `outer` or is inside it.
 bool is_within(const Workflow& workflow, const std::string& inner, const std::string& outer) {
   auto as_directory = [&](const std::string& path) {
     return (workflow.path_of(path) / "").lexically_normal().string();
