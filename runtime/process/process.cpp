@@ -359,6 +359,11 @@ Process::~Process() {
   impl_->see_messages_off();
   if (impl_->inner) impl_->end_inner_actors();
   for (auto& lane : lanes) lane->stop("the program is disconnecting from the cluster");
+  // A lane may have called an actor on a lane that had already stopped. Running the tasks that are left there
+  // returns such calls, which would otherwise never end.
+  for (auto& lane : lanes) {
+    if (impl_->inner && lane->try_enter()) lane->leave();
+  }
   impl_->leave();
   if (impl_->control.joinable()) {
     impl_->loop->stop();

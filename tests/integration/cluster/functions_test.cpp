@@ -50,7 +50,7 @@ TEST_P(InProcess, Holds) {
 INSTANTIATE_TEST_SUITE_P(Cases, InProcess,
                          testing::Values("names", "functions", "functions_nested", "timers", "arguments",
                                          "bases", "exceptions", "counted", "durable_restart",
-                                         "restarted_in_line"),
+                                         "restarted_in_line", "calls_to_stopped_lanes"),
                          [](const auto& info) { return std::string(info.param); });
 
 // The only CPU is that of the function which waits.

@@ -7,8 +7,11 @@
 #include <cstdio>
 #include <cstdlib>
 #include <numeric>
+#include <thread>
 
 #include "check.h"
+#include "runtime/lane/lane.h"
+#include "runtime/process/process.h"
 
 namespace probe {
 
@@ -194,6 +197,26 @@ void calls_while_exiting() {
   });
 }
 
+// With in_process(), the lanes stop one after another, and the lane of the main thread's calls is the last.
+void calls_to_stopped_lanes() {
+  static std::weak_ptr<int> held_by_continuation;
+  std::atexit([] {
+    if (held_by_continuation.expired()) return;
+    std::fputs("a call to a lane that had stopped never ended\n", stderr);
+    std::_Exit(1);
+  });
+  auto shop = troupe::spawn<Shop>(ActorOptions());
+  shop.call<&Shop::cpus>().get();
+  troupe::Lane& lane = troupe::detail::calling_lane();
+  troupe::Lane* before = troupe::Process::get().lane_at(static_cast<std::uint16_t>(lane.index() - 1));
+  auto held = std::make_shared<int>();
+  held_by_continuation = held;
+  lane.post_function([before, shop, held] {
+    while (!before->stopping()) std::this_thread::sleep_for(1ms);
+    troupe::detail::when_done(shop.call<&Shop::cpus>().release(), [held](const auto&) {});
+  });
+}
+
 void pinned() {
   auto one = troupe::spawn<Shop>(ActorOptions().cpus(1).pinned()).call<&Shop::cpus>().get();
   check(one.size() == 1, "a pinned actor runs on " + std::to_string(one.size()) + " CPUs");
@@ -207,6 +230,7 @@ std::map<std::string, std::function<void()>> call_cases() {
           {"exceptions", exceptions},
           {"counted", counted},
           {"calls_while_exiting", calls_while_exiting},
+          {"calls_to_stopped_lanes", calls_to_stopped_lanes},
           {"pinned", pinned},
           {"restarted_in_line", restarted_in_line},
           {"functions_wait_for_actors",
