@@ -190,10 +190,11 @@ bool Run::end_stretch(bool tolerates_write_error) {
 
 void Run::go_back(const Report& report) {
   if (!recovery_.is_rolling_back() && ++setbacks_ >= kMostSetbacks)
-    throw_failure(Error(
-        ErrorKind::unavailable,
-        fmt::format("training rolled back {} times because {}; try a lower learning rate or clip_grad_norm()",
-                    kMostSetbacks, report.problem)));
+    throw_failure(
+        Error(ErrorKind::unavailable,
+              fmt::format(
+                  "training rolled back {} times because {}; try a lower learning rate or gradient clipping",
+                  kMostSetbacks, report.problem)));
   recovery_.roll_back(report.cursor);
   went_back_at_ = std::max(went_back_at_, report.cursor.step);
 }

@@ -35,7 +35,8 @@ struct DecoderConfig {
 // Low-rank adaptation (Hu et al., 2021): a frozen weight W acts as W + alpha / rank * B A.
 struct LoraConfig {
   std::int64_t rank = 8;
-  double alpha = 16, dropout = 0;
+  double alpha = 2 * static_cast<double>(rank);  // It does not follow later assignments to the rank.
+  double dropout = 0;
   // Names of linear layers, such as "q_proj". The default is all of lora_targets().
   std::vector<std::string> targets = {};
 };

@@ -1,11 +1,7 @@
 // troupe bench CASE…: runs the benchmark program, which lies beside this one, on a local cluster of its own.
 // Cases between hosts run between network namespaces. Scripts run the cases of batch jobs, language
 // models and libtorch.
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <map>
 #include <memory>
@@ -14,18 +10,11 @@
 
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
+#include "tools/troupe/cli/own_program.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {
 namespace {
-
-[[noreturn]] void become(std::vector<std::string> arguments) {
-  std::vector<char*> pointers;
-  for (auto& argument : arguments) pointers.push_back(argument.data());
-  pointers.push_back(nullptr);
-  ::execv(pointers[0], pointers.data());
-  throw Failed("cannot run " + arguments[0] + ": " + std::strerror(errno));
-}
 
 // Returns the script that runs the case, or an empty string.
 std::string script_of_case(const std::string& name) {
@@ -59,9 +48,9 @@ Run add_bench(CLI::App& app) {
     if (!fs::exists(bench))
       throw Failed("the benchmark is not built: cmake --build build/release --target troupe-bench");
     if (options->list)
-      become({"/bin/sh", "-c", R"(for program in "$0" "$@"; do "$program" --list || exit; done)", bench,
-              folder / "jobs", folder / "serve_llm", folder / "train_torch", folder / "data_parquet",
-              folder / "finetune"});
+      replace_process({"/bin/sh", "-c", R"(for program in "$0" "$@"; do "$program" --list || exit; done)",
+                       bench, folder / "jobs", folder / "serve_llm", folder / "train_torch",
+                       folder / "data_parquet", folder / "finetune"});
     if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
     std::string script = script_of_case(options->cases.front());
     if (std::ranges::any_of(options->cases, [&](const auto& name) { return script_of_case(name) != script; }))
@@ -92,7 +81,7 @@ Run add_bench(CLI::App& app) {
     for (auto& name : options->cases) line.push_back(name);
     if (options->json) line.push_back("--json");
     if (options->runs > 0) line.insert(line.end(), {"--runs", std::to_string(options->runs)});
-    become(std::move(line));
+    replace_process(std::move(line));
   };
 }
 

@@ -1,4 +1,4 @@
-// Lets a command continue as another command of `troupe`. Thread: main. Errors: Failed.
+// Lets a command continue as another program. Thread: main. Errors: Failed.
 #pragma once
 
 #include <string>
@@ -7,6 +7,8 @@
 namespace troupe::tools {
 
 std::string own_program();  // Returns the path of this executable.
+// The first word of the command is a path.
+[[noreturn]] void replace_process(std::vector<std::string> command);
 // Replaces this process with `troupe ARGUMENTS`.
 [[noreturn]] void restart_with(std::vector<std::string> arguments);
 

@@ -78,12 +78,6 @@ void reserve_all(JobSpec& spec, const JobPlan& plan) {
   require_label(spec, name_label(plan.node));
 }
 
-std::string escape_percent(const std::string& text) {
-  std::string escaped;
-  for (char c : text) escaped.append(c == '%' ? 2 : 1, c);
-  return escaped;
-}
-
 // Expands %x and %u, and leaves the other patterns to the node.
 std::string output_pattern(const char* option, const std::string& path, const JobSpec& spec, bool is_array) {
   if (path.empty() || path == "/dev/null") return path;
@@ -122,6 +116,12 @@ wire::JobLaunch launch_mode(const std::string& name) {
 }
 
 }  // namespace
+
+std::string escape_percent(const std::string& text) {
+  std::string escaped;
+  for (char c : text) escaped.append(c == '%' ? 2 : 1, c);
+  return escaped;
+}
 
 JobSpec make_job_spec(const JobPlan& plan) {
   namespace fs = std::filesystem;

@@ -43,6 +43,9 @@ struct JobPlan {
 // Validates the plan and prints warnings. The caller sets the dependencies, the array limit and the upload.
 JobSpec make_job_spec(const JobPlan& plan);
 
+// Returns the output pattern that stands for exactly this text.
+std::string escape_percent(const std::string& text);
+
 // A size below 1 MiB is almost certainly missing its unit.
 bool memory_lacks_unit(double bytes);
 std::string describe_missing_unit(const char* field, double bytes);
