@@ -310,7 +310,9 @@ add_test(NAME Examples.Autoscale COMMAND ${with_programs} ${troupe_SOURCE_DIR}/e
 set_tests_properties(Autoscaler.local Autoscaler.slurm Examples.Autoscale PROPERTIES TIMEOUT ${long_limit} LABELS autoscaler SKIP_RETURN_CODE 77)
 
 # Batch jobs on private clusters.
-foreach(test agents chaos commands environment exec heads launch limits output workflow workflow_chaos)
+add_executable(workflow_probe jobs/workflow_probe.cpp)
+target_link_libraries(workflow_probe PRIVATE troupe::workflow)
+foreach(test agents chaos commands environment exec heads launch limits output workflow workflow_api workflow_chaos)
   add_test(NAME Jobs.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/jobs/${test}_test.py)
   set_tests_properties(Jobs.${test} PROPERTIES TIMEOUT ${long_limit} LABELS jobs)
 endforeach()

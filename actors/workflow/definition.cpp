@@ -35,8 +35,10 @@ std::string normalized(const Workflow& workflow, const std::string& path) {
   return *relative.begin() == ".." ? absolute : relative;
 }
 
-// Returns whether `inner` is `outer` or is inside it.
+// Returns whether `inner` is `outer` or is inside it. Both are normalized.
 bool is_within(const Workflow& workflow, const std::string& inner, const std::string& outer) {
+  if (inner.starts_with('/') == outer.starts_with('/') && outer != "." && outer != "/")
+    return inner.starts_with(outer) && (inner.size() == outer.size() || inner[outer.size()] == '/');
   auto as_directory = [&](const std::string& path) {
     return (workflow.path_of(path) / "").lexically_normal().string();
   };

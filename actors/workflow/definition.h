@@ -29,7 +29,6 @@ struct Workflow {
   std::string queue;
   std::vector<Step> steps;  // Each step comes after all that it needs.
 
-  std::string name() const { return file.stem(); }
   std::filesystem::path path_of(const std::string& path) const { return file.parent_path() / path; }
   std::filesystem::path state_directory() const { return path_of(kStateDirectory) / file.filename(); }
   std::filesystem::path log_of(const Step& step) const {

@@ -1,4 +1,4 @@
-#include "actors/workflow/conductor.h"
+#include "actors/workflow/executor.h"
 
 #include <fmt/core.h>
 
@@ -121,7 +121,7 @@ std::vector<StepStatus> inspect(const Workflow& workflow, const History& history
   return statuses;
 }
 
-Conductor::Conductor(const Workflow& workflow, std::string run, Jobs& jobs, Print print)
+Executor::Executor(const Workflow& workflow, std::string run, Jobs& jobs, Print print)
     : workflow_(workflow),
       run_(std::move(run)),
       jobs_(jobs),
@@ -135,8 +135,8 @@ Conductor::Conductor(const Workflow& workflow, std::string run, Jobs& jobs, Prin
   }
 }
 
-bool Conductor::advance() {
-  if (has_running_stranger()) return true;
+bool Executor::advance() {
+  if (has_running_removed_step()) return true;
   for (std::size_t index = 0; index < steps_.size(); ++index) {
     if (steps_[index].state == StepState::running) poll(index);
   }
@@ -152,8 +152,9 @@ bool Conductor::advance() {
 }
 
 // The job of a step that was renamed or removed may still write to paths that other steps now use.
-bool Conductor::has_running_stranger() {
-  for (auto [name, record] : std::map(journal_.history().steps)) {
+bool Executor::has_running_removed_step() {
+  // Recording a step replaces its entry, which keeps the iterators valid.
+  for (const auto& [name, record] : journal_.history().steps) {
     if (record.state != StepState::running || std::ranges::count(workflow_.steps, name, &Step::name) > 0)
       continue;
     std::optional<JobView> job = jobs_.find(record.job_name);
@@ -171,11 +172,11 @@ bool Conductor::has_running_stranger() {
   return false;
 }
 
-void Conductor::poll(std::size_t index) {
+void Executor::poll(std::size_t index) {
   observe(index, jobs_.find(journal_.history().steps.at(workflow_.steps[index].name).job_name));
 }
 
-void Conductor::observe(std::size_t index, const std::optional<JobView>& job) {
+void Executor::observe(std::size_t index, const std::optional<JobView>& job) {
   const Step& step = workflow_.steps[index];
   StepRecord record = after_job(workflow_, journal_.history().steps.at(step.name), job);
   if (record.state == StepState::running) {
@@ -200,7 +201,7 @@ void Conductor::observe(std::size_t index, const std::optional<JobView>& job) {
     print_(fmt::format("{}: its output is in {}", step.name, workflow_.log_of(step).string()));
 }
 
-void Conductor::consider(std::size_t index) {
+void Executor::consider(std::size_t index) {
   const Step& step = workflow_.steps[index];
   if (std::optional<StepStatus> obstacle = find_obstacle(workflow_, step, steps_)) {
     if (obstacle->state == StepState::skipped) settle(index, obstacle->state, obstacle->message);
@@ -217,7 +218,7 @@ void Conductor::consider(std::size_t index) {
   print_(fmt::format("{}: waiting: {}", step.name, steps_[index].message));
 }
 
-bool Conductor::has_running_dependent(std::size_t index) const {
+bool Executor::has_running_dependent(std::size_t index) const {
   std::vector<bool> depends(steps_.size());
   depends[index] = true;
   for (std::size_t later = index + 1; later < steps_.size(); ++later) {
@@ -228,7 +229,7 @@ bool Conductor::has_running_dependent(std::size_t index) const {
   return false;
 }
 
-void Conductor::start(std::size_t index, const Decision& decision, const Fingerprint& fingerprint) {
+void Executor::start(std::size_t index, const Decision& decision, const Fingerprint& fingerprint) {
   const Step& step = workflow_.steps[index];
   std::string kept;
   std::string problem = file_problem_in([&] {
@@ -250,14 +251,14 @@ void Conductor::start(std::size_t index, const Decision& decision, const Fingerp
   observe(index, job);
 }
 
-void Conductor::settle(std::size_t index, StepState state, const std::string& message) {
+void Executor::settle(std::size_t index, StepState state, const std::string& message) {
   steps_[index].state = state;
   steps_[index].message = message;
   print_(fmt::format("{}: {}{}{}", workflow_.steps[index].name, name_of(state), message.empty() ? "" : ": ",
                      message));
 }
 
-void Conductor::finish() {
+void Executor::finish() {
   std::string summary;
   for (StepState state : {StepState::succeeded, StepState::failed, StepState::closed, StepState::skipped}) {
     if (auto count = std::ranges::count(steps_, state, &StepStatus::state); count > 0)

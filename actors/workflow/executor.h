@@ -39,12 +39,12 @@ struct StepStatus {
 // Returns the status of each step without changing anything.
 std::vector<StepStatus> inspect(const Workflow& workflow, const History& history, Jobs& jobs);
 
-// A conductor may be killed at any moment. The next one continues, and adopts the jobs that were running.
-class Conductor {
+// An executor may be killed at any moment. The next one continues, and adopts the jobs that were running.
+class Executor {
  public:
   using Print = std::function<void(const std::string& line)>;
-  // Conductors with the same `run` do not repeat each other's failed steps.
-  Conductor(const Workflow& workflow, std::string run, Jobs& jobs, Print print);
+  // Executors with the same `run` do not repeat each other's failed steps.
+  Executor(const Workflow& workflow, std::string run, Jobs& jobs, Print print);
 
   // Does everything that is possible now. Returns false once the workflow has finished.
   bool advance();
@@ -56,7 +56,7 @@ class Conductor {
   void observe(std::size_t index, const std::optional<JobView>& job);
   void settle(std::size_t index, StepState state, const std::string& message);
   bool has_running_dependent(std::size_t index) const;
-  bool has_running_stranger();
+  bool has_running_removed_step();
   void finish();
 
   const Workflow& workflow_;

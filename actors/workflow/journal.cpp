@@ -24,12 +24,9 @@ void replay(History& history, std::string_view text) {
     history.successes[entry.at("run")] = entry.at("success");
     return;
   }
-  StepRecord record{StepState::pending,      entry.at("run"),     entry.at("job"),
-                    entry.at("fingerprint"), entry.at("outputs"), entry.at("message"),
+  StepRecord record{state_named(entry.at("state")), entry.at("run"),     entry.at("job"),
+                    entry.at("fingerprint"),        entry.at("outputs"), entry.at("message"),
                     entry.at("stale_reason")};
-  for (StepState state : {StepState::running, StepState::succeeded, StepState::failed}) {
-    if (entry.at("state") == name_of(state)) record.state = state;
-  }
   for (auto& [name, other] : history.steps) {
     if (record.state == StepState::running && have_common_output(record, other))
       other.stale_reason = "the step " + entry.at("step").get<std::string>() + " has replaced its outputs";

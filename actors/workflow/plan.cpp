@@ -1,9 +1,12 @@
 #include "actors/workflow/plan.h"
 
+#include <algorithm>
 #include <array>
 
 namespace troupe::workflow {
 namespace {
+
+constexpr std::array kStateNames = {"pending", "running", "succeeded", "failed", "closed", "skipped"};
 
 std::string first_change(const Fingerprint& before, const Fingerprint& now) {
   for (const auto& [part, digest] : now) {
@@ -19,9 +22,12 @@ std::string first_change(const Fingerprint& before, const Fingerprint& now) {
 
 }  // namespace
 
-const char* name_of(StepState state) {
-  constexpr std::array kNames = {"pending", "running", "succeeded", "failed", "closed", "skipped"};
-  return kNames.at(static_cast<std::size_t>(state));
+const char* name_of(StepState state) { return kStateNames.at(static_cast<std::size_t>(state)); }
+
+StepState state_named(const std::string& name) {
+  auto found = std::find(kStateNames.begin(), kStateNames.end(), name);
+  return found == kStateNames.end() ? StepState::pending
+                                    : static_cast<StepState>(found - kStateNames.begin());
 }
 
 Decision decide(const StepRecord* record, const Fingerprint& current, const std::string& missing_output) {

@@ -6,14 +6,14 @@
 #include <string>
 #include <vector>
 
+#include "troupe/workflow.h"
+
 namespace troupe::workflow {
 
 // Maps everything that a step's result depends on, such as "the input a.txt", to a digest.
 using Fingerprint = std::map<std::string, std::string>;
 
-// A gate that is not open is `closed`. A step is `skipped` if a step that it needs has not succeeded.
-enum class StepState : std::uint8_t { pending, running, succeeded, failed, closed, skipped };
-const char* name_of(StepState state);
+StepState state_named(const std::string& name);  // Returns `pending` for an unknown name.
 
 // The latest start of a step.
 struct StepRecord {

@@ -56,17 +56,21 @@ bool is_from_before_the_boot() {
 }
 
 Result<std::string> command() {
-  std::error_code none;
-  auto beside = std::filesystem::path(own_executable()).parent_path() / "troupe";
-  if (std::filesystem::exists(beside, none)) return beside.string();
-  auto found = find_program("troupe");
-  if (found) return found;
+  if (auto found = find_troupe_command()) return *found;
   return Error(ErrorKind::not_found,
                "no cluster is running, and the `troupe` command needed to start one was not found next to "
                "this program or in PATH: install it there, or set TROUPE_HEAD to the address of a cluster");
 }
 
 }  // namespace
+
+std::optional<std::string> find_troupe_command() {
+  std::error_code none;
+  auto beside = std::filesystem::path(own_executable()).parent_path() / "troupe";
+  if (std::filesystem::exists(beside, none)) return beside.string();
+  auto found = find_program("troupe");
+  return found ? std::optional(*found) : std::nullopt;
+}
 
 bool OwnCluster::is_needed() {
   if (is_refused()) return false;

@@ -6,12 +6,16 @@
 #include <sys/types.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "core/base/error.h"
 #include "core/os/fd.h"
 
 namespace troupe {
+
+// Returns the path of the `troupe` command beside this program, or else in PATH.
+std::optional<std::string> find_troupe_command();
 
 class OwnCluster {
  public:

@@ -160,7 +160,7 @@ class OwnClusters(JobsCase):
     def test_a_workflow_outlasts_the_time_limit_of_its_queue(self):
         cluster = self.new_cluster()
         cluster.start_node("a", "--cpus", "1")
-        cluster.set_queues("{short: {default_time_limit: 6s}}")
+        cluster.set_queues("{short: {default_time_limit: 20s}}")
         write_workflow(cluster, {"long": {"command": UNTIL_GO, "time_limit": "1h"}}, queue="short")
         follower = cluster.start("workflow", "run", "w.yaml")
         wait_until(lambda: len(cluster.jobs("--state", "succeeded")) >= 2, cluster.jobs)

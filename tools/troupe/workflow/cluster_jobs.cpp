@@ -41,7 +41,7 @@ JobSpec job_of_step(const workflow::Workflow& workflow, const workflow::Step& st
   }
   plan.environment.push_back("TROUPE_WORKFLOW=" + workflow.file.string());
   plan.environment.push_back("TROUPE_WORKFLOW_STEP=" + step.name);
-  for (char letter : workflow.log_of(step).string()) plan.output.append(letter == '%' ? 2 : 1, letter);
+  plan.output = escape_percent(workflow.log_of(step));
   return make_job_spec(plan);
 }
 

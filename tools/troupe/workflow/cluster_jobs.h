@@ -5,7 +5,7 @@
 
 #include <map>
 
-#include "actors/workflow/conductor.h"
+#include "actors/workflow/executor.h"
 #include "tools/troupe/job/session.h"
 #include "tools/troupe/job/submission.h"
 

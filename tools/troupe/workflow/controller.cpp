@@ -81,28 +81,28 @@ class ControllersJobs : public ClusterJobs {
 };
 
 // Returns false if the job has reached half of the time limit that its queue imposes.
-bool conduct_while_allowed(JobSession& session, const workflow::Workflow& workflow,
+bool execute_while_allowed(JobSession& session, const workflow::Workflow& workflow,
                            const Controller& controller) {
   using Clock = std::chrono::steady_clock;
   BatchJob own = session.retry([&](HeadClient& client) { return get_batch_job(client, controller.job); });
   auto end = Clock::now() + std::chrono::milliseconds(own.spec->time_limit_ms / 2 - own.run_ms);
   ControllersJobs jobs(session, workflow);
-  workflow::Conductor conductor(workflow, controller.run, jobs, [](const std::string& line) {
+  workflow::Executor executor(workflow, controller.run, jobs, [](const std::string& line) {
     fmt::print("{}\n", line);
     std::fflush(stdout);
   });
-  while (conductor.advance()) {
+  while (executor.advance()) {
     if (own.spec->time_limit_ms > 0 && Clock::now() >= end) return false;
     std::this_thread::sleep_for(kControllerPollInterval);
   }
   return true;
 }
 
-void conduct_workflow(const std::string& file, const Controller& controller) {
+void execute_workflow(const std::string& file, const Controller& controller) {
   workflow::Workflow workflow =
       workflow::parse_workflow(read_text(definition_path({file}, controller.definition)), file);
   JobSession session(std::nullopt);
-  if (conduct_while_allowed(session, workflow, controller)) return;
+  if (execute_while_allowed(session, workflow, controller)) return;
   JobSpec successor = controller_spec(workflow, controller);
   successor.name = name_of_successor(controller);
   successor.after = {controller.job};
@@ -147,7 +147,7 @@ int control_workflow(const std::vector<std::string>& arguments) {
   const char* job = std::getenv("TROUPE_JOB");
   if (job == nullptr || arguments.size() != kWordCount - kFileWord) return kUsage;
   try {
-    conduct_workflow(arguments[0], {std::strtoull(job, nullptr, 10), arguments[1], arguments[2]});
+    execute_workflow(arguments[0], {std::strtoull(job, nullptr, 10), arguments[1], arguments[2]});
     return kOk;
   } catch (const AlreadyExists&) {
     fmt::print(stderr, "another controller is running {}\n", arguments[0]);

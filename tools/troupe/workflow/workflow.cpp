@@ -7,6 +7,7 @@
 #include <memory>
 #include <thread>
 
+#include "actors/workflow/command.h"
 #include "actors/workflow/step_files.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/own_program.h"
@@ -152,7 +153,7 @@ int run_workflow(const WorkflowOptions& options, bool resumes) {
         fmt::format("the workflow has not finished; see `troupe job status {}`, and continue with `{}`",
                     controller.job, resume));
   if (!successes[controller.run])
-    throw Failed(fmt::format("a step has failed; fix the cause, and continue with `{}`", resume));
+    throw Failed(fmt::format("{}; fix the cause, and continue with `{}`", workflow::kStepHasFailed, resume));
   return kOk;
 }
 

@@ -1,0 +1,102 @@
+// Defines and runs workflows, whose steps are jobs that depend on each other's files. Link troupe::workflow.
+// docs/guides/workflows.md describes each setting.
+//
+// A workflow is identified by its file, beside which its state is stored. The functions start the `troupe`
+// command, which must be beside the program or in PATH, and they need no Runtime.
+//
+// Thread: any; the functions block. Errors: InvalidArgument for an invalid definition, NotFound for a missing
+// file or command, and WorkflowFailed.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "troupe/errors.h"
+
+namespace troupe::workflow {
+
+// Unset members have the defaults of a job.
+struct JobSettings {
+  std::optional<double> cpus = {}, gpus = {};
+  std::string memory = {};  // A size with its unit, such as "4GiB".
+  std::map<std::string, double> resources = {};
+  std::optional<std::uint32_t> nodes = {};
+  std::string launch = {}, node = {};
+  std::map<std::string, std::string> labels = {};
+  std::string queue = {};
+  std::optional<std::int32_t> priority = {};
+  std::optional<std::uint32_t> retries = {};
+  std::optional<std::chrono::seconds> estimate = {}, time_limit = {}, grace_period = {};
+  bool preemptible = false;
+};
+
+// Relative paths start at the directory of the workflow file, where the command also runs.
+struct JobStep {
+  std::string name = {};
+  // Set exactly one of these two: a program with its arguments, or a command for the shell.
+  std::vector<std::string> command = {};
+  std::string shell = {};
+  std::vector<std::string> inputs = {}, outputs = {}, after = {};
+  std::map<std::string, std::string> env = {};
+  JobSettings job = {};
+};
+
+// The steps after a gate run only if its condition holds.
+struct GateStep {
+  std::string name = {};
+  std::string file = {};       // It contains a JSON object.
+  std::string condition = {};  // For example, "val_loss < base_val_loss".
+  std::vector<std::string> after = {};
+};
+
+// The order of the steps does not matter.
+struct Definition {
+  std::vector<JobStep> steps = {};
+  std::vector<GateStep> gates = {};
+  std::map<std::string, std::string> env = {};  // This and the queue are defaults for all steps.
+  std::string queue = {};
+};
+
+// A gate whose condition is false is `closed`. A step is `skipped` if a step that it needs has not succeeded.
+enum class StepState : std::uint8_t { pending, running, succeeded, failed, closed, skipped };
+const char* name_of(StepState state);
+
+struct StepReport {
+  std::string name;
+  StepState state = StepState::pending;
+  std::optional<std::uint64_t> job = {};  // The step's latest job, if the cluster knows it.
+  std::string note = {};                  // The reason for the state.
+  std::string log = {};                   // The path of the step's output, if it has started.
+};
+
+// A step has failed, or the `troupe` command has refused the request. In the second case, `steps` is empty.
+struct WorkflowFailed : Failure {
+  using Failure::Failure;
+  std::vector<StepReport> steps;
+};
+
+struct Options {
+  // The address of the head. The default is TROUPE_HEAD, which a Runtime sets when it starts its own cluster,
+  // and then the cluster that runs on this machine.
+  std::string head = {};
+};
+
+// Writes the workflow file, which `troupe workflow` also accepts, and creates its directory. It throws
+// AlreadyExists instead of replacing a file that save() has not written.
+void save(const Definition& definition, const std::string& file);
+
+// Runs the steps that are not up to date, prints the progress, and waits until the workflow has finished. It
+// returns all steps in the order of their dependencies, or throws WorkflowFailed if any has failed. Without a
+// cluster, it starts a temporary one. On a running cluster, the workflow outlives the program.
+std::vector<StepReport> run(const std::string& file, const Options& options = {});
+// Starts the workflow on a running cluster, and returns at once. A later run() waits for it.
+void submit(const std::string& file, const Options& options = {});
+std::vector<StepReport> status(const std::string& file, const Options& options = {});
+// Stops the workflow and its jobs, and waits until they have ended.
+void stop(const std::string& file, const Options& options = {});
+
+}  // namespace troupe::workflow

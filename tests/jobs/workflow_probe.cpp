@@ -1,0 +1,85 @@
+// Usage: workflow_probe ACTION FILE [ARGUMENT]. Calls <troupe/workflow.h> for workflow_api_test.py.
+#include <troupe/workflow.h>
+
+#include <cstdio>
+#include <functional>
+
+namespace {
+
+namespace workflow = troupe::workflow;
+using namespace std::chrono_literals;
+
+void print(const std::vector<workflow::StepReport>& steps) {
+  for (const workflow::StepReport& step : steps)
+    std::printf("report %s %s job=%d log=%s\n", step.name.c_str(), name_of(step.state), step.job ? 1 : 0,
+                step.log.c_str());
+}
+
+workflow::Definition gated(const std::string& loss) {
+  return {.steps = {{.name = "deploy", .shell = "echo deploy >> starts", .after = {"good"}},
+                    {.name = "train",
+                     .shell = "echo train >> starts; echo \"{\\\"loss\\\": $((LOSS))}\" > result.json",
+                     .outputs = {"result.json"}}},
+          .gates = {{.name = "good", .file = "result.json", .condition = "loss < 5"}},
+          .env = {{"LOSS", loss}}};
+}
+
+workflow::Definition with_text(const std::string& text) {
+  return {.steps = {{.name = "null",
+                     .command = {"sh", "-c", R"(printf %s "$1" > argument; printf %s "$TEXT" > variable)",
+                                 "sh", text},
+                     .env = {{"TEXT", text}}}}};
+}
+
+workflow::Definition with_all_settings(const std::string& memory) {
+  workflow::JobSettings job{.cpus = 0.5,
+                            .gpus = 1,
+                            .memory = memory,
+                            .resources = {{"license", 2}},
+                            .nodes = 1,
+                            .launch = "gpu",
+                            .node = "a",
+                            .labels = {{"zone", "1"}},
+                            .queue = "default",
+                            .priority = -3,
+                            .retries = 4,
+                            .estimate = 2min,
+                            .time_limit = 1h,
+                            .grace_period = 0s,
+                            .preemptible = true};
+  return {.steps = {{.name = "all", .shell = "true", .job = job}}};
+}
+
+void perform(const std::string& action, const std::string& file, const std::string& argument) {
+  const std::map<std::string, std::function<void()>> actions = {
+      {"gated", [&] { workflow::save(gated(argument), file); }},
+      {"text", [&] { workflow::save(with_text(argument), file); }},
+      {"settings", [&] { workflow::save(with_all_settings(argument), file); }},
+      {"shell", [&] { workflow::save({.steps = {{.name = "a", .shell = argument}}}, file); }},
+      {"after",
+       [&] { workflow::save({.steps = {{.name = "a", .shell = "true", .after = {argument}}}}, file); }},
+      {"twice",
+       [&] {
+         workflow::save({.steps = {2, {.name = "a", .shell = "true"}}}, file);
+       }},
+      {"run", [&] { print(workflow::run(file, {argument})); }},
+      {"submit", [&] { workflow::submit(file); }},
+      {"status", [&] { print(workflow::status(file)); }},
+      {"stop", [&] { workflow::stop(file); }}};
+  actions.at(action)();
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  try {
+    perform(argv[1], argv[2], argc > 3 ? argv[3] : "");
+    return 0;
+  } catch (const workflow::WorkflowFailed& failure) {
+    print(failure.steps);
+    std::printf("WorkflowFailed: %s\n", failure.error().message.c_str());
+  } catch (const std::exception& failure) {
+    std::printf("exception: %s\n", failure.what());
+  }
+  return 1;
+}
