@@ -75,7 +75,7 @@ std::optional<ConfigProblem> find_problem(const Config& config) {
     finder.check(!config.starts_from_random_weights, "lora",
                  "requires pretrained weights, but initialize is random");
     finder.at_least("lora.rank", static_cast<double>(config.lora->rank), 1);
-    finder.positive("lora.alpha", config.lora->alpha);
+    finder.positive("lora.alpha", config.lora->alpha_or_default());
     finder.fraction("lora.dropout", config.lora->dropout);
   }
   const OptimizerConfig& optimizer = config.optimizer;
@@ -120,8 +120,10 @@ Json describe_config(const Config& config) {
               {"data", describe_data(config.data)},
               {"lora", nullptr}};
   if (const auto& lora = config.lora)
-    out["lora"] = {
-        {"rank", lora->rank}, {"alpha", lora->alpha}, {"dropout", lora->dropout}, {"targets", lora->targets}};
+    out["lora"] = {{"rank", lora->rank},
+                   {"alpha", lora->alpha_or_default()},
+                   {"dropout", lora->dropout},
+                   {"targets", lora->targets}};
   const OptimizerConfig& optimizer = config.optimizer;
   out["optimizer"] = {{"lr", peak_learning_rate(config)},
                       {"weight_decay", optimizer.weight_decay},

@@ -125,7 +125,7 @@ LoraConfig read_lora(const Section& section) {
   section.expect({"rank", "alpha", "dropout", "targets"});
   LoraConfig lora;
   read_count(section, "rank", lora.rank, 1, 4096);
-  lora.alpha = section.number("alpha", 2 * static_cast<double>(lora.rank));
+  lora.alpha = section.number("alpha");
   lora.dropout = section.number("dropout", 0);
   for (const YamlNode& target : list_of(section, "targets")) lora.targets.push_back(target.text);
   return lora;

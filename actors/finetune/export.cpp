@@ -83,7 +83,8 @@ void write_whole_model(const Config& config, const BaseModel& base, const train:
     if (tensor.role != train::detail::TensorRole::optimizer && !is_adapter_tensor(tensor.name))
       tensors.push_back({tensor.name, tensor.name, is_bf16 ? DType::bf16 : DType::f32});
   }
-  MergedWeights merged(stored, config.lora ? config.lora->alpha / static_cast<double>(config.lora->rank) : 0);
+  MergedWeights merged(
+      stored, config.lora ? config.lora->alpha_or_default() / static_cast<double>(config.lora->rank) : 0);
   train::write_safetensors(merged, tensors, manifest.step, to / "model.safetensors");
   Json architecture = read_json_object(fs::path(base.directory) / "config.json");
   architecture["dtype"] = is_bf16 ? "bfloat16" : "float32";
@@ -107,7 +108,7 @@ void write_adapter(const LoraConfig& lora, const BaseModel& base, const train::M
                                                {"base_model_name_or_path", base.name},
                                                {"revision", base.lineage.value("revision", Json())},
                                                {"r", lora.rank},
-                                               {"lora_alpha", lora.alpha},
+                                               {"lora_alpha", lora.alpha_or_default()},
                                                {"lora_dropout", lora.dropout},
                                                {"target_modules", lora.targets},
                                                {"bias", "none"},

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -35,10 +36,12 @@ struct DecoderConfig {
 // Low-rank adaptation (Hu et al., 2021): a frozen weight W acts as W + alpha / rank * B A.
 struct LoraConfig {
   std::int64_t rank = 8;
-  double alpha = 2 * static_cast<double>(rank);  // It does not follow later assignments to the rank.
+  std::optional<double> alpha = {};
   double dropout = 0;
   // Names of linear layers, such as "q_proj". The default is all of lora_targets().
   std::vector<std::string> targets = {};
+
+  double alpha_or_default() const { return alpha.value_or(2 * static_cast<double>(rank)); }
 };
 
 // Returns the names of the layers that can have adapters. They do not include the experts of Mixtral.

@@ -69,6 +69,7 @@ struct Child {
   [[noreturn]] void run() {
     if (new_group) ::setpgid(0, 0);
     if (death_signal != 0) {
+      ::signal(death_signal, SIG_DFL);  // The parent may ignore it.
       ::prctl(PR_SET_PDEATHSIG, death_signal);
       if (::getppid() != parent) ::_exit(127);
     }

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
+#include <future>
 #include <numeric>
 #include <thread>
 
@@ -200,9 +201,11 @@ void calls_while_exiting() {
 // With in_process(), the lanes stop one after another, and the lane of the main thread's calls is the last.
 void calls_to_stopped_lanes() {
   static std::weak_ptr<int> held_by_continuation;
+  static std::atomic<bool> was_pending = false;
   std::atexit([] {
-    if (held_by_continuation.expired()) return;
-    std::fputs("a call to a lane that had stopped never ended\n", stderr);
+    if (was_pending && held_by_continuation.expired()) return;
+    std::fputs(was_pending ? "a call to a stopped lane never ended\n" : "no call reached a stopped lane\n",
+               stderr);
     std::_Exit(1);
   });
   auto shop = troupe::spawn<Shop>(ActorOptions());
@@ -211,10 +214,15 @@ void calls_to_stopped_lanes() {
   troupe::Lane* before = troupe::Process::get().lane_at(static_cast<std::uint16_t>(lane.index() - 1));
   auto held = std::make_shared<int>();
   held_by_continuation = held;
-  lane.post_function([before, shop, held] {
+  auto started = std::make_shared<std::promise<void>>();
+  lane.post_function([before, shop, held, started] {
+    started->set_value();
     while (!before->stopping()) std::this_thread::sleep_for(1ms);
-    troupe::detail::when_done(shop.call<&Shop::cpus>().release(), [held](const auto&) {});
+    auto call = shop.call<&Shop::cpus>().release();
+    was_pending = !call->done();
+    troupe::detail::when_done(call, [held](const auto&) {});
   });
+  started->get_future().wait();
 }
 
 void pinned() {

@@ -71,7 +71,7 @@ class Projection : public DecoderPart {
     a_ = register_parameter(
         "lora_A", at::empty({lora->rank, inputs}, at::kFloat).uniform_(-bound, bound).to(options.device));
     b_ = register_parameter("lora_B", at::zeros({outputs, lora->rank}, at::kFloat).to(options.device));
-    scale_ = lora->alpha / static_cast<double>(lora->rank);
+    scale_ = lora->alpha_or_default() / static_cast<double>(lora->rank);
     dropout_ = lora->dropout;
   }
 
