@@ -5,7 +5,7 @@
 // command, which must be beside the program or in PATH, and they need no Runtime.
 //
 // Thread: any; the functions block. Errors: InvalidArgument for an invalid definition, NotFound for a missing
-// file or command, and WorkflowFailed.
+// file or command, Failure for errors of the system, and otherwise WorkflowFailed.
 #pragma once
 
 #include <chrono>
@@ -37,7 +37,8 @@ struct JobSettings {
 // Relative paths start at the directory of the workflow file, where the command also runs.
 struct JobStep {
   std::string name = {};
-  // Set exactly one of these two: a program with its arguments, or a command for the shell.
+  // Set exactly one of these two: a program with its arguments, or a command for the shell. A program that is
+  // named by a path counts as an input.
   std::vector<std::string> command = {};
   std::string shell = {};
   std::vector<std::string> inputs = {}, outputs = {}, after = {};
@@ -68,14 +69,18 @@ const char* name_of(StepState state);
 struct StepReport {
   std::string name;
   StepState state = StepState::pending;
-  std::optional<std::uint64_t> job = {};  // The step's latest job, if the cluster knows it.
+  std::optional<std::uint64_t> job = {};  // In the result of run(), it is empty if the step was up to date.
   std::string note = {};                  // The reason for the state.
   std::string log = {};                   // The path of the step's output, if it has started.
 };
 
-// A step has failed, or the `troupe` command has refused the request. In the second case, `steps` is empty.
+// A step has failed. If `steps` is empty, the workflow has not finished, or the `troupe` command has refused
+// the request, such as for an invalid job setting or an unreachable head.
 struct WorkflowFailed : Failure {
-  using Failure::Failure;
+  explicit WorkflowFailed(const Error& error, std::vector<StepReport> reports = {})
+      : Failure(error), steps(std::move(reports)) {}
+  const char* what() const noexcept override { return error().message.c_str(); }
+
   std::vector<StepReport> steps;
 };
 
@@ -93,10 +98,13 @@ void save(const Definition& definition, const std::string& file);
 // returns all steps in the order of their dependencies, or throws WorkflowFailed if any has failed. Without a
 // cluster, it starts a temporary one. On a running cluster, the workflow outlives the program.
 std::vector<StepReport> run(const std::string& file, const Options& options = {});
-// Starts the workflow on a running cluster, and returns at once. A later run() waits for it.
+// Starts the workflow on a running cluster, and returns at once. A later run() waits for it if it is still
+// running, and otherwise retries its failed steps. To start nothing, poll status().
 void submit(const std::string& file, const Options& options = {});
+// Compares each step with its current inputs, so a step that would run again is pending.
 std::vector<StepReport> status(const std::string& file, const Options& options = {});
-// Stops the workflow and its jobs, and waits until they have ended.
+// Stops the workflow and its jobs, and waits until they have ended. It cannot reach the temporary cluster of
+// a run().
 void stop(const std::string& file, const Options& options = {});
 
 }  // namespace troupe::workflow

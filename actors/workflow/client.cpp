@@ -1,21 +1,24 @@
 // The functions of <troupe/workflow.h> that control a workflow. Its controller is part of the `troupe`
 // command.
+#include <fcntl.h>
 #include <fmt/core.h>
+#include <unistd.h>
 
-#include <filesystem>
-#include <nlohmann/json.hpp>
+#include <fstream>
 #include <sstream>
 
 #include "actors/workflow/command.h"
-#include "actors/workflow/plan.h"
-#include "troupe/workflow.h"
+#include "actors/workflow/definition.h"
+#include "actors/workflow/report.h"
+#include "core/os/fd.h"
 
 namespace troupe::workflow {
 namespace {
 
 CommandResult invoke(std::vector<std::string> words, const std::string& file, const Options& options) {
-  if (std::error_code ignored; !std::filesystem::is_regular_file(file, ignored))
-    throw_failure(Error(ErrorKind::not_found, fmt::format("the workflow file \"{}\" does not exist", file)));
+  // This gives the errors their types. A workflow can be stopped while its file is invalid.
+  std::string text = read_definition(file);
+  if (words.front() != "stop") parse_workflow(text, file);
   bool captures_output = words.front() != "run";
   words.insert(words.begin(), "workflow");
   if (!options.head.empty()) words.push_back("--head=" + options.head);
@@ -23,56 +26,68 @@ CommandResult invoke(std::vector<std::string> words, const std::string& file, co
   return run_troupe_command(words, captures_output);
 }
 
-WorkflowFailed workflow_failure(const std::string& message) {
-  return WorkflowFailed(Error(ErrorKind::actor_error, message));
+void check_command(const CommandResult& result) {
+  if (!result.error.empty()) throw WorkflowFailed(Error(ErrorKind::actor_error, result.error));
 }
 
-std::string output_of(const CommandResult& result) {
-  if (!result.error.empty()) throw workflow_failure(result.error);
-  return result.output;
+std::vector<StepReport> read_reports(std::istream&& lines) {
+  std::vector<StepReport> steps;
+  for (std::string line; std::getline(lines, line) && !lines.eof();) steps.push_back(parse_report(line));
+  return steps;
 }
 
-StepReport parse_report(const std::string& line) {
-  auto entry = nlohmann::json::parse(line);
-  StepReport report{.name = entry.at("step"), .note = entry.at("note")};
-  report.state = state_named(entry.at("state"));
-  if (entry.at("job").is_number()) report.job = entry["job"].get<std::uint64_t>();
-  if (entry.at("log").is_string()) report.log = entry["log"];
-  return report;
-}
-
-WorkflowFailed failure_of_steps(std::vector<StepReport> steps, const std::string& fallback) {
+void check_steps(const std::vector<StepReport>& steps) {
   std::string message;
   for (const StepReport& step : steps) {
     if (step.state == StepState::failed)
       message +=
           fmt::format("{}the step {} has failed: {}", message.empty() ? "" : "\n", step.name, step.note);
   }
-  WorkflowFailed failure = workflow_failure(message.empty() ? fallback : message);
-  failure.steps = std::move(steps);
-  return failure;
+  if (!message.empty()) throw WorkflowFailed(Error(ErrorKind::actor_error, message), steps);
 }
+
+// An empty file that is removed with this object.
+class ReportFile {
+ public:
+  ReportFile() {
+    std::error_code failure;
+    std::filesystem::path directory = std::filesystem::temp_directory_path(failure);
+    path_ = (failure ? "/tmp" : directory) / "troupe-workflow-XXXXXX";
+    if (!UniqueFd(::mkostemp(path_.data(), O_CLOEXEC)))
+      throw_failure(system_error(errno, "cannot create " + path_));
+  }
+  ReportFile(const ReportFile&) = delete;
+  ReportFile& operator=(const ReportFile&) = delete;
+  ~ReportFile() { ::unlink(path_.c_str()); }
+
+  const std::string& path() const { return path_; }
+
+ private:
+  std::string path_;
+};
 
 }  // namespace
 
 std::vector<StepReport> run(const std::string& file, const Options& options) {
-  CommandResult result = invoke({"run"}, file, options);
-  if (result.error.starts_with(kStepHasFailed)) throw failure_of_steps(status(file, options), result.error);
-  output_of(result);
-  return status(file, options);
-}
-
-void submit(const std::string& file, const Options& options) {
-  output_of(invoke({"run", "--detach"}, file, options));
-}
-
-std::vector<StepReport> status(const std::string& file, const Options& options) {
-  std::istringstream lines(output_of(invoke({"status", "--json"}, file, options)));
-  std::vector<StepReport> steps;
-  for (std::string line; std::getline(lines, line);) steps.push_back(parse_report(line));
+  ReportFile report;
+  CommandResult result = invoke({"run", "--report=" + report.path()}, file, options);
+  std::vector<StepReport> steps = read_reports(std::ifstream(report.path(), std::ios::binary));
+  check_steps(steps);
+  check_command(result);
+  if (steps.empty()) check_command({.error = "the troupe command has ended without the workflow's result"});
   return steps;
 }
 
-void stop(const std::string& file, const Options& options) { output_of(invoke({"stop"}, file, options)); }
+void submit(const std::string& file, const Options& options) {
+  check_command(invoke({"run", "--detach"}, file, options));
+}
+
+std::vector<StepReport> status(const std::string& file, const Options& options) {
+  CommandResult result = invoke({"status", "--json"}, file, options);
+  check_command(result);
+  return read_reports(std::istringstream(result.output));
+}
+
+void stop(const std::string& file, const Options& options) { check_command(invoke({"stop"}, file, options)); }
 
 }  // namespace troupe::workflow

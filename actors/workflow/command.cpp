@@ -35,8 +35,7 @@ int forward_until_exit(pid_t child, const UniqueFd& pipe, std::string& errors) {
   for (;;) {
     int status = 0;
     pid_t ended = ::waitpid(child, &status, WNOHANG);
-    if (ended < 0)
-      throw_failure(system_error(errno, "cannot wait for the troupe command; SIGCHLD must not be ignored"));
+    if (ended < 0) throw_failure(system_error(errno, "cannot wait for the troupe command"));
     std::string text = read_available(pipe);
     std::fputs(text.c_str(), stderr);
     errors += text;
@@ -55,9 +54,19 @@ std::string describe_command_failure(int status, const std::string& errors) {
   return "the troupe command " + describe_exit(status) + (errors.empty() ? "" : ":" + lines);
 }
 
+void check_that_children_can_be_awaited() {
+  struct sigaction action = {};
+  ::sigaction(SIGCHLD, nullptr, &action);
+  if (action.sa_handler == SIG_IGN || (action.sa_flags & SA_NOCLDWAIT) != 0)
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              "workflows need the exit status of the `troupe` command, so SIGCHLD must not be ignored"));
+}
+
 }  // namespace
 
 CommandResult run_troupe_command(const std::vector<std::string>& arguments, bool captures_output) {
+  check_that_children_can_be_awaited();
   std::optional<std::string> program = find_troupe_command();
   if (!program)
     throw_failure(
@@ -77,6 +86,7 @@ CommandResult run_troupe_command(const std::vector<std::string>& arguments, bool
   options.arguments = {"troupe"};
   options.arguments.insert(options.arguments.end(), arguments.begin(), arguments.end());
   options.environment = overlay_environment({}, {});
+  if (OwnCluster::exists()) options.environment.push_back(std::string(kTemporaryVariable) + "=1");
   options.fds = {{writing.get(), STDERR_FILENO}};
   if (captures_output) options.fds.emplace_back(output.get(), STDOUT_FILENO);
   // A temporary cluster must end with this program, whether Ctrl-C or another signal ends it.

@@ -8,12 +8,12 @@
 
 namespace troupe::workflow {
 
-// `troupe workflow run` begins its error with these words if the workflow has finished with a failed step.
-inline constexpr const char* kStepHasFailed = "a step has failed";
+// It tells the command that its default cluster ends with the process that has started it.
+inline constexpr const char* kTemporaryVariable = "TROUPE_WORKFLOW_CLUSTER_IS_TEMPORARY";
 
 struct CommandResult {
-  std::string output;  // It is empty unless it was captured.
-  std::string error;   // It is empty if the command has succeeded.
+  std::string output = {};  // It is empty unless it was captured.
+  std::string error = {};   // It is empty if the command has succeeded.
 };
 
 // The command's standard error is copied to this process's as it arrives, because it explains every wait.

@@ -108,7 +108,7 @@ std::vector<std::string> scripts_in(const Workflow& workflow, const YamlNode& co
     if (previous == "cd") directories.push_back(directories.back() / word);
     auto extensions = {".py", ".sh", ".yaml", ".yml"};
     bool is_script = std::ranges::count(extensions, fs::path(word).extension().string()) > 0 ||
-                     (previous == ";" && word.starts_with("./"));
+                     (previous == ";" && word.find('/') != std::string::npos && !word.ends_with('/'));
     previous = word;
     if (!is_script) continue;
     for (const fs::path& directory : directories) {
@@ -235,9 +235,10 @@ class StepSorter {
 
 bool is_step_name(const std::string& name) {
   auto is_allowed = [](unsigned char letter) {
-    return std::isalnum(letter) != 0 || letter == '_' || letter == '-';
+    return std::isalnum(letter) != 0 || letter == '_' || letter == '-' || letter == '.';
   };
-  return !name.empty() && name.size() <= kMaxNameLength && std::ranges::all_of(name, is_allowed);
+  return !name.empty() && name.front() != '.' && name.size() <= kMaxNameLength &&
+         std::ranges::all_of(name, is_allowed);
 }
 
 }  // namespace
@@ -256,10 +257,10 @@ Workflow parse_workflow(const std::string& text, const std::string& file) {
   std::vector<Section> sections;
   for (const auto& [key, node] : steps.all().pairs) {
     if (!is_step_name(key.text))
-      steps.fail(
-          fmt::format("the name of a step must have 1 to {} letters, digits, \"-\" or \"_\", got \"{}\"",
-                      kMaxNameLength, key.text),
-          key);
+      steps.fail(fmt::format("the name of a step must have 1 to {} letters, digits, \"-\", \"_\" or \".\", "
+                             "without a leading \".\", got \"{}\"",
+                             kMaxNameLength, key.text),
+                 key);
     const Section& section = sections.emplace_back(node, file, "the step " + key.text);
     Step step{key.text};
     section.has("gate") ? read_gate(workflow, section, step) : read_job(workflow, top, section, step);

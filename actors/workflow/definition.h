@@ -1,6 +1,6 @@
 // The steps of a workflow, as its file defines them (docs/guides/workflows.md).
 //
-// Plain data; any thread. Errors: InvalidArgument, which names the line.
+// Plain data; any thread. Errors: InvalidArgument, which names the line or the limit.
 #pragma once
 
 #include <filesystem>
@@ -37,6 +37,11 @@ struct Workflow {
 
   static constexpr const char* kStateDirectory = ".troupe-workflow";
 };
+
+// Returns the text of a workflow file. Throws NotFound, and Failure if it is unreadable.
+std::string read_definition(const std::string& file);
+// Creates the directory, and replaces the file atomically, also if other threads do so. Throws Failure.
+void write_definition(const std::filesystem::path& file, const std::string& text);
 
 Workflow parse_workflow(const std::string& text, const std::string& file);
 

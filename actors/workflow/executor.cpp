@@ -98,6 +98,17 @@ StepState state_after(Action action) {
 
 }  // namespace
 
+std::vector<StepReport> reports_of(const Workflow& workflow, const std::vector<StepStatus>& statuses) {
+  std::vector<StepReport> reports;
+  reports.reserve(statuses.size());
+  for (std::size_t index = 0; index < statuses.size(); ++index) {
+    const StepStatus& status = statuses[index];
+    reports.push_back({workflow.steps[index].name, status.state,
+                       status.job == 0 ? std::nullopt : std::optional(status.job), status.message});
+  }
+  return reports;
+}
+
 std::vector<StepStatus> inspect(const Workflow& workflow, const History& history, Jobs& jobs) {
   History current = history;
   std::vector<StepStatus> statuses;
@@ -132,6 +143,8 @@ Executor::Executor(const Workflow& workflow, std::string run, Jobs& jobs, Print 
     const StepRecord* record = journal_.history().find(workflow.steps[index].name);
     if (record != nullptr && (record->state == StepState::running || record->run == run_))
       steps_[index] = {record->state, record->message, 0, record->job_name};
+    if (record == nullptr || record->run != run_) continue;
+    if (std::optional<JobView> job = jobs_.find(record->job_name)) steps_[index].job = job->id;
   }
 }
 
@@ -196,6 +209,7 @@ void Executor::observe(std::size_t index, const std::optional<JobView>& job) {
     return;
   }
   steps_[index].result_id = record.job_name;
+  steps_[index].job = job ? job->id : 0;
   settle(index, record.state, record.message);
   if (record.state == StepState::failed && std::filesystem::exists(workflow_.log_of(step)))
     print_(fmt::format("{}: its output is in {}", step.name, workflow_.log_of(step).string()));
@@ -265,7 +279,7 @@ void Executor::finish() {
       summary += fmt::format("{}{} {}", summary.empty() ? "" : ", ", count, name_of(state));
   }
   print_(fmt::format("the workflow has finished: {}", summary));
-  journal_.record_end(run_, std::ranges::count(steps_, StepState::failed, &StepStatus::state) == 0);
+  journal_.record_end(run_, reports_of(workflow_, steps_));
 }
 
 }  // namespace troupe::workflow

@@ -36,6 +36,9 @@ struct StepStatus {
   std::string result_id = {};  // It changes whenever the step has run again.
 };
 
+// Returns a report, without its log, for each step.
+std::vector<StepReport> reports_of(const Workflow& workflow, const std::vector<StepStatus>& statuses);
+
 // Returns the status of each step without changing anything.
 std::vector<StepStatus> inspect(const Workflow& workflow, const History& history, Jobs& jobs);
 

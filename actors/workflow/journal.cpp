@@ -1,7 +1,9 @@
 #include "actors/workflow/journal.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "actors/workflow/report.h"
 #include "troupe/errors.h"
 
 namespace troupe::workflow {
@@ -22,6 +24,8 @@ void replay(History& history, std::string_view text) {
   auto entry = nlohmann::json::parse(text);
   if (!entry.contains("step")) {
     history.successes[entry.at("run")] = entry.at("success");
+    for (const auto& step : entry.value("steps", nlohmann::json::array()))
+      history.reports[entry.at("run")].push_back(parse_report(step.dump()));
     return;
   }
   StepRecord record{state_named(entry.at("state")), entry.at("run"),     entry.at("job"),
@@ -86,8 +90,11 @@ void Journal::record_step(const std::string& name, const StepRecord& record) {
   append(entry.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
-void Journal::record_end(const std::string& run, bool is_success) {
-  append(nlohmann::json{{"run", run}, {"success", is_success}}.dump());
+void Journal::record_end(const std::string& run, const std::vector<StepReport>& steps) {
+  nlohmann::json entry = {{"run", run},
+                          {"success", std::ranges::count(steps, StepState::failed, &StepReport::state) == 0}};
+  for (const StepReport& step : steps) entry["steps"].push_back(nlohmann::json::parse(format_report(step)));
+  append(entry.dump());
 }
 
 }  // namespace troupe::workflow

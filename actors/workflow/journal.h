@@ -16,6 +16,7 @@ struct History {
   std::map<std::string, StepRecord> steps;
   std::set<std::string> outputs;          // The paths that any start of a step has declared.
   std::map<std::string, bool> successes;  // For each finished run, whether no step has failed.
+  std::map<std::string, std::vector<StepReport>> reports;  // For each finished run. They have no `log`.
 
   const StepRecord* find(const std::string& step) const;
 };
@@ -32,7 +33,7 @@ class Journal {
   const History& history() const { return history_; }
   // Both return when the record is on disk.
   void record_step(const std::string& name, const StepRecord& record);
-  void record_end(const std::string& run, bool is_success);
+  void record_end(const std::string& run, const std::vector<StepReport>& steps);
 
  private:
   void append(const std::string& record);

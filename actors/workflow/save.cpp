@@ -5,7 +5,6 @@
 #include <fstream>
 
 #include "actors/workflow/definition.h"
-#include "core/config/home.h"
 #include "troupe/text.h"
 #include "troupe/workflow.h"
 
@@ -155,13 +154,9 @@ void save(const Definition& definition, const std::string& file) {
   if (!std::filesystem::path(file).has_filename())
     throw_failure(Error(ErrorKind::invalid_argument, fmt::format("file must name a file, got \"{}\"", file)));
   std::string text = text_of_definition(definition);
-  Workflow workflow = parse_workflow(text, file);
+  parse_workflow(text, file);
   check_that_file_is_generated(file);
-  std::error_code failure;
-  std::filesystem::create_directories(workflow.file.parent_path(), failure);
-  if (failure)
-    throw_failure(system_error(failure.value(), "cannot create " + workflow.file.parent_path().string()));
-  if (auto written = replace_file(file, text); !written) throw_failure(written.error());
+  write_definition(file, text);
 }
 
 }  // namespace troupe::workflow

@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
@@ -55,6 +56,8 @@ bool is_from_before_the_boot() {
   return false;
 }
 
+std::atomic<int> own_cluster_count = 0;
+
 Result<std::string> command() {
   if (auto found = find_troupe_command()) return *found;
   return Error(ErrorKind::not_found,
@@ -88,7 +91,11 @@ bool OwnCluster::is_needed_after_all() {
 }
 
 OwnCluster::OwnCluster(pid_t pid, UniqueFd lifeline, UniqueFd output)
-    : pid_(pid), lifeline_(std::move(lifeline)), output_(std::move(output)) {}
+    : pid_(pid), lifeline_(std::move(lifeline)), output_(std::move(output)) {
+  ++own_cluster_count;
+}
+
+bool OwnCluster::exists() { return own_cluster_count > 0; }
 
 Result<std::unique_ptr<OwnCluster>> OwnCluster::start() {
   auto program = command();
@@ -138,6 +145,7 @@ Result<void> OwnCluster::read_place() {
 }
 
 OwnCluster::~OwnCluster() {
+  --own_cluster_count;
   lifeline_.reset();
   while (::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
   }

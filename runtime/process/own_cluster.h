@@ -26,6 +26,8 @@ class OwnCluster {
   // over. Then it is forgotten.
   static bool is_needed_after_all();
 
+  static bool exists();  // Returns whether this program currently has one. Any thread.
+
   // Starts it, says so on standard error, and sets TROUPE_HEAD and TROUPE_TOKEN to it, also for programs that
   // this one starts. not_found when there is no `troupe` command beside the program or in PATH.
   static Result<std::unique_ptr<OwnCluster>> start();

@@ -1,5 +1,6 @@
 """The C++ API of workflows, which workflow_probe calls."""
 
+import json
 import subprocess
 import unittest
 from pathlib import Path
@@ -7,8 +8,9 @@ from pathlib import Path
 from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, Cluster, JobsCase, SharedClusterCase, wait_until
 
 
-def probe(cluster, action, *arguments, file="w.yaml", status=0):
-    done = subprocess.run(["workflow_probe", action, file, *arguments], capture_output=True, env=cluster.env, cwd=cluster.work, timeout=TIMEOUT_SECONDS)
+def probe(cluster, action, *arguments, file="w.yaml", status=0, launcher=()):
+    command = [*launcher, "workflow_probe", action, file, *arguments]
+    done = subprocess.run(command, capture_output=True, env=cluster.env, cwd=cluster.work, timeout=TIMEOUT_SECONDS)
     assert done.returncode == status, done
     return done.stdout.decode(errors="replace")
 
@@ -35,6 +37,23 @@ class OnACluster(SharedClusterCase):
         output = self.run_gated("1/0", status=1)
         self.assertEqual(states_in(output), [("train", "failed"), ("good", "skipped"), ("deploy", "skipped")])
         self.assertRegex(output, r"WorkflowFailed: the step train has failed: job \d+ failed(.|\n)*division by")
+
+    def test_the_result_describes_the_run_even_if_it_changes_its_inputs_and_its_file(self):
+        steps = {"a": {"command": "true", "inputs": "in"}, "clean": {"command": "rm in; echo [ > w.yaml", "after": "a"}}
+        (self.cluster.work / "in").touch()
+        (self.cluster.work / "w.yaml").write_text(json.dumps({"steps": steps}))
+        self.assertEqual(states_in(probe(self.cluster, "run")), [("a", "succeeded"), ("clean", "succeeded")])
+        self.assertIn("exception: invalid argument: w.yaml", probe(self.cluster, "status", status=1))
+        probe(self.cluster, "stop")
+
+    def test_a_step_cannot_run_its_own_workflow(self):
+        probe(self.cluster, "shell", "workflow_probe run w.yaml")
+        self.assertIn("cannot run its own workflow", probe(self.cluster, "run", status=1))
+
+    def test_a_program_that_ignores_sigchld_starts_nothing(self):
+        probe(self.cluster, "shell", "echo a >> starts")
+        self.assertIn("SIGCHLD must not be ignored", probe(self.cluster, "run", status=1, launcher=("env", "--ignore-signal=CHLD")))
+        self.assertFalse((self.cluster.work / ".troupe-workflow").exists())
 
     def test_text_reaches_the_step_unchanged(self):
         for text in ("", "~", "007", "a: \"b\" 'c' #d \\n $HOME %j\n\t\r\x01\x7f\x85\u2028\ufeff é 😀 "):
@@ -63,7 +82,7 @@ class OnACluster(SharedClusterCase):
 
     def test_invalid_definitions_write_nothing(self):
         for arguments, message in ((("after", "b"), 'after must name a step, got "b"'), (("after", "a"), "cycle"), (("shell", ""), "got neither"),
-                                   (("twice",), "twice"), (("text", b"\xff"), "must be UTF-8"), (("run",), "does not exist")):
+                                   (("twice",), "twice"), (("text", b"\xff"), "must be UTF-8"), (("run",), "cannot read the workflow file")):
             self.assertIn(message, probe(self.cluster, *arguments, status=1))
             self.assertFalse((self.cluster.work / "w.yaml").exists())
 
@@ -79,11 +98,22 @@ class WithoutACluster(JobsCase):
         done = subprocess.run(["snippet_workflow"], capture_output=True, text=True, env=cluster.env, cwd=cluster.work, timeout=TIMEOUT_SECONDS, check=True)
         self.assertEqual(done.stdout.splitlines()[-3:], ["prepare succeeded", "split_10 succeeded", "split_20 succeeded"])
         self.assertEqual(len(list(cluster.work.glob("splits/parts_*"))), 15)
+        probe(cluster, "stop", file="splits/workflow.yaml")
+
+    def test_the_cluster_of_a_runtime_is_temporary(self):
+        cluster = self.enterContext(Cluster())
+        probe(cluster, "shell", f"echo a >> starts; {UNTIL_GO}")
+        command = ["workflow_probe", "submit_in_runtime", "w.yaml"]
+        with subprocess.Popen(command, env=cluster.env, cwd=cluster.work, stdin=subprocess.PIPE, stderr=subprocess.PIPE) as program:
+            wait_until(lambda: cluster.lines("starts"), lambda: "the start of the step")
+            self.assertIn(b"is interrupted when that ends", program.communicate(timeout=TIMEOUT_SECONDS)[1])
+        cluster.go()
+        self.assertEqual(states_in(probe(cluster, "run")), [("a", "succeeded")])
 
     def test_the_temporary_cluster_ends_with_a_killed_program(self):
         cluster = self.enterContext(Cluster())
         probe(cluster, "shell", f"echo $$ > step; {UNTIL_GO}")
-        with subprocess.Popen(["workflow_probe", "run", "w.yaml"], env=cluster.env, cwd=cluster.work) as program:
+        with subprocess.Popen(["env", "--ignore-signal=TERM", "workflow_probe", "run", "w.yaml"], env=cluster.env | {"TMPDIR": str(cluster.root)}, cwd=cluster.work) as program:
             try:
                 wait_until(lambda: cluster.lines("step"), lambda: "the start of the step")
             finally:

@@ -1,4 +1,5 @@
 // Usage: workflow_probe ACTION FILE [ARGUMENT]. Calls <troupe/workflow.h> for workflow_api_test.py.
+#include <troupe/runtime.h>
 #include <troupe/workflow.h>
 
 #include <cstdio>
@@ -50,7 +51,9 @@ workflow::Definition with_all_settings(const std::string& memory) {
   return {.steps = {{.name = "all", .shell = "true", .job = job}}};
 }
 
-void perform(const std::string& action, const std::string& file, const std::string& argument) {
+void perform(int argc, char** argv) {
+  const std::string file = argv[2];
+  const std::string argument = argc > 3 ? argv[3] : "";
   const std::map<std::string, std::function<void()>> actions = {
       {"gated", [&] { workflow::save(gated(argument), file); }},
       {"text", [&] { workflow::save(with_text(argument), file); }},
@@ -64,20 +67,26 @@ void perform(const std::string& action, const std::string& file, const std::stri
        }},
       {"run", [&] { print(workflow::run(file, {argument})); }},
       {"submit", [&] { workflow::submit(file); }},
+      {"submit_in_runtime",
+       [&] {
+         troupe::Runtime runtime(argc, argv);
+         workflow::submit(file);
+         std::getchar();
+       }},
       {"status", [&] { print(workflow::status(file)); }},
       {"stop", [&] { workflow::stop(file); }}};
-  actions.at(action)();
+  actions.at(argv[1])();
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
   try {
-    perform(argv[1], argv[2], argc > 3 ? argv[3] : "");
+    perform(argc, argv);
     return 0;
   } catch (const workflow::WorkflowFailed& failure) {
     print(failure.steps);
-    std::printf("WorkflowFailed: %s\n", failure.error().message.c_str());
+    std::printf("WorkflowFailed: %s\n", failure.what());
   } catch (const std::exception& failure) {
     std::printf("exception: %s\n", failure.what());
   }

@@ -54,6 +54,17 @@ class Workflows(SharedClusterCase):
         self.assertEqual(self.cluster.lines("both"), ["c", "a"])
         self.assertEqual(set(self.states().values()), {"succeeded"})
 
+    def test_a_program_is_an_input_however_its_path_is_spelled(self):
+        program = self.cluster.work / "bin/program"
+        program.parent.mkdir()
+        paths = {"plain": "bin/program", "absolute": str(program), "lr_0.1": f"../{self.cluster.work.name}/bin/program"}
+        write_workflow(self.cluster, {name: {"command": path} for name, path in paths.items()})
+        for version in (1, 2):
+            program.write_text(f"#!/bin/sh\necho {version}\n")
+            program.chmod(0o755)
+            self.assert_runs(*paths)
+            self.assert_runs()
+
     def test_independent_steps_run_in_parallel_with_their_resources_and_variables(self):
         steps = {
             "a": {"command": f"{UNTIL_GO}; echo $WHO $CUDA_VISIBLE_DEVICES > a", "gpus": 2, "outputs": "a"},

@@ -4,7 +4,6 @@
 
 #include <chrono>
 #include <cstdlib>
-#include <fstream>
 #include <random>
 #include <thread>
 
@@ -34,14 +33,6 @@ enum ControllerWord : std::uint8_t {
 
 std::filesystem::path definition_path(const workflow::Workflow& workflow, const std::string& digest) {
   return workflow.state_directory() / "definitions" / digest;
-}
-
-void store_definition(const std::filesystem::path& path, const std::string& text, const std::string& run) {
-  std::filesystem::create_directories(path.parent_path());
-  std::string partial = path.string() + "." + run;
-  std::ofstream out(partial, std::ios::binary);
-  if (!(out << text << std::flush)) throw Failed(system_error(errno, "cannot write " + partial));
-  std::filesystem::rename(partial, path);
 }
 
 JobSpec controller_spec(const workflow::Workflow& workflow, const Controller& controller) {
@@ -131,7 +122,7 @@ Controller submit_controller(JobSession& session, const workflow::Workflow& work
   std::random_device random;
   Controller controller{0, fmt::format("{:06x}{:06x}", random() & 0xffffff, random() & 0xffffff),
                         workflow::digest_of_text(text)};
-  store_definition(definition_path(workflow, controller.definition), text, controller.run);
+  workflow::write_definition(definition_path(workflow, controller.definition), text);
   controller.job = submit_once(session, controller_spec(workflow, controller));
   return controller;
 }

@@ -8,23 +8,24 @@
 #include <thread>
 
 #include "actors/workflow/command.h"
+#include "actors/workflow/report.h"
 #include "actors/workflow/step_files.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/own_program.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/job/logs.h"
 #include "tools/troupe/job/presentation.h"
-#include "tools/troupe/queue/queue_file.h"
 #include "tools/troupe/workflow/cluster_jobs.h"
 #include "tools/troupe/workflow/controller.h"
 
 namespace troupe::tools {
 namespace {
 
+using workflow::kTemporaryVariable;
 using workflow::StepState;
 
 struct WorkflowOptions {
-  std::string file;
+  std::string file, report;
   std::optional<std::string> head;
   bool detaches = false, json = false;
 };
@@ -35,12 +36,7 @@ struct WorkflowFile {
 };
 
 WorkflowFile read_workflow_file(const std::string& file) {
-  constexpr std::uintmax_t kMaxSize = 1 << 20;
-  if (!std::filesystem::is_regular_file(file))
-    throw Failed(fmt::format("FILE must be a YAML workflow file, but {} is not a file", file));
-  if (std::filesystem::file_size(file) > kMaxSize)
-    throw Failed(file + " is too large for a workflow file (maximum: 1MiB)");
-  std::string text = read_text(file);
+  std::string text = workflow::read_definition(file);
   WorkflowFile out{text, workflow::parse_workflow(text, file)};
   for (const workflow::Step& step : out.workflow.steps) {
     if (!step.gate) job_of_step(out.workflow, step);
@@ -56,7 +52,6 @@ std::vector<std::string> running_jobs_in(const workflow::History& history) {
   return names;
 }
 
-constexpr const char* kTemporaryVariable = "TROUPE_WORKFLOW_CLUSTER_IS_TEMPORARY";
 constexpr const char* kRunsElsewhere =
     "the workflow is running on another cluster, such as the temporary one of another terminal";
 
@@ -126,19 +121,49 @@ Controller attach_or_submit(JobSession& session, const WorkflowFile& file, const
   return controller;
 }
 
+std::string json_lines_of(const workflow::Workflow& workflow, std::vector<workflow::StepReport> reports) {
+  std::string lines;
+  for (workflow::StepReport& report : reports) {
+    if (std::filesystem::path log = workflow.log_of({report.name}); std::filesystem::exists(log))
+      report.log = log;
+    lines += workflow::format_report(report) + "\n";
+  }
+  return lines;
+}
+
+void write_report(const std::string& path, const std::string& text) {
+  std::ofstream out(path, std::ios::binary);
+  if (!(out << text << std::flush)) throw Failed(system_error(errno, "--report: cannot write " + path));
+}
+
 int run_workflow(const WorkflowOptions& options, bool resumes) {
   WorkflowFile file = read_workflow_file(options.file);
+  std::error_code ignored;
+  if (const char* own = std::getenv("TROUPE_WORKFLOW");
+      own != nullptr && std::filesystem::equivalent(own, options.file, ignored))
+    throw Failed(fmt::format("a step of {} cannot run its own workflow, which would wait for that step",
+                             options.file));
   if (resumes && !std::filesystem::exists(file.workflow.state_directory()))
     throw Failed(fmt::format("{} has never run; start it with `troupe workflow run`", options.file));
+  if (!options.report.empty()) write_report(options.report, "");
   if (!has_cluster(options)) {
     check_that_no_job_is_elsewhere(file.workflow);
     if (options.detaches)
-      throw Failed("--detach requires a running cluster; start one with `troupe head` and `troupe node`");
+      throw Failed(
+          "a detached workflow requires a running cluster; start one with `troupe head` and `troupe node`");
     std::fputs("no cluster is running, so the workflow gets a temporary one, which ends with this command\n",
                stderr);
     ::setenv(kTemporaryVariable, "1", 1);
-    restart_with({"run", "--local", own_program(), "workflow", "run", file.workflow.file});
+    std::vector<std::string> words = {"run", "--local", own_program(), "workflow", "run", file.workflow.file};
+    if (!options.report.empty())
+      words.push_back("--report=" + std::filesystem::absolute(options.report).string());
+    restart_with(words);
   }
+  if (options.head) ::unsetenv(kTemporaryVariable);
+  if (options.detaches && std::getenv(kTemporaryVariable) != nullptr)
+    std::fputs(
+        "warning: the workflow runs on this program's own cluster, and is interrupted when that ends\n",
+        stderr);
   JobSession session(options.head);
   Controller controller = attach_or_submit(session, file, options.file);
   if (options.detaches) return kOk;
@@ -146,14 +171,16 @@ int run_workflow(const WorkflowOptions& options, bool resumes) {
     controller.job = job;
     stream_job_log(session, job, {.follows = true});
   }
-  std::map<std::string, bool> successes = workflow::read_history(file.workflow).successes;
+  workflow::History history = workflow::read_history(file.workflow);
   std::string resume = quoted_command({"troupe", "workflow", "resume", options.file});
-  if (!successes.contains(controller.run))
+  if (!history.successes.contains(controller.run))
     throw Failed(
         fmt::format("the workflow has not finished; see `troupe job status {}`, and continue with `{}`",
                     controller.job, resume));
-  if (!successes[controller.run])
-    throw Failed(fmt::format("{}; fix the cause, and continue with `{}`", workflow::kStepHasFailed, resume));
+  if (!options.report.empty())
+    write_report(options.report, json_lines_of(file.workflow, history.reports[controller.run]));
+  if (!history.successes[controller.run])
+    throw Failed(fmt::format("a step has failed; fix the cause, and continue with `{}`", resume));
   return kOk;
 }
 
@@ -169,22 +196,15 @@ int show_workflow(const WorkflowOptions& options) {
   RecordedJobs recorded(workflow);
   std::vector<workflow::StepStatus> statuses =
       workflow::inspect(workflow, history, is_elsewhere ? recorded : jobs);
-  Table table({"STEP", "STATE", "JOB", "NOTE"});
-  for (std::size_t i = 0; i < statuses.size(); ++i) {
-    const workflow::Step& step = workflow.steps[i];
-    const workflow::StepStatus& status = statuses[i];
-    table.add({step.name, name_of(status.state), status.job == 0 ? "-" : std::to_string(status.job),
-               status.message.substr(0, status.message.find('\n'))});
-    nlohmann::ordered_json line = {{"step", step.name},
-                                   {"state", name_of(status.state)},
-                                   {"job", nullptr},
-                                   {"note", status.message},
-                                   {"log", nullptr}};
-    if (status.job != 0) line["job"] = status.job;
-    if (std::filesystem::exists(workflow.log_of(step))) line["log"] = workflow.log_of(step).string();
-    if (options.json) write_output(stdout, json_line(line));
+  std::vector<workflow::StepReport> reports = workflow::reports_of(workflow, statuses);
+  if (options.json) {
+    write_output(stdout, json_lines_of(workflow, reports));
+    return kOk;
   }
-  if (options.json) return kOk;
+  Table table({"STEP", "STATE", "JOB", "NOTE"});
+  for (const workflow::StepReport& step : reports)
+    table.add({step.name, name_of(step.state), step.job ? std::to_string(*step.job) : "-",
+               step.note.substr(0, step.note.find('\n'))});
   write_output(stdout, table.text());
   if (runs_here || is_elsewhere) {
     write_output(stdout, fmt::format("{}\n", runs_here ? "the workflow is running" : kRunsElsewhere));
@@ -200,7 +220,12 @@ int stop_workflow(const WorkflowOptions& options) {
   if (!std::filesystem::exists(options.file)) throw Failed(options.file + " does not exist");
   workflow::Workflow workflow{std::filesystem::absolute(options.file).lexically_normal()};
   std::string elsewhere = fmt::format("{}; stop it there", kRunsElsewhere);
-  if (!has_cluster(options) && workflow::has_controller(workflow)) throw Failed(elsewhere);
+  if (!has_cluster(options)) {
+    if (workflow::has_controller(workflow)) throw Failed(elsewhere);
+    check_that_no_job_is_elsewhere(workflow);
+    fmt::print("the workflow is not running\n");
+    return kOk;
+  }
   JobSession session(options.head);
   JobIds controllers;
   for (const Controller& controller : find_controllers(session, workflow))
@@ -233,7 +258,11 @@ Run add_workflow_run(CLI::App& app) {
   auto options = add_workflow_options(
       app, {"Steps that are up to date do not run again.",
             "On a running cluster, the workflow continues after Ctrl-C; `troupe workflow stop` stops it."});
-  app.add_flag("--detach", options->detaches, "return without waiting for the workflow");
+  auto* detach = app.add_flag("--detach", options->detaches, "return without waiting for the workflow");
+  app.add_option("--report", options->report,
+                 "write the final state of each step to this file, as JSON lines")
+      ->type_name("PATH")
+      ->excludes(detach);
   return [options] { return run_workflow(*options, kResumes); };
 }
 
