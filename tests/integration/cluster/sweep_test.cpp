@@ -89,9 +89,19 @@ TEST_F(SweepTest, AnUnmodifiedScriptFromASweepFile) {
 }
 
 TEST_F(SweepTest, KilledAtAnyMomentItGoesOnToTheSameResult) {
-  write("train.py", kScript);
+  // While the directory `hold` exists, only one trial can end, so the sweep is still running when it is
+  // killed.
+  write("train.py", "hold = '" + path("hold") + R"('
+import os, time
+try:
+    os.mkdir(hold + "/first")
+except OSError:
+    while os.path.exists(hold):
+        time.sleep(0.05)
+)" + kScript);
   write("sweep.yaml", kFile);
   ASSERT_EQ(scene.run(sweep({"run", path("sweep.yaml"), "--out", path("whole")})).status, 0);
+  std::filesystem::create_directory(path("hold"));
   auto running = scene.start(sweep({"run", path("sweep.yaml"), "--out", path("cut")}));
   ASSERT_TRUE(eventually([&] { return read(path("cut/journal")).find("\"end\"") != std::string::npos; }));
   Outcome second = scene.run(sweep({"resume", path("cut")}));
@@ -100,6 +110,7 @@ TEST_F(SweepTest, KilledAtAnyMomentItGoesOnToTheSameResult) {
   ::kill(running.pid, SIGKILL);
   running.finish();
   ASSERT_TRUE(scene.all_gone()) << scene.describe_processes();
+  std::filesystem::remove_all(path("hold"));
   Outcome outcome = scene.run(sweep({"resume", path("cut")}));
   ASSERT_EQ(outcome.status, 0) << outcome.output;
   EXPECT_EQ(table("cut"), table("whole"));

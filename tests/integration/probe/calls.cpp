@@ -218,9 +218,14 @@ void calls_to_stopped_lanes() {
   lane.post_function([before, shop, held, started] {
     started->set_value();
     while (!before->stopping()) std::this_thread::sleep_for(1ms);
-    auto call = shop.call<&Shop::cpus>().release();
+    // Unlike a handle, this does not first read the news that the actor has ended.
+    using namespace troupe::detail;
+    auto call = troupe::Ref<FutureState<void>>::adopt(new CallFutureState<void>(calling_lane()));
+    troupe::CallRequest request;
+    request.method = troupe::kPing;
+    submit_encoded(std::make_shared<ActorRef>(shop.id()), request, {}, nullptr, call.get());
     was_pending = !call->done();
-    troupe::detail::when_done(call, [held](const auto&) {});
+    when_done(call, [held](const auto&) {});
   });
   started->get_future().wait();
 }
