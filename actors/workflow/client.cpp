@@ -7,13 +7,14 @@
 #include <fstream>
 #include <sstream>
 
-#include "actors/workflow/command.h"
 #include "actors/workflow/definition.h"
 #include "actors/workflow/report.h"
-#include "core/os/fd.h"
+#include "troupe/detail/troupe_command.h"
 
 namespace troupe::workflow {
 namespace {
+
+using detail::CommandResult;
 
 CommandResult invoke(std::vector<std::string> words, const std::string& file, const Options& options) {
   // This gives the errors their types. A workflow can be stopped while its file is invalid.
@@ -23,7 +24,7 @@ CommandResult invoke(std::vector<std::string> words, const std::string& file, co
   words.insert(words.begin(), "workflow");
   if (!options.head.empty()) words.push_back("--head=" + options.head);
   words.push_back(file.starts_with('-') ? "./" + file : file);
-  return run_troupe_command(words, captures_output);
+  return detail::run_troupe_command(words, captures_output);
 }
 
 void check_command(const CommandResult& result) {
@@ -53,8 +54,9 @@ class ReportFile {
     std::error_code failure;
     std::filesystem::path directory = std::filesystem::temp_directory_path(failure);
     path_ = (failure ? "/tmp" : directory) / "troupe-workflow-XXXXXX";
-    if (!UniqueFd(::mkostemp(path_.data(), O_CLOEXEC)))
-      throw_failure(system_error(errno, "cannot create " + path_));
+    int descriptor = ::mkostemp(path_.data(), O_CLOEXEC);
+    if (descriptor < 0) throw_failure(system_error(errno, "cannot create " + path_));
+    ::close(descriptor);
   }
   ReportFile(const ReportFile&) = delete;
   ReportFile& operator=(const ReportFile&) = delete;

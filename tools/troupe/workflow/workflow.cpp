@@ -7,7 +7,6 @@
 #include <memory>
 #include <thread>
 
-#include "actors/workflow/command.h"
 #include "actors/workflow/report.h"
 #include "actors/workflow/step_files.h"
 #include "tools/troupe/cli/help.h"
@@ -17,11 +16,12 @@
 #include "tools/troupe/job/presentation.h"
 #include "tools/troupe/workflow/cluster_jobs.h"
 #include "tools/troupe/workflow/controller.h"
+#include "troupe/detail/troupe_command.h"
 
 namespace troupe::tools {
 namespace {
 
-using workflow::kTemporaryVariable;
+using detail::kTemporaryClusterVariable;
 using workflow::StepState;
 
 struct WorkflowOptions {
@@ -110,12 +110,12 @@ Controller attach_or_submit(JobSession& session, const WorkflowFile& file, const
   }
   if (runs_elsewhere(file.workflow)) throw Failed(kRunsElsewhere);
   std::filesystem::create_directories(file.workflow.state_directory());
-  if (std::getenv(kTemporaryVariable) != nullptr) {
+  if (std::getenv(kTemporaryClusterVariable) != nullptr) {
     std::ofstream mark(temporary_mark(file.workflow));
   } else {
     std::filesystem::remove(temporary_mark(file.workflow));
   }
-  ::unsetenv(kTemporaryVariable);
+  ::unsetenv(kTemporaryClusterVariable);
   Controller controller = submit_controller(session, file.workflow, file.text);
   fmt::print(stderr, "the workflow runs under job {}\n", controller.job);
   return controller;
@@ -153,14 +153,14 @@ int run_workflow(const WorkflowOptions& options, bool resumes) {
           "a detached workflow requires a running cluster; start one with `troupe head` and `troupe node`");
     std::fputs("no cluster is running, so the workflow gets a temporary one, which ends with this command\n",
                stderr);
-    ::setenv(kTemporaryVariable, "1", 1);
+    ::setenv(kTemporaryClusterVariable, "1", 1);
     std::vector<std::string> words = {"run", "--local", own_program(), "workflow", "run", file.workflow.file};
     if (!options.report.empty())
       words.push_back("--report=" + std::filesystem::absolute(options.report).string());
     restart_with(words);
   }
-  if (options.head) ::unsetenv(kTemporaryVariable);
-  if (options.detaches && std::getenv(kTemporaryVariable) != nullptr)
+  if (options.head) ::unsetenv(kTemporaryClusterVariable);
+  if (options.detaches && std::getenv(kTemporaryClusterVariable) != nullptr)
     std::fputs(
         "warning: the workflow runs on this program's own cluster, and is interrupted when that ends\n",
         stderr);

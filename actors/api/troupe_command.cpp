@@ -1,4 +1,4 @@
-#include "actors/workflow/command.h"
+#include "troupe/detail/troupe_command.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -14,7 +14,7 @@
 #include "runtime/process/own_cluster.h"
 #include "troupe/errors.h"
 
-namespace troupe::workflow {
+namespace troupe::detail {
 namespace {
 
 // Returns an empty string at the end of the file, and if a nonblocking descriptor has no data.
@@ -86,7 +86,7 @@ CommandResult run_troupe_command(const std::vector<std::string>& arguments, bool
   options.arguments = {"troupe"};
   options.arguments.insert(options.arguments.end(), arguments.begin(), arguments.end());
   options.environment = overlay_environment({}, {});
-  if (OwnCluster::exists()) options.environment.push_back(std::string(kTemporaryVariable) + "=1");
+  if (OwnCluster::exists()) options.environment.push_back(std::string(kTemporaryClusterVariable) + "=1");
   options.fds = {{writing.get(), STDERR_FILENO}};
   if (captures_output) options.fds.emplace_back(output.get(), STDOUT_FILENO);
   // A temporary cluster must end with this program, whether Ctrl-C or another signal ends it.
@@ -102,4 +102,4 @@ CommandResult run_troupe_command(const std::vector<std::string>& arguments, bool
   return {read_available(output), status == 0 ? "" : describe_command_failure(status, errors)};
 }
 
-}  // namespace troupe::workflow
+}  // namespace troupe::detail

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-namespace troupe::workflow {
+namespace troupe::detail {
 
 // It tells the command that its default cluster ends with the process that has started it.
-inline constexpr const char* kTemporaryVariable = "TROUPE_WORKFLOW_CLUSTER_IS_TEMPORARY";
+inline constexpr const char* kTemporaryClusterVariable = "TROUPE_WORKFLOW_CLUSTER_IS_TEMPORARY";
 
 struct CommandResult {
   std::string output = {};  // It is empty unless it was captured.
@@ -19,4 +19,4 @@ struct CommandResult {
 // The command's standard error is copied to this process's as it arrives, because it explains every wait.
 CommandResult run_troupe_command(const std::vector<std::string>& arguments, bool captures_output);
 
-}  // namespace troupe::workflow
+}  // namespace troupe::detail
