@@ -1,12 +1,11 @@
 // The functions of <troupe/workflow.h> that control a workflow. Its controller is part of the `troupe`
 // command.
-#include <fcntl.h>
 #include <fmt/core.h>
-#include <unistd.h>
 
 #include <fstream>
 #include <sstream>
 
+#include "actors/support/folders/temporary.h"
 #include "actors/workflow/definition.h"
 #include "actors/workflow/report.h"
 #include "troupe/detail/troupe_command.h"
@@ -47,33 +46,13 @@ void check_steps(const std::vector<StepReport>& steps) {
   if (!message.empty()) throw WorkflowFailed(Error(ErrorKind::actor_error, message), steps);
 }
 
-// An empty file that is removed with this object.
-class ReportFile {
- public:
-  ReportFile() {
-    std::error_code failure;
-    std::filesystem::path directory = std::filesystem::temp_directory_path(failure);
-    path_ = (failure ? "/tmp" : directory) / "troupe-workflow-XXXXXX";
-    int descriptor = ::mkostemp(path_.data(), O_CLOEXEC);
-    if (descriptor < 0) throw_failure(system_error(errno, "cannot create " + path_));
-    ::close(descriptor);
-  }
-  ReportFile(const ReportFile&) = delete;
-  ReportFile& operator=(const ReportFile&) = delete;
-  ~ReportFile() { ::unlink(path_.c_str()); }
-
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
-};
-
 }  // namespace
 
 std::vector<StepReport> run(const std::string& file, const Options& options) {
-  ReportFile report;
-  CommandResult result = invoke({"run", "--report=" + report.path()}, file, options);
-  std::vector<StepReport> steps = read_reports(std::ifstream(report.path(), std::ios::binary));
+  folders::TemporaryFolder directory;
+  std::string report = directory.path() + "/report";
+  CommandResult result = invoke({"run", "--report=" + report}, file, options);
+  std::vector<StepReport> steps = read_reports(std::ifstream(report, std::ios::binary));
   check_steps(steps);
   check_command(result);
   if (steps.empty()) check_command({.error = "the troupe command has ended without the workflow's result"});
