@@ -25,7 +25,7 @@ HttpBurst::~HttpBurst() {
   present_burst = outer_;
   for (Answers& some : held_) {
     auto home = some.all.front().first->home_;  // they may all be gone before post() returns
-    asio::post(home->io, [all = std::move(some.all)] {
+    home->post([all = std::move(some.all)] {
       for (const auto& [connection, bytes] : all) connection->take(bytes, true);
     });
   }
@@ -34,9 +34,8 @@ HttpBurst::~HttpBurst() {
 void HttpConnection::send(std::string bytes, bool is_last) {
   if (HttpLoop::current() == &loop_) return take(bytes, is_last);
   if (present_burst == nullptr || !is_last) {
-    asio::post(loop_.io, [self = shared_from_this(), bytes = std::move(bytes), is_last] {
-      self->take(bytes, is_last);
-    });
+    loop_.post(
+        [self = shared_from_this(), bytes = std::move(bytes), is_last] { self->take(bytes, is_last); });
     return;
   }
   auto& held = present_burst->held_;

@@ -5,9 +5,11 @@
 
 #include <asio/io_context.hpp>
 #include <asio/ip/tcp.hpp>
+#include <asio/post.hpp>
 #include <atomic>
 #include <chrono>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <unordered_set>
 #include <vector>
@@ -35,11 +37,20 @@ struct HttpLoop {
   explicit HttpLoop(std::shared_ptr<HttpShared> with) : shared(std::move(with)) {}
   // That of the calling thread; null: it is none of them.
   static HttpLoop*& current();
+  // Any thread. Once the server has ended, the work is dropped, because its connections would keep the loop
+  // alive.
+  template <class Work>
+  void post(Work work) {
+    std::lock_guard lock(posting);
+    if (!has_ended) asio::post(io, std::move(work));
+  }
 
   std::shared_ptr<HttpShared> shared;
   asio::io_context io{1};
   std::unordered_set<std::shared_ptr<HttpConnection>> connections;
   Clock::time_point now = Clock::now();  // to a second
+  std::mutex posting;
+  bool has_ended = false;  // Guarded by `posting`.
 };
 
 class HttpConnection : public std::enable_shared_from_this<HttpConnection> {

@@ -80,6 +80,10 @@ class HttpServer::Impl {
     for (auto& loop : loops_) {
       HttpLoop::current() = loop.get();
       each(*loop, &HttpConnection::close);
+      {
+        std::lock_guard lock(loop->posting);
+        loop->has_ended = true;
+      }
       loop->io.restart();
       loop->io.poll();  // what has been posted since holds connections
     }

@@ -235,6 +235,30 @@ TEST(Http, WritersHearThatTheClientHasGone) {
   EXPECT_FALSE(went_on.get_future().get());
 }
 
+TEST(Http, AnAnswerAfterTheServersEndKeepsNothingAlive) {
+  for (bool is_in_burst : {false, true}) {
+    auto held = std::make_shared<int>();
+    std::weak_ptr<int> handler_state = held;
+    std::promise<HttpReply> kept;
+    auto server = serve([&, held = std::move(held)](const HttpRequest&, HttpReply reply) {
+      kept.set_value(std::move(reply));
+    });
+    RawClient client(server->port());
+    client.send("GET / HTTP/1.1\r\n\r\n");
+    {
+      HttpReply reply = kept.get_future().get();
+      std::optional<HttpBurst> burst;
+      if (is_in_burst) {
+        burst.emplace();
+        reply.send(200, "late");
+      }
+      server.reset();
+      if (!is_in_burst) reply.stream().write("late");
+    }
+    EXPECT_TRUE(handler_state.expired()) << "in a burst: " << is_in_burst;
+  }
+}
+
 TEST(Http, AsksForItsKey) {
   HttpOptions options;
   options.key = "secret";
