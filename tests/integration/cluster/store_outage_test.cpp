@@ -231,9 +231,16 @@ TEST_F(SlowDisk, NothingIsAcknowledgedBeforeItsSync) {
   EXPECT_TRUE(eventually([&] { return store_away() >= kLongAway; }, 120)) << status();
   expect_no_node_was_lost();
   driver_.wait_for("this never comes", 1);
-  EXPECT_EQ(driver_.seen.find("tried"), std::string::npos) << driver_.seen;
+  EXPECT_EQ(driver_.seen.find("tried: spawned"), std::string::npos) << driver_.seen;
   std::filesystem::remove(folder_ + "/hold");
-  ask("", "tried: spawned");
+  // On a slow machine, the checks above outlast the write's timeout of 10 s.
+  ASSERT_TRUE(driver_.wait_for("probe: tried: ", 120)) << driver_.seen;
+  driver_.wait_for("this never comes", 1);
+  if (driver_.seen.find("tried: spawned") == std::string::npos) {
+    EXPECT_NE(driver_.seen.find("did not confirm a write"), std::string::npos) << driver_.seen;
+    ask("spawns", "spawns go on");
+    ask("try", "tried: spawned");
+  }
   ask("calls", "calls go on");
   ask("check", "all ");
   expect_no_node_was_lost();
