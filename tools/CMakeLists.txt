@@ -14,7 +14,7 @@ file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/page.new "${page}  return nullptr;\n}\n")
 configure_file(${CMAKE_CURRENT_BINARY_DIR}/page.new ${CMAKE_CURRENT_BINARY_DIR}/dashboard_page.cpp COPYONLY)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${page_files})
 add_executable(troupe ${troupe_sources} ${CMAKE_CURRENT_BINARY_DIR}/dashboard_page.cpp)
-target_link_libraries(troupe PRIVATE troupe_finetune troupe_workflow troupe_data troupe_serve troupe_sweep troupe_train troupe_gcs troupe_runtime troupe_core fmt::fmt)
+target_link_libraries(troupe PRIVATE troupe_finetune troupe_workflow troupe_data troupe_serve troupe_sweep troupe_train troupe_gcs troupe_runtime troupe_core fmt::fmt ZLIB::ZLIB)
 target_include_directories(troupe SYSTEM PRIVATE ${CLI11_INCLUDE} ${NLOHMANN_INCLUDE})
 target_compile_options(troupe PRIVATE -Wno-array-bounds)  # g++ 12, of KJ's lambdas without members
 troupe_precompile(troupe <CLI/CLI.hpp> <nlohmann/json.hpp> <capnp/rpc-twoparty.h> <kj/async-io.h>)

@@ -1,5 +1,5 @@
 # Fine-tuning: everything that needs no libtorch. It combines the data, training and serving libraries.
-file(GLOB sources CONFIGURE_DEPENDS *.cpp)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
 add_library(troupe_finetune STATIC ${sources})
 troupe_includes(troupe_finetune ${CMAKE_CURRENT_SOURCE_DIR}/..)
 target_include_directories(troupe_finetune SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${EIGEN_INCLUDE})

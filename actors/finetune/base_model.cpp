@@ -7,6 +7,7 @@
 
 #include "actors/data/bridge/python_worker.h"
 #include "actors/serve/registry/registry.h"
+#include "actors/support/folders/temporary.h"
 #include "actors/train/checkpoint/safetensors.h"
 #include "troupe/errors.h"
 
@@ -97,6 +98,14 @@ BaseModel locate_base_model(const Config& config) {
   if (fs::path earlier = fs::path(base.directory) / "lineage.json"; fs::exists(earlier))
     base.lineage["lineage"] = read_json_object(earlier);
   return base;
+}
+
+DecoderConfig locate_architecture(const Config& config) {
+  Config without_weights = config;
+  without_weights.starts_from_random_weights = true;
+  folders::TemporaryFolder temporary;
+  without_weights.output = temporary.path();
+  return locate_base_model(without_weights).decoder;
 }
 
 std::string weights_path(const std::string& directory) {

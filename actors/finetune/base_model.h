@@ -28,6 +28,9 @@ struct BaseModel {
 // A version of the registry is copied into the output directory.
 BaseModel locate_base_model(const Config& config);
 
+// Reads or downloads only the architecture.
+DecoderConfig locate_architecture(const Config& config);
+
 // Returns the path from which SafetensorsReader reads the weights of a model's directory.
 std::string weights_path(const std::string& directory);
 // Throws if the weights are unreadable, or if they contradict the tie of the embeddings.

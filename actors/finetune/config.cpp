@@ -1,7 +1,9 @@
 #include "actors/finetune/config.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <algorithm>
 #include <array>
 #include <cmath>
 #include <numbers>
@@ -38,6 +40,24 @@ void check_data(const DataConfig& data, ProblemFinder& finder) {
                "cannot be combined with validation_files");
   finder.check(data.field.empty() || data.format == DataFormat::chat || data.format == DataFormat::text,
                "data.field", "requires the format chat or text");
+}
+
+void check_layout(const Config& config, ProblemFinder& finder) {
+  const ParallelConfig& parallel = config.parallel;
+  const train::ParallelLayout& layout = parallel.layout;
+  finder.at_least("parallel.ranks", parallel.ranks, 1);
+  std::string problem = train::find_layout_problem(layout, parallel.ranks);
+  finder.check(problem.empty(), "parallel", "is impossible: " + problem);
+  if (!problem.empty()) return;
+  finder.check(parallel.tokens_per_rank == 0 || layout.flexible_context, "parallel.tokens_per_rank",
+               "requires \"context: flexible\"");
+  finder.check(
+      parallel.attention == ContextAttention::ulysses || layout.context > 1 || layout.flexible_context,
+      "parallel.attention", "requires a context above 1, or \"context: flexible\"");
+  std::uint64_t parts = std::uint64_t{layout.data_size(parallel.ranks)} * config.gradient_accumulation;
+  finder.check(config.batch_size >= parts, "batch_size",
+               fmt::format("is the total over all ranks and micro-batches, so it must be at least {}, got {}",
+                           parts, config.batch_size));
 }
 
 template <class Enum>
@@ -85,18 +105,62 @@ std::optional<ConfigProblem> find_problem(const Config& config) {
   finder.fraction("optimizer.beta1", optimizer.beta1);
   finder.fraction("optimizer.beta2", optimizer.beta2);
   finder.positive("optimizer.epsilon", optimizer.epsilon);
-  finder.at_least("parallel.ranks", config.parallel.ranks, 1);
   finder.positive("parallel.cpus", config.parallel.cpus.value_or(1));
   double gpus = config.parallel.gpus.value_or(0);
   finder.check(gpus >= 0 && gpus <= 1, "parallel.gpus",
                fmt::format("must be from 0 to 1, because it applies to each rank, got {}", gpus));
   finder.at_least("gradient_accumulation", config.gradient_accumulation, 1);
-  std::uint64_t parts = std::uint64_t{config.parallel.ranks} * config.gradient_accumulation;
-  finder.check(config.batch_size >= parts, "batch_size",
-               fmt::format("is the total over all ranks and micro-batches, so it must be at least {}, got {}",
-                           parts, config.batch_size));
+  if (!config.parallel.is_automatic) check_layout(config, finder);
+  finder.at_least("router_aux_loss_coef", config.router_aux_loss_coef, 0);
+  if (const auto& local_sgd = config.local_sgd) {
+    finder.check(!local_sgd->exchange_dir.empty(), "local_sgd.exchange_dir", "is required");
+    finder.check(local_sgd->site < local_sgd->sites, "local_sgd.site",
+                 fmt::format("must be below sites ({}), got {}", local_sgd->sites, local_sgd->site));
+    finder.check(config.steps > 0, "local_sgd",
+                 "requires steps instead of epochs, so that all sites end together");
+  }
   finder.at_least("peak_tflops", config.peak_tflops, 0);
   return finder.first;
+}
+
+void resolve_targets(LoraConfig& lora, const DecoderConfig& decoder) {
+  std::vector<std::string> known = lora_targets(decoder);
+  for (const std::string& target : lora.targets) {
+    if (std::ranges::count(known, target) == 0)
+      reject_input(fmt::format("lora.targets must be among {} for a {} model, got \"{}\"",
+                               fmt::join(known, ", "), decoder.model_type, target));
+  }
+  if (!lora.targets.empty())
+    std::erase_if(known,
+                  [&](const std::string& name) { return std::ranges::count(lora.targets, name) == 0; });
+  lora.targets = known;
+}
+
+DecoderPlan decoder_plan_of(const Config& config) {
+  return {config.parallel.attention, config.parallel.layers_per_stage, config.router_aux_loss_coef};
+}
+
+std::uint32_t micro_batch_size(const Config& config) {
+  std::uint64_t parts =
+      std::uint64_t{config.parallel.layout.data_size(config.parallel.ranks)} * config.gradient_accumulation;
+  return static_cast<std::uint32_t>((config.batch_size + parts - 1) / parts);
+}
+
+Json describe_parallel(const ParallelConfig& parallel) {
+  Json out = {{"ranks", parallel.ranks}, {"zero", parallel.zero}};
+  const train::ParallelLayout& layout = parallel.layout;
+  for (auto [name, size] : {std::pair("tensor", layout.tensor),
+                            {"pipeline", layout.pipeline},
+                            {"stages_per_rank", layout.stages_per_rank},
+                            {"context", layout.context},
+                            {"expert", layout.expert}}) {
+    if (size > 1) out[name] = size;
+  }
+  if (layout.flexible_context) out["context"] = "flexible";
+  if (parallel.attention == ContextAttention::ring) out["attention"] = "ring";
+  if (!parallel.layers_per_stage.empty()) out["layers_per_stage"] = parallel.layers_per_stage;
+  if (parallel.tokens_per_rank > 0) out["tokens_per_rank"] = parallel.tokens_per_rank;
+  return out;
 }
 
 double peak_learning_rate(const Config& config) {
@@ -139,7 +203,10 @@ Json describe_config(const Config& config) {
   out["seed"] = config.seed;
   out["precision"] = name_in(config.precision, {"f32", "bf16"});
   out["activation_checkpointing"] = config.activation_checkpointing;
-  out["parallel"] = {{"ranks", config.parallel.ranks}, {"zero", config.parallel.zero}};
+  out["parallel"] = describe_parallel(config.parallel);
+  if (config.router_aux_loss_coef > 0) out["router_aux_loss_coef"] = config.router_aux_loss_coef;
+  if (const auto& local_sgd = config.local_sgd)
+    out["local_sgd"] = {{"site", local_sgd->site}, {"sites", local_sgd->sites}, {"every", local_sgd->every}};
   return out;
 }
 

@@ -1,4 +1,4 @@
-// Checks and describes the settings of a run. All functions are pure.
+// Reads, checks and describes the settings of a run. Any thread. Errors: InvalidArgument and NotFound.
 #pragma once
 
 #include <optional>
@@ -14,7 +14,18 @@ struct ConfigProblem {
   std::string message;
 };
 
+// Like read_config(), but of `data`, only max_length counts, and `output` and the length are optional.
+Config read_config_for_planning(const std::string& file, const std::vector<std::string>& overrides);
+// The same for the result of describe_config(). `file` is for messages.
+Config read_recorded_settings(const Json& settings, const std::string& file);
+
 std::optional<ConfigProblem> find_problem(const Config& config);
+
+// Checks the targets, and replaces them with the complete list in the order of the layers.
+void resolve_targets(LoraConfig& lora, const DecoderConfig& decoder);
+DecoderPlan decoder_plan_of(const Config& config);
+// Returns the rows of the largest micro-batch. With a flexible context, this is a limit on its tokens.
+std::uint32_t micro_batch_size(const Config& config);
 
 double peak_learning_rate(const Config& config);
 // Returns the learning rate after `step` of `steps` completed steps.
@@ -22,5 +33,6 @@ double learning_rate_at(const Config& config, std::uint64_t step, std::uint64_t 
 
 // Returns the settings with their defaults, under the keys of the training file.
 Json describe_config(const Config& config);
+Json describe_parallel(const ParallelConfig& parallel);  // It leaves out the dimensions of size 1.
 
 }  // namespace troupe::finetune

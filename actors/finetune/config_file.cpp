@@ -145,18 +145,92 @@ OptimizerConfig read_optimizer(const Section& section) {
   return optimizer;
 }
 
-ParallelConfig read_parallel(const Section& section) {
-  section.expect({"ranks", "zero", "cpus", "gpus"});
-  ParallelConfig parallel{.cpus = section.number("cpus"), .gpus = section.number("gpus")};
-  read_count(section, "ranks", parallel.ranks, 1, 65536);
+void read_layout(const Section& section, ParallelConfig& parallel) {
+  constexpr std::int64_t kMaxSize = 65536;
+  train::ParallelLayout& layout = parallel.layout;
   read_count(section, "zero", parallel.zero, 0, 3);
+  read_count(section, "tensor", layout.tensor, 1, kMaxSize);
+  read_count(section, "pipeline", layout.pipeline, 1, kMaxSize);
+  read_count(section, "stages_per_rank", layout.stages_per_rank, 1, 4096);
+  read_count(section, "expert", layout.expert, 1, kMaxSize);
+  std::string context = section.text("context", "1");
+  layout.flexible_context = context == "flexible";
+  if (!layout.flexible_context && context.find_first_not_of("0123456789") != std::string::npos)
+    section.fail(fmt::format("context must be a number of ranks or \"flexible\", got \"{}\"", context),
+                 section.node("context"));
+  if (!layout.flexible_context) read_count(section, "context", layout.context, 1, kMaxSize);
+  parallel.attention = enum_of(section, "attention", parallel.attention, {"ulysses", "ring"});
+  if (section.has("tokens_per_rank")) read_count(section, "tokens_per_rank", parallel.tokens_per_rank, 1);
+  for (const YamlNode& item : list_of(section, "layers_per_stage")) {
+    settings::Value count = settings::to_value(item);
+    if (!std::holds_alternative<std::int64_t>(count) || std::get<std::int64_t>(count) < 0 ||
+        std::get<std::int64_t>(count) > kMaxSize)
+      section.fail(fmt::format("layers_per_stage must be a list of integers >= 0, got \"{}\"", item.text),
+                   item);
+    parallel.layers_per_stage.push_back(std::get<std::int64_t>(count));
+  }
+}
+
+ParallelConfig read_parallel(const Section& section) {
+  section.expect({"ranks", "zero", "tensor", "pipeline", "stages_per_rank", "layers_per_stage", "context",
+                  "attention", "tokens_per_rank", "expert", "auto", "ranks_per_node", "cluster", "cpus",
+                  "gpus"});
+  ParallelConfig parallel{.cpus = section.number("cpus"), .gpus = section.number("gpus")};
+  parallel.is_automatic = section.truth("auto", false);
+  if (section.has("cluster")) parallel.cluster_file = paths_of(section, "cluster").front();
+  read_count(section, "ranks", parallel.ranks, 1, 65536);
+  read_layout(section, parallel);
+  if (section.has("ranks_per_node") && !parallel.is_automatic)
+    section.fail("ranks_per_node requires auto", section.node("ranks_per_node"));
+  if (!parallel.is_automatic) return parallel;
+  if (section.has("ranks_per_node")) read_count(section, "ranks_per_node", parallel.ranks_per_node, 1, 65536);
+  if (!section.has("ranks")) parallel.ranks = 0;
+  for (const char* key : {"zero", "tensor", "pipeline", "stages_per_rank", "layers_per_stage", "context",
+                          "attention", "tokens_per_rank", "expert"}) {
+    if (section.has(key))
+      section.fail(fmt::format("{} cannot be combined with auto, which chooses it", key), section.node(key));
+  }
   return parallel;
+}
+
+// "parallel: auto" is short for "parallel: {auto: true}", to which overrides can add keys.
+void expand_automatic_layout(YamlNode& tree) {
+  const YamlNode* given = tree.find("parallel");
+  if (given == nullptr || given->kind != YamlNode::Kind::scalar || given->text != "auto") return;
+  YamlNode& node = tree.at("parallel");
+  node.kind = YamlNode::Kind::map;
+  node.at("auto").kind = YamlNode::Kind::scalar;
+  node.at("auto").text = "true";
+}
+
+train::LocalSgd read_local_sgd(const Section& section) {
+  section.expect({"exchange_dir", "site", "sites", "every", "timeout"});
+  train::LocalSgd options;
+  if (!section.has("site")) section.fail("local_sgd.site is required: the index of this site, from 0");
+  if (!section.text("exchange_dir").empty())
+    options.exchange_dir = resolve_path(section, section.node("exchange_dir"));
+  read_count(section, "site", options.site, 0);
+  read_count(section, "sites", options.sites, 2, 64);
+  read_count(section, "every", options.every, 1);
+  if (section.has("timeout"))
+    options.timeout_ms = static_cast<std::int64_t>(1000 * section.seconds("timeout"));
+  return options;
+}
+
+// A pipeline needs several micro-batches to keep its stages busy.
+std::uint32_t default_micro_batches(const Config& config) {
+  const ParallelConfig& parallel = config.parallel;
+  std::uint32_t pipeline = parallel.layout.pipeline;
+  if (pipeline == 1 || !train::find_layout_problem(parallel.layout, parallel.ranks).empty()) return 1;
+  return std::clamp(config.batch_size / parallel.layout.data_size(parallel.ranks), 1U, 4 * pipeline);
 }
 
 void read_locations(const Section& top, Config& config) {
   config.model = top.text("model");
   if (!config.model.empty()) {
     fs::path path = resolve_path(top, top.node("model"));
+    if (fs::is_regular_file(path) && config.model.find('/') != std::string::npos)
+      top.fail(fmt::format("model must be a directory, got the file {}", path.string()), top.node("model"));
     if (fs::is_directory(path) || config.model.find_first_of("./~") == 0) config.model = path;
   }
   config.revision = top.text("revision");
@@ -168,9 +242,27 @@ void read_locations(const Section& top, Config& config) {
 }
 
 Config read_settings(const Section& top) {
-  top.expect({"model", "revision", "initialize", "data", "lora", "optimizer", "batch_size",
-              "gradient_accumulation", "steps", "epochs", "seed", "precision", "activation_checkpointing",
-              "parallel", "evaluate_every", "checkpoint_every", "keep_checkpoints", "peak_tflops", "output"});
+  top.expect({"model",
+              "revision",
+              "initialize",
+              "data",
+              "lora",
+              "optimizer",
+              "batch_size",
+              "gradient_accumulation",
+              "steps",
+              "epochs",
+              "seed",
+              "precision",
+              "activation_checkpointing",
+              "parallel",
+              "evaluate_every",
+              "checkpoint_every",
+              "keep_checkpoints",
+              "peak_tflops",
+              "output",
+              "router_aux_loss_coef",
+              "local_sgd"});
   Config config;
   read_locations(top, config);
   config.starts_from_random_weights = top.choice("initialize", {"pretrained", "random"}) == "random";
@@ -179,6 +271,7 @@ Config read_settings(const Section& top) {
   if (top.has("optimizer")) config.optimizer = read_optimizer(top.section("optimizer", "optimizer"));
   if (top.has("parallel")) config.parallel = read_parallel(top.section("parallel", "parallel"));
   read_count(top, "batch_size", config.batch_size, 1);
+  config.gradient_accumulation = default_micro_batches(config);
   read_count(top, "gradient_accumulation", config.gradient_accumulation, 1);
   read_count(top, "steps", config.steps, 1);
   read_count(top, "epochs", config.epochs, 1, 1'000'000);
@@ -189,6 +282,8 @@ Config read_settings(const Section& top) {
   config.precision = enum_of(top, "precision", config.precision, {"f32", "bf16"});
   config.activation_checkpointing = top.truth("activation_checkpointing", false);
   config.peak_tflops = top.number("peak_tflops", 0);
+  config.router_aux_loss_coef = top.number("router_aux_loss_coef", 0);
+  if (top.has("local_sgd")) config.local_sgd = read_local_sgd(top.section("local_sgd", "local_sgd"));
   return config;
 }
 
@@ -201,16 +296,49 @@ const YamlNode& node_of_key(const YamlNode& tree, const std::string& key) {
   return *node;
 }
 
+YamlNode read_tree(const std::string& file, const std::vector<std::string>& overrides) {
+  YamlNode tree = settings::parse_yaml(read_text_file(file), file);
+  Section as_written(tree, file, "the training file");
+  expand_automatic_layout(tree);
+  for (const std::string& word : overrides) {
+    apply_override(tree, word);
+    expand_automatic_layout(tree);
+  }
+  return tree;
+}
+
+Config read_without_inputs(YamlNode tree, const std::string& file) {
+  for (const char* key : {"files", "validation_files", "chat_template", "prepared"}) {
+    if (tree.at("data").find(key) != nullptr) tree.at("data").at(key) = {};
+  }
+  tree.at("local_sgd") = {};
+  Section top(tree, file, "the training file");
+  Config config = read_settings(top);
+  Config completed = config;
+  completed.data.files = {file};
+  completed.output = file;
+  if (config.epochs == 0) completed.steps = 1;
+  if (auto problem = find_problem(completed)) top.fail(problem->message, node_of_key(tree, problem->key));
+  return config;
+}
+
 }  // namespace
 
 Config read_config(const std::string& file, const std::vector<std::string>& overrides) {
-  YamlNode tree = settings::parse_yaml(read_text_file(file), file);
-  Section as_written(tree, file, "the training file");
-  for (const std::string& word : overrides) apply_override(tree, word);
+  YamlNode tree = read_tree(file, overrides);
   Section top(tree, file, "the training file");
   Config config = read_settings(top);
   if (auto problem = find_problem(config)) top.fail(problem->message, node_of_key(tree, problem->key));
   return config;
+}
+
+Config read_config_for_planning(const std::string& file, const std::vector<std::string>& overrides) {
+  return read_without_inputs(read_tree(file, overrides), file);
+}
+
+Config read_recorded_settings(const Json& recorded, const std::string& file) {
+  if (!recorded.is_object()) reject_input(file + " has no settings");
+  return read_without_inputs(settings::parse_yaml(recorded.dump(), file), file);
 }
 
 }  // namespace troupe::finetune

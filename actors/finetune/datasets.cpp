@@ -19,7 +19,8 @@ constexpr std::uint64_t kMaxRecordsByDefault = 1000;
 constexpr double kDefaultValidationFraction = 0.05;
 
 // Reads all rows once, so that a row that the model cannot take fails before the training.
-std::string check_and_digest(const data::Prepared& rows, const DecoderConfig& decoder) {
+void check_and_digest(Dataset& dataset, const DecoderConfig& decoder) {
+  const data::Prepared& rows = dataset.rows;
   Sha256 hash;
   for (std::uint64_t row = 0; row < rows.rows(); ++row) {
     data::TrainingBatch batch = rows.take_for_training({&row, 1});
@@ -36,15 +37,18 @@ std::string check_and_digest(const data::Prepared& rows, const DecoderConfig& de
           fmt::format("the data has a sequence of {} tokens; set max_length to at most the model's "
                       "max_position_embeddings ({})",
                       last + 1, decoder.max_positions));
+    dataset.tokens += static_cast<std::int64_t>(used);
+    dataset.longest_row = std::max(dataset.longest_row, static_cast<std::int64_t>(used));
     hash.add(std::to_string(used));
     for (const Tensor& tensor : {batch.tokens, batch.loss_mask, batch.positions})
       hash.add({static_cast<const char*>(tensor.data()), used * size_of(tensor.dtype())});
   }
-  return hash.finish();
+  dataset.digest = hash.finish();
 }
 
 Dataset describe_rows(const data::Prepared& rows, Json source, const BaseModel& base) {
-  Dataset dataset{rows, check_and_digest(rows, base.decoder), std::move(source)};
+  Dataset dataset{rows, {}, std::move(source)};
+  check_and_digest(dataset, base.decoder);
   dataset.lineage["rows"] = rows.rows();
   dataset.lineage["sha256_of_rows"] = dataset.digest;
   const Json metadata = rows.metadata().empty() ? Json::object() : Json::parse(rows.metadata());

@@ -14,6 +14,7 @@ struct Dataset {
   data::Prepared rows;
   std::string digest;  // It covers the tokens and masks, but not the locations of the files.
   Json lineage;
+  std::int64_t tokens = 0, longest_row = 0;  // Without padding.
 };
 
 struct Datasets {

@@ -13,15 +13,17 @@ ParallelConfig choose_rank_resources(ParallelConfig wanted, const std::vector<No
   if (wanted.cpus) return wanted;
   auto fits = [&](double cpus, double NodeCapacity::*available) {
     double ranks = 0;
+    double group = wanted.layout.tensor;  // These ranks must share a node.
     for (const NodeCapacity& node : nodes)
-      ranks +=
-          std::floor(gpus > 0 ? std::min(node.*available / cpus, node.gpus / gpus) : node.*available / cpus);
+      ranks += group * std::floor((gpus > 0 ? std::min(node.*available / cpus, node.gpus / gpus)
+                                            : node.*available / cpus) /
+                                  group);
     return ranks >= wanted.ranks;
   };
   double cpus = 1;
   while ((gpus == 0 || cpus < kMaxCpusBesideGpu) && fits(cpus + 1, &NodeCapacity::free_cpus)) ++cpus;
   // Ranks share a CPU only if they could never have one each.
-  for (double share : {1.0, 0.5, 0.25, 0.125}) {
+  for (double share : {1.0, 0.5, 0.25, 0.125, 0.0625}) {
     if (!fits(share, &NodeCapacity::cpus)) continue;
     if (share < 1) cpus = share;
     break;

@@ -25,9 +25,9 @@ void report_to_sweep(const Json& values) {
   if (const char* path = std::getenv("TROUPE_RESULTS_PATH")) append_line(path, values);
 }
 
-double logged_value(const train::StepMetrics& step, const std::string& name) {
-  auto found = std::ranges::find(step.values, name, &train::Metrics::value_type::first);
-  return found == step.values.end() ? 0 : found->second;
+double logged_value(const train::Metrics& values, const std::string& name) {
+  auto found = std::ranges::find(values, name, &train::Metrics::value_type::first);
+  return found == values.end() ? 0 : found->second;
 }
 
 }  // namespace
@@ -77,11 +77,9 @@ Json Reporter::read_line(std::uint64_t step) const {
 }
 
 void Reporter::add_step(const train::StepMetrics& step) {
-  // The model logs means over the micro-batches.
-  double micro_batches = step.samples / logged_value(step, "rows");
-  double tokens = std::round(logged_value(step, "tokens") * micro_batches);
-  double peak = ranks_ * (peak_flops_ > 0 ? peak_flops_ : logged_value(step, "peak_flops"));
-  double mfu = logged_value(step, "flops") * micro_batches / step.seconds / peak;
+  double tokens = logged_value(step.sums, "tokens");
+  double peak = ranks_ * (peak_flops_ > 0 ? peak_flops_ : logged_value(step.values, "peak_flops"));
+  double mfu = logged_value(step.sums, "flops") / step.seconds / peak;
   Json values = {{"step", step.step},
                  {"loss", step.loss},
                  {"lr", step.lr},
@@ -90,7 +88,11 @@ void Reporter::add_step(const train::StepMetrics& step) {
                  {"loss_tokens", std::llround(step.loss_weight)},
                  {"seconds", step.seconds},
                  {"tokens_per_second", tokens / step.seconds},
-                 {"mfu", mfu}};
+                 {"mfu", mfu},
+                 {"peak_host_memory", step.peak_memory}};
+  for (const auto& [name, value] : step.sums) {
+    if (name.starts_with("bytes_sent/") && value > 0) values[name] = std::llround(value);
+  }
   write_line(values);
   if (reports_steps_to_sweep_) report_to_sweep(values);
 

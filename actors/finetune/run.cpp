@@ -1,8 +1,8 @@
 // Connects the stages of a run: base model, data, training, lineage and export.
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
+#include <bit>
 #include <cmath>
 #include <cstdlib>
 
@@ -10,6 +10,7 @@
 #include "actors/finetune/config.h"
 #include "actors/finetune/datasets.h"
 #include "actors/finetune/export.h"
+#include "actors/finetune/launch_plan.h"
 #include "actors/finetune/rank_resources.h"
 #include "actors/finetune/reporter.h"
 #include "actors/finetune/run_directory.h"
@@ -23,19 +24,6 @@ namespace fs = std::filesystem;
 
 std::uint64_t ceiling_of(std::uint64_t dividend, std::uint64_t divisor) {
   return (dividend + divisor - 1) / divisor;
-}
-
-void resolve_targets(LoraConfig& lora, const DecoderConfig& decoder) {
-  std::vector<std::string> known = lora_targets(decoder);
-  for (const std::string& target : lora.targets) {
-    if (std::ranges::count(known, target) == 0)
-      reject_input(fmt::format("lora.targets must be among {} for a {} model, got \"{}\"",
-                               fmt::join(known, ", "), decoder.model_type, target));
-  }
-  if (!lora.targets.empty())
-    std::erase_if(known,
-                  [&](const std::string& name) { return std::ranges::count(lora.targets, name) == 0; });
-  lora.targets = known;
 }
 
 ParallelConfig resources_on_cluster(const ParallelConfig& wanted, const detail::Backend& backend) {
@@ -65,6 +53,12 @@ train::Trainer make_trainer(const Config& config, const BaseModel& base, std::ui
       .cpus(config.parallel.cpus.value_or(1))
       .gpus(config.parallel.gpus.value_or(0));
   trainer.zero_stage(config.parallel.zero).activation_checkpointing(config.activation_checkpointing);
+  trainer.parallel(config.parallel.layout);
+  if (std::optional<train::LocalSgd> sites = config.local_sgd) {
+    Json settings = describe_config(config);
+    sites->model_version = Json::array({base.version, settings["initialize"], settings["lora"]}).dump();
+    trainer.local_sgd(*sites);
+  }
   trainer.batch_size(config.batch_size).gradient_accumulation(config.gradient_accumulation).seed(config.seed);
   trainer.adamw(peak_learning_rate(config), optimizer.weight_decay).betas(optimizer.beta1, optimizer.beta2);
   trainer.epsilon(optimizer.epsilon).clip_grad_norm(optimizer.max_grad_norm);
@@ -94,6 +88,7 @@ Json describe_stage(const Config& config, const detail::Backend& backend) {
   stage["code"] = {{"program", fs::read_symlink("/proc/self/exe").string()},
                    {"sha256", sha256_of_file("/proc/self/exe")}};
   if (!environment["git"].is_null()) stage["code"]["git"] = environment["git"];
+  stage["device"] = config.parallel.gpus > 0 ? "gpu" : "cpu";
   stage["libraries"] = {{"troupe", version()}, {"libtorch", backend.version}};
   stage["libraries"].update(environment.at("libraries"));
   return stage;
@@ -124,8 +119,23 @@ Json fixed_settings(const Json& settings, const BaseModel& base, const Datasets&
   return fixed;
 }
 
+std::int64_t tokens_per_rank(const Config& config, const Dataset& rows) {
+  const ParallelConfig& parallel = config.parallel;
+  if (!parallel.layout.flexible_context) return 0;
+  std::uint32_t ranks = parallel.layout.context_size(parallel.ranks);
+  auto longest = static_cast<std::uint64_t>(rows.longest_row);
+  std::uint64_t least = ceiling_of(longest, std::bit_floor(ranks));
+  if (parallel.tokens_per_rank == 0)
+    return static_cast<std::int64_t>(std::max(least, ceiling_of(longest * micro_batch_size(config), ranks)));
+  if (std::cmp_less(parallel.tokens_per_rank, least))
+    reject_input(fmt::format(
+        "parallel.tokens_per_rank must be at least {}, because the longest row has {} tokens and the "
+        "largest group has {} ranks, got {}",
+        least, longest, std::bit_floor(ranks), parallel.tokens_per_rank));
+  return parallel.tokens_per_rank;
+}
+
 detail::ModelSpec make_spec(const Config& config, const BaseModel& base, const Datasets& datasets) {
-  std::uint64_t parts = std::uint64_t{config.parallel.ranks} * config.gradient_accumulation;
   return {base.decoder,
           config.lora,
           config.starts_from_random_weights,
@@ -133,7 +143,10 @@ detail::ModelSpec make_spec(const Config& config, const BaseModel& base, const D
           config.precision,
           datasets.train.rows.name(),
           datasets.validation ? datasets.validation->rows.name() : "",
-          static_cast<std::uint32_t>(ceiling_of(config.batch_size, parts))};
+          micro_batch_size(config),
+          decoder_plan_of(config),
+          tokens_per_rank(config, datasets.train),
+          config.activation_checkpointing};
 }
 
 // Returns the contents of result.json, which is written last.
@@ -176,10 +189,16 @@ Result detail::run(const Config& given, const Backend& backend) {
   config.output = fs::absolute(config.output).lexically_normal();
   RunDirectory directory(config);
   BaseModel base = locate_base_model(config);
+  if (auto problem = find_layout_problem(base.decoder, config.parallel.layout, decoder_plan_of(config));
+      !problem.empty())
+    reject_input(problem);
   if (!config.starts_from_random_weights) check_weights(base.directory, base.decoder.ties_embeddings);
   if (config.lora) resolve_targets(*config.lora, base.decoder);
-  config.parallel = resources_on_cluster(config.parallel, backend);
+  if (!config.parallel.is_automatic) config.parallel = resources_on_cluster(config.parallel, backend);
   Datasets datasets = prepare_datasets(config.data, base);
+  config = plan_launch(config, base.decoder, datasets.train);
+  config.parallel = resources_on_cluster(config.parallel, backend);
+  ModelSpec spec = make_spec(config, base, datasets);
   std::uint64_t rows = datasets.train.rows.rows();
   std::uint64_t steps = config.steps + config.epochs * ceiling_of(rows, config.batch_size);
   Json stage = describe_stage(config, backend);
@@ -199,6 +218,10 @@ Result detail::run(const Config& given, const Backend& backend) {
       "training {} with {} for {} steps on {} rows; ranks: {}, CPUs per rank: {}, GPUs per rank: {}",
       config.model, config.lora ? "LoRA" : "all weights", steps, rows, config.parallel.ranks,
       config.parallel.cpus.value_or(0), config.parallel.gpus.value_or(0)));
+  if (config.parallel.layout.divides_model())
+    reporter.print(fmt::format("layout: {}; gradient_accumulation: {}",
+                               train::describe_layout(config.parallel.layout, config.parallel.ranks),
+                               config.gradient_accumulation));
   train::Trainer trainer = make_trainer(config, base, steps);
   trainer.on_step([&](const train::StepMetrics& step) { reporter.add_step(step); });
   trainer.on_progress([&](const train::Progress& progress) { reporter.add_straggler(progress.slow); });
@@ -210,7 +233,7 @@ Result detail::run(const Config& given, const Backend& backend) {
       reporter.add_evaluation(step, values.at(0).second, directory.base_val_loss());
     });
   }
-  train::Result trained = backend.train(trainer, make_spec(config, base, datasets));
+  train::Result trained = backend.train(trainer, spec);
   Result result = to_result(config, write_outputs(config, base, trained, directory.base_val_loss(),
                                                   describe_origin(config, base, datasets, directory)));
   reporter.print(fmt::format("wrote the model to {}{}", result.model_directory,

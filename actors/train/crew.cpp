@@ -33,21 +33,26 @@ ActorOptions asking(ActorOptions options, const Settings& settings) {
 
 Crew::Crew(const detail::Recipe& recipe, const Settings& settings) : settings_(settings) {
   auto count = static_cast<int>(settings.ranks);
-  if (!has_reserved_places()) {  // a gang would wait beside them
+  // The ranks of a tensor-parallel group share a bundle, and so a node.
+  auto per_bundle = static_cast<int>(settings.parallel.tensor);
+  if (!has_reserved_places() || settings.parallel.divides_model()) {  // a gang would wait beside them
     Bundle bundle;
-    bundle.cpus(settings.cpus).gpus(settings.gpus);
+    bundle.cpus(settings.cpus * per_bundle).gpus(settings.gpus * per_bundle);
     GangOptions places;
     settings.spreads ? places.spread() : places.pack();
-    gang_ = Gang(count, bundle, places);
+    gang_ = Gang(count / per_bundle, bundle, places);
   }
-  auto seat = [&](int i) { return asking(gang_.size() > 0 ? gang_.seat(i) : ActorOptions(), settings); };
-  for (int i = 0; i < count; ++i) required_.push_back(spawn<Rank>(seat(i), recipe, settings));
+  auto seat = [&](int i) {
+    return asking(gang_.size() > 0 ? gang_.seat(i / per_bundle) : ActorOptions(), settings);
+  };
+  for (int i = 0; i < count; ++i)
+    required_.push_back(spawn<Rank>(seat(i), recipe, settings, static_cast<std::uint32_t>(i)));
   wait_for_places();
   auto places = GangOptions().priority(kLast).preemptible(kNotice);
   for (std::uint32_t i = settings.ranks; i < settings.most_ranks; ++i) {
     Extra& extra = extras_.emplace_back();
     extra.gang = Gang(1, Bundle().cpus(settings.cpus).gpus(settings.gpus), places);
-    extra.rank = spawn<Rank>(asking(extra.gang.seat(0), settings), recipe, settings);
+    extra.rank = spawn<Rank>(asking(extra.gang.seat(0), settings), recipe, settings, i);
     prepare(extra);
   }
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "actors/train/answers.h"
+#include "actors/train/checkpoint/column_blocks.h"
 
 namespace troupe::train {
 namespace {
@@ -49,6 +50,16 @@ Sources ask_for_holdings(std::span<const Handle<Rank>> ranks, const std::vector<
     sources = choose_sources(holdings, tensors, rule);
   }
   return sources;
+}
+
+Tensor in_row_major_order(const Tensor& value, const StateTensor& tensor) {
+  if (tensor.column_bounds.empty() || value.numel() == 0) return value;
+  auto blocked = [&](std::int64_t offset, std::int64_t count) {
+    return value.reshape({-1}).slice(0, offset, offset + count);
+  };
+  return ColumnBlocks{tensor.shape.front(), tensor.column_bounds}
+      .read_row_major(blocked, 0, value.numel())
+      .reshape(value.shape());
 }
 
 // Programs read the result as f32, so only integers that f32 would round keep their type.
@@ -134,7 +145,7 @@ std::vector<Parameter> DriverCopy::to_parameters() && {
   std::vector<Parameter> aliases;
   for (std::size_t i = 0; i < tensors_.size(); ++i) {
     if (!values_[i].defined()) continue;
-    Tensor value = as_result_tensor(std::exchange(values_[i], {}));
+    Tensor value = as_result_tensor(in_row_major_order(std::exchange(values_[i], {}), tensors_[i]));
     bool is_trainable = tensors_[i].role == TensorRole::parameter;
     parameters.push_back({tensors_[i].name, value, is_trainable});
     for (const std::string& alias : tensors_[i].aliases) aliases.push_back({alias, value, is_trainable});

@@ -29,9 +29,11 @@ Metrics values_of(const StepMetrics& step) {
                     {"samples_per_second", step.samples / step.seconds}};
   if (step.loss_weight != step.samples)
     values.emplace_back("weight_per_second", step.loss_weight / step.seconds);
-  for (const auto& [name, value] : step.values) {
-    bool is_taken = std::ranges::find(values, name, &Metrics::value_type::first) != values.end();
-    values.emplace_back(is_taken ? "model/" + name : name, value);
+  for (const Metrics* logged : {&step.values, &step.sums}) {
+    for (const auto& [name, value] : *logged) {
+      bool is_taken = std::ranges::find(values, name, &Metrics::value_type::first) != values.end();
+      values.emplace_back(is_taken ? "model/" + name : name, value);
+    }
   }
   return values;
 }
@@ -42,23 +44,32 @@ std::vector<StepMetrics> merge_steps(const std::vector<Report>& reports) {
   struct Mean {
     double sum = 0, count = 0;
   };
-  std::map<std::uint64_t, std::pair<const StepMetrics*, std::map<std::string, Mean>>> by_step;
+  struct Merging {
+    const StepMetrics* first = nullptr;
+    std::map<std::string, Mean> means;
+    std::map<std::string, double> sums;
+    std::uint64_t peak_memory = 0;
+  };
+  std::map<std::uint64_t, Merging> by_step;
   for (const Report& report : reports) {
     for (const StepMetrics& step : report.steps) {
-      auto& [first, means] = by_step[step.step];
-      if (first == nullptr) first = &step;
+      Merging& merging = by_step[step.step];
+      if (merging.first == nullptr) merging.first = &step;
       for (const auto& [name, value] : step.values) {
-        means[name].sum += value;
-        ++means[name].count;
+        merging.means[name].sum += value;
+        ++merging.means[name].count;
       }
+      for (const auto& [name, value] : step.sums) merging.sums[name] += value;
+      merging.peak_memory = std::max(merging.peak_memory, step.peak_memory);
     }
   }
   std::vector<StepMetrics> merged;
-  for (const auto& entry : by_step) {
-    const auto& [first, means] = entry.second;
-    merged.push_back(*first);
-    merged.back().values.clear();
-    for (const auto& [name, mean] : means) merged.back().values.emplace_back(name, mean.sum / mean.count);
+  for (const auto& [number, merging] : by_step) {
+    StepMetrics& step = merged.emplace_back(*merging.first);
+    step.values.clear();
+    for (const auto& [name, mean] : merging.means) step.values.emplace_back(name, mean.sum / mean.count);
+    step.sums.assign(merging.sums.begin(), merging.sums.end());
+    step.peak_memory = merging.peak_memory;
   }
   return merged;
 }

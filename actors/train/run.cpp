@@ -19,6 +19,7 @@
 #include "actors/train/plan/slowest.h"
 #include "actors/train/recovery.h"
 #include "actors/train/saves.h"
+#include "actors/train/site_exchange.h"
 #include "troupe/errors.h"
 #include "troupe/gang.h"
 #include "troupe/metrics.h"
@@ -65,6 +66,8 @@ class Run {
   bool is_saved() const { return saves_.saved_step() == course_.step(); }
   bool save();
   void make_room();
+  bool needs_average() const;
+  void average();
   bool needs_evaluation() const;
   bool evaluate();
   void report();
@@ -84,7 +87,8 @@ class Run {
   std::shared_ptr<Notice> notice_ = std::make_shared<Notice>();
   std::uint64_t first_step_ = 0, went_back_at_ = 0;
   std::uint64_t last_logged_step_ = 0;  // It is ahead of the course if the last call of the ranks failed.
-  std::optional<std::uint64_t> evaluated_step_;
+  std::optional<std::uint64_t> evaluated_step_, averaged_step_;
+  std::optional<SiteExchange> exchange_;
   Slowest slowest_;
   bool is_sound_ = true;  // the last batch had a loss
   bool is_formed_ = false, has_begun_ = false, is_shown_ = true, must_leave_ = false,
@@ -100,6 +104,7 @@ Run::Run(const detail::Recipe& recipe, const Settings& settings, const detail::C
       crew_(recipe, settings),
       recovery_(settings_, crew_, saves_) {
   if (!saves_.has_folder()) return;
+  if (settings.local_sgd) exchange_.emplace(settings);
   on_preempt([notice = notice_](std::chrono::milliseconds left) { notice->wait(left); });
 }
 
@@ -130,7 +135,9 @@ void Run::form() {
   progress_.skipped_batches = cursor->skipped_batches;
   notice_->saved_step = saves_.saved_step().value_or(0);
   course_.formed(cursor->step, crew_.samples(), cursor->position, cursor->skipped_batches);
+  if (!has_begun_ && exchange_) exchange_->check_is_same_run(saves_.saved_step());
   if (!std::exchange(has_begun_, true)) first_step_ = cursor->step;
+  averaged_step_.reset();
   if (is_saved()) course_.has_checkpoint(now());
   if (!course_.is_over()) saves_.expect_writable();
   is_formed_ = true;
@@ -230,7 +237,8 @@ void Run::note() {
   progress_.ranks = crew_.views();
   std::vector<double> seconds;
   for (const RankView& rank : progress_.ranks) seconds.push_back(rank.per_sample);
-  auto slow = slowest_.look(seconds);
+  // The ranks of a divided model wait for each other within a pass, so their times reveal no straggler.
+  auto slow = settings_.parallel.divides_model() ? std::nullopt : slowest_.look(seconds);
   progress_.slow = slow ? in_words(*slow, progress_.ranks[slow->rank]) : std::string();
   raise_alarm("slow_rank", progress_.slow);
   is_shown_ = false;
@@ -268,6 +276,36 @@ void Run::train() {
   note();
   // The ranks that write a checkpoint may not all be in the next group.
   if (!course_.is_over() && crew_.has_more() && finish_checkpoint()) is_formed_ = false;
+}
+
+bool Run::needs_average() const {
+  return exchange_ && averaged_step_ != course_.step() && exchange_->is_due(course_.step());
+}
+
+// A site that returns to this step after a failure gets the same mean, because nothing is published twice.
+void Run::average() {
+  if (!finish_checkpoint()) return;
+  std::string problem;
+  if (!exchange_->has_published(course_.step())) {
+    auto parts =
+        crew_.call_all([&](const Handle<Rank>& rank,
+                           std::size_t) { return rank.call<&Rank::publish>(exchange_->own_directory()); },
+                       problem);
+    if (!problem.empty()) return failed(problem);
+    exchange_->commit(course_.step(), parts);
+  }
+  auto manifests = exchange_->wait_for_sites(course_.step(), [&] { return notice_->is_given.load(); });
+  if (manifests.empty()) return make_room();
+  // The downloads can take longer than a collective operation may wait.
+  crew_.call_all(
+      [&](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::load_mean>(manifests); }, problem);
+  if (!problem.empty()) return failed(problem);
+  crew_.call_all([](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::share_mean>(); },
+                 problem);
+  if (!problem.empty()) return failed(problem);
+  averaged_step_ = course_.step();
+  saves_.forget_saved_step();
+  save();
 }
 
 bool Run::needs_evaluation() const {
@@ -359,6 +397,8 @@ Outcome Run::go() {
       form();
     else if ((must_leave_ || notice_->is_given) && !course_.is_over())
       make_room();
+    else if (needs_average())
+      average();
     else if (needs_evaluation())
       evaluate();
     else if (course_.reports())

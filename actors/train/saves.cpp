@@ -164,25 +164,17 @@ Manifest Saves::manifest_of(const Unfinished& checkpoint) const {
                     settings_.seed,
                     first.digest,
                     {},
-                    first.tensors,
+                    combine_parts(checkpoint.parts, settings_.uses_torch_engine),
                     first.cursor.loss,
                     settings_.batch,
                     settings_.uses_torch_engine,
                     first.cursor.skipped_batches,
                     list_settings(settings_, checkpoint.dataset_size, has_lr_schedule_),
                     checkpoint.evaluation};
-  std::vector<WrittenChunk> chunks;
   for (const WrittenPart& part : checkpoint.parts) {
     if (!part.problem.empty())
       throw_failure(Error(ErrorKind::unavailable, fmt::format("cannot write the checkpoint for step {}: {}",
                                                               manifest.step, part.problem)));
-    chunks.insert(chunks.end(), part.chunks.begin(), part.chunks.end());
-  }
-  std::ranges::sort(chunks, {}, &WrittenChunk::offset);
-  for (WrittenChunk& chunk : chunks) {
-    StoredTensor& tensor = manifest.tensors[chunk.tensor];
-    tensor.chunks.push_back(std::move(chunk.blob));
-    if (manifest.is_sharded) tensor.offsets.push_back(chunk.offset);
   }
   return manifest;
 }

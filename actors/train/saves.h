@@ -35,6 +35,9 @@ class Saves {
   // The step of the checkpoint that was last loaded or committed.
   std::optional<std::uint64_t> saved_step() const;
 
+  // The state has changed without a step, so its checkpoint is out of date.
+  void forget_saved_step() { saved_.reset(); }
+
   // Returns the id of a new checkpoint, which is committed when all of its parts have been added.
   std::uint64_t begin(std::uint64_t dataset_size, Metrics evaluation);
   void add(WrittenPart part);

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "actors/train/parameter_server/server_run.h"
 #include "actors/train/plan/batches.h"
 #include "actors/train/run.h"
 #include "troupe/errors.h"
@@ -65,6 +66,7 @@ void check_engine_options(const Settings& all) {
   for (auto [name, is_set] : {std::pair("zero_stage()", all.zero_stage > 0),
                               {"mixed_precision()", all.mixed_precision != MixedPrecision::unchanged},
                               {"activation_checkpointing()", all.activation_checkpointing},
+                              {"parallel()", all.parallel.divides_model()},
                               {"drop_last()", all.drop_last}}) {
     if (is_set)
       refuse(
@@ -72,6 +74,59 @@ void check_engine_options(const Settings& all) {
                       "gradients(), "
                       "and Averaging::fast or no call of averaging() and shards()",
                       name));
+  }
+}
+
+void check_layout(const Settings& all) {
+  if (std::string problem = find_layout_problem(all.parallel, all.ranks); !problem.empty())
+    refuse("parallel(): " + problem);
+  if (all.most_ranks > all.ranks)
+    refuse(fmt::format("parallel() requires a fixed number of ranks, got ranks({}, {})", all.ranks,
+                       all.most_ranks));
+  if (all.shard_group_size) refuse("parallel() cannot be combined with hybrid_sharding()");
+  if (std::uint32_t replicas = all.parallel.data_size(all.ranks); all.batch < replicas)
+    refuse(fmt::format("batch_size() must be at least the size of the data dimension ({}), got {}", replicas,
+                       all.batch));
+}
+
+LocalSgd checked_local_sgd(LocalSgd options, const Settings& all) {
+  constexpr std::uint32_t kMaxSites = 64;
+  if (options.sites < 2 || options.sites > kMaxSites || options.site >= options.sites)
+    refuse(fmt::format("local_sgd() requires 2 to {} sites and a site below that number, got site {} of {}",
+                       kMaxSites, options.site, options.sites));
+  if (options.every == 0 || options.timeout_ms <= 0 || options.timeout_ms > kMaxStepTimeoutMs)
+    refuse(fmt::format(
+        "local_sgd() requires an interval >= 1 step and a timeout from 1 ms to 1 year, got {} and {} ms",
+        options.every, options.timeout_ms));
+  if (all.steps == 0 || all.folder.empty()) refuse("local_sgd() requires steps() and checkpoint_dir()");
+  if (all.averaging == Averaging::parameter_server)
+    refuse("local_sgd() cannot be combined with Averaging::parameter_server");
+  if (options.exchange_dir.starts_with("s3://")) return options;
+  if (options.exchange_dir.empty() || options.exchange_dir.find("://") != std::string::npos)
+    refuse(fmt::format("the exchange_dir of local_sgd() must be a path or s3://BUCKET/PREFIX, got \"{}\"",
+                       options.exchange_dir));
+  options.exchange_dir = std::filesystem::absolute(options.exchange_dir).string();
+  return options;
+}
+
+void check_parameter_servers(const ParameterServers& options, const Settings& all) {
+  constexpr std::uint32_t kMaxServers = 1024;
+  if (options.servers == 0 || options.servers > kMaxServers)
+    refuse(fmt::format("parameter_servers() requires 1 to {} servers, got {}", kMaxServers, options.servers));
+  check_non_negative("cpus of parameter_servers()", options.cpus);
+  for (auto [name, is_set] : {std::pair("checkpoint_dir()", !all.folder.empty()),
+                              {"elastic ranks", all.most_ranks > all.ranks},
+                              {"initial_weights()", !all.initial_weights.empty()},
+                              {"clip_grad_norm()", all.clip > 0},
+                              {"rollback_on_loss_spike()", all.spike > 0},
+                              {"report_every()", all.report_every > 0},
+                              {"averaging() or shards()", all.selects_averaging},
+                              {"parallel()", all.parallel.divides_model()},
+                              {"zero_stage()", all.zero_stage > 0},
+                              {"mixed_precision()", all.mixed_precision != MixedPrecision::unchanged},
+                              {"activation_checkpointing()", all.activation_checkpointing},
+                              {"drop_last()", all.drop_last}}) {
+    if (is_set) refuse(fmt::format("parameter_servers() cannot be combined with {}", name));
   }
 }
 
@@ -96,7 +151,9 @@ Settings checked(Settings all) {
   if (all.ranks == 0 || all.most_ranks > kMostRanks)
     refuse(fmt::format("ranks() must be from 1 to {}, got {}", kMostRanks,
                        all.ranks == 0 ? all.ranks : all.most_ranks));
-  if (all.batch < all.most_ranks)
+  if (all.parallel.divides_model())
+    check_layout(all);
+  else if (all.batch < all.most_ranks)
     refuse(fmt::format("batch_size() must be at least the number of ranks ({}), got {}", all.most_ranks,
                        all.batch));
   if (all.steps == 0 && all.epochs == 0) refuse("set either steps() or epochs() to a value >= 1");
@@ -110,8 +167,10 @@ Settings checked(Settings all) {
     refuse(fmt::format("shards() must be at least the number of ranks ({}), got {}", all.most_ranks,
                        all.shards));
   check_optimizer(all);
+  if (all.parameter_servers) check_parameter_servers(*all.parameter_servers, all);
   check_engine_options(all);
   check_checkpoint_options(all);
+  if (all.local_sgd) all.local_sgd = checked_local_sgd(*all.local_sgd, all);
   for (const auto& [option, path] :
        {std::pair("log_dir()", all.log_dir), std::pair("initial_weights()", all.initial_weights)}) {
     if (path.find("://") != std::string::npos)
@@ -169,8 +228,9 @@ std::vector<std::pair<std::string, std::string>> Outcome::facts() const {
 
 Outcome Trainer::run(const detail::Recipe& recipe) const {
   Settings settings = settings_;
-  settings.uses_torch_engine = recipe.engine_factory() != nullptr && !has_fixed_shards(settings);
-  if (settings.uses_torch_engine) settings.averaging = Averaging::fast;
+  settings.uses_torch_engine =
+      recipe.engine_factory() != nullptr && !has_fixed_shards(settings) && !settings.parameter_servers;
+  if (settings.uses_torch_engine || settings.parameter_servers) settings.averaging = Averaging::fast;
   if (rate_batch_ > 0) settings.rate *= static_cast<double>(settings.batch) / rate_batch_;
   settings = checked(std::move(settings));
   if (settings.report_every == 0 && callbacks_.on_report)
@@ -184,6 +244,7 @@ Outcome Trainer::run(const detail::Recipe& recipe) const {
         "scale_lr_from_batch()");
   detail::Callbacks callbacks = callbacks_;
   if (!callbacks.on_progress && settings.log_every == 0) callbacks.on_progress = ProgressLine();
+  if (settings.parameter_servers) return run_with_parameter_servers(recipe, settings, callbacks);
   return train::run(recipe, settings, callbacks);
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "troupe/parallel.h"
 #include "troupe/tensor.h"
 
 namespace troupe::finetune {
@@ -43,6 +44,31 @@ struct LoraConfig {
 
   double alpha_or_default() const { return alpha.value_or(2 * static_cast<double>(rank)); }
 };
+
+enum class ContextAttention : std::uint8_t { ulysses, ring };
+
+// The choices of a ParallelDecoder beyond the sizes of the mesh.
+struct DecoderPlan {
+  ContextAttention attention = ContextAttention::ulysses;
+  std::vector<std::int64_t> layers_per_stage =
+      {};  // By default, the earlier stages get the remaining layers.
+  // The factor of the load balancing loss, which is averaged over the layers and the documents.
+  double router_aux_loss_coef = 0;
+};
+
+// Returns why the decoder cannot be divided in this way, or an empty string.
+std::string find_layout_problem(const DecoderConfig& config, const train::ParallelLayout& layout,
+                                const DecoderPlan& plan);
+// Returns the first layer of each stage, followed by the number of layers.
+std::vector<std::int64_t> first_layers_of_stages(const DecoderConfig& config,
+                                                 const train::ParallelLayout& layout,
+                                                 const DecoderPlan& plan);
+
+// Counts the matrix products of the forward and backward passes over documents of these lengths, without
+// recomputation and adapters (Chowdhery et al., 2022, appendix B). Attention counts only the pairs of tokens
+// that the masks allow, and the output layer only the `targets`.
+double count_flops(const DecoderConfig& config, bool has_frozen_weights,
+                   const std::vector<std::int64_t>& lengths, std::int64_t targets);
 
 // Returns the names of the layers that can have adapters. They do not include the experts of Mixtral.
 std::vector<std::string> lora_targets(const DecoderConfig& config);

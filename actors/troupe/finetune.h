@@ -6,12 +6,14 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "troupe/decoder_config.h"
 #include "troupe/detail/record_steps.h"
+#include "troupe/flexsp.h"
 #include "troupe/train.h"
 
 namespace troupe::finetune {
@@ -47,6 +49,17 @@ struct ParallelConfig {
   std::uint32_t ranks = 1, zero = 0;
   // Of each rank. By default, the ranks share the free CPUs, and each takes a GPU if the cluster has any.
   std::optional<double> cpus = {}, gpus = {};
+  train::ParallelLayout layout = {};
+  ContextAttention attention = ContextAttention::ulysses;
+  std::vector<std::int64_t> layers_per_stage = {};
+  // The memory limit of a flexible context. The default is the most that a fixed context could need.
+  std::int64_t tokens_per_rank = 0;
+  // The planner chooses the layout, the ZeRO stage, gradient_accumulation and activation_checkpointing. With
+  // 0 ranks, it also chooses their number.
+  bool is_automatic = false;
+  std::uint32_t ranks_per_node =
+      0;  // Unless it is 0, the planner counts on at most this many devices of a node.
+  std::string cluster_file = {};  // Describes the hardware for the planner, instead of the running cluster.
 };
 
 struct Config {
@@ -69,6 +82,8 @@ struct Config {
   std::string output = {};
   bool overwrite = false;            // Removes an earlier run from `output` instead of resuming it.
   std::string code_directory = ".";  // The lineage records the commit of the Git repository around it.
+  double router_aux_loss_coef = 0;
+  std::optional<train::LocalSgd> local_sgd = {};
 };
 
 // Reads a training file. Each override has the form "optimizer.lr=1e-4". Paths in the file are relative to
@@ -95,7 +110,15 @@ struct ModelSpec {
   Precision precision = Precision::f32;
   std::string train_rows, validation_rows;  // Names of prepared datasets. The second one may be empty.
   std::uint32_t micro_batch_size = 1;
+  DecoderPlan plan = {};
+  std::int64_t tokens_per_rank = 0;
+  bool recomputes = false;
 };
+
+// `ms_per_byte` is the result of DeviceMesh::measure_all_to_all().
+train::SequenceCostModel estimate_sequence_costs(const ModelSpec& spec, const train::ParallelLayout& layout,
+                                                 double peak_flops,
+                                                 const std::map<std::uint32_t, double>& ms_per_byte);
 
 // The part of a run that is compiled with the program's libtorch.
 struct Backend {

@@ -21,6 +21,7 @@
 
 #include "troupe/detail/recipe.h"
 #include "troupe/errors.h"
+#include "troupe/parallel.h"
 #include "troupe/train_model.h"
 
 namespace troupe::train {
@@ -43,6 +44,9 @@ struct StepMetrics {
   double loss_weight = 0;  // The number of samples, unless the model sets another weight, such as tokens.
   double seconds = 0;
   Metrics values;  // From TorchModel::log_value(), averaged over ranks.
+  Metrics sums =
+      {};  // From TorchModel::log_sum(). With Trainer::parallel(), also the bytes that all ranks sent.
+  std::uint64_t peak_memory = 0;  // The largest peak of the ranks' resident host memory so far, in bytes.
 };
 
 struct Progress {
@@ -103,6 +107,26 @@ struct ParameterGroup {
   std::optional<double> weight_decay = std::nullopt;
 };
 
+// One of several trainings, typically on different clusters, that average their parameters periodically.
+struct LocalSgd {
+  std::string exchange_dir = {};  // A directory or s3://BUCKET/PREFIX that all nodes of all sites can access.
+  std::uint32_t site = 0, sites = 2;
+  std::uint64_t every = 100;            // The steps between two averages.
+  std::int64_t timeout_ms = 3'600'000;  // The longest wait for the other sites.
+  std::string model_version = {};  // Identifies the initial weights. Sites whose texts differ are refused.
+};
+
+// Actors that hold the parameters and the optimizer state in equal parts (Li et al., 2014).
+struct ParameterServers {
+  static constexpr std::uint64_t kAsynchronous = UINT64_MAX;
+
+  std::uint32_t servers = 1;
+  // The number of steps by which a rank may be ahead of the slowest rank (Ho et al., 2013). With 0, each step
+  // is one update. Otherwise, the gradient of each rank is an update of its own.
+  std::uint64_t max_staleness = 0;
+  double cpus = 1;  // Of each server.
+};
+
 // Holds the values that Trainer's setters store.
 struct Settings {
   enum class Optimizer : std::uint8_t { adamw, sgd };
@@ -141,6 +165,9 @@ struct Settings {
   std::uint64_t log_every = 0;
   std::vector<std::string> new_parameters = {};  // Patterns of the names that `initial_weights` may lack.
   bool evaluates_at_start = false;
+  ParallelLayout parallel = {};
+  std::optional<LocalSgd> local_sgd = std::nullopt;
+  std::optional<ParameterServers> parameter_servers = std::nullopt;
 };
 
 // Receives the loss of a step and the metrics of Model::evaluate(). Returning false stops the training.
@@ -204,6 +231,11 @@ class Trainer {
     return set(settings_.selects_averaging, true).set(settings_.shards, count);
   }
 
+  // Replaces the collective operations with parameter servers. A rank that dies repeats its step, but the
+  // loss of a server fails the training. It does not support checkpoints, elastic ranks, initial_weights(),
+  // clipping, report_every() or the options below that require a TorchModel.
+  Trainer& parameter_servers(ParameterServers options) { return set(settings_.parameter_servers, {options}); }
+
   // The following options require a TorchModel with Averaging::fast.
   //
   // Computes under autocast with 16-bit weights, and keeps f32 master weights. fp16 adds dynamic loss
@@ -216,6 +248,9 @@ class Trainer {
   Trainer& hybrid_sharding(std::uint32_t group_size = 0) {
     return set(settings_.shard_group_size, {group_size});
   }
+  // Divides the model among the ranks; see <troupe/torch_parallel.h>. The ranks of a tensor-parallel group
+  // share a node. In a pipeline, gradient_accumulation() sets the number of micro-batches.
+  Trainer& parallel(ParallelLayout layout) { return set(settings_.parallel, layout); }
   // Recomputes the activations of each run_block() in the backward pass instead of storing them.
   Trainer& activation_checkpointing(bool value = true) {
     return set(settings_.activation_checkpointing, value);
@@ -224,6 +259,10 @@ class Trainer {
   Trainer& bucket_size(std::uint64_t bytes) { return set(settings_.bucket_bytes, bytes); }
   // With epochs(), drops the short last batch of each epoch.
   Trainer& drop_last(bool value = true) { return set(settings_.drop_last, value); }
+
+  // Averages the parameters with other sites at an interval and after the last step (Stich, 2019). Each site
+  // keeps its own optimizer state and sample order. It requires steps() and checkpoint_dir().
+  Trainer& local_sgd(LocalSgd options) { return set(settings_.local_sgd, {std::move(options)}); }
 
   // The default is adamw(1e-3).
   Trainer& adamw(double lr, double weight_decay = 0.01);

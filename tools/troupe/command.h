@@ -61,6 +61,7 @@ Run add_bench(CLI::App& app);
 Run add_sweep(CLI::App& app);
 Run add_data(CLI::App& app);
 Run add_train(CLI::App& app);
+Run add_plan(CLI::App& app);
 Run add_workflow(CLI::App& app);
 Run add_checkpoint(CLI::App& app);
 Run add_model(CLI::App& app);

@@ -38,6 +38,7 @@ const Command kCommands[] = {
     {"sweep", "run and inspect hyperparameter sweeps", add_sweep},
     {"data", "prepare, inspect and export datasets", add_data},
     {"train", "fine-tune or pretrain a language model", add_train},
+    {"plan", "estimate the memory, speed and cost of a training", add_plan},
     {"workflow", "run jobs that depend on each other's files", add_workflow},
     {"checkpoint", "list and export the checkpoints of a training", add_checkpoint},
     {"model", "manage the model registry on this machine", add_model},

@@ -86,16 +86,17 @@ auto run_block(const Block& block, Arguments... arguments) {
   return detail::from_list<Returned>(runner->run(module, function, inputs));
 }
 
-// Returns factory(), which is a module holder or a shared_ptr, and makes it a block. At stage 3, its weights
-// are dropped at once and constructed again when they are sharded, so that the model is never whole in one
-// process.
+// Returns factory(), which is a module holder or a shared_ptr, and makes it a block. At stage 3 and with
+// Trainer::parallel(), its weights are dropped at once and constructed again when they are sharded, so that
+// the model is never whole in one process.
 //
 // The factory is kept, so it must capture by value. It must also initialize, load, convert and move the
 // weights, because they have no values afterward.
 template <class Factory>
 auto deferred_block(Factory factory) {
   const Settings* settings = detail::construction_settings();
-  if (settings == nullptr || settings->zero_stage < 3) return factory();
+  if (settings == nullptr || (settings->zero_stage < 3 && !settings->parallel.divides_model()))
+    return factory();
   detail::RandomState random_state(settings->gpus > 0 && at::hasCUDA() ? at::Device(at::kCUDA, 0)
                                                                        : at::Device(at::kCPU));
   auto block = factory();

@@ -47,6 +47,11 @@ class Decoder : public detail::DecoderPart {
   // A TorchModel passes each of them to add_block().
   const std::vector<std::shared_ptr<detail::DecoderLayer>>& layers() const { return layers_; }
 
+  // The weights outside of the layers. With tied embeddings, the first two are the same tensor.
+  const at::Tensor& embedding() const { return embedding_; }
+  const at::Tensor& head() const { return head_; }
+  const at::Tensor& final_norm() const { return norm_; }
+
   // Loads all weights except the adapters into this process. A training uses Trainer::initial_weights()
   // instead.
   void load_weights(const std::string& directory) {
@@ -66,16 +71,26 @@ class Decoder : public detail::DecoderPart {
   // Takes int64 tokens of the shape [tokens], and the length of each document. Returns the final hidden
   // states, [tokens, hidden_size].
   at::Tensor forward(const at::Tensor& tokens, const std::vector<std::int64_t>& lengths) {
-    auto is_valid = [&](std::int64_t length) { return length >= 1 && length <= config_.max_positions; };
-    if (lengths.empty() || !std::ranges::all_of(lengths, is_valid) || tokens.dim() != 1 ||
-        std::reduce(lengths.begin(), lengths.end()) != tokens.size(0))
-      train::detail::reject(c10::str("the lengths must be from 1 to ", config_.max_positions,
-                                     " and add up to the tokens ", tokens.sizes(), ", got ",
-                                     at::IntArrayRef(lengths)));
+    if (tokens.dim() != 1)
+      train::detail::reject(c10::str("the tokens must be a vector, got the shape ", tokens.sizes()));
+    check_lengths(lengths, tokens.size(0));
     detail::WithoutAutocast explicit_types;
     at::Tensor x = at::embedding(embedding_, tokens.to(embedding_.device()), config_.pad_token);
     auto layout = std::make_shared<const detail::PackedLayout>(lengths, config_, x.options());
-    for (const auto& layer : layers_) x = train::run_block(layer, x, layout);
+    for (const auto& layer : layers_) x = std::get<0>(train::run_block(layer, x, layout));
+    return normalize(x);
+  }
+
+  // The first and the last step of forward().
+  void check_lengths(const std::vector<std::int64_t>& lengths, std::int64_t tokens) const {
+    auto is_valid = [&](std::int64_t length) { return length >= 1 && length <= config_.max_positions; };
+    if (lengths.empty() || !std::ranges::all_of(lengths, is_valid) ||
+        std::reduce(lengths.begin(), lengths.end()) != tokens)
+      train::detail::reject(c10::str("the lengths must be from 1 to ", config_.max_positions,
+                                     " and add up to the ", tokens, " tokens, got ",
+                                     at::IntArrayRef(lengths)));
+  }
+  at::Tensor normalize(const at::Tensor& x) const {
     return detail::RmsNorm::apply(x, norm_, config_.norm_epsilon);
   }
 
@@ -88,9 +103,7 @@ class Decoder : public detail::DecoderPart {
   // Returns the sum of the cross entropies of one int64 target for each hidden state. It never holds all
   // logits.
   at::Tensor loss(const at::Tensor& hidden, const at::Tensor& targets) const {
-    detail::WithoutAutocast explicit_types;
-    return detail::ChunkedCrossEntropy::apply(hidden, head_, targets.to(hidden.device()),
-                                              at::GradMode::is_enabled());
+    return detail::cross_entropy(hidden, head_, targets.to(hidden.device()), {{}, config_.vocab_size});
   }
 
  private:

@@ -112,8 +112,15 @@ class TorchModel : public Model {
   void log_value(const std::string& name, double value) {
     log_value(name, torch::scalar_tensor(value, torch::kDouble));
   }
+  // The same for a value that is summed, such as a number of tokens.
+  void log_sum(const std::string& name, double value) {
+    current_call().sums.emplace_back(name, torch::scalar_tensor(value, torch::kDouble));
+  }
 
  private:
+  friend class ParallelModel;
+  virtual void extend_hooks(detail::ModelHooks& /*hooks*/) {}
+
   static torch::Tensor as_scalar(const std::string& method, const torch::Tensor& value) {
     if (value.numel() != 1)
       detail::reject(method + " requires a tensor with one element, got " + std::to_string(value.numel()));
@@ -134,8 +141,10 @@ class TorchModel : public Model {
           this, [](TorchModel* model) { model->call_ = nullptr; });
       return loss(detail::sample_tensor(call.batch));
     };
-    return {module_, blocks_, [this](const Batch& batch) { return prefetch_batch(batch); }, compute_loss,
-            [this] { return evaluate(); }};
+    detail::ModelHooks hooks{module_, blocks_, [this](const Batch& batch) { return prefetch_batch(batch); },
+                             compute_loss, [this] { return evaluate(); }};
+    extend_hooks(hooks);
+    return hooks;
   }
 
   detail::HostAdapter& host_adapter() {

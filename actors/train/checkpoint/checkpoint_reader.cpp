@@ -47,17 +47,33 @@ void CheckpointReader::read_chunk(const StoredTensor& tensor, std::size_t index,
 }
 
 const Tensor& CheckpointReader::chunk(const StoredTensor& tensor, std::size_t index) {
-  if (cached_index_ == std::pair(&tensor, index)) return cached_chunk_;
+  for (const CachedChunk& cached : cache_) {
+    if (cached.tensor == &tensor && cached.index == index) return cached.elements;
+  }
   std::int64_t count = tensor.offset_of(index + 1) - tensor.offset_of(index);
   bool is_valid = count > 0 && count <= static_cast<std::int64_t>(kChunk);
   Tensor elements = Tensor::empty(tensor.dtype, {is_valid ? count : 0});
   read_chunk(tensor, index, elements);
-  cached_index_ = {&tensor, index};
-  cached_chunk_ = std::move(elements);
-  return cached_chunk_;
+  while (cache_.size() > 2 * tensor.column_bounds.size()) cache_.pop_front();
+  return cache_.emplace_back(CachedChunk{&tensor, index, std::move(elements)}).elements;
 }
 
 Tensor CheckpointReader::read(const std::string& name, std::int64_t offset, std::int64_t count) {
+  const StoredTensor& tensor = manifest_.tensors[locations_.at(name).tensor];
+  if (tensor.column_bounds.empty() || count == 0) return read_as_stored(name, offset, count);
+  auto blocked = [&](std::int64_t first, std::int64_t size) { return read_as_stored(name, first, size); };
+  return ColumnBlocks{tensor.shape.front(), tensor.column_bounds}.read_row_major(blocked, offset, count);
+}
+
+Tensor CheckpointReader::read_in_blocks(const std::string& name,
+                                        const std::vector<std::int64_t>& column_bounds, std::int64_t offset,
+                                        std::int64_t count) {
+  if (manifest_.tensors[locations_.at(name).tensor].column_bounds == column_bounds)
+    return read_as_stored(name, offset, count);
+  return TensorSource::read_in_blocks(name, column_bounds, offset, count);
+}
+
+Tensor CheckpointReader::read_as_stored(const std::string& name, std::int64_t offset, std::int64_t count) {
   const Location& location = locations_.at(name);
   const StoredTensor& tensor = manifest_.tensors[location.tensor];
   if (count > 0 && (tensor.chunks.empty() || tensor.offset_of(0) != 0))

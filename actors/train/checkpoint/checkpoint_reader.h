@@ -3,6 +3,7 @@
 // Threads and errors: see TensorSource.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <string>
 #include <vector>
@@ -21,6 +22,8 @@ class CheckpointReader : public TensorSource {
 
   const Shapes& shapes() const override { return shapes_; }
   Tensor read(const std::string& name, std::int64_t offset, std::int64_t count) override;
+  Tensor read_in_blocks(const std::string& name, const std::vector<std::int64_t>& column_bounds,
+                        std::int64_t offset, std::int64_t count) override;
 
   // Returns the reason why training cannot resume with these tensors, or an empty string. Buffers and frozen
   // parameters may be missing from the checkpoint.
@@ -31,6 +34,7 @@ class CheckpointReader : public TensorSource {
     std::size_t tensor = 0;
     std::int64_t offset = 0;
   };
+  Tensor read_as_stored(const std::string& name, std::int64_t offset, std::int64_t count);
   void split_moment(std::size_t moment);
   void read_chunk(const StoredTensor& tensor, std::size_t index, const Tensor& elements);
   const Tensor& chunk(const StoredTensor& tensor, std::size_t index);
@@ -40,9 +44,13 @@ class CheckpointReader : public TensorSource {
   bool splits_moments_;
   Shapes shapes_;
   std::map<std::string, Location> locations_;
-  // The most recent chunk, because consecutive reads often share one.
-  std::pair<const StoredTensor*, std::size_t> cached_index_;
-  Tensor cached_chunk_;
+  struct CachedChunk {
+    const StoredTensor* tensor = nullptr;
+    std::size_t index = 0;
+    Tensor elements;
+  };
+  // The most recent chunks, because consecutive reads often share one in each column block.
+  std::deque<CachedChunk> cache_;
 };
 
 }  // namespace troupe::train

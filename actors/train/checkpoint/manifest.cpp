@@ -17,6 +17,8 @@ using nlohmann::ordered_json;
 
 constexpr const char* kFormat = "troupe checkpoint 1";
 constexpr const char* kShardedFormat = "troupe sharded checkpoint 1";
+// Earlier releases would read column blocks as rows, so only checkpoints that have them get this version.
+constexpr const char* kBlockedFormat = "troupe sharded checkpoint 2";
 constexpr std::array kRoleNames = {"parameter", "buffer", "frozen", "optimizer"};
 
 [[noreturn]] void throw_invalid_manifest(const std::string& reason) {
@@ -44,6 +46,12 @@ StoredTensor parse_tensor(const ordered_json& json, bool is_sharded) {
   if (role == kRoleNames.end() || tensor.offsets.size() != tensor.chunks.size())
     throw_invalid_manifest("wrong role or offsets of tensor " + tensor.name);
   tensor.role = static_cast<detail::TensorRole>(role - kRoleNames.begin());
+  tensor.column_bounds = json.value("column_bounds", std::vector<std::int64_t>());
+  const std::vector<std::int64_t>& bounds = tensor.column_bounds;
+  if (!bounds.empty() &&
+      (tensor.shape.size() != 2 || bounds.front() != 0 || bounds.back() != tensor.shape[1] ||
+       std::ranges::adjacent_find(bounds, std::greater_equal<>()) != bounds.end()))
+    throw_invalid_manifest("wrong column_bounds of tensor " + tensor.name);
   return tensor;
 }
 
@@ -62,7 +70,11 @@ std::vector<std::string> Manifest::blobs() const {
 }
 
 std::string Manifest::to_text() const {
-  ordered_json all = {{"format", is_sharded ? kShardedFormat : kFormat},
+  bool has_blocks =
+      std::ranges::any_of(tensors, [](const StoredTensor& tensor) { return !tensor.column_bounds.empty(); });
+  ordered_json all = {{"format", has_blocks   ? kBlockedFormat
+                                 : is_sharded ? kShardedFormat
+                                              : kFormat},
                       {"step", step},
                       {"position", position},
                       {"seed", seed},
@@ -83,6 +95,8 @@ std::string Manifest::to_text() const {
     list.back()["dtype"] = to_string(one.dtype);
     list.back()["role"] = kRoleNames.at(static_cast<std::size_t>(one.role));
     list.back()["aliases"] = one.aliases;
+    if (one.column_bounds.empty()) continue;
+    list.back()["column_bounds"] = one.column_bounds;
   }
   return all.dump(1, ' ', false, ordered_json::error_handler_t::replace);
 }
@@ -90,7 +104,8 @@ std::string Manifest::to_text() const {
 Manifest Manifest::parse(const std::string& text) {
   try {
     auto all = ordered_json::parse(text);
-    if (all.at("format") != kFormat && all.at("format") != kShardedFormat)
+    if (all.at("format") != kFormat && all.at("format") != kShardedFormat &&
+        all.at("format") != kBlockedFormat)
       throw OtherVersion(Error(ErrorKind::invalid_argument,
                                fmt::format("unsupported checkpoint format {}; use the release of Troupe that "
                                            "wrote it, or a different checkpoint_dir()",
@@ -98,7 +113,7 @@ Manifest Manifest::parse(const std::string& text) {
     Manifest out{all.at("step"), all.at("position"), all.at("seed"), all.at("digest"), all.at("parent"), {}};
     out.loss = all.value("loss", 0.0);
     out.batch = all.value("batch", 0U);
-    out.is_sharded = all.at("format") == kShardedFormat;
+    out.is_sharded = all.at("format") != kFormat;
     out.skipped_batches = all.value("skipped_batches", std::uint64_t{0});
     for (const auto& setting : all["settings"].items())
       out.settings.emplace_back(setting.key(), setting.value());

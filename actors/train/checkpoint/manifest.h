@@ -1,6 +1,6 @@
 // What a checkpoint consists of: a text that names its chunks. Whoever has it has all.
 //
-// Pure. docs/design/training.md specifies both formats.
+// Pure. docs/design/training.md specifies the formats.
 #pragma once
 
 #include <cstdint>
@@ -26,6 +26,7 @@ struct StoredTensor {
   DType dtype = DType::f32;
   detail::TensorRole role = detail::TensorRole::parameter;
   std::vector<std::string> aliases = {};
+  std::vector<std::int64_t> column_bounds = {};  // See StateTensor.
 
   // Returns the first element of a chunk, or the number of elements for the index after the last chunk.
   std::int64_t offset_of(std::size_t chunk) const;

@@ -48,7 +48,8 @@ std::uint64_t batches_between(const Settings& settings, std::uint64_t dataset_si
 
 detail::StepPlan plan_step(const Settings& settings, std::uint64_t dataset_size, std::uint64_t step,
                            std::uint64_t steps, std::uint64_t position) {
-  detail::StepPlan plan{settings.seed, dataset_size, step, position, settings.batch};
+  std::uint64_t seed = settings.seed + (settings.local_sgd ? settings.local_sgd->site : 0);
+  detail::StepPlan plan{seed, dataset_size, step, position, settings.batch};
   if (settings.epochs == 0 || has_fixed_shards(settings)) return plan;
   std::uint64_t left = settings.batch;
   if (settings.uses_torch_engine)
@@ -78,15 +79,17 @@ Batch detail::part_of_batch(const StepPlan& plan, std::uint32_t piece, std::uint
 
 std::vector<Batch> detail::micro_batches_of(const StepPlan& plan, const Settings& settings,
                                             const Topology& topology) {
-  std::uint64_t pieces = std::min<std::uint64_t>(std::uint64_t{settings.pieces} * topology.ranks, plan.size);
+  std::uint32_t replicas = settings.parallel.data_size(topology.ranks);
+  std::uint32_t replica = position_of(settings.parallel, topology.ranks, topology.rank).data;
+  std::uint64_t pieces = std::min<std::uint64_t>(std::uint64_t{settings.pieces} * replicas, plan.size);
   // BatchNorm needs two samples, so a short batch has fewer parts, none larger than those of a full batch.
   if (plan.size < settings.batch) {
-    std::uint64_t max_part = divide_up(settings.batch, std::uint64_t{settings.pieces} * topology.ranks);
+    std::uint64_t max_part = divide_up(settings.batch, std::uint64_t{settings.pieces} * replicas);
     pieces = std::clamp<std::uint64_t>(plan.size / 2, divide_up(plan.size, max_part), pieces);
   }
-  std::uint64_t per_rank = divide_up(pieces, topology.ranks);
+  std::uint64_t per_rank = divide_up(pieces, replicas);
   std::vector<Batch> batches;
-  for (std::uint64_t piece = topology.rank * per_rank; piece < (topology.rank + 1) * per_rank; ++piece) {
+  for (std::uint64_t piece = replica * per_rank; piece < (replica + 1) * per_rank; ++piece) {
     if (piece < pieces)
       batches.push_back(
           part_of_batch(plan, static_cast<std::uint32_t>(piece), static_cast<std::uint32_t>(pieces)));

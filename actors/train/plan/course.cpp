@@ -14,6 +14,10 @@ constexpr Course::Time kLeastInterval = 1'000;
 
 }  // namespace
 
+double best_checkpoint_interval(double cost, double time_between_failures) {
+  return std::sqrt(2 * cost * time_between_failures);
+}
+
 void Course::formed(std::uint64_t step, std::uint64_t samples, std::uint64_t position,
                     std::uint64_t skipped_batches) {
   step_ = step;
@@ -30,7 +34,8 @@ void Course::has_checkpoint(Time now) {
 Course::Stretch Course::next(Time now, bool may_save) {
   Stretch out{steps_, false};
   for (std::uint64_t each :
-       {settings_.evaluate_every, settings_.report_every, settings_.checkpoint_every_steps.value_or(0)})
+       {settings_.evaluate_every, settings_.report_every, settings_.checkpoint_every_steps.value_or(0),
+        settings_.local_sgd ? settings_.local_sgd->every : 0})
     if (each > 0) out.until = std::min(out.until, (step_ / each + 1) * each);
   out.saves = !settings_.folder.empty() && may_save && is_checkpoint_due(now);
   if (out.saves) {
@@ -53,7 +58,7 @@ bool Course::is_checkpoint_due(Time now) const {
 // the checkpoints cost is least here (Young 1974).
 Course::Time Course::interval(Time now) const {
   double between = static_cast<double>(now - began_ + kUntilOneFails) / (failures_ + 1);
-  double best = std::sqrt(2 * static_cast<double>(std::max<Time>(cost_, 1)) * between);
+  double best = best_checkpoint_interval(static_cast<double>(std::max<Time>(cost_, 1)), between);
   return std::max(kLeastInterval, static_cast<Time>(best));
 }
 

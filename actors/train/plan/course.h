@@ -13,6 +13,9 @@
 
 namespace troupe::train {
 
+// Young, 1974. All three values have the same unit.
+double best_checkpoint_interval(double cost, double time_between_failures);
+
 class Course {
  public:
   using Time = std::int64_t;

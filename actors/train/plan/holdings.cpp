@@ -144,6 +144,24 @@ std::vector<Slice> share_of(const std::vector<StateTensor>& tensors, const std::
   return share;
 }
 
+std::vector<Slice> share_of(const std::vector<Slice>& slices, const std::vector<detail::Copy>& copies) {
+  std::vector<Slice> share;
+  for (const Slice& slice : slices) {
+    const detail::Copy& copy = copies.at(slice.tensor);
+    for (std::int64_t done = 0; done < slice.count; done += kChunkElements) {
+      if ((slice.tensor + done / kChunkElements) % copy.count == copy.index)
+        share.push_back({slice.tensor, slice.offset + done, std::min(kChunkElements, slice.count - done)});
+    }
+  }
+  return share;
+}
+
+std::uint32_t shard_in_mesh(const Settings& settings, std::uint32_t rank) {
+  if (settings.zero_stage > 0) return rank;
+  MeshPosition position = position_of(settings.parallel, settings.ranks, rank);
+  return rank - (position.batch - position.expert) * settings.parallel.tensor;
+}
+
 std::size_t byte_count(const std::vector<StateTensor>& tensors, std::span<const Slice> slices) {
   std::size_t bytes = 0;
   for (const Slice& slice : slices)

@@ -65,6 +65,12 @@ std::vector<Transfer> plan_transfers(const std::vector<std::vector<Slice>>& held
 std::vector<Slice> share_of(const std::vector<StateTensor>& tensors, const std::vector<Slice>& slices,
                             const detail::Topology& topology);
 
+// The same for a divided model, in which each tensor has its own set of replicas.
+std::vector<Slice> share_of(const std::vector<Slice>& slices, const std::vector<detail::Copy>& copies);
+
+// Returns a number that is equal for the ranks of a divided model that hold the same slices.
+std::uint32_t shard_in_mesh(const Settings& settings, std::uint32_t rank);
+
 std::size_t byte_count(const std::vector<StateTensor>& tensors, std::span<const Slice> slices);
 
 // Returns the index of each rank's shard group. `group_size` is 0 for the ranks of a node. If the groups

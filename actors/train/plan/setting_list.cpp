@@ -53,6 +53,8 @@ SettingList list_settings(const Settings& settings, std::uint64_t dataset_size, 
   add("averaging", enum_name(settings.averaging, {"deterministic", "fast", "parameter_server"}));
   if (settings.averaging != Averaging::fast) add("shards", settings.shards);
   add("ranks", settings.ranks);
+  add("parallel",
+      settings.parallel.divides_model() ? describe_layout(settings.parallel, settings.ranks) : "none");
   add("zero_stage", settings.zero_stage);
   add("mixed_precision", enum_name(settings.mixed_precision, {"unchanged", "bf16", "fp16"}));
   add("initial_weights", settings.initial_weights.empty() ? "none" : settings.initial_weights);

@@ -24,8 +24,11 @@ const LibraryClasses<Rank> known;
 constexpr auto kLeaving = 60s;
 
 thread_local const Settings* settings_under_construction = nullptr;
+thread_local std::uint32_t rank_under_construction = 0;
 
-std::unique_ptr<Model> construct_model(const detail::Recipe& recipe, const Settings& settings) {
+std::unique_ptr<Model> construct_model(const detail::Recipe& recipe, const Settings& settings,
+                                       std::uint32_t rank) {
+  rank_under_construction = rank;
   settings_under_construction = &settings;
   try {
     auto model = recipe.make(settings.seed);
@@ -40,8 +43,25 @@ std::unique_ptr<Model> construct_model(const detail::Recipe& recipe, const Setti
 }  // namespace
 
 const Settings* detail::construction_settings() { return settings_under_construction; }
+std::uint32_t detail::construction_rank() { return rank_under_construction; }
 
-Rank::Rank(const detail::Recipe& recipe, const Settings& settings) : recipe_(recipe), settings_(settings) {
+const Group& detail::Topology::subgroup(const std::vector<std::uint32_t>& colors) const {
+  // Each color is replaced by its first rank, so that equal divisions share one communicator.
+  std::map<std::uint32_t, std::uint32_t> first_ranks;
+  std::vector<std::uint32_t> division;
+  for (std::uint32_t other = 0; other < ranks; ++other)
+    division.push_back(first_ranks.emplace(colors.at(other), other).first->second);
+  if (first_ranks.size() == 1) return all;
+  auto [entry, is_new] = subgroups.try_emplace(division);
+  if (is_new && first_ranks.size() < ranks) {
+    int color = std::ranges::count(division, division[rank]) > 1 ? static_cast<int>(division[rank]) : -1;
+    entry->second = communicate([&] { return all.split(color).get(); });
+  }
+  return entry->second;
+}
+
+Rank::Rank(const detail::Recipe& recipe, const Settings& settings, std::uint32_t index)
+    : recipe_(recipe), settings_(settings), index_(index) {
   if (!settings_.folder.empty()) saver_ = std::make_unique<Saver>(settings_.folder);
   on_preempt([leaving = leaving_](std::chrono::milliseconds left) {
     leaving->is_asked = true;
@@ -61,7 +81,7 @@ void Rank::construct() {
   has_state_ = false;
   engine_.reset();
   model_.reset();
-  model_ = construct_model(recipe_, settings_);
+  model_ = construct_model(recipe_, settings_, index_);
   engine_ = settings_.uses_torch_engine ? recipe_.engine_factory()(*model_, settings_)
                                         : std::make_unique<HostEngine>(*model_, settings_);
   is_unused_ = true;
@@ -102,6 +122,11 @@ void Rank::connect(const Formation& formation) {
   topology_.rank = static_cast<std::uint32_t>(topology_.control.rank());
   topology_.all = formation.gpu_group.value_or(topology_.control);
   if (formation.gpu_group) topology_.all.join().get();
+  if (settings_.parallel.divides_model()) {
+    topology_.shard = shard_in_mesh(settings_, topology_.rank);
+    topology_.shards = topology_.ranks;
+    return;
+  }
 
   const std::vector<std::uint32_t>& groups = formation.shard_groups;
   topology_.replica = groups.at(topology_.rank);

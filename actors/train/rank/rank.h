@@ -72,7 +72,7 @@ struct Report {
 
 class Rank {
  public:
-  Rank(const detail::Recipe& recipe, const Settings& settings);
+  Rank(const detail::Recipe& recipe, const Settings& settings, std::uint32_t index);
   ~Rank();
 
   Prepared prepare();  // Constructs the model unless it exists.
@@ -83,7 +83,7 @@ class Rank {
 
   // All ranks call join(), then any of the methods that replace the state, and then adopt().
   Report join(const Formation& formation);
-  Report reconstruct();  // Prepares rank 0 for initialize().
+  Report reconstruct();  // Prepares initialize().
   Report initialize();
   std::vector<Slice> allocate();  // Returns the share that write() must fill.
   std::size_t write(const std::vector<Slice>& slices, const Tensor& bytes);  // Returns the number of bytes.
@@ -92,6 +92,13 @@ class Rank {
   Report load_initial_weights();
   // Completes every rank's state from the slices that the ranks hold.
   Report adopt(const Cursor& cursor, Held held);
+
+  // Local SGD. publish() writes this rank's share of the parameters into a directory, and load_mean()
+  // replaces that share with the mean of one manifest of each site. share_mean() then gives it to the
+  // replicas.
+  WrittenPart publish(const std::string& directory);
+  Report load_mean(const std::vector<std::string>& manifest_blobs);
+  Report share_mean();
 
   Report train(const Orders& orders);
   Report evaluate();
@@ -111,6 +118,7 @@ class Rank {
   // Runs `work`, and leaves the groups if it fails, so that the other ranks do not wait.
   Report together(const std::function<void(Report&)>& work);
   std::vector<Slice> share() const;
+  std::vector<Slice> share_of_parameters() const;
   void load_share(TensorSource& source);
   void begin_checkpoint(std::uint64_t checkpoint_id, Report& report);
   bool step(const Orders& orders, bool wants_to_stop, Report& report);
@@ -119,6 +127,7 @@ class Rank {
 
   detail::Recipe recipe_;
   Settings settings_;
+  std::uint32_t index_;  // Without elastic ranks, this is the rank in every formation.
   detail::Topology topology_;
   std::unique_ptr<Model> model_;
   std::unique_ptr<detail::Engine> engine_;
@@ -138,10 +147,12 @@ class Rank {
 template <>
 inline constexpr auto troupe::actor<troupe::train::Rank> =
     troupe::describe<troupe::train::Rank>("troupe::train::Rank")
-        .constructor<troupe::train::detail::Recipe, troupe::train::Settings>()
+        .constructor<troupe::train::detail::Recipe, troupe::train::Settings, std::uint32_t>()
         .methods<&troupe::train::Rank::prepare, &troupe::train::Rank::tensors, &troupe::train::Rank::holding,
                  &troupe::train::Rank::release, &troupe::train::Rank::join, &troupe::train::Rank::reconstruct,
                  &troupe::train::Rank::initialize, &troupe::train::Rank::allocate,
                  &troupe::train::Rank::write, &troupe::train::Rank::load_checkpoint,
                  &troupe::train::Rank::load_initial_weights, &troupe::train::Rank::adopt,
-                 &troupe::train::Rank::train, &troupe::train::Rank::evaluate, &troupe::train::Rank::read>();
+                 &troupe::train::Rank::publish, &troupe::train::Rank::load_mean,
+                 &troupe::train::Rank::share_mean, &troupe::train::Rank::train,
+                 &troupe::train::Rank::evaluate, &troupe::train::Rank::read>();

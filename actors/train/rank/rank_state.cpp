@@ -43,11 +43,14 @@ std::size_t Rank::write(const std::vector<Slice>& slices, const Tensor& bytes) {
   return bytes.nbytes();
 }
 
-std::vector<Slice> Rank::share() const { return share_of(engine_->tensors(), engine_->slices(), topology_); }
+std::vector<Slice> Rank::share() const {
+  return settings_.parallel.divides_model() ? share_of(engine_->slices(), engine_->copies())
+                                            : share_of(engine_->tensors(), engine_->slices(), topology_);
+}
 
 Report Rank::reconstruct() {
   return together([&](Report&) {
-    if (topology_.rank != 0 || is_unused_) return;
+    if (is_unused_ || (topology_.rank != 0 && !settings_.parallel.divides_model())) return;
     construct();
     engine_->connect(topology_);
   });
@@ -82,7 +85,9 @@ void Rank::load_share(TensorSource& source) {
     auto name = std::ranges::find_if(
         names, [&](const std::string& candidate) { return source.shapes().contains(candidate); });
     if (name != names.end())
-      engine_->write(slice, source.read(*name, slice.offset, slice.count).to(tensor.dtype).data());
+      engine_->write(slice, source.read_in_blocks(*name, tensor.column_bounds, slice.offset, slice.count)
+                                .to(tensor.dtype)
+                                .data());
   }
 }
 

@@ -1,4 +1,6 @@
 // The training loop of a rank.
+#include <sys/resource.h>
+
 #include <cmath>
 
 #include "actors/train/job_label.h"
@@ -13,6 +15,12 @@ namespace {
 constexpr int kMaxSkippedInARow = 10;
 // The torch engine's checksums cost a pass over the state, so it does not compare them in every step.
 constexpr std::uint64_t kStepsBetweenComparisons = 50;
+
+std::uint64_t peak_resident_bytes() {
+  rusage usage{};
+  ::getrusage(RUSAGE_SELF, &usage);
+  return static_cast<std::uint64_t>(usage.ru_maxrss) * 1024;
+}
 
 void count_epochs(double epochs) {
   counter("troupe_train_epochs_total", "Training epochs completed by ranks.", {{"job_id", billed_job_id()}})
@@ -99,8 +107,8 @@ bool Rank::step(const Orders& orders, bool wants_to_stop, Report& report) {
   cursor_.history.add(loss);
   if (topology_.rank == 0 || settings_.uses_torch_engine)
     report.steps.push_back({cursor_.step, loss, lr, *grad_norm, plan.size, totals.weight,
-                            std::chrono::duration<double>(*last_step_time_).count(),
-                            std::move(totals.values)});
+                            std::chrono::duration<double>(*last_step_time_).count(), std::move(totals.values),
+                            std::move(totals.sums), peak_resident_bytes()});
   return totals.stops;
 }
 

@@ -1,11 +1,24 @@
 #include "actors/train/rank/saver.h"
 
+#include <algorithm>
 #include <span>
 
 #include "actors/train/checkpoint/chunk.h"
 #include "troupe/blob.h"
 
 namespace troupe::train {
+
+std::vector<StoredTensor> combine_parts(const std::vector<WrittenPart>& parts, bool is_sharded) {
+  std::vector<StoredTensor> tensors = parts.front().tensors;
+  std::vector<WrittenChunk> chunks;
+  for (const WrittenPart& part : parts) chunks.insert(chunks.end(), part.chunks.begin(), part.chunks.end());
+  std::ranges::sort(chunks, {}, &WrittenChunk::offset);
+  for (WrittenChunk& chunk : chunks) {
+    tensors[chunk.tensor].chunks.push_back(std::move(chunk.blob));
+    if (is_sharded) tensors[chunk.tensor].offsets.push_back(chunk.offset);
+  }
+  return tensors;
+}
 
 Saver::~Saver() {
   if (thread_.joinable()) thread_.join();
@@ -18,7 +31,14 @@ void Saver::begin(WrittenPart part, const std::vector<StateTensor>& tensors, std
   part_ = std::move(part);
   for (const StateTensor& tensor : tensors) {
     if (tensor.role != TensorRole::constant)
-      part_.tensors.push_back({tensor.name, tensor.shape, {}, {}, tensor.dtype, tensor.role, tensor.aliases});
+      part_.tensors.push_back({tensor.name,
+                               tensor.shape,
+                               {},
+                               {},
+                               tensor.dtype,
+                               tensor.role,
+                               tensor.aliases,
+                               tensor.column_bounds});
   }
   copy_.resize(byte_count(tensors, chunks));
   std::byte* next = copy_.data();

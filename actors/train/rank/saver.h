@@ -34,6 +34,9 @@ struct WrittenPart {
   std::string problem;  // empty: it is whole
 };
 
+// Returns the tensors with the chunks of all parts. Only the sharded format has their offsets.
+std::vector<StoredTensor> combine_parts(const std::vector<WrittenPart>& parts, bool is_sharded);
+
 class Saver {
  public:
   explicit Saver(std::string folder) : folder_(std::move(folder)) {}

@@ -37,12 +37,16 @@ std::vector<std::int64_t> shape_of(const Tensor& tensor) {
   return {tensor.shape().begin(), tensor.shape().begin() + tensor.shape().size()};
 }
 
+void check_trainable(const std::vector<Parameter>& parameters) {
+  std::set<const void*> seen;
+  for (const Parameter& parameter : parameters) expect_trainable(parameter, seen);
+}
+
 State::State(std::vector<Parameter> parameters, const Settings& settings)
     : settings_(settings), parameters_(std::move(parameters)) {
-  std::set<const void*> seen;
+  check_trainable(parameters_);
   std::vector<std::vector<std::string>> names;
   for (const Parameter& one : parameters_) {
-    expect_trainable(one, seen);
     names.push_back({one.name});
     size_ += static_cast<std::size_t>(one.value.numel());
   }

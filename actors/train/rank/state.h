@@ -15,6 +15,8 @@
 namespace troupe::train {
 
 std::vector<std::int64_t> shape_of(const Tensor& tensor);
+// Throws InvalidArgument unless the tensors are distinct, contiguous f32 CPU tensors.
+void check_trainable(const std::vector<Parameter>& parameters);
 
 class State {
  public:

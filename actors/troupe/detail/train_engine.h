@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -30,6 +31,13 @@ struct StateTensor {
   TensorRole role = TensorRole::parameter;
   bool is_sharded = false;                // Otherwise, every rank holds all elements.
   std::vector<std::string> aliases = {};  // The other names of a tied tensor.
+  // Unless it is empty, this matrix is cut at these columns, and its elements are numbered block by block.
+  std::vector<std::int64_t> column_bounds = {};
+};
+
+// A rank's position among the ranks that hold the same slices of a tensor.
+struct Copy {
+  std::uint32_t index = 0, count = 1;
 };
 
 std::int64_t element_count(const std::vector<std::int64_t>& shape);
@@ -47,13 +55,19 @@ struct Slice {
 };
 
 // The ranks form a grid. Those of a shard group hold one copy of the state between them, and those of a
-// replica group hold the same shard. A group of one rank is Group().
+// replica group hold the same shard. A group of one rank is Group(). If the model is divided, the engine
+// forms its own groups, and `shard` only tells which ranks hold the same slices.
 struct Topology {
+  // Returns the part of `all` that has this rank's color, given the colors of all ranks. The first call with
+  // each division is collective, unless the division is trivial.
+  const Group& subgroup(const std::vector<std::uint32_t>& colors) const;
+
   std::uint32_t rank = 0, ranks = 1;
   std::uint32_t shard = 0, shards = 1;
   std::uint32_t replica = 0, replicas = 1;
   Group control;                          // All ranks, for CPU tensors.
   Group all, shard_group, replica_group;  // Over NCCL if the ranks have GPUs of their own.
+  mutable std::map<std::vector<std::uint32_t>, Group> subgroups;
 };
 
 // The global batch of a step.
@@ -79,6 +93,8 @@ std::vector<ParameterOptions> options_of_parameters(const Settings& settings,
 
 // Returns the settings while a rank constructs its model on this thread, and null otherwise.
 const Settings* construction_settings();
+// Returns the rank that is constructing its model on this thread. It is meaningful if the model is divided.
+std::uint32_t construction_rank();
 
 // Another rank has failed, or has not arrived in time.
 class CollectiveError : public std::runtime_error {
@@ -112,7 +128,7 @@ struct StepTotals {
   // Of this rank.
   double busy_seconds = 0;
   std::uint64_t samples = 0;
-  Metrics values = {};
+  Metrics values = {}, sums = {};
 };
 
 struct Checksums {
@@ -135,8 +151,8 @@ class Engine {
   // The topology stays valid until disconnect(), which is called after the rank has left its groups.
   virtual void connect(const Topology& topology) = 0;
   virtual void disconnect() = 0;
-  // Collective. Gives every rank its slices of the values that rank 0 has constructed. On rank 0, it must be
-  // the first use of the engine.
+  // Collective. Gives every rank its slices of the values that rank 0 has constructed. On rank 0, and on all
+  // ranks of a divided model, it must be the first use of the engine.
   virtual void initialize() = 0;
   // Lays out the state for the topology. The values are kept only if the rank's shard stays the same.
   virtual void allocate() = 0;
@@ -144,6 +160,8 @@ class Engine {
   // These require initialize() or allocate(). A slice may be part of one that slices() returns, and `memory`
   // is host memory with any alignment.
   virtual std::vector<Slice> slices() const = 0;
+  // Has an element for each tensor if the model is divided. Otherwise, the topology tells the copies.
+  virtual std::vector<Copy> copies() const { return {}; }
   virtual void read(const Slice& slice, void* memory) = 0;
   virtual void write(const Slice& slice, const void* memory) = 0;
   virtual void finish_writing() = 0;

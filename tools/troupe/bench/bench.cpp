@@ -21,6 +21,7 @@ std::string script_of_case(const std::string& name) {
   if (name.starts_with("job_")) return "jobs";
   if (name == "train_ddp" || name == "train_memory" || name.starts_with("train_zero3")) return "train_torch";
   if (name.starts_with("finetune_")) return "finetune";
+  if (name.starts_with("parallel_")) return "parallel";
   if (name.starts_with("data_parquet")) return "data_parquet";
   return name.starts_with("serve_llm") ? "serve_llm" : "";
 }
@@ -50,12 +51,13 @@ Run add_bench(CLI::App& app) {
     if (options->list)
       replace_process({"/bin/sh", "-c", R"(for program in "$0" "$@"; do "$program" --list || exit; done)",
                        bench, folder / "jobs", folder / "serve_llm", folder / "train_torch",
-                       folder / "data_parquet", folder / "finetune"});
+                       folder / "data_parquet", folder / "finetune", folder / "parallel"});
     if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
     std::string script = script_of_case(options->cases.front());
     if (std::ranges::any_of(options->cases, [&](const auto& name) { return script_of_case(name) != script; }))
       throw UsageError(
-          "the job_, serve_llm, data_parquet, finetune_ and libtorch cases need their own cluster; run them "
+          "the job_, serve_llm, data_parquet, finetune_, parallel_ and libtorch cases need their own "
+          "cluster; run them "
           "separately "
           "from the other cases");
     // How many far hosts a case needs, and the rate of each host's link.

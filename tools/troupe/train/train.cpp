@@ -57,6 +57,13 @@ std::vector<finetune::NodeCapacity> reserved_capacity(const TrainOptions& option
   return std::vector<finetune::NodeCapacity>(spec->nodes, {cpus, cpus, spec->resources.amount("gpu")});
 }
 
+std::uint32_t ranks_per_reserved_node(const finetune::ParallelConfig& chosen,
+                                      const finetune::NodeCapacity& node) {
+  double ranks = node.cpus / chosen.cpus.value_or(1);
+  if (double gpus = chosen.gpus.value_or(0); gpus > 0) ranks = std::min(ranks, node.gpus / gpus);
+  return static_cast<std::uint32_t>(std::min(ranks + 1e-6, 65536.0));
+}
+
 finetune::ParallelConfig fit_ranks(finetune::ParallelConfig wanted,
                                    const std::vector<finetune::NodeCapacity>& reserved) {
   double gpus = reserved.front().gpus * static_cast<double>(reserved.size());
@@ -65,6 +72,15 @@ finetune::ParallelConfig fit_ranks(finetune::ParallelConfig wanted,
   if (double needed = chosen.gpus.value_or(0) * chosen.ranks; needed > gpus)
     throw Failed(fmt::format("parallel needs {} GPUs for its {} ranks, but the job or trial has reserved {}",
                              needed, chosen.ranks, gpus));
+  if (!chosen.layout.divides_model()) return chosen;
+  // Otherwise, the ranks would wait for other resources beside the reserved ones.
+  std::size_t tensor = chosen.layout.tensor;
+  std::uint32_t per_node = ranks_per_reserved_node(chosen, reserved.front());
+  if (per_node / tensor * tensor * reserved.size() < chosen.ranks)
+    throw Failed(
+        fmt::format("parallel has {} ranks, of which {} must share a node, but the job or trial has reserved "
+                    "{} nodes for {} ranks each",
+                    chosen.ranks, tensor, reserved.size(), per_node));
   return chosen;
 }
 
@@ -80,7 +96,15 @@ int start_training(const TrainOptions& options, std::vector<std::string> overrid
   std::vector<std::string> arguments = {"run"};
   std::vector<finetune::NodeCapacity> reserved = reserved_capacity(options);
   if (!reserved.empty()) {
+    if (config.parallel.ranks == 0) {
+      config.parallel.ranks = static_cast<std::uint32_t>(
+          reserved.size() * static_cast<std::size_t>(std::max(reserved[0].gpus, 1.0)));
+      overrides.push_back(fmt::format("parallel.ranks={}", config.parallel.ranks));
+    }
     finetune::ParallelConfig chosen = fit_ranks(config.parallel, reserved);
+    if (chosen.is_automatic && chosen.ranks_per_node == 0)
+      overrides.push_back(fmt::format("parallel.ranks_per_node={}",
+                                      std::max(ranks_per_reserved_node(chosen, reserved.front()), 1U)));
     overrides.push_back(fmt::format("parallel.cpus={}", chosen.cpus.value_or(1)));
     overrides.push_back(fmt::format("parallel.gpus={}", chosen.gpus.value_or(0)));
   }

@@ -9,11 +9,14 @@
 
 #include "troupe/decoder_config.h"
 #include "troupe/torch_decoder/operations.h"
+#include "troupe/torch_parallel/expert_parallel.h"
 
 namespace troupe::finetune::detail {
 
 // Fused attention takes a batch of sequences of equal length. Documents whose lengths differ by less than a
 // factor of two are therefore padded into one batch. The padding follows each document, so no token sees it.
+//
+// The layers reach other tokens only through the virtual methods, which ShardedLayout distributes.
 class PackedLayout {
  public:
   PackedLayout(const std::vector<std::int64_t>& lengths, const DecoderConfig& config,
@@ -42,14 +45,24 @@ class PackedLayout {
     signed_sin_ = at::cat({-sin, sin}, 2).to(options.dtype());
   }
 
+  PackedLayout(const PackedLayout&) = delete;
+  PackedLayout& operator=(const PackedLayout&) = delete;
+  virtual ~PackedLayout() = default;
+
+  // These enclose the attention and the feed-forward network of each layer.
+  virtual at::Tensor enter_sublayer(const at::Tensor& x) const { return x; }
+  virtual at::Tensor leave_sublayer(const at::Tensor& y) const { return y; }
+  virtual train::MeshGroup expert_group() const { return {}; }
+  virtual at::Tensor balancing_loss(const train::Routing& /*routing*/) const { return {}; }
+
   // Applies rotary position embeddings (Su et al., 2021) to [tokens, heads, head_dim].
   at::Tensor rotate(const at::Tensor& x) const {
     return at::addcmul(x * cos_, x.roll({x.size(2) / 2}, {2}), signed_sin_);
   }
 
   // All tensors have the shape [tokens, heads, head_dim]. Keys and values may have fewer heads.
-  at::Tensor attend(const at::Tensor& queries, const at::Tensor& keys, const at::Tensor& values,
-                    std::int64_t window, double dropout) const {
+  virtual at::Tensor attend(const at::Tensor& queries, const at::Tensor& keys, const at::Tensor& values,
+                            std::int64_t window, double dropout) const {
     variable_list q = in_groups(queries);
     variable_list k = in_groups(keys);
     variable_list v = in_groups(values);
@@ -61,6 +74,12 @@ class PackedLayout {
                             .to(queries.scalar_type()));
     at::Tensor padded = outputs.size() == 1 ? outputs.front() : at::cat(outputs);
     return places_.defined() ? padded.index_select(0, places_) : padded;
+  }
+
+ protected:
+  void keep_rotations_of(const at::Tensor& tokens) {
+    cos_ = cos_.index_select(0, tokens);
+    signed_sin_ = signed_sin_.index_select(0, tokens);
   }
 
  private:

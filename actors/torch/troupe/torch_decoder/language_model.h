@@ -8,54 +8,21 @@
 
 #include "troupe/data.h"
 #include "troupe/finetune.h"
-#include "troupe/torch_decoder.h"
-#include "troupe/torch_model.h"
+#include "troupe/torch_parallel.h"
+#include "troupe/torch_parallel_decoder.h"
 
 namespace troupe::finetune::detail {
 
-// Rows without their padding.
-struct PackedBatch {
-  explicit PackedBatch(const data::TrainingBatch& rows) {
-    auto ids = rows.tokens.span<const std::int32_t>();
-    auto positions = rows.positions.span<const std::int32_t>();
-    auto is_used = rows.mask.span<const bool>();
-    auto is_target = rows.loss_mask.span<const bool>();
-    for (std::size_t i = 0; i < ids.size(); ++i) {
-      if (!is_used[i]) continue;
-      if (positions[i] == 0) {
-        lengths.push_back(0);
-      } else if (is_target[i]) {
-        predictors.push_back(std::ssize(tokens) - 1);
-        targets.push_back(ids[i]);
-      }
-      tokens.push_back(ids[i]);
-      ++lengths.back();
-    }
+inline PackedBatch pack_rows(const data::TrainingBatch& rows) {
+  auto ids = rows.tokens.span<const std::int32_t>();
+  auto positions = rows.positions.span<const std::int32_t>();
+  auto is_used = rows.mask.span<const bool>();
+  auto is_target = rows.loss_mask.span<const bool>();
+  PackedBatch batch;
+  for (std::size_t i = 0; i < ids.size(); ++i) {
+    if (is_used[i]) batch.add(ids[i], positions[i], is_target[i]);
   }
-
-  std::vector<std::int64_t> tokens, lengths;
-  std::vector<std::int64_t> predictors, targets;  // The token at each index predicts the target.
-};
-
-// Counts the matrix products of the forward and backward passes, without recomputation and adapters
-// (Chowdhery et al., 2022, appendix B). Attention counts only the pairs of tokens that the masks allow.
-inline double count_flops(const ModelSpec& spec, const PackedBatch& batch) {
-  const DecoderConfig& config = spec.decoder;
-  std::int64_t per_layer =
-      config.hidden_size *
-      (2 * (config.heads + config.kv_heads) * config.head_dim + config.experts +
-       3 * config.intermediate_size * std::max<std::int64_t>(config.experts_per_token, 1));
-  double products =
-      static_cast<double>(per_layer * config.layers) * static_cast<double>(batch.tokens.size()) +
-      static_cast<double>(config.hidden_size * config.vocab_size) * static_cast<double>(batch.targets.size());
-  double pairs = 0;
-  for (std::int64_t window : config.windows) {
-    for (std::int64_t length : batch.lengths) {
-      std::int64_t seen = window > 0 ? std::min(window, length) : length;
-      pairs += static_cast<double>(seen * (seen + 1) / 2 + (length - seen) * seen);
-    }
-  }
-  return (spec.lora ? 4 : 6) * products + 12 * pairs * static_cast<double>(config.heads * config.head_dim);
+  return batch;
 }
 
 // Returns the FLOP/s of the fastest of a few large matrix products.
@@ -74,38 +41,64 @@ inline double measure_peak_flops(const at::TensorOptions& options) {
   return peak;
 }
 
-class LanguageModel : public train::TorchModel {
+class LanguageModel : public train::ParallelModel {
  public:
   explicit LanguageModel(const ModelSpec& spec)
       : LanguageModel(spec, std::make_shared<Decoder>(spec.decoder, options_of(spec))) {}
 
   std::uint64_t samples() const override { return rows_.rows(); }
 
-  torch::Tensor loss(const torch::Tensor& /*samples*/) override {
-    const std::vector<std::uint64_t>& rows = current_batch().samples;
-    PackedBatch batch(rows_.take_for_training(rows));
-    set_loss_weight(static_cast<double>(batch.targets.size()));
-    log_value("rows", static_cast<double>(rows.size()));
-    log_value("tokens", static_cast<double>(batch.tokens.size()));
-    log_value("flops", count_flops(spec_, batch));
+  torch::Tensor forward_stage(std::uint32_t stage, const torch::Tensor& input,
+                              const torch::Tensor& /*samples*/) override {
+    // No activation is replicated, so each rank needs dropout masks of its own.
+    if (mesh().ranks() > 1)
+      at::manual_seed(order::mix(order::mix(current_batch().seed, stage), mesh().rank()));
+    PackedBatch batch = pack_rows(rows_.take_for_training(current_batch().samples));
+    StageOutput output = decoder_.forward_stage(stage, input, batch);
+    if (output.balancing_loss.defined()) add_auxiliary_loss(output.balancing_loss);
+    if (!mesh().is_last_stage(stage)) return output.value;
+    set_loss_weight(static_cast<double>(output.targets));
     log_value("peak_flops", peak_flops_);
-    return loss_of(batch);
+    if (mesh().context().rank() == 0) {
+      log_sum("tokens", static_cast<double>(batch.tokens.size()));
+      log_sum("flops",
+              count_flops(spec_.decoder, spec_.lora.has_value(), batch.lengths, std::ssize(batch.targets)));
+    }
+    return output.value;
   }
 
+  // The data ranks of a mesh take turns. They must all run equally often, so the last round has fillers.
   train::Metrics evaluate() override {
-    at::NoGradGuard no_gradients;
     const data::Prepared& validation = validation_rows_.value();
-    double sum = 0;
-    double count = 0;
-    for (std::uint64_t begin = 0; begin < validation.rows(); begin += spec_.micro_batch_size) {
-      std::vector<std::uint64_t> rows(
-          std::min<std::uint64_t>(spec_.micro_batch_size, validation.rows() - begin));
-      std::iota(rows.begin(), rows.end(), begin);
-      PackedBatch batch(validation.take_for_training(rows));
-      sum += loss_of(batch).item<double>();
-      count += static_cast<double>(batch.targets.size());
+    const train::MeshGroup& replicas = mesh().data();
+    std::uint64_t size = spec_.micro_batch_size;
+    at::Tensor totals = at::zeros({2}, at::kDouble);
+    for (std::uint64_t round = 0; round < validation.rows();
+         round += size * static_cast<std::uint64_t>(replicas.size())) {
+      std::uint64_t begin = round + size * static_cast<std::uint64_t>(replicas.rank());
+      bool counts = begin < validation.rows();
+      std::vector<std::uint64_t> rows(counts ? std::min(size, validation.rows() - begin) : 1);
+      std::iota(rows.begin(), rows.end(), counts ? begin : 0);
+      PackedBatch batch = pack_rows(validation.take_for_training(rows));
+      StageOutput output;
+      at::Tensor loss = run_stages([&](std::uint32_t stage, const at::Tensor& input) {
+        output = decoder_.forward_stage(stage, input, batch);
+        return output.value;
+      });
+      if (counts && loss.defined())
+        totals += at::tensor({loss.item<double>(), static_cast<double>(output.targets)}, at::kDouble);
     }
-    return {{"val_loss", sum / count}};
+    totals = train::all_reduce(mesh().all(), totals);
+    return {{"val_loss", (totals[0] / totals[1]).item<double>()}};
+  }
+
+  std::int64_t sequence_length(std::uint64_t sample) const override {
+    return std::ranges::count(rows_.take_for_training({&sample, 1}).mask.span<const bool>(), true);
+  }
+
+  train::SequenceCostModel sequence_costs() override {
+    return estimate_sequence_costs(spec_, mesh().layout(), peak_flops_,
+                                   mesh().measure_all_to_all(options_of(spec_).device));
   }
 
  private:
@@ -120,23 +113,17 @@ class LanguageModel : public train::TorchModel {
   }
 
   LanguageModel(const ModelSpec& spec, const std::shared_ptr<Decoder>& decoder)
-      : TorchModel(decoder),
+      : ParallelModel(decoder),
         spec_(spec),
-        decoder_(decoder),
+        decoder_(decoder, mesh(), spec.plan),
         rows_(spec.train_rows),
         peak_flops_(measure_peak_flops(at::TensorOptions(type_of(spec)).device(options_of(spec).device))) {
     if (!spec.validation_rows.empty()) validation_rows_.emplace(spec.validation_rows);
     for (const auto& layer : decoder->layers()) add_block(layer);
   }
 
-  at::Tensor loss_of(const PackedBatch& batch) {
-    at::Tensor hidden = decoder_->forward(at::tensor(batch.tokens, at::kLong), batch.lengths);
-    at::Tensor predictors = at::tensor(batch.predictors, at::kLong).to(hidden.device());
-    return decoder_->loss(hidden.index_select(0, predictors), at::tensor(batch.targets, at::kLong));
-  }
-
   ModelSpec spec_;
-  std::shared_ptr<Decoder> decoder_;
+  ParallelDecoder decoder_;
   data::Prepared rows_;
   std::optional<data::Prepared> validation_rows_;
   double peak_flops_;

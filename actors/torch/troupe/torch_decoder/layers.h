@@ -9,6 +9,7 @@
 #include <cmath>
 #include <memory>
 #include <string>
+#include <tuple>
 
 #include "troupe/torch_decoder/attention.h"
 #include "troupe/torch_engine/deferred.h"
@@ -80,13 +81,16 @@ class Projection : public DecoderPart {
         a_ && dropout_ > 0 && is_training()
             ? product(x, weight_).add(product(product(at::dropout(x, dropout_, true), *a_), *b_), scale_)
             : AdaptedProduct::apply(x, weight_, a_, b_, scale_);
-    return bias_.defined() ? y + bias_.to(y.scalar_type()) : y;
+    return bias_.defined() ? y.add(bias_.to(y.scalar_type()), bias_share_) : y;
   }
+
+  // If the outputs of several ranks are summed, each of them adds a share of the bias.
+  void set_bias_share(double share) { bias_share_ = share; }
 
  private:
   at::Tensor weight_, bias_;
   std::optional<at::Tensor> a_, b_;
-  double scale_ = 0, dropout_ = 0;
+  double scale_ = 0, dropout_ = 0, bias_share_ = 1;
 };
 
 class SelfAttention : public torch::nn::Module {
@@ -142,7 +146,7 @@ class FeedForward : public torch::nn::Module {
   std::shared_ptr<Projection> gate_, up_, down_;
 };
 
-// Jiang et al., 2024. An expert without tokens also runs, so that all experts have a gradient in every step.
+// Jiang et al., 2024.
 class SparseExperts : public DecoderPart {
  public:
   SparseExperts(const DecoderConfig& config, const DecoderOptions& options)
@@ -155,16 +159,14 @@ class SparseExperts : public DecoderPart {
           list->register_module(std::to_string(i), std::make_shared<FeedForward>(config, options)));
   }
 
-  at::Tensor forward(const at::Tensor& x) {
-    auto [weights, choices] = at::softmax(product(x, router_), 1, at::kFloat).topk(per_token_, 1);
-    at::Tensor shares = (weights / weights.sum(at::IntArrayRef{1}, true)).unsqueeze(2);
-    at::Tensor order = choices.flatten().argsort(true, 0, false);
-    at::Tensor counts = at::bincount(choices.flatten(), {}, std::ssize(experts_)).cpu();
-    variable_list parts = x.index_select(0, at::floor_divide(order, per_token_))
-                              .split_with_sizes({counts.data_ptr<std::int64_t>(), experts_.size()});
-    for (std::size_t i = 0; i < parts.size(); ++i) parts[i] = experts_[i]->forward(parts[i]);
-    at::Tensor by_token = at::cat(parts).index_select(0, order.argsort()).unflatten(0, {-1, per_token_});
-    return (by_token * shares).sum(1).to(x.scalar_type());
+  // Also returns the balancing loss, if the layout computes it.
+  std::tuple<at::Tensor, at::Tensor> forward(const at::Tensor& x, const PackedLayout& layout) {
+    train::Routing routing = train::route_top_k(product(x, router_), per_token_);
+    at::Tensor imbalance = layout.balancing_loss(routing);
+    auto expert = [&](std::int64_t index, const at::Tensor& rows) {
+      return experts_[static_cast<std::size_t>(index)]->forward(rows);
+    };
+    return {train::apply_experts(layout.expert_group(), x, routing, expert), imbalance};
   }
 
  private:
@@ -186,11 +188,16 @@ class DecoderLayer : public DecoderPart {
       dense_ = register_module("mlp", std::make_shared<FeedForward>(config, options));
   }
 
-  at::Tensor forward(const at::Tensor& x, const std::shared_ptr<const PackedLayout>& layout) {
+  // Returns the hidden states and the balancing loss, which may be undefined.
+  std::tuple<at::Tensor, at::Tensor> forward(const at::Tensor& x,
+                                             const std::shared_ptr<const PackedLayout>& layout) {
     WithoutAutocast explicit_types;
-    at::Tensor attended = x + attention_->forward(RmsNorm::apply(x, first_norm_, epsilon_), *layout);
-    at::Tensor normalized = RmsNorm::apply(attended, second_norm_, epsilon_);
-    return attended + (dense_ ? dense_->forward(normalized) : experts_->forward(normalized));
+    at::Tensor input = layout->enter_sublayer(RmsNorm::apply(x, first_norm_, epsilon_));
+    at::Tensor attended = x + layout->leave_sublayer(attention_->forward(input, *layout));
+    input = layout->enter_sublayer(RmsNorm::apply(attended, second_norm_, epsilon_));
+    auto [output, imbalance] =
+        dense_ ? std::tuple(dense_->forward(input), at::Tensor()) : experts_->forward(input, *layout);
+    return {attended + layout->leave_sublayer(output), imbalance};
   }
 
  private:

@@ -12,6 +12,8 @@
 #include <algorithm>
 #include <optional>
 
+#include "troupe/torch_parallel/tensor_parallel.h"
+
 #if defined(__aarch64__)
 #include <sys/auxv.h>
 #endif
@@ -121,13 +123,20 @@ struct SwiGlu : torch::autograd::Function<SwiGlu> {
   }
 };
 
-// Sums the cross entropy of the logits x W^T. It holds the logits of only some tokens at a time, and
+struct Vocabulary {
+  train::MeshGroup ranks;  // Each of them has its local_range() of the rows of the weight.
+  std::int64_t size = 0;
+};
+
+// Sums the cross entropy of the logits x W^T over the targets in this rank's part of the vocabulary. Its
+// gradients are those of the sum over all ranks. It holds the logits of only some tokens at a time, and
 // therefore computes the gradients in the forward pass.
 struct ChunkedCrossEntropy : torch::autograd::Function<ChunkedCrossEntropy> {
   static at::Tensor forward(AutogradContext* context, const at::Tensor& x, const at::Tensor& weight,
-                            const at::Tensor& targets, bool needs_gradients) {
+                            const at::Tensor& targets, const Vocabulary& vocabulary, bool needs_gradients) {
     std::int64_t max_logits = std::int64_t{1} << (x.is_cpu() ? 23 : 27);
-    std::int64_t chunk = std::max<std::int64_t>(max_logits / weight.size(0), 1);
+    std::int64_t chunk = std::max<std::int64_t>(max_logits * vocabulary.ranks.size() / vocabulary.size, 1);
+    train::Range own = train::local_range(vocabulary.ranks, vocabulary.size);
     at::ScalarType type = product_type(x);
     at::Tensor matrix = weight.to(type);
     at::TensorOptions floats = x.options().dtype(at::kFloat);
@@ -138,11 +147,22 @@ struct ChunkedCrossEntropy : torch::autograd::Function<ChunkedCrossEntropy> {
     for (std::int64_t begin = 0; begin < x.size(0); begin += chunk) {
       at::Tensor input = x.slice(0, begin, begin + chunk).to(type);
       at::Tensor wanted = targets.slice(0, begin, begin + chunk).unsqueeze(1);
-      at::Tensor scores = at::log_softmax(at::mm(input, matrix.t()), 1, at::kFloat);
+      at::Tensor logits = at::mm(input, matrix.t());
+      at::Tensor scores = at::log_softmax(logits, 1, at::kFloat);
+      if (vocabulary.ranks.size() > 1) {
+        at::Tensor normalizer = logits.narrow(1, 0, 1).to(at::kFloat) - scores.narrow(1, 0, 1);
+        scores += normalizer - train::logsumexp_over_ranks(vocabulary.ranks, normalizer);
+      }
+      logits.reset();
+      at::Tensor is_foreign = train::detail::is_foreign_token(wanted, own, vocabulary.size);
+      wanted = (wanted - own.begin).masked_fill_(is_foreign, 0);
       at::Tensor of_wanted = scores.gather(1, wanted);
-      loss -= of_wanted.sum();
+      loss -= of_wanted.masked_fill(is_foreign, 0).sum();
       if (!needs_gradients) continue;
-      at::Tensor of_logits = scores.exp_().scatter_(1, wanted, of_wanted.expm1()).to(type);
+      at::Tensor of_logits =
+          scores.exp_()
+              .scatter_(1, wanted, at::where(is_foreign, of_wanted.exp(), of_wanted.expm1()))
+              .to(type);
       of_x.slice(0, begin, begin + chunk).copy_(at::mm(of_logits, matrix));
       if (of_weight.defined()) of_weight += at::mm(of_logits.t(), input);
     }
@@ -153,8 +173,15 @@ struct ChunkedCrossEntropy : torch::autograd::Function<ChunkedCrossEntropy> {
   static variable_list backward(AutogradContext* context, const variable_list& gradients) {
     variable_list saved = context->get_saved_variables();
     return {saved[0] * gradients[0], saved[1].defined() ? saved[1] * gradients[0] : at::Tensor(),
-            at::Tensor(), at::Tensor()};
+            at::Tensor(), at::Tensor(), at::Tensor()};
   }
 };
+
+inline at::Tensor cross_entropy(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& targets,
+                                const Vocabulary& vocabulary) {
+  WithoutAutocast explicit_types;
+  return train::all_reduce(vocabulary.ranks, ChunkedCrossEntropy::apply(x, weight, targets, vocabulary,
+                                                                        at::GradMode::is_enabled()));
+}
 
 }  // namespace troupe::finetune::detail

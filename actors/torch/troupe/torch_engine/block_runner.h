@@ -79,7 +79,6 @@ class BlockRunner {
     sequence_hash_ = order::mix(sequence_hash_, 2 * *block + (at::GradMode::is_enabled() ? 1 : 0));
     if (!at::GradMode::is_enabled()) return outputs;
     calls_.push_back(*block);
-    unvisited_ = calls_.size();
     TensorList sources = differentiable(outputs);
     return attach_backward(std::move(outputs), sources,
                            [this, call = calls_.size() - 1](TensorList gradients) {
@@ -87,6 +86,15 @@ class BlockRunner {
                              visit_down_to(call);
                              return gradients;
                            });
+  }
+
+  // In a pipeline, other micro-batches run between the two passes of a micro-batch, which therefore keeps its
+  // calls.
+  using Calls = std::vector<std::size_t>;
+  Calls take_calls() { return std::exchange(calls_, {}); }
+  void resume(Calls calls) {
+    calls_ = std::move(calls);
+    unvisited_ = calls_.size();
   }
 
   // Also visits the calls that no gradient has reached on this rank, because other ranks may have.
@@ -97,11 +105,17 @@ class BlockRunner {
   }
 
  private:
+  // Experts can be whole although the rest of their block is sharded.
+  std::vector<std::size_t> sharded_buckets(std::size_t block) const {
+    std::vector<std::size_t> buckets = buckets_of_[block];
+    std::erase_if(buckets, [&](std::size_t index) { return !state_.buckets[index].gathers_on_demand; });
+    return buckets;
+  }
+
   std::optional<std::size_t> sharded_block(const ModulePointer& module) const {
     auto found = index_of_.find(module.get());
-    if (found == index_of_.end() || buckets_of_[found->second].empty()) return std::nullopt;
-    return state_.buckets[buckets_of_[found->second].front()].gathers_on_demand ? std::optional(found->second)
-                                                                                : std::nullopt;
+    if (found == index_of_.end()) return std::nullopt;
+    return sharded_buckets(found->second).empty() ? std::nullopt : std::optional(found->second);
   }
 
   TensorList forward(const ModulePointer& module, const BlockFunction& function,
@@ -129,8 +143,8 @@ class BlockRunner {
     reducer_.settle();
     release_all_but(block, prefetched);
     start_gather(block);
-    channels_.shard.wait();
-    for (std::size_t index : buckets_of_[block]) {
+    channels_.wait_for_shards();
+    for (std::size_t index : sharded_buckets(block)) {
       Bucket& bucket = state_.buckets[index];
       bucket.set_memory(bucket.gathered.data_ptr());
       for (std::size_t weight : bucket.weights) state_.weights[weight].point_to(state_.weights[weight].view);
@@ -141,7 +155,7 @@ class BlockRunner {
 
   void detach() {
     if (!attached_) return;
-    for (std::size_t index : buckets_of_[*attached_]) {
+    for (std::size_t index : sharded_buckets(*attached_)) {
       const Bucket& bucket = state_.buckets[index];
       for (std::size_t weight : bucket.weights)
         state_.weights[weight].point_to(state_.weights[weight].placeholder);
@@ -151,11 +165,11 @@ class BlockRunner {
   }
 
   void start_gather(std::size_t block) {
-    for (std::size_t index : buckets_of_[block]) {
+    for (std::size_t index : sharded_buckets(block)) {
       Bucket& bucket = state_.buckets[index];
       if (bucket.gathered.defined()) continue;
       bucket.gathered = pool_.take(bucket.size, bucket.options);
-      channels_.shard.all_gather(bucket.shard, bucket.gathered);
+      bucket.sharing->shard_channel.all_gather(bucket.shard, bucket.gathered);
     }
   }
 
@@ -175,8 +189,7 @@ class BlockRunner {
   at::ScalarType autocast_;
   bool is_training_ = false, has_run_ = false;
   std::optional<std::size_t> attached_;
-  std::vector<std::size_t>
-      calls_;                  // The blocks of the current micro-batch, in the order of the forward pass.
+  Calls calls_;                // The blocks of the current micro-batch, in the order of the forward pass.
   std::size_t unvisited_ = 0;  // The backward pass has not reached this many calls.
   std::uint64_t sequence_hash_ = 0;
 };

@@ -8,6 +8,7 @@
 #include <array>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -15,6 +16,7 @@
 
 #include "troupe/detail/train_engine.h"
 #include "troupe/torch_engine/module_state.h"
+#include "troupe/torch_engine/sharing.h"
 
 namespace troupe::train::detail {
 
@@ -25,20 +27,53 @@ inline std::int64_t round_up(std::int64_t value, std::int64_t multiple) {
   return (value + multiple - 1) / multiple * multiple;
 }
 
+// `shape` and `count` describe the rank's part of the parameter.
 struct Weight : NamedTensor {
-  explicit Weight(NamedTensor entry)
-      : NamedTensor(std::move(entry)), shape(tensors.front().sizes().vec()), count(tensors.front().numel()) {
+  Weight(NamedTensor entry, const DeviceMesh& mesh)
+      : NamedTensor(std::move(entry)),
+        placement(mesh.placement_of(tensors)),
+        full_shape(tensors.front().sizes().vec()),
+        shape(full_shape) {
     is_trainable =
         std::ranges::any_of(tensors, [](const at::Tensor& tensor) { return tensor.requires_grad(); });
+    if (mesh.layout().pipeline == 1) placement.stages = {0};
+    if (placement.stages.empty())
+      reject("in a pipeline, every parameter needs a stage, but " + name() +
+             " has none; call assign_to_stage()");
+    for (std::uint32_t stage : placement.stages) kind.pipeline_ranks.insert(stage % mesh.layout().pipeline);
+    is_local = kind.pipeline_ranks.contains(mesh.position().pipeline) &&
+               placement.expert_rank.value_or(mesh.position().expert) == mesh.position().expert;
+    if (kind.pipeline_ranks.size() == 1) kind.pipeline_ranks.clear();
+    kind.is_expert = placement.expert_rank.has_value();
+    kind.is_split = !placement.bounds.empty();
+    if (kind.is_split) {
+      auto dimension = static_cast<std::size_t>(placement.dimension);
+      first_index = placement.bounds[mesh.position().tensor];
+      shape[dimension] = placement.bounds[mesh.position().tensor + 1] - first_index;
+      first_element = element_count(full_shape) / full_shape[dimension] * first_index;
+    }
+    count = element_count(shape);
+    largest_count =
+        kind.is_split ? element_count(full_shape) / placement.bounds.back() * placement.bounds[1] : count;
   }
 
+  at::Tensor local_part(const at::Tensor& whole) const {
+    if (!kind.is_split) return whole;
+    return whole.narrow(placement.dimension, first_index,
+                        shape[static_cast<std::size_t>(placement.dimension)]);
+  }
   void point_to(const at::Tensor& memory) const {
     for (const at::Tensor& tensor : tensors) tensor.set_data(memory);
   }
 
-  std::vector<std::int64_t> shape;
-  std::int64_t count;
-  bool is_trainable = false;
+  Placement placement;
+  SharingKind kind;
+  std::vector<std::int64_t> full_shape, shape;
+  std::int64_t count = 0, largest_count = 0;        // The latter is that of tensor rank 0.
+  std::int64_t first_index = 0, first_element = 0;  // In the split dimension, and in the StateTensor.
+  bool is_trainable = false, is_sharded = false;
+  at::ScalarType master_type = at::kFloat;
+  bool is_local = true;  // Otherwise, only other ranks hold it, and the remaining members are unused.
   std::size_t bucket = 0;
   std::int64_t offset = 0;  // In the bucket.
   at::Tensor view;          // Of the bucket's `whole`.
@@ -50,13 +85,20 @@ struct Overlap {
   std::int64_t in_weight = 0, in_shard = 0, count = 0;
 };
 
+// The stage of the buckets whose parameters belong to several stages. They are reduced at the end of a step.
+inline constexpr std::uint32_t kSeveralStages = UINT32_MAX;
+
 struct Bucket {
+  Sharing* sharing = nullptr;
+  std::uint32_t stage = 0;
   std::vector<std::size_t> weights;
   std::optional<std::size_t> block;  // Set only at stage 3.
   bool is_trainable = false, is_sharded = false;
   at::TensorOptions options;  // Of the values that the module computes with.
   at::ScalarType master_type = at::kFloat, gradient_type = at::kFloat;
   std::int64_t used = 0;  // The elements without the padding at the end.
+  // The same on the tensor rank with the largest parts. It decides where the bucket ends on all tensor ranks.
+  std::int64_t largest_used = 0;
 
   // The rest depends on the topology.
   std::int64_t size = 0, shard_begin = 0, shard_size = 0;
@@ -89,34 +131,45 @@ inline bool is_recurrent(const std::string& name) {
 }
 
 // Assigns the weights to buckets, in the order of their registration.
-inline std::vector<Bucket> plan_buckets(std::vector<Weight>& weights, const Settings& settings) {
+inline std::vector<Bucket> plan_buckets(std::vector<Weight>& weights, const Settings& settings,
+                                        Channels& channels) {
   std::vector<Bucket> buckets;
-  std::map<std::tuple<std::optional<std::size_t>, std::string, at::ScalarType, at::ScalarType, bool>,
+  using Types = std::tuple<std::string, at::ScalarType, at::ScalarType, bool>;
+  std::map<std::tuple<std::optional<std::size_t>, Types, const Sharing*, std::set<std::uint32_t>>,
            std::size_t>
       open;
   for (std::size_t index = 0; index < weights.size(); ++index) {
     Weight& weight = weights[index];
     const at::Tensor& tensor = weight.tensors.front();
     Bucket bucket;
-    if (settings.zero_stage == 3 && tensor.is_floating_point()) bucket.block = weight.block;
+    bucket.sharing = &channels.sharing(weight.kind);
+    bucket.stage = weight.placement.stages.size() == 1 ? *weight.placement.stages.begin() : kSeveralStages;
+    if (settings.zero_stage == 3 && tensor.is_floating_point() && bucket.stage != kSeveralStages)
+      bucket.block = weight.block;
     bucket.is_trainable = weight.is_trainable;
     bucket.is_sharded = bucket.block || (settings.zero_stage > 0 && weight.is_trainable);
     at::ScalarType type = tensor.scalar_type();
     bucket.master_type = weight.is_trainable && type != at::kDouble ? at::kFloat : type;
+    weight.is_sharded = bucket.is_sharded;
+    weight.master_type = bucket.master_type;
+    if (!weight.is_local) continue;
     // Biases and the weights of norms stay in f32. cuDNN requires one type for all weights of an RNN.
     if (settings.mixed_precision != MixedPrecision::unchanged && weight.is_trainable && tensor.dim() >= 2 &&
         !is_recurrent(weight.name()))
       type = autocast_type(settings);
     bucket.options = at::TensorOptions(type).device(tensor.device());
-    bucket.gradient_type = settings.pieces > 1 ? bucket.master_type : type;
+    bucket.gradient_type =
+        settings.pieces > 1 || settings.parallel.flexible_context ? bucket.master_type : type;
 
     std::int64_t padded = round_up(std::max<std::int64_t>(weight.count, 1), kElementAlignment);
+    std::int64_t largest = round_up(std::max<std::int64_t>(weight.largest_count, 1), kElementAlignment);
+    Types types(tensor.device().str(), type, bucket.master_type, weight.is_trainable);
     auto [entry, is_new] = open.emplace(
-        std::tuple(bucket.block, tensor.device().str(), type, bucket.master_type, weight.is_trainable),
-        buckets.size());
-    bool is_full = !is_new && !bucket.block &&
-                   static_cast<std::uint64_t>(buckets[entry->second].used + padded) * at::elementSize(type) >
-                       settings.bucket_bytes;
+        std::tuple(bucket.block, types, bucket.sharing, weight.placement.stages), buckets.size());
+    bool is_full =
+        !is_new && !bucket.block &&
+        static_cast<std::uint64_t>(buckets[entry->second].largest_used + largest) * at::elementSize(type) >
+            settings.bucket_bytes;
     if (is_new || is_full) {
       entry->second = buckets.size();
       buckets.push_back(std::move(bucket));
@@ -124,14 +177,14 @@ inline std::vector<Bucket> plan_buckets(std::vector<Weight>& weights, const Sett
     weight.bucket = entry->second;
     weight.offset = buckets[weight.bucket].used;
     buckets[weight.bucket].used += padded;
+    buckets[weight.bucket].largest_used += largest;
     buckets[weight.bucket].weights.push_back(index);
   }
   return buckets;
 }
 
-// Replaces the bucket's tensors with zeros for this topology.
-inline void allocate_bucket(Bucket& bucket, std::vector<Weight>& weights, const Settings& settings,
-                            const Topology& topology) {
+// Replaces the bucket's tensors with zeros for its current sharing.
+inline void allocate_bucket(Bucket& bucket, std::vector<Weight>& weights, const Settings& settings) {
   for (std::size_t index : bucket.weights) {
     Weight& weight = weights[index];
     if (!weight.placeholder.defined() && at::isFloatingType(bucket.master_type))
@@ -143,12 +196,12 @@ inline void allocate_bucket(Bucket& bucket, std::vector<Weight>& weights, const 
                              &bucket.master, &bucket.gradient, &bucket.first_moment, &bucket.second_moment})
     tensor->reset();
 
-  std::int64_t shards = bucket.is_sharded ? topology.shards : 1;
+  std::int64_t shards = bucket.is_sharded ? bucket.sharing->shards : 1;
   bucket.size = round_up(bucket.used, shards * kElementAlignment);
   bucket.shard_size = bucket.size / shards;
-  bucket.shard_begin = shards > 1 ? topology.shard * bucket.shard_size : 0;
+  bucket.shard_begin = shards > 1 ? bucket.sharing->shard * bucket.shard_size : 0;
   bucket.gathers_on_demand = bucket.block && shards > 1;
-  bucket.keeps_whole_gradient = settings.zero_stage < 2 || shards == 1;
+  bucket.keeps_whole_gradient = settings.zero_stage < 2 || shards == 1 || bucket.stage == kSeveralStages;
   auto zero_shard = [&](at::ScalarType type) {
     return at::zeros({bucket.shard_size}, bucket.options.dtype(type));
   };

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <algorithm>
-#include <chrono>
 #include <cmath>
 #include <optional>
 #include <set>
@@ -12,10 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "troupe/torch_engine/block_runner.h"
 #include "troupe/torch_engine/optimizer.h"
-#include "troupe/torch_engine/prefetcher.h"
-#include "troupe/torch_engine/step_sums.h"
+#include "troupe/torch_engine/pass_runner.h"
 
 namespace troupe::train::detail {
 
@@ -25,14 +22,18 @@ class TorchEngine : public Engine {
       : hooks_(std::move(hooks)),
         settings_(settings),
         modes_(hooks_.module),
-        state_(*hooks_.module, hooks_.blocks, std::move(deferred), settings),
+        channels_(hooks_.mesh),
+        state_(hooks_, std::move(deferred), settings, channels_),
         reducer_(state_, channels_, pool_, settings),
         runner_(state_, channels_, pool_, reducer_, hooks_.blocks, settings),
         optimizer_(state_, settings),
-        prefetcher_(hooks_.prefetch, state_.device) {
+        prefetcher_(hooks_.prefetch, state_.device),
+        batcher_(hooks_, settings_) {
     scales_loss_ = settings.mixed_precision == MixedPrecision::fp16 ||
-                   std::ranges::any_of(state_.buckets, [](const Bucket& bucket) {
-                     return bucket.is_trainable && bucket.options.dtype() == at::kHalf;
+                   std::ranges::any_of(state_.weights, [&](const Weight& weight) {
+                     return weight.is_trainable && weight.tensors.front().scalar_type() == at::kHalf &&
+                            (settings.mixed_precision == MixedPrecision::unchanged ||
+                             weight.shape.size() < 2 || is_recurrent(weight.name()));
                    });
     check_setup();
   }
@@ -42,12 +43,14 @@ class TorchEngine : public Engine {
 
   void connect(const Topology& topology) override {
     topology_ = &topology;
-    channels_.all.open(topology.all, topology.ranks);
-    channels_.shard.open(topology.shard_group, topology.shards);
-    channels_.replica.open(topology.replica_group, topology.replicas);
+    reducer_.forget_passes();
+    channels_.connect(topology, settings_.zero_stage > 0);
+    if (settings_.parallel.pipeline > 1) hooks_.link->connect(topology, state_.device);
   }
   void disconnect() override {
-    for (Channel* channel : {&channels_.all, &channels_.shard, &channels_.replica}) channel->drain();
+    channels_.drain();
+    hooks_.link->drain();
+    batcher_.disconnect();
     runner_.reset(false);
   }
 
@@ -62,6 +65,7 @@ class TorchEngine : public Engine {
     state_.allocate(*topology_);
   }
   std::vector<Slice> slices() const override { return state_.slices(); }
+  std::vector<Copy> copies() const override { return state_.copies(*topology_); }
   void read(const Slice& slice, void* memory) override {
     at::Tensor bytes = state_.bytes_of(slice);
     at::from_blob(memory, bytes.sizes(), at::kByte).copy_(bytes);
@@ -108,14 +112,15 @@ class TorchEngine : public Engine {
   // All ranks take part only if rank 0 needs their shards.
   Metrics evaluate() override {
     prefetcher_.wait();
+    batcher_.wait();
+    hooks_.mesh->select_context(hooks_.mesh->layout().context_size(hooks_.mesh->ranks()));
     prepare_module(false);
     Metrics metrics;
-    if (topology_->rank == 0 || runner_.has_sharded_blocks()) {
-      metrics = evaluate_module();
-    }
+    if (topology_->rank == 0 || needs_all_ranks()) metrics = evaluate_module();
     channels_.confirm();
     Flags no_flags;
-    if (runner_.has_sharded_blocks() && !StepSums().all_reduce(*topology_, no_flags, runner_.sequence_hash()))
+    if (needs_all_ranks() &&
+        !StepSums().all_reduce(*topology_, *hooks_.mesh, no_flags, runner_.sequence_hash()))
       reject_different_blocks();
     return metrics;
   }
@@ -132,7 +137,11 @@ class TorchEngine : public Engine {
         "did not");
   }
 
+  bool needs_all_ranks() const { return runner_.has_sharded_blocks() || settings_.parallel.divides_model(); }
+
   void check_setup() {
+    if (hooks_.mesh->layout() != settings_.parallel)
+      reject("parallel() requires a model that derives from ParallelModel; see <troupe/torch_parallel.h>");
     if (!TROUPE_TORCH_AT_LEAST_2_4 && settings_.mixed_precision == MixedPrecision::fp16 &&
         state_.device.is_cpu())
       reject("MixedPrecision::fp16 on a CPU requires libtorch 2.4 or later, got " TORCH_VERSION);
@@ -141,7 +150,7 @@ class TorchEngine : public Engine {
           "each rank reserves a GPU, but the module is on the CPU; call to(torch::kCUDA) on it in the "
           "model's constructor");
     if (settings_.zero_stage == 3 &&
-        std::ranges::none_of(state_.buckets, [](const Bucket& bucket) { return bucket.block.has_value(); }))
+        std::ranges::none_of(state_.weights, [](const Weight& weight) { return weight.block.has_value(); }))
       warn(
           "zero_stage(3) shards only the parameters of blocks, and the model has none, so it works like "
           "stage 2; see add_block()");
@@ -149,6 +158,9 @@ class TorchEngine : public Engine {
       if (buffer.value().defined() && buffer.value().layout() != at::kStrided)
         warn("the sparse buffer " + buffer.key() + " is not synchronized, saved or returned");
     }
+    if (settings_.parallel.tensor > 1 &&
+        std::ranges::none_of(state_.weights, [](const Weight& weight) { return weight.kind.is_split; }))
+      warn("all tensor ranks do the same work, because the model has not sharded any parameter");
   }
 
   void prepare_module(bool is_training) {
@@ -156,7 +168,7 @@ class TorchEngine : public Engine {
     runner_.reset(is_training);
     for (const Bucket& bucket : state_.buckets) {
       if (!is_gathered_ && bucket.is_split() && !bucket.gathers_on_demand)
-        channels_.shard.all_gather(bucket.shard, bucket.whole);
+        bucket.sharing->shard_channel.all_gather(bucket.shard, bucket.whole);
     }
     state_.buffers.restore();
     if (!is_training)
@@ -164,7 +176,7 @@ class TorchEngine : public Engine {
     else if (!is_in_train_mode_)
       modes_.train();
     is_in_train_mode_ = is_training;
-    channels_.shard.wait();
+    channels_.wait_for_shards();
     is_gathered_ = true;
   }
 
@@ -182,63 +194,39 @@ class TorchEngine : public Engine {
   }
 
   StepTotals attempt(const StepPlan& plan, const std::optional<StepPlan>& next, bool wants_to_stop) {
+    std::vector<MicroBatch> batches = batcher_.divide(plan, next, *topology_, needs_all_ranks());
+    channels_.take_bytes_sent();
     prepare_module(true);
     reducer_.begin_step();
     std::vector<std::int64_t> versions = weight_versions();
-    double scale = loss_scale_ / plan.size;
+    std::optional<Batch> following;
+    if (next && !settings_.parallel.flexible_context)
+      following = micro_batches_of(*next, settings_, *topology_).front();
     StepSums sums;
-    std::vector<Batch> batches = micro_batches_of(plan, settings_, *topology_);
-    std::chrono::duration<double> busy{0};
-    for (std::size_t i = 0; i < batches.size(); ++i) {
-      bool is_last = i + 1 == batches.size();
-      bool has_samples = !batches[i].samples.empty();
-      // The other ranks need this rank's shards, so it runs the model on samples that do not count.
-      if (!has_samples && runner_.has_sharded_blocks())
-        batches[i] = part_of_batch({plan.seed, plan.dataset_size, plan.step, plan.position, 2}, 0, 1);
-      auto start = std::chrono::steady_clock::now();
-      LossCall call{batches[i], batches[i].samples.empty() ? TensorList() : prefetcher_.take(batches[i])};
-      if (!is_last)
-        prefetcher_.start(batches[i + 1]);
-      else if (next)
-        prefetcher_.start(micro_batches_of(*next, settings_, *topology_).front());
-      at::Tensor loss = call.batch.samples.empty() ? at::Tensor() : forward(call);
-      reducer_.begin_backward(loss, scale, is_last, has_samples);
-      if (needs_gradient(loss)) loss.backward(at::full_like(loss, scale));
-      busy += std::chrono::steady_clock::now() - start;
-      at::NoGradGuard no_gradients;
-      runner_.finish_backward();
-      reducer_.finish_backward();
-      if (has_samples) sums.add(loss, call);
-    }
+    double busy_seconds = PassRunner({hooks_, settings_, state_.device, runner_, reducer_, prefetcher_, sums},
+                                     std::move(batches), loss_scale_ / plan.size, following)
+                              .run();
     StepTotals totals = finish_attempt(sums, versions, wants_to_stop);
     gradient_factor_ = plan.size / totals.weight / loss_scale_;
     gradient_norm_ = std::sqrt(sums.squared_norm()) * gradient_factor_;
-    totals.busy_seconds = busy.count();
+    totals.busy_seconds = busy_seconds;
+    if (!settings_.parallel.divides_model()) return totals;
+    for (const auto& [name, bytes] : channels_.take_bytes_sent())
+      totals.sums.emplace_back("bytes_sent/" + name, bytes);
     return totals;
-  }
-
-  // Returns the loss in at least f32, because a scaled f16 loss would overflow.
-  at::Tensor forward(LossCall& call) {
-    at::manual_seed(call.batch.seed);
-    AutocastScope autocast(state_.device.type(), autocast_type(settings_));
-    BlockRunner::Scope scope(&runner_);
-    at::Tensor loss = hooks_.loss(call);
-    if (!loss.defined() || loss.numel() != 1)
-      reject("loss() must return one number, the sum of the losses, got " +
-             (loss.defined() ? std::to_string(loss.numel()) + " elements" : "an undefined tensor"));
-    return loss.scalar_type() == at::kDouble ? loss : loss.to(at::kFloat);
   }
 
   StepTotals finish_attempt(StepSums& sums, const std::vector<std::int64_t>& versions, bool wants_to_stop) {
     at::NoGradGuard no_gradients;
-    state_.buffers.stage(channels_.all, topology_->rank == 0);
-    at::Tensor squared_norm = optimizer_.partial_squared_norm(*topology_);
+    state_.buffers.stage(channels_.all, topology_->rank);
+    at::Tensor squared_norm = optimizer_.partial_squared_norm();
     channels_.confirm();
     sums.read(squared_norm);
     flags_ = {reducer_.used(), {}, wants_to_stop};
     std::vector<std::int64_t> current = weight_versions();
     for (std::size_t i = 0; i < versions.size(); ++i) flags_.modified.push_back(current[i] != versions[i]);
-    if (!sums.all_reduce(*topology_, flags_, runner_.sequence_hash())) reject_different_blocks();
+    if (!sums.all_reduce(*topology_, *hooks_.mesh, flags_, runner_.sequence_hash()))
+      reject_different_blocks();
     for (std::size_t i = 0; i < state_.weights.size(); ++i) {
       if (flags_.modified[i]) adopt_modification(state_.weights[i]);
     }
@@ -251,7 +239,7 @@ class TorchEngine : public Engine {
   void check_step() {
     if (std::ranges::none_of(flags_.used, std::identity()))
       reject("no parameter has received a gradient; loss() must depend on the module's trainable parameters");
-    if (settings_.activation_checkpointing && !runner_.has_run() &&
+    if (settings_.activation_checkpointing && !runner_.has_run() && settings_.parallel.pipeline == 1 &&
         !std::exchange(has_warned_about_blocks_, true))
       warn("activation_checkpointing() has no effect, because the model does not call run_block()");
     for (std::size_t i = 0; i < state_.weights.size(); ++i) {
@@ -261,7 +249,7 @@ class TorchEngine : public Engine {
         reject("the parameter " + weight.name() +
                " was frozen when the model was constructed, so it cannot be unfrozen; freeze it in loss() "
                "instead");
-      if (!tensor.is_alias_of(weight.view) &&
+      if (weight.is_local && !tensor.is_alias_of(weight.view) &&
           !(weight.placeholder.defined() && tensor.is_alias_of(weight.placeholder)))
         reject("the parameter " + weight.name() +
                " was moved or replaced during training; move the module in the model's constructor");
@@ -279,6 +267,8 @@ class TorchEngine : public Engine {
   // The forward pass has written to the weight, as Embedding's max_norm does. Like a buffer, it follows rank
   // 0.
   void adopt_modification(const Weight& weight) {
+    if (settings_.parallel.divides_model())
+      reject("with parallel(), the forward pass must not change the parameter " + weight.name());
     const Bucket& bucket = state_.buckets[weight.bucket];
     if (bucket.gathers_on_demand)
       reject("at zero_stage(3), the parameter " + weight.name() +
@@ -307,13 +297,14 @@ class TorchEngine : public Engine {
   ModelHooks hooks_;
   Settings settings_;
   TrainingModes modes_;
-  ModelState state_;
   Channels channels_;
+  ModelState state_;
   BufferPool pool_;
   Reducer reducer_;
   BlockRunner runner_;
   ShardOptimizer optimizer_;
   Prefetcher prefetcher_;
+  MicroBatcher batcher_;
   const Topology* topology_ = nullptr;
   bool scales_loss_ = false, is_in_train_mode_ = false, has_warned_about_blocks_ = false;
   bool is_gathered_ =

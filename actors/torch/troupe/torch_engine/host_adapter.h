@@ -76,8 +76,8 @@ class HostAdapter {
     at::manual_seed(batch.seed);
     at::Tensor sum = hooks_.loss(call);
     if (call.weight.defined()) reject("set_loss_weight() requires Averaging::fast");
-    if (!call.values.empty() && !std::exchange(has_warned_, true))
-      std::fputs("training warning: log_value() is ignored without Averaging::fast\n", stderr);
+    if (call.values.size() + call.sums.size() > 0 && !std::exchange(has_warned_, true))
+      std::fputs("training warning: log_value() and log_sum() are ignored without Averaging::fast\n", stderr);
     sum.backward();
     hooks_.module->eval();
     for (std::size_t i = 0; i < parts_.size(); ++i)

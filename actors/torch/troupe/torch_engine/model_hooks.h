@@ -1,12 +1,16 @@
-// Connects a TorchModel to the code that trains it. Thread: the rank's, except for `prefetch`.
+// Connects a TorchModel to the code that trains it. Thread: the rank's, except for `prefetch` and
+// `sequence_length`.
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "troupe/flexsp.h"
 #include "troupe/torch_engine/deferred.h"
+#include "troupe/torch_engine/stage_link.h"
 #include "troupe/torch_engine/versions.h"
 #include "troupe/train_model.h"
 
@@ -18,7 +22,9 @@ struct LossCall {
   Batch batch;
   TensorList data;
   at::Tensor weight = {};  // Undefined for the number of samples.
-  std::vector<std::pair<std::string, at::Tensor>> values = {};
+  std::vector<std::pair<std::string, at::Tensor>> values = {}, sums = {};
+  std::uint32_t stage = 0;
+  at::Tensor input = {}, auxiliary_loss = {};  // Of a stage of a pipeline.
 };
 
 struct ModelHooks {
@@ -27,6 +33,11 @@ struct ModelHooks {
   std::function<TensorList(const Batch&)> prefetch;
   std::function<at::Tensor(LossCall&)> loss;
   std::function<Metrics()> evaluate;
+  // A ParallelModel replaces the remaining members.
+  std::shared_ptr<DeviceMesh> mesh = std::make_shared<DeviceMesh>();
+  std::shared_ptr<StageLink> link = std::make_shared<StageLink>(mesh);
+  std::function<std::int64_t(std::uint64_t sample)> sequence_length = {};
+  std::function<SequenceCostModel()> sequence_costs = {};
 };
 
 inline at::Tensor sample_tensor(const Batch& batch) {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "troupe/torch_engine/buckets.h"
-#include "troupe/torch_engine/channel.h"
+#include "troupe/torch_engine/model_hooks.h"
 #include "troupe/torch_engine/module_buffers.h"
 
 namespace troupe::train::detail {
@@ -19,12 +19,12 @@ class ModelState {
  public:
   static constexpr double kInitialLossScale = 65536;
 
-  ModelState(torch::nn::Module& module, const std::vector<ModulePointer>& blocks,
-             std::vector<DeferredBlock> deferred, const Settings& settings)
-      : weights(list_weights(module, blocks)),
-        buckets(plan_buckets(weights, settings)),
+  ModelState(const ModelHooks& hooks, std::vector<DeferredBlock> deferred, const Settings& settings,
+             Channels& channels)
+      : weights(list_weights(*hooks.module, hooks.blocks, *hooks.mesh)),
+        buckets(plan_buckets(weights, settings, channels)),
         device(main_device(weights)),
-        buffers(merge_tied(module.named_buffers()), device),
+        buffers(merge_tied(hooks.module->named_buffers()), device, *hooks.mesh),
         settings_(settings),
         deferred_(std::move(deferred)) {
     trainable_count = static_cast<std::size_t>(std::ranges::count_if(weights, &Weight::is_trainable));
@@ -32,13 +32,18 @@ class ModelState {
     loss_scale = at::tensor({kInitialLossScale, 0.0}, at::kDouble);
     check_deferred_weights();
     describe();
+    for (const Weight& weight : weights) {
+      const at::Tensor& tensor = weight.tensors.front();
+      if (!weight.is_local && tensor.is_floating_point())
+        weight.point_to(make_placeholder(weight.shape, tensor.options()));
+    }
   }
 
   const std::vector<StateTensor>& tensors() const { return tensors_; }
 
   void allocate(const Topology& topology) {
     if (layout_ == std::pair(topology.shard, topology.shards)) return;
-    for (Bucket& bucket : buckets) allocate_bucket(bucket, weights, settings_, topology);
+    for (Bucket& bucket : buckets) allocate_bucket(bucket, weights, settings_);
     finish_layout(topology);
   }
 
@@ -47,20 +52,25 @@ class ModelState {
     layout_.reset();
     for (Bucket& bucket : buckets) {
       release_freed_memory();
-      std::int64_t size = round_up(bucket.used, topology.shards * kElementAlignment);
+      Sharing& sharing = *bucket.sharing;
+      std::int64_t size = round_up(bucket.used, sharing.shards * kElementAlignment);
       at::Tensor values = at::zeros({size}, bucket.options.dtype(bucket.master_type));
       for (std::size_t index : bucket.weights) {
         const Weight& weight = weights[index];
-        if (topology.rank == 0)
-          values.narrow(0, weight.offset, weight.count).view(weight.shape).copy_(constructed_value(weight));
+        if (sharing.shard == 0 && sharing.replica == 0)
+          values.narrow(0, weight.offset, weight.count)
+              .view(weight.shape)
+              .copy_(weight.local_part(constructed_value(weight)));
       }
-      all.broadcast(values);
-      all.confirm();
-      allocate_bucket(bucket, weights, settings_, topology);
+      if (sharing.replica == 0) sharing.shard_channel.broadcast(values);
+      sharing.shard_channel.confirm();
+      sharing.replica_channel.broadcast(values);
+      sharing.replica_channel.confirm();
+      allocate_bucket(bucket, weights, settings_);
       bucket.master.copy_(values.narrow(0, bucket.shard_begin, bucket.shard_size));
     }
     reconstructed_ = {};
-    buffers.stage(all, topology.rank == 0);
+    buffers.stage(all, topology.rank);
     all.confirm();
     buffers.commit();
     step_counts.zero_();
@@ -74,12 +84,26 @@ class ModelState {
       const Location& location = locations_[i];
       Slice slice{i, 0, element_count(tensors_[i].shape)};
       if (location.in_bucket != nullptr) {
-        Overlap overlap = buckets[weights[location.index].bucket].overlap(weights[location.index]);
-        slice = {i, overlap.in_weight, overlap.count};
+        const Weight& weight = weights[location.index];
+        Overlap overlap = weight.is_local ? buckets[weight.bucket].overlap(weight) : Overlap();
+        slice = {i, weight.first_element + overlap.in_weight, overlap.count};
       }
       if (slice.count > 0) slices.push_back(slice);
     }
     return slices;
+  }
+
+  std::vector<Copy> copies(const Topology& topology) const {
+    std::vector<Copy> copies(locations_.size(), {topology.rank, topology.ranks});
+    for (std::size_t i = 0; i < locations_.size(); ++i) {
+      if (locations_[i].in_bucket == nullptr || !weights[locations_[i].index].is_local) continue;
+      const Bucket& bucket = buckets[weights[locations_[i].index].bucket];
+      const Sharing& sharing = *bucket.sharing;
+      copies[i] = bucket.is_sharded ? Copy{sharing.replica, sharing.replicas}
+                                    : Copy{sharing.replica * sharing.shards + sharing.shard,
+                                           sharing.replicas * sharing.shards};
+    }
+    return copies;
   }
 
   // Returns the memory of a slice as bytes.
@@ -93,7 +117,7 @@ class ModelState {
     const Weight& weight = weights[location.index];
     const Bucket& bucket = buckets[weight.bucket];
     return (bucket.*location.in_bucket)
-        .narrow(0, weight.offset + slice.offset - bucket.shard_begin, slice.count)
+        .narrow(0, weight.offset + slice.offset - weight.first_element - bucket.shard_begin, slice.count)
         .view(at::kByte);
   }
 
@@ -106,7 +130,7 @@ class ModelState {
     };
     for (const Bucket& bucket : buckets) {
       for (const at::Tensor& tensor : {bucket.master, bucket.first_moment, bucket.second_moment})
-        add(tensor, bucket.is_sharded);
+        add(tensor, bucket.is_sharded || settings_.parallel.divides_model());
     }
     add(buffers.committed_bytes(), false);
     sums = sums.cpu();
@@ -130,8 +154,8 @@ class ModelState {
     at::Tensor ModelState::*on_host = nullptr;
   };
 
-  static std::vector<Weight> list_weights(torch::nn::Module& module,
-                                          const std::vector<ModulePointer>& blocks) {
+  static std::vector<Weight> list_weights(torch::nn::Module& module, const std::vector<ModulePointer>& blocks,
+                                          const DeviceMesh& mesh) {
     auto parameters = module.named_parameters();
     for (const auto& parameter : parameters) {
       if (parameter.value().defined() && (parameter.value().layout() != at::kStrided ||
@@ -143,7 +167,7 @@ class ModelState {
     assign_blocks(module, blocks, entries);
     std::vector<Weight> weights;
     weights.reserve(entries.size());
-    for (NamedTensor& entry : entries) weights.emplace_back(std::move(entry));
+    for (NamedTensor& entry : entries) weights.emplace_back(std::move(entry), mesh);
     std::ranges::stable_partition(weights, &Weight::is_trainable);
     if (weights.empty() || !weights.front().is_trainable)
       reject("the model has no parameters that require a gradient");
@@ -160,10 +184,11 @@ class ModelState {
     auto add_weights = [&](std::size_t begin, std::size_t end, TensorRole role, const std::string& prefix,
                            at::Tensor Bucket::*member) {
       for (std::size_t i = begin; i < end; ++i) {
-        const Bucket& bucket = buckets[weights[i].bucket];
-        tensors_.push_back({prefix + weights[i].name(), weights[i].shape, dtype_for(bucket.master_type), role,
-                            bucket.is_sharded,
-                            prefix.empty() ? weights[i].aliases() : std::vector<std::string>()});
+        const Weight& weight = weights[i];
+        tensors_.push_back({prefix + weight.name(), weight.full_shape, dtype_for(weight.master_type), role,
+                            weight.is_sharded,
+                            prefix.empty() ? weight.aliases() : std::vector<std::string>()});
+        if (weight.placement.dimension == 1) tensors_.back().column_bounds = weight.placement.bounds;
         locations_.push_back({i, member});
       }
     };

@@ -1,5 +1,6 @@
 // Keeps the buffers of a module, such as BatchNorm's running statistics, equal on all ranks. As in DDP, those
-// of rank 0 count. A step that is skipped or interrupted leaves no trace in them.
+// of rank 0 count, or those of the first rank of their stage or expert. A step that is skipped or interrupted
+// leaves no trace in them.
 //
 // Thread: the rank's.
 #pragma once
@@ -17,11 +18,17 @@ namespace troupe::train::detail {
 
 class ModuleBuffers {
  public:
-  ModuleBuffers(std::vector<NamedTensor> buffers, at::Device device) : buffers_(std::move(buffers)) {
+  ModuleBuffers(std::vector<NamedTensor> buffers, at::Device device, const DeviceMesh& mesh)
+      : buffers_(std::move(buffers)) {
     std::ranges::stable_partition(
         buffers_, [](const NamedTensor& buffer) { return is_running_statistic(buffer.name()); });
     std::int64_t bytes = 0;
     for (const NamedTensor& buffer : buffers_) {
+      Placement placement = mesh.placement_of(buffer.tensors);
+      std::uint32_t pipeline_rank =
+          placement.stages.empty() ? 0 : *placement.stages.begin() % mesh.layout().pipeline;
+      sources_.push_back(pipeline_rank * (mesh.ranks() / mesh.layout().pipeline) +
+                         placement.expert_rank.value_or(0) * mesh.layout().tensor);
       offsets_.push_back(bytes);
       bytes += round_up(static_cast<std::int64_t>(buffer.tensors.front().nbytes()), kElementAlignment);
     }
@@ -34,16 +41,22 @@ class ModuleBuffers {
   const at::Tensor& committed_bytes() const { return committed_.bytes; }
   at::Tensor committed(std::size_t index) const { return committed_.views[index].view({-1}); }
 
-  // Starts to copy rank 0's current values to all ranks.
-  void stage(Channel& all, bool is_rank_0) {
+  // Starts to copy the current values of each buffer's source to all ranks.
+  void stage(Channel& all, std::uint32_t rank) {
     if (buffers_.empty() || staged_.bytes.numel() == 0) return;
-    for (std::size_t i = 0; is_rank_0 && i < buffers_.size(); ++i) {
+    bool has_several_sources = std::ranges::max(sources_) > 0;
+    if (has_several_sources) staged_.bytes.zero_();
+    for (std::size_t i = 0; i < buffers_.size(); ++i) {
+      if (sources_[i] != rank) continue;
       at::Tensor current = real_view(buffers_[i].tensors.front());
       if (current.sizes() != staged_.views[i].sizes())
         reject("the buffer " + buffers_[i].name() + " must keep its shape during training");
       staged_.views[i].copy_(current);
     }
-    all.broadcast(staged_.bytes);
+    if (has_several_sources)
+      all.all_reduce(staged_.bytes);
+    else
+      all.broadcast(staged_.bytes);
   }
   void commit() { std::swap(committed_, staged_); }
 
@@ -57,13 +70,13 @@ class ModuleBuffers {
   }
 
  private:
-  struct Copy {
+  struct Snapshot {
     at::Tensor bytes;
     TensorList views;
   };
 
-  Copy make_copy(std::int64_t bytes, at::Device device) const {
-    Copy copy{at::zeros({bytes}, at::TensorOptions(at::kByte).device(device)), {}};
+  Snapshot make_copy(std::int64_t bytes, at::Device device) const {
+    Snapshot copy{at::zeros({bytes}, at::TensorOptions(at::kByte).device(device)), {}};
     for (std::size_t i = 0; i < buffers_.size(); ++i) {
       at::Tensor buffer = real_view(buffers_[i].tensors.front());
       copy.views.push_back(buffer.numel() == 0
@@ -77,7 +90,8 @@ class ModuleBuffers {
 
   std::vector<NamedTensor> buffers_;
   std::vector<std::int64_t> offsets_;
-  Copy committed_, staged_;
+  std::vector<std::uint32_t> sources_;
+  Snapshot committed_, staged_;
 };
 
 }  // namespace troupe::train::detail

@@ -23,13 +23,13 @@ class ShardOptimizer {
 
   // Returns the sum of squares of this rank's part of the gradients. The replicas of a shard divide it among
   // them.
-  at::Tensor partial_squared_norm(const Topology& topology) const {
+  at::Tensor partial_squared_norm() const {
     constexpr std::int64_t kRow = 2048;  // Short f32 sums lose no precision.
     at::Tensor sum = at::zeros({}, at::TensorOptions(at::kDouble).device(state_.device));
     for (const Bucket& bucket : state_.buckets) {
       if (!bucket.is_trainable) continue;
-      std::int64_t begin = bucket.shard_size * topology.replica / topology.replicas;
-      std::int64_t end = bucket.shard_size * (topology.replica + 1) / topology.replicas;
+      std::int64_t begin = bucket.shard_size * bucket.sharing->replica / bucket.sharing->replicas;
+      std::int64_t end = bucket.shard_size * (bucket.sharing->replica + 1) / bucket.sharing->replicas;
       while (begin < end) {
         std::int64_t row = std::min(kRow, end - begin);
         std::int64_t count = std::min(end - begin, piece_size(bucket)) / row * row;

@@ -25,7 +25,7 @@ namespace troupe::train::detail {
 class Reducer {
  public:
   Reducer(ModelState& state, Channels& channels, BufferPool& pool, const Settings& settings)
-      : state_(state), channels_(channels), pool_(pool), may_reenter_(settings.zero_stage < 2) {}
+      : state_(state), channels_(channels), pool_(pool), waits_for_reentry_(settings.zero_stage < 2) {}
   Reducer(const Reducer&) = delete;
   Reducer& operator=(const Reducer&) = delete;
   ~Reducer() { remove_hooks(); }
@@ -33,6 +33,12 @@ class Reducer {
   std::mutex& mutex() { return mutex_; }
   // For each trainable weight, whether this rank has computed a gradient in this step.
   const std::vector<bool>& used() const { return used_; }
+
+  // A restarted rank has no history, and all ranks must launch their reductions at the same points.
+  void forget_passes() {
+    may_reenter_ = waits_for_reentry_;
+    has_reentered_ = false;
+  }
 
   void begin_step() {
     if (hooked_.empty()) add_hooks();
@@ -47,11 +53,16 @@ class Reducer {
     }
   }
 
-  // `loss` is undefined if the rank has no samples. `scale` is the factor of its gradient. Without `counts`,
-  // the gradients are discarded.
-  void begin_backward(const at::Tensor& loss, double scale, bool is_last_micro_batch, bool counts) {
-    is_last_ = is_last_micro_batch;
-    counts_ = counts;
+  struct Pass {
+    std::uint32_t stage = 0;
+    double scale = 1;      // The factor of the loss's gradient.
+    bool is_last = false;  // Whether this is the stage's last micro-batch.
+    bool counts = true;    // Otherwise, the gradients are discarded.
+  };
+
+  // There are no roots if the rank has no samples.
+  void begin_backward(const TensorList& roots, const Pass& pass) {
+    pass_ = pass;
     next_bucket_ = state_.buckets.size();
     // At stage 3, the order of the blocks determines the order of the collectives, so other buckets come
     // last.
@@ -60,11 +71,11 @@ class Reducer {
       progress.missing = 0;
       progress.is_launched = false;
     }
-    find_expected(loss);
+    find_expected(roots);
     // These come from a backward pass inside loss().
     for (Hooked& hooked : hooked_) {
       if (!hooked.tensor.grad().defined()) continue;
-      hooked.tensor.mutable_grad().mul_(scale);
+      hooked.tensor.mutable_grad().mul_(pass.scale);
       store(hooked);
     }
     is_in_backward_ = true;
@@ -74,8 +85,14 @@ class Reducer {
     is_in_backward_ = false;
     for (std::size_t index = state_.buckets.size(); index-- > 0;) launch_after_previous(index);
     settle();
-    if (is_last_) channels_.replica.wait();
+    if (pass_.is_last) channels_.wait_for_replicas();
     may_reenter_ = has_reentered_;
+  }
+
+  // Reduces the parameters of several stages. Doing so earlier would make the stages wait for each other.
+  void finish_step() {
+    pass_ = {kSeveralStages, 1, true};
+    finish_backward();
   }
 
   // Starts the reduction of a bucket, unless it has started, or its turn comes with a later micro-batch.
@@ -89,22 +106,22 @@ class Reducer {
       if (!has_value_[weight]) gradient_of(state_.weights[weight]).zero_();
       has_value_[weight] = false;
     }
-    if (!bucket.is_split()) return channels_.replica.all_reduce(whole);
+    if (!bucket.is_split()) return bucket.sharing->replica_channel.all_reduce(whole);
     // A later micro-batch is reduced in place, and then added.
     bool is_addend = !bucket.keeps_whole_gradient && std::exchange(progress.has_sum, true);
     at::Tensor shard = is_addend ? whole.narrow(0, bucket.shard_begin, bucket.shard_size) : bucket.gradient;
-    channels_.shard.reduce_scatter(whole, shard);
+    bucket.sharing->shard_channel.reduce_scatter(whole, shard);
     in_flight_.emplace_back(index, is_addend ? shard : at::Tensor());
   }
 
-  // Waits for everything on the shard channel, and completes the reductions that were in flight.
+  // Waits for everything on the shard channels, and completes the reductions that were in flight.
   void settle() {
-    channels_.shard.wait();
+    channels_.wait_for_shards();
     for (const auto& [index, addend] : std::exchange(in_flight_, {})) {
       Bucket& bucket = state_.buckets[index];
       if (addend.defined()) bucket.gradient.add_(addend);
       if (!bucket.keeps_whole_gradient) pool_.give_back(bucket.whole_gradient);
-      if (is_last_) channels_.replica.all_reduce(bucket.gradient);
+      if (pass_.is_last) bucket.sharing->replica_channel.all_reduce(bucket.gradient);
     }
   }
 
@@ -142,6 +159,7 @@ class Reducer {
 
   void add_hooks() {
     for (std::size_t weight = 0; weight < state_.trainable_count; ++weight) {
+      if (!state_.weights[weight].is_local) continue;
       for (const at::Tensor& tensor : state_.weights[weight].tensors) {
         // The model may have frozen it for the time being.
         bool was_enabled = tensor.requires_grad();
@@ -155,9 +173,9 @@ class Reducer {
   }
 
   // A bucket does not wait for the parameters that the loss does not depend on.
-  void find_expected(const at::Tensor& loss) {
+  void find_expected(const TensorList& roots) {
     for (Hooked& hooked : hooked_) hooked.is_expected = false;
-    walk_graph({loss}, [&](const torch::autograd::Edge& edge) {
+    walk_graph(roots, [&](const torch::autograd::Edge& edge) {
       const torch::autograd::Node& node = *edge.function;
       if (may_reenter_ && std::strstr(typeid(node).name(), "CppNode") != nullptr) launches_early_ = false;
       auto found = by_accumulator_.find(&node);
@@ -181,9 +199,12 @@ class Reducer {
 
   void store(const Hooked& hooked) {
     at::Tensor gradient = std::exchange(hooked.tensor.mutable_grad(), at::Tensor());
-    if (!gradient.defined() || !counts_) return;
+    if (!gradient.defined() || !pass_.counts) return;
     const Weight& weight = state_.weights[hooked.weight];
     Bucket& bucket = state_.buckets[weight.bucket];
+    if (!weight.placement.stages.contains(pass_.stage))
+      reject("stage " + std::to_string(pass_.stage) + " uses the parameter " + weight.name() +
+             ", which is not assigned to it; call assign_to_stage()");
     if (progress_[weight.bucket].is_launched && !bucket.gathers_on_demand)
       reject("a gradient of " + weight.name() +
              " arrived after its reduction, from a backward pass inside a custom autograd function; use "
@@ -203,7 +224,8 @@ class Reducer {
 
   bool is_due(std::size_t index) const {
     const Bucket& bucket = state_.buckets[index];
-    return bucket.is_trainable && !progress_[index].is_launched && (is_last_ || !bucket.keeps_whole_gradient);
+    return bucket.is_trainable && bucket.stage == pass_.stage && !progress_[index].is_launched &&
+           (pass_.is_last || !bucket.keeps_whole_gradient);
   }
 
   // With one reduction in flight, only a few whole gradients exist at a time.
@@ -247,8 +269,9 @@ class Reducer {
   // A custom autograd function may run a backward pass of its own, which can reach any parameter at any time.
   // Until the first pass has shown otherwise, buckets wait for the end of the pass, unless that would cost
   // memory.
-  bool may_reenter_, has_reentered_ = false;
-  bool is_in_backward_ = false, is_last_ = false, counts_ = true, launches_early_ = false;
+  bool waits_for_reentry_, may_reenter_ = false, has_reentered_ = false;
+  Pass pass_;
+  bool is_in_backward_ = false, launches_early_ = false;
 };
 
 }  // namespace troupe::train::detail

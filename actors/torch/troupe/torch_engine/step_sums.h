@@ -21,17 +21,22 @@ class StepSums {
     bool stops = false;
   };
 
-  void add(const at::Tensor& loss, const LossCall& call) {
-    terms_.push_back({&loss_, loss.detach()});
-    if (call.weight.defined())
-      terms_.push_back({&weight_, call.weight});
-    else
-      weight_ += static_cast<double>(call.batch.samples.size());
+  // `loss` may be undefined before the last stage. The context ranks share their samples, so only the first
+  // of them counts these.
+  void add(const at::Tensor& loss, const LossCall& call, bool is_last_stage, bool counts_samples) {
+    if (loss.defined()) terms_.push_back({&loss_, loss.detach()});
     for (const auto& [name, value] : call.values) {
       terms_.push_back({&values_[name].sum, value});
       ++values_[name].count;
     }
-    samples_ += call.batch.samples.size();
+    for (const auto& [name, value] : call.sums) terms_.push_back({&sums_[name], value});
+    if (!is_last_stage) return;
+    std::size_t samples = counts_samples ? call.batch.samples.size() : 0;
+    if (call.weight.defined())
+      terms_.push_back({&weight_, call.weight});
+    else
+      weight_ += static_cast<double>(samples);
+    samples_ += samples;
   }
 
   // Waits for the device.
@@ -48,18 +53,22 @@ class StepSums {
       *term.sum += (term.value.is_cpu() ? term.value : copied[next++]).item<double>();
   }
 
-  // Returns whether all ranks have the same `hash`.
-  bool all_reduce(const Topology& topology, Flags& flags, std::uint64_t hash) {
+  // Returns whether all ranks with this position in the pipeline have the same `hash`.
+  bool all_reduce(const Topology& topology, const DeviceMesh& mesh, Flags& flags, std::uint64_t hash) {
     if (topology.ranks == 1) return true;
     auto short_hash = static_cast<double>(hash >> 32);
-    std::vector<double> numbers = {loss_, weight_, squared_norm_, short_hash, flags.stops ? 1.0 : 0.0};
+    std::uint32_t stages = mesh.layout().pipeline;
+    std::vector<double> numbers(stages);
+    numbers[mesh.position().pipeline] = short_hash;
+    numbers.insert(numbers.end(), {loss_, weight_, squared_norm_, flags.stops ? 1.0 : 0.0});
     numbers.insert(numbers.end(), flags.used.begin(), flags.used.end());
     numbers.insert(numbers.end(), flags.modified.begin(), flags.modified.end());
     Tensor sums = Tensor::from(std::move(numbers));
     communicate([&] { topology.control.all_reduce(sums).get(); });
     const double* next = sums.span<double>().data();
+    bool agree = next[mesh.position().pipeline] * stages == short_hash * topology.ranks;
+    next += stages;
     for (double* sum : {&loss_, &weight_, &squared_norm_}) *sum = *next++;
-    bool agree = *next++ == short_hash * topology.ranks;
     flags.stops = *next++ > 0;
     for (std::vector<bool>* list : {&flags.used, &flags.modified}) {
       for (auto&& flag : *list) flag = *next++ > 0;
@@ -74,6 +83,7 @@ class StepSums {
     totals.weight = weight_;
     totals.samples = samples_;
     for (const auto& [name, mean] : values_) totals.values.emplace_back(name, mean.sum / mean.count);
+    totals.sums.assign(sums_.begin(), sums_.end());
     return totals;
   }
 
@@ -89,6 +99,7 @@ class StepSums {
   std::vector<Term> terms_;
   double loss_ = 0, weight_ = 0, squared_norm_ = 0;
   std::map<std::string, Mean> values_;
+  std::map<std::string, double> sums_;
   std::uint64_t samples_ = 0;
 };
 

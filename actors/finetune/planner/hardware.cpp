@@ -1,0 +1,116 @@
+#include "actors/finetune/planner/hardware.h"
+
+#include <fmt/core.h>
+
+#include <cmath>
+#include <cstdlib>
+#include <string_view>
+
+#include "actors/finetune/files.h"
+#include "actors/support/settings/section.h"
+
+namespace troupe::finetune {
+namespace {
+
+using settings::Section;
+
+double read_positive(const Section& section, const char* key, double otherwise) {
+  double value = section.number(key, otherwise);
+  if (!std::isfinite(value) || value <= 0)
+    section.fail(fmt::format("{} must be a finite number > 0, got {}", key, value), section.node(key));
+  return value;
+}
+
+// Networks are specified in bits and memory in bytes, so the unit is required.
+double read_bandwidth(const Section& section, const char* key, double otherwise) {
+  if (!section.has(key)) return otherwise;
+  std::string text = section.text(key);
+  char* end = nullptr;
+  double value = std::strtod(text.c_str(), &end);
+  std::string_view unit = end;
+  if (unit.starts_with(' ')) unit.remove_prefix(1);
+  std::size_t prefix = unit.empty() ? std::string_view::npos : std::string_view("MGT").find(unit.front());
+  if (prefix != std::string_view::npos && std::isfinite(value) && value > 0) {
+    value *= std::pow(1000, static_cast<double>(prefix + 2));
+    unit.remove_prefix(1);
+    if (unit == "B/s") return value;
+    if (unit == "b/s" || unit == "bps" || unit == "bit/s") return value / 8;
+  }
+  section.fail(fmt::format("{} must be a rate > 0 in bytes or bits, such as 450GB/s or 3.2Tb/s, got \"{}\"",
+                           key, text),
+               section.node(key));
+}
+
+void require_key(const Section& section, const char* key, const char* example) {
+  if (!section.has(key)) section.fail(fmt::format("{0} is required, as in \"{0}: {1}\"", key, example));
+}
+
+}  // namespace
+
+Hardware read_cluster_file(const std::string& file) {
+  settings::YamlNode tree = settings::parse_yaml(read_text_file(file), file);
+  Section top(tree, file, "the cluster file");
+  top.expect({"nodes", "gpus_per_node", "device", "gpu_memory", "tflops", "intra_node_bandwidth",
+              "inter_node_bandwidth", "latency", "price_per_gpu_hour", "efficiency", "attention_slowdown",
+              "memory_bandwidth", "reserved_memory", "activation_factor"});
+  Hardware hardware;
+  require_key(top, "gpus_per_node", "8");
+  require_key(top, "gpu_memory", "80GB");
+  require_key(top, "tflops", "989");
+  hardware.nodes = static_cast<std::uint32_t>(top.integer("nodes", 1, 1, 65536));
+  hardware.gpus_per_node = static_cast<std::uint32_t>(top.integer("gpus_per_node", 1, 1, 1024));
+  if (hardware.gpus() > 1 << 20)
+    top.fail(fmt::format("nodes x gpus_per_node must be at most {}, got {}", 1 << 20, hardware.gpus()));
+  if (hardware.gpus_per_node > 1) require_key(top, "intra_node_bandwidth", "450GB/s");
+  if (hardware.nodes > 1) require_key(top, "inter_node_bandwidth", "3.2Tb/s");
+  hardware.is_cpu = top.choice("device", {"gpu", "cpu"}) == "cpu";
+  hardware.gpu_memory = top.bytes("gpu_memory");
+  if (hardware.gpu_memory < 1e6)
+    top.fail(fmt::format("gpu_memory must be a size with a unit, such as 80GB, got \"{}\"",
+                         top.text("gpu_memory")),
+             top.node("gpu_memory"));
+  hardware.tflops = read_positive(top, "tflops", 0);
+  if (hardware.tflops > 1e6)
+    top.fail(fmt::format("tflops counts 10^12 FLOP/s and must be at most 1e6, got {}", hardware.tflops),
+             top.node("tflops"));
+  // An A100 has 150 FLOP per byte, an H100 has 300, and a CPU core has about 10.
+  hardware.memory_bandwidth =
+      read_bandwidth(top, "memory_bandwidth", hardware.tflops * 1e12 / (hardware.is_cpu ? 10 : 300));
+  hardware.intra_node_bandwidth = read_bandwidth(top, "intra_node_bandwidth", hardware.memory_bandwidth);
+  hardware.inter_node_bandwidth = read_bandwidth(top, "inter_node_bandwidth", hardware.intra_node_bandwidth);
+  if (top.has("latency")) hardware.latency = top.seconds("latency");
+  if (hardware.latency >= 1)
+    top.fail(
+        fmt::format("latency must be a duration below 1s, such as 0.02ms, got \"{}\"", top.text("latency")),
+        top.node("latency"));
+  if (top.has("price_per_gpu_hour"))
+    hardware.price_per_gpu_hour = read_positive(top, "price_per_gpu_hour", 0);
+  hardware.efficiency = read_positive(top, "efficiency", hardware.efficiency);
+  if (hardware.efficiency > 1)
+    top.fail(fmt::format("efficiency must be at most 1, got {}", hardware.efficiency),
+             top.node("efficiency"));
+  hardware.attention_slowdown = read_positive(top, "attention_slowdown", hardware.attention_slowdown);
+  if (hardware.is_cpu) hardware.reserved_memory = 2e8;
+  if (top.has("reserved_memory")) hardware.reserved_memory = top.bytes("reserved_memory");
+  hardware.activation_factor = read_positive(top, "activation_factor", hardware.activation_factor);
+  return hardware;
+}
+
+std::string to_cluster_file(const Hardware& hardware) {
+  std::string text = fmt::format(
+      "nodes: {}\ngpus_per_node: {}\ndevice: {}\ngpu_memory: {:.0f}MB\ntflops: {}\nintra_node_bandwidth: "
+      "{:.4g}GB/s\n"
+      "inter_node_bandwidth: {:.4g}GB/s\nlatency: {:.3f}ms\nefficiency: {:.4g}\nmemory_bandwidth: "
+      "{:.4g}GB/s\n"
+      "reserved_memory: {:.0f}MB\nactivation_factor: {:.4g}\n",
+      hardware.nodes, hardware.gpus_per_node, hardware.is_cpu ? "cpu" : "gpu", hardware.gpu_memory / 1e6,
+      hardware.tflops, hardware.intra_node_bandwidth / 1e9, hardware.inter_node_bandwidth / 1e9,
+      hardware.latency * 1e3, hardware.efficiency, hardware.memory_bandwidth / 1e9,
+      hardware.reserved_memory / 1e6, hardware.activation_factor);
+  text += fmt::format("attention_slowdown: {:.4g}\n", hardware.attention_slowdown);
+  if (hardware.price_per_gpu_hour)
+    text += fmt::format("price_per_gpu_hour: {}\n", *hardware.price_per_gpu_hour);
+  return text;
+}
+
+}  // namespace troupe::finetune
