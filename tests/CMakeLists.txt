@@ -106,9 +106,16 @@ if(TROUPE_HAS_TORCH)
   gtest_discover_tests(test_torch DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${short_limit} LABELS torch)
   add_executable(torch_trainee train/torch/trainee.cpp)
   target_link_libraries(torch_trainee PRIVATE troupe_torch troupe_train)
-  foreach(test checkpoints parity recovery)
+  foreach(test checkpoints parallel_modules parity recovery)
     add_test(NAME TorchEngine.${test} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/train/torch/${test}_test.py)
     set_tests_properties(TorchEngine.${test} PROPERTIES TIMEOUT ${chaos_limit} LABELS "torch;train"
+                         ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${troupe_BINARY_DIR}/bin)
+  endforeach()
+  add_executable(regression_trainee train/regression/trainee.cpp)
+  target_link_libraries(regression_trainee PRIVATE troupe_train)
+  foreach(test local_sgd parameter_server)
+    add_test(NAME Train.${test} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/train/regression/${test}_test.py)
+    set_tests_properties(Train.${test} PROPERTIES TIMEOUT ${chaos_limit} LABELS "torch;train"
                          ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${troupe_BINARY_DIR}/bin)
   endforeach()
   add_test(NAME Conv.ReachesItsAccuracy COMMAND troupe run --nodes 2 --cpus 4 $<TARGET_FILE:conv>)
@@ -333,7 +340,7 @@ add_test(NAME Shipping COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/ship
 set_tests_properties(Shipping PROPERTIES TIMEOUT ${long_limit} LABELS shipping SKIP_RETURN_CODE 77
                      ENVIRONMENT TROUPE_SANITIZE=${TROUPE_SANITIZE})
 
-foreach(test help aliases)
+foreach(test help aliases plan)
   add_test(NAME Cli.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/cli/${test}_test.py)
   set_tests_properties(Cli.${test} PROPERTIES TIMEOUT ${long_limit} LABELS cli)
 endforeach()

@@ -12,7 +12,7 @@ troupe_batches(troupe-bench ALONE "calls|functions|raw")  # what counts nanoseco
 add_custom_command(TARGET troupe-bench POST_BUILD COMMAND ${CMAKE_COMMAND} -E copy
   ${CMAKE_CURRENT_SOURCE_DIR}/hosts ${troupe_BINARY_DIR}/bin/hosts)
 foreach(script jobs jobs_cases.py jobs_slurm.py script_main.py serve_llm llm_client.py fake_engine.py train_torch data_parquet
-               finetune finetune_peer.py)
+               finetune finetune_peer.py parallel)
   configure_file(${script} ${troupe_BINARY_DIR}/bin/${script} COPYONLY)
 endforeach()
 add_executable(link_bench link_bench.cpp)

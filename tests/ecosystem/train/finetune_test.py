@@ -88,7 +88,7 @@ class Parity(FineTuningCase):
         overrides = (f"model={base}", f"optimizer.lr={lr}", "--overwrite", *overrides, *(["lora={rank: 4, alpha: 12}"] if lora else []))
         self.train(*overrides)
         model = load(base)
-        tokenizer = transformers.AutoTokenizer.from_pretrained(self.work / "run/model")
+        tokenizer = self.tokenizer = transformers.AutoTokenizer.from_pretrained(self.work / "run/model")
         validation = encode(tokenizer, self.validation)
 
         def assert_validation_loss(candidate, key="val_loss"):
@@ -113,6 +113,17 @@ class Parity(FineTuningCase):
 
     def test_lora(self):
         self.assert_parity(self.save_model("llama3"), "parallel={ranks: 2, zero: 3}", "gradient_accumulation=2", lora=True)
+
+    def test_tensor_and_pipeline_parallelism(self):
+        self.assert_parity(self.save_model("llama3"), "parallel={ranks: 4, tensor: 2, pipeline: 2}", tolerance=1e-5)
+
+    @slow
+    def test_context_and_expert_parallelism(self):
+        base = self.save_model("mixtral")
+        self.assert_parity(base, "parallel={ranks: 4, context: 2, attention: ring, expert: 4, zero: 3}", tolerance=1e-4)
+        self.assert_parity(base, "parallel={ranks: 4, context: flexible, pipeline: 2}", lora=True, tolerance=1e-4)
+        tokens = sum(len(self.tokenizer.apply_chat_template(chat, return_dict=True)["input_ids"]) for chat in self.chats)
+        self.assertEqual({line["tokens"] for line in read_lines(self.work / "run/metrics.jsonl")}, {tokens})
 
     @slow
     def test_each_architecture(self):
@@ -186,6 +197,36 @@ class Runs(FineTuningCase):
         config = self.save_model("llama2") / "config.json"
         config.write_text(json.dumps(json.loads(config.read_text()) | {"tie_word_embeddings": True}))
         self.assertIn("lm_head.weight differs", self.train("model=llama2", status=1))
+
+    @slow
+    def test_the_planner_chooses_warns_and_refuses(self):
+        cluster = "gpus_per_node: 2\ndevice: cpu\ntflops: 0.1\nintra_node_bandwidth: 2GB/s\nreserved_memory: 0\ngpu_memory: "
+        (self.work / "large.yaml").write_text(cluster + "1GB")
+        (self.work / "small.yaml").write_text(cluster + "1MB")
+        self.assertIn("the planner chose data 1", self.train("parallel=auto"))
+        self.assertIn("ranks: 2,", self.train("parallel=auto", "parallel.cluster=large.yaml", "steps=25"))
+        settings = ("parallel.cluster=small.yaml", "batch_size=32", "steps=2", "--overwrite")
+        self.assertIn("warning: each rank needs about", self.train(*settings))
+        self.assertIn("found no layout", self.train(*settings, "parallel.auto=true", "lora.rank=4096", status=1))
+        self.assertIn("num_key_value_heads (2), got 4", self.train("parallel={ranks: 4, tensor: 4}", "--overwrite", status=1))
+
+    @slow
+    def test_a_job_holds_a_mesh(self):
+        self.call("troupe", "run", "--local", "--cpus", "3", "troupe", "job", "submit", "--wait", "--cpus", "2", "--",
+                  "troupe", "train", "finetune.yaml", "parallel={ranks: 4, tensor: 2, pipeline: 2}")
+        self.assertEqual(self.result()["step"], 20)
+
+    @slow
+    def test_two_clusters_train_one_model(self):
+        sites = [self.start("troupe", "train", "finetune.yaml", f"local_sgd={{exchange_dir: shared, site: {site}, every: 6}}", f"output=site{site}", *layout,
+                            TROUPE_HOME=str(self.root / f"home{site}"))
+                 for site, layout in enumerate(([], ["parallel={ranks: 2, tensor: 2}"]))]
+        for process in sites:
+            self.finish(process)
+        self.assertNotEqual(self.losses("site0"), self.losses("site1"))
+        first, second = (load_file(self.work / f"site{site}/model/model.safetensors") for site in range(2))
+        torch.testing.assert_close(first, second, rtol=0, atol=0)
+        self.assertLess(self.result("site0")["val_loss"], self.result("site0")["base_val_loss"])
 
     @slow
     def test_unsuitable_data_is_refused(self):

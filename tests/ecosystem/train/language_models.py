@@ -62,11 +62,11 @@ def make_chats(count):
 
 
 class ModelCase(Case):
-    def save_model(self, name):
+    def save_model(self, name, **changes):
         """Returns a directory with sharded weights, in which the biases and norms are random too."""
         model_type, options = ARCHITECTURES[name]
         torch.manual_seed(0)
-        model = transformers.AutoModelForCausalLM.from_config(transformers.AutoConfig.for_model(model_type, **(SIZES | options)))
+        model = transformers.AutoModelForCausalLM.from_config(transformers.AutoConfig.for_model(model_type, **(SIZES | options | changes)))
         for parameter in model.parameters():
             if parameter.dim() == 1:
                 parameter.data += 0.1 * torch.randn_like(parameter)
