@@ -103,19 +103,20 @@ Run add_plan_cost(CLI::App& app) {
   add_amount(app, options->gpus_per_node, {"--gpus-per-node", "N", "GPUs of each node"}, kMax);
   add_amount(app, options->months, {"--months", "N", "period in which all runs take place"}, kMax);
   auto* size = add_value(app, options->checkpoint_size,
-                         {"--checkpoint-size", "SIZE", "size of one checkpoint, such as 420GB"});
+                         {"--checkpoint-size", "SIZE", "size of one checkpoint, such as 420GB", "none"});
   add_amount(app, options->checkpoints, {"--checkpoints", "N", "number of checkpoints that are kept"}, kMax)
       ->needs(size);
   size->needs(add_amount(app, options->storage_price,
-                         {"--storage-price", "PRICE", "rent of storage per GB and month", ""}, kMax)
+                         {"--storage-price", "PRICE", "rent of storage per GB and month", "none"}, kMax)
                   ->needs(size));
   auto* transfer = add_value(app, options->transfer_size,
-                             {"--transfer-size", "SIZE", "data that leaves the cloud in the period"});
+                             {"--transfer-size", "SIZE", "data that leaves the cloud in the period", "none"});
   transfer->needs(add_amount(app, options->transfer_price,
-                             {"--transfer-price", "PRICE", "price per transferred GB", ""}, kMax)
+                             {"--transfer-price", "PRICE", "price per transferred GB", "none"}, kMax)
                       ->needs(transfer));
-  auto* purchase = add_amount(app, options->purchase_price,
-                              {"--purchase-price", "PRICE", "price of one node with its storage", ""}, kMax);
+  auto* purchase =
+      add_amount(app, options->purchase_price,
+                 {"--purchase-price", "PRICE", "price of one node with its storage", "none"}, kMax);
   add_amount(app, options->operating_cost,
              {"--operating-cost", "PRICE", "power, space and staff per owned node and month"}, kMax)
       ->needs(purchase);
@@ -123,11 +124,8 @@ Run add_plan_cost(CLI::App& app) {
              {"--lifetime", "MONTHS", "months over which an owned node is written off"}, kMax)
       ->needs(purchase);
   app.add_flag("--json", options->json, "print one JSON object");
-  set_help(
-      app,
-      {.notes = {"All prices are in one currency of your choice."},
-       .examples = {
-           "troupe plan cost --runs 100 --hours 48 --node-price 98 --months 12 --purchase-price 300000"}});
+  set_help(app, {.notes = {"All prices are in one currency of your choice."},
+                 .examples = {"troupe plan cost --hours 480 --node-price 98 --purchase-price 300000"}});
   return [options] {
     Json costs = compare_costs(*options);
     if (options->json)

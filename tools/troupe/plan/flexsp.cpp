@@ -138,12 +138,10 @@ Run add_plan_flexsp(CLI::App& app) {
               100'000);
   add_integer(app, options->round_to, {"--round-to", "N", "multiple to which each length is rounded up"}, 1,
               1 << 20);
-  add_value(app, options->svg, {"--svg", "FILE", "picture of the first batch's groups to write"});
+  add_value(app, options->svg, {"--svg", "FILE", "picture of the first batch's groups to write", "none"});
   app.add_flag("--json", options->json, "print one JSON object");
-  set_help(
-      app,
-      {.examples = {
-           "troupe plan flexsp --lengths lengths.txt --cost-model 7b.yaml --gpus 64 --max-length 192000"}});
+  set_help(app,
+           {.examples = {"troupe plan flexsp --lengths L --cost-model C --gpus 64 --max-length 192000"}});
   return [options] { return compare_groups(*options); };
 }
 

@@ -263,10 +263,9 @@ Run add_plan_calibrate(CLI::App& app) {
             {"--cluster", "FILE", "cluster file (YAML) of the hardware that they ran on"})
       ->required();
   app.add_flag("--json", options->json, "print one JSON object");
-  set_help(
-      app,
-      {.notes = {"Prints a new cluster file. Use short runs with different layouts and batch sizes."},
-       .examples = {"troupe plan calibrate runs/a runs/b runs/c --cluster cluster.yaml > calibrated.yaml"}});
+  set_help(app,
+           {.notes = {"Prints a new cluster file. Use short runs with different layouts and batch sizes."},
+            .examples = {"troupe plan calibrate runs/a runs/b --cluster cluster.yaml > calibrated.yaml"}});
   return [options] { return print_calibration(*options); };
 }
 
