@@ -331,6 +331,16 @@ foreach(test heads machines redis)
                        ENVIRONMENT TROUPE_SANITIZE=${TROUPE_SANITIZE})
 endforeach()
 
+# Topology, hardware faults and stalls.
+add_executable(health_probe health/probe.cpp)
+target_link_libraries(health_probe PRIVATE troupe_train)
+add_executable(gpu_fault health/gpu_fault.cpp)
+target_link_libraries(gpu_fault PRIVATE troupe_core)
+foreach(test nodes stalls topology training)
+  add_test(NAME Health.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/health/${test}_test.py)
+  set_tests_properties(Health.${test} PROPERTIES TIMEOUT ${long_limit} LABELS health)
+endforeach()
+
 add_test(NAME Compatibility.samples COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/stored_test.py)
 set_tests_properties(Compatibility.samples PROPERTIES TIMEOUT ${long_limit} LABELS compatibility)
 

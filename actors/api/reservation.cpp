@@ -31,7 +31,11 @@ void detail::use_reservation(SpawnRequest& request) {
 std::vector<std::uint32_t> detail::places_in(const Reservation& reservation, const GangRequest& request) {
   using Strategy = GangRequest::Strategy;
   bool is_plain = request.name.empty() && request.queue.empty() && request.priority == 0 &&
-                  !request.notice_ms && !request.detached;
+                  !request.notice_ms && !request.detached && request.excluded_nodes.empty();
+  // The job's own placement may not meet the requirement, unless the job has asked for the same level.
+  const char* level = std::getenv("TROUPE_GANG_TOPOLOGY");
+  is_plain &= request.topology.required.empty() || reservation.places == 1 ||
+              (level != nullptr && request.topology.required == level);
   bool is_one_place = reservation.places == 1;
   if (!is_plain || request.strategy == Strategy::strict_spread ||
       (request.strategy == Strategy::strict_pack && !is_one_place))

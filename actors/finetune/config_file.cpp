@@ -262,7 +262,11 @@ Config read_settings(const Section& top) {
               "peak_tflops",
               "output",
               "router_aux_loss_coef",
-              "local_sgd"});
+              "local_sgd",
+              "require_topology",
+              "prefer_topology",
+              "topology_wait",
+              "peer_checkpoint_every"});
   Config config;
   read_locations(top, config);
   config.starts_from_random_weights = top.choice("initialize", {"pretrained", "random"}) == "random";
@@ -278,6 +282,10 @@ Config read_settings(const Section& top) {
   read_count(top, "seed", config.seed, 0, INT64_MAX);
   read_count(top, "evaluate_every", config.evaluate_every, 1);
   read_count(top, "checkpoint_every", config.checkpoint_every, 1);
+  read_count(top, "peer_checkpoint_every", config.peer_checkpoint_every, 1);
+  config.topology = {top.text("require_topology"), top.text("prefer_topology")};
+  if (top.has("topology_wait"))
+    config.topology.wait_ms = static_cast<std::int64_t>(1000 * top.seconds("topology_wait"));
   read_count(top, "keep_checkpoints", config.keep_checkpoints, 1);
   config.precision = enum_of(top, "precision", config.precision, {"f32", "bf16"});
   config.activation_checkpointing = top.truth("activation_checkpointing", false);

@@ -54,6 +54,8 @@ train::Trainer make_trainer(const Config& config, const BaseModel& base, std::ui
       .gpus(config.parallel.gpus.value_or(0));
   trainer.zero_stage(config.parallel.zero).activation_checkpointing(config.activation_checkpointing);
   trainer.parallel(config.parallel.layout);
+  trainer.require_topology(config.topology.required).peer_checkpoint_every(config.peer_checkpoint_every);
+  trainer.prefer_topology(config.topology.preferred, std::chrono::milliseconds(config.topology.wait_ms));
   if (std::optional<train::LocalSgd> sites = config.local_sgd) {
     Json settings = describe_config(config);
     sites->model_version = Json::array({base.version, settings["initialize"], settings["lora"]}).dump();

@@ -9,6 +9,8 @@
 #include <utility>
 
 #include "actors/train/announce.h"
+#include "actors/train/gang_options.h"
+#include "troupe/nodes.h"
 #include "troupe/runtime.h"
 
 namespace troupe::train {
@@ -29,18 +31,37 @@ ActorOptions asking(ActorOptions options, const Settings& settings) {
   return options.max_restarts(-1);
 }
 
+// The ranks would otherwise wait for a second set of resources, while the job holds the first.
+void check_job_has_topology(const std::string& level) {
+  const char* bundles = std::getenv("TROUPE_GANG_PLACES");
+  const char* job_level = std::getenv("TROUPE_GANG_TOPOLOGY");
+  if (level.empty() || bundles == nullptr || std::strtoul(bundles, nullptr, 10) < 2 ||
+      (job_level != nullptr && level == job_level))
+    return;
+  throw_failure(
+      Error(ErrorKind::invalid_argument, fmt::format("training requires the topology level {0}, but its job "
+                                                     "does not; submit the job with --require-topology {0}",
+                                                     level)));
+}
+
+bool has_room_beside(const std::string& node, const Bundle& bundle) {
+  return std::ranges::any_of(schedulable_nodes(), [&](const NodeDescription& other) {
+    return other.name != node && other.free.covers(bundle.resources());
+  });
+}
+
 }  // namespace
 
-Crew::Crew(const detail::Recipe& recipe, const Settings& settings) : settings_(settings) {
+Crew::Crew(const detail::Recipe& recipe, const Settings& settings) : recipe_(recipe), settings_(settings) {
+  check_job_has_topology(settings.topology.required);
   auto count = static_cast<int>(settings.ranks);
   // The ranks of a tensor-parallel group share a bundle, and so a node.
   auto per_bundle = static_cast<int>(settings.parallel.tensor);
-  if (!has_reserved_places() || settings.parallel.divides_model()) {  // a gang would wait beside them
+  // A gang may have to wait beside a job's reservation, so the ranks go without one if they can.
+  if (!has_reserved_places() || settings.parallel.divides_model() || !settings.topology.required.empty()) {
     Bundle bundle;
     bundle.cpus(settings.cpus * per_bundle).gpus(settings.gpus * per_bundle);
-    GangOptions places;
-    settings.spreads ? places.spread() : places.pack();
-    gang_ = Gang(count / per_bundle, bundle, places);
+    gang_ = Gang(count / per_bundle, bundle, gang_options_of(settings));
   }
   auto seat = [&](int i) {
     return asking(gang_.size() > 0 ? gang_.seat(i / per_bundle) : ActorOptions(), settings);
@@ -110,6 +131,57 @@ bool Crew::has_more() {
                      [](const Extra& extra) { return !extra.has_joined && extra.prepared.ready(); });
 }
 
+// The original bundle stays reserved, because a gang keeps all of its bundles.
+bool Crew::prepare_replacement(std::size_t rank) {
+  constexpr auto kSpareRetryDelay = 10s;
+  bool can_move = rank < required_.size() && !replacements_.contains(rank) &&
+                  settings_.topology.required.empty() && !has_reserved_places();
+  if (!can_move || (spare_ && spare_->index != rank)) spare_.reset();
+  auto now = std::chrono::steady_clock::now();
+  if (!can_move || (!spare_ && now < next_spare_request_)) return false;
+  if (!spare_) {
+    next_spare_request_ = now + kSpareRetryDelay;
+    Bundle bundle = Bundle().cpus(settings_.cpus).gpus(settings_.gpus);
+    Gang gang;
+    try {
+      // A gang that must wait could preempt other work, or launch a node.
+      if (!has_room_beside(views_[rank].node, bundle)) return false;
+      gang = Gang(1, bundle, GangOptions().priority(kLast).exclude_node(views_[rank].node));
+      if (!gang.placed().wait_for(kPatience)) return false;
+    } catch (const Failure&) {
+      return false;
+    }
+    // After any failure, the rank returns to its original bundle, which is still reserved.
+    auto actor = spawn<Rank>(asking(gang.seat(0), settings_).max_restarts(0), recipe_, settings_,
+                             static_cast<std::uint32_t>(rank));
+    spare_ = Spare{rank, gang, actor, actor.call<&Rank::prepare>()};
+  }
+  if (!spare_->prepared.ready()) return false;
+  try {
+    spare_->prepared.get();
+  } catch (const Failure& failure) {
+    warn_once(fmt::format("the replacement of rank {} failed to start: {}", rank, failure.what()));
+    spare_.reset();
+    return false;
+  }
+  return true;
+}
+
+void Crew::replace_straggler(bool is_saved) {
+  Spare spare = std::move(spare_).value();
+  spare_.reset();
+  bool is_replicated = settings_.zero_stage == 0 && settings_.averaging != Averaging::parameter_server;
+  if (!is_saved && !is_replicated) {
+    std::string problem;
+    copy_ = DriverCopy::take(ranks_, tensors_, source_rule_, DriverCopy::Contents::resumable_state, problem);
+    if (!copy_) return;
+  }
+  announce(fmt::format("training is replacing {}, which stays slow", describe_rank(spare.index)));
+  (void)required_[spare.index].kill();
+  required_[spare.index] = spare.rank;
+  replacements_[spare.index] = spare.gang;
+}
+
 // The required ranks may be waiting for the very resources of the elastic ranks, which alone have the last
 // steps.
 void Crew::relieve_extras() {
@@ -163,7 +235,12 @@ void Crew::add_required(std::string& problem) {
       problem = silence;
       return;
     }
-    all.push_back(result_of(call, problem).value_or(Prepared()));
+    std::size_t rank = all.size();
+    std::optional<Prepared> prepared = result_of(call, problem);
+    if (!prepared && replacements_.erase(rank) > 0)
+      required_[rank] = spawn<Rank>(asking(gang_.seat(static_cast<int>(rank)), settings_), recipe_, settings_,
+                                    static_cast<std::uint32_t>(rank));
+    all.push_back(prepared.value_or(Prepared()));
   }
   if (!problem.empty()) return;
   ranks_.clear();

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -49,6 +50,12 @@ class Crew {
   void begin_training(const Orders& orders);
   std::vector<Report> end_training(std::string& problem);
 
+  // Starts a spare for this rank on another node, and returns whether it is ready. Each rank is replaced at
+  // most once, because its samples may be the cause.
+  bool prepare_replacement(std::size_t rank);
+  void cancel_replacement() { spare_.reset(); }
+  void replace_straggler(bool is_saved);  // It requires a ready spare, and must be followed by form().
+
   // Lets preempted ranks go. Unless the state has a checkpoint, it is first copied into the driver.
   void release(bool is_saved);
   const std::optional<DriverCopy>& copy() const { return copy_; }
@@ -63,6 +70,12 @@ class Crew {
     Handle<Rank> rank;
     Future<Prepared> prepared;  // When it is ready, the rank can join.
     bool has_joined = false;
+  };
+  struct Spare {
+    std::size_t index = 0;
+    Gang gang;
+    Handle<Rank> rank;
+    Future<Prepared> prepared;
   };
   enum class Answer : std::uint8_t { pending, arrived, timed_out };
   // Waits up to the given time for a rank's answer.
@@ -79,7 +92,8 @@ class Crew {
       if constexpr (std::is_same_v<R, Report>) return note_report(results[rank], problem);
       return Answer::arrived;
     };
-    if (std::string silence = wait_for_answers(poll, kind); !silence.empty()) problem = silence;
+    if (std::string silence = wait_for_answers(poll, kind); !silence.empty())
+      problem = problem.empty() ? silence : silence + "; " + problem;
     return results;
   }
   Answer note_report(const Report& report, std::string& problem);
@@ -98,10 +112,14 @@ class Crew {
   void relieve_extras();
   Formation make_formation();
 
+  const detail::Recipe& recipe_;
   Settings settings_;
   Gang gang_;
   std::vector<Handle<Rank>> required_;
   std::vector<Extra> extras_;
+  std::optional<Spare> spare_;
+  std::map<std::size_t, Gang> replacements_;  // By rank.
+  std::chrono::steady_clock::time_point next_spare_request_;
   std::vector<Handle<Rank>> ranks_;  // The current group: the required ranks, then elastic ranks.
   std::vector<RankView> views_;
   std::vector<StateTensor> tensors_;

@@ -11,24 +11,8 @@
 namespace troupe::train {
 namespace {
 
-constexpr std::size_t kMessageBytes = 8 << 20;
 constexpr std::chrono::seconds kSignOfLife{5}, kMessageTimeout{60};
 constexpr std::chrono::milliseconds kPollInterval{2};
-
-std::vector<std::vector<Slice>> into_messages(const std::vector<StateTensor>& tensors,
-                                              const std::vector<Slice>& slices) {
-  std::vector<std::vector<Slice>> messages;
-  std::size_t bytes = kMessageBytes;
-  for (const Slice& slice : slices) {
-    if (bytes >= kMessageBytes) {
-      messages.emplace_back();
-      bytes = 0;
-    }
-    messages.back().push_back(slice);
-    bytes += byte_count(tensors, {&slice, 1});
-  }
-  return messages;
-}
 
 // A rank that has lost its resources would not answer, so this returns as soon as the answers suffice.
 Sources ask_for_holdings(std::span<const Handle<Rank>> ranks, const std::vector<StateTensor>& tensors,

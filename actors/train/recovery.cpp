@@ -44,6 +44,7 @@ bool have_equal_values(TensorSource& source, const StateTensor& tensor, const st
 void Recovery::roll_back(const Cursor& cursor) {
   if (!rollback_ || cursor.position > rollback_->position) rollback_ = cursor;
   crew_.drop_copy();
+  peers_.discard();
 }
 
 std::optional<Cursor> Recovery::restore(std::string& problem) {
@@ -53,6 +54,7 @@ std::optional<Cursor> Recovery::restore(std::string& problem) {
   std::optional<Cursor> cursor;
   if (has_restored_ && !rollback_) cursor = from_ranks();
   if (!cursor && problem_.empty()) cursor = from_driver();
+  if (!cursor && problem_.empty()) cursor = from_peers();
   if (!cursor && problem_.empty()) cursor = from_checkpoints();
   if (!cursor && problem_.empty()) cursor = from_initial_values();
   problem = problem_;
@@ -111,6 +113,19 @@ std::optional<Cursor> Recovery::from_driver() {
   for (std::size_t i = 0; i < shares.size(); ++i) crew_.copy()->give(crew_.ranks()[i], shares[i], problem_);
   Cursor cursor = as_new_lineage(crew_.copy()->cursor());
   adopt(cursor, Held::share);
+  return cursor;
+}
+
+std::optional<Cursor> Recovery::from_peers() {
+  std::optional<Cursor> copied = peers_.cursor();
+  if (!copied || copied->step < saves_.saved_step().value_or(0)) return std::nullopt;
+  auto start = std::chrono::steady_clock::now();
+  if (!peers_.load(problem_)) return std::nullopt;
+  Cursor cursor = as_new_lineage(*copied);
+  adopt(cursor, Held::share);
+  if (problem_.empty())
+    announce(fmt::format("training restored step {} from the peers' memory in {:.2f} s", cursor.step,
+                         std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count()));
   return cursor;
 }
 

@@ -1,5 +1,5 @@
 // Gives newly formed ranks one state. The sources are, in this order: the ranks themselves, the driver's
-// copy, the newest readable checkpoint, and the model's initial values.
+// copy, the peers' memory, the newest readable checkpoint, and the model's initial values.
 //
 // Owner and thread: the run's. Throws if the checkpoints or the initial weights do not fit the model, or if
 // no checkpoint can be read.
@@ -9,14 +9,15 @@
 #include <string>
 
 #include "actors/train/crew.h"
+#include "actors/train/peer_checkpoints.h"
 #include "actors/train/saves.h"
 
 namespace troupe::train {
 
 class Recovery {
  public:
-  Recovery(const Settings& settings, Crew& crew, Saves& saves)
-      : settings_(settings), crew_(crew), saves_(saves) {}
+  Recovery(const Settings& settings, Crew& crew, Saves& saves, PeerCheckpoints& peers)
+      : settings_(settings), crew_(crew), saves_(saves), peers_(peers) {}
 
   // The next restore() discards the state, and skips the samples before the cursor's position.
   void roll_back(const Cursor& cursor);
@@ -27,6 +28,7 @@ class Recovery {
  private:
   std::optional<Cursor> from_ranks();
   std::optional<Cursor> from_driver();
+  std::optional<Cursor> from_peers();
   std::optional<Cursor> from_checkpoints();
   std::optional<Cursor> from_checkpoint(const std::string& blob, const Manifest& manifest,
                                         std::string& damage);
@@ -39,6 +41,7 @@ class Recovery {
   const Settings& settings_;
   Crew& crew_;
   Saves& saves_;
+  PeerCheckpoints& peers_;
   std::optional<Cursor> rollback_;
   std::string problem_;
   bool has_restored_ = false;

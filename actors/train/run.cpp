@@ -18,6 +18,8 @@
 #include "actors/train/plan/course.h"
 #include "actors/train/plan/slowest.h"
 #include "actors/train/recovery.h"
+#include "actors/train/run_alerts.h"
+#include "actors/train/run_board.h"
 #include "actors/train/saves.h"
 #include "actors/train/site_exchange.h"
 #include "troupe/errors.h"
@@ -66,6 +68,10 @@ class Run {
   bool is_saved() const { return saves_.saved_step() == course_.step(); }
   bool save();
   void make_room();
+  bool copy_to_peers();
+  void replace_straggler();
+  template <class Work>
+  void charge(const char* cause, Work work);
   bool needs_average() const;
   void average();
   bool needs_evaluation() const;
@@ -80,7 +86,10 @@ class Run {
   Saves saves_;  // before the ranks wait for places: they may be in vain
   MetricsLog log_;
   Course course_;
+  RunBoard board_;
+  RunAlerts alerts_;
   Crew crew_;
+  PeerCheckpoints peers_;
   Recovery recovery_;
   Progress progress_;
   int setbacks_ = 0;
@@ -90,6 +99,9 @@ class Run {
   std::optional<std::uint64_t> evaluated_step_, averaged_step_;
   std::optional<SiteExchange> exchange_;
   Slowest slowest_;
+  std::optional<std::size_t> slow_rank_;
+  Course::Time slow_since_ = 0;
+  Cursor cursor_;         // Of the last complete stretch.
   bool is_sound_ = true;  // the last batch had a loss
   bool is_formed_ = false, has_begun_ = false, is_shown_ = true, must_leave_ = false,
        has_announced_skip_ = false;
@@ -101,11 +113,22 @@ Run::Run(const detail::Recipe& recipe, const Settings& settings, const detail::C
       saves_(settings, callbacks.lr_schedule != nullptr),
       log_(settings),
       course_(settings, now()),
+      board_(settings),
+      alerts_(settings_),
       crew_(recipe, settings),
-      recovery_(settings_, crew_, saves_) {
+      peers_(crew_),
+      recovery_(settings_, crew_, saves_, peers_) {
   if (!saves_.has_folder()) return;
   if (settings.local_sgd) exchange_.emplace(settings);
   on_preempt([notice = notice_](std::chrono::milliseconds left) { notice->wait(left); });
+}
+
+// Runs `work`, and counts its duration as time lost to that cause.
+template <class Work>
+void Run::charge(const char* cause, Work work) {
+  Course::Time start = now();
+  work();
+  board_.add_lost_time(cause, static_cast<double>(now() - start) / 1000);
 }
 
 void Run::failed(const std::string& problem) {
@@ -117,6 +140,7 @@ void Run::failed(const std::string& problem) {
     throw_failure(Error(ErrorKind::unavailable,
                         fmt::format("training failed repeatedly without making progress: {}", problem)));
   announce("training is recovering from a failure: " + problem);
+  board_.set_state("recovering");
   std::this_thread::sleep_for(kAgain);
 }
 
@@ -125,6 +149,10 @@ void Run::form() {
   std::optional<Cursor> cursor = problem.empty() ? recovery_.restore(problem) : std::nullopt;
   if (!cursor) return failed(problem);
   log_.set_job_id(crew_.job_id());
+  board_.formed(crew_.job_id(), crew_.samples(), cursor->step);
+  alerts_.reached(cursor->step, 0);
+  cursor_ = *cursor;
+  slow_rank_.reset();
   std::uint64_t last_step = std::max(course_.step(), std::exchange(last_logged_step_, 0));
   if (cursor->step < last_step) {
     announce(fmt::format("training rolled back from step {} to {}", last_step, cursor->step));
@@ -159,6 +187,8 @@ void Run::record_steps(const std::vector<Report>& reports) {
   std::vector<StepMetrics> steps = merge_steps(reports);
   if (steps.empty()) return;
   log_.add_steps(steps, progress_.skipped_batches);
+  board_.add_steps(steps, reports.size());
+  alerts_.reached(steps.back().step, steps.back().seconds);
   progress_.last_step = steps.back();
   last_logged_step_ = steps.back().step;
   for (const StepMetrics& step : steps) {
@@ -169,7 +199,10 @@ void Run::record_steps(const std::vector<Report>& reports) {
 
 bool Run::end_stretch(bool tolerates_write_error) {
   std::string problem;
+  Course::Time start = now();
   std::vector<Report> reports = crew_.end_training(problem);
+  if (!problem.empty()) board_.add_lost_time("failures", static_cast<double>(now() - start) / 1000);
+  alerts_.check_reports(reports, course_.step(), problem.empty());
   record_steps(reports);
   Course::Time held_up = 0;
   for (Report& report : reports) {
@@ -180,6 +213,8 @@ bool Run::end_stretch(bool tolerates_write_error) {
   }
   // A checkpoint was taken before the steps, so a failure among them does not spoil it.
   if (saves_.commit(!tolerates_write_error)) course_.saved();
+  if (auto saved = saves_.saved_step()) board_.add_checkpoint(*saved);
+  if (held_up > 0) board_.add_lost_time("checkpoints", static_cast<double>(held_up) / 1000);
   notice_->saved_step = saves_.saved_step().value_or(0);
   if (!problem.empty()) {
     failed(problem);
@@ -187,11 +222,14 @@ bool Run::end_stretch(bool tolerates_write_error) {
   }
   crew_.drop_copy();
   is_sound_ = reports.front().is_sound;
+  cursor_ = reports.front().cursor;
   progress_.loss = reports.front().cursor.loss;
   progress_.step = notice_->step = reports.front().cursor.step;
   crew_.source_rule().min_step = progress_.step;
   if (progress_.step > went_back_at_) setbacks_ = 0;
   course_.reached(progress_.step, held_up);
+  alerts_.check_checkpoint(saves_.saved_step().value_or(0), progress_.step,
+                           course_.checkpoint_interval(now()));
   return true;
 }
 
@@ -241,6 +279,9 @@ void Run::note() {
   auto slow = settings_.parallel.divides_model() ? std::nullopt : slowest_.look(seconds);
   progress_.slow = slow ? in_words(*slow, progress_.ranks[slow->rank]) : std::string();
   raise_alarm("slow_rank", progress_.slow);
+  std::optional<std::size_t> slow_rank = slow ? std::optional(slow->rank) : std::nullopt;
+  if (std::exchange(slow_rank_, slow_rank) != slow_rank) slow_since_ = now();
+  board_.update(progress_);
   is_shown_ = false;
 }
 
@@ -266,6 +307,7 @@ void Run::train() {
   Course::Stretch stretch = course_.next(now(), is_sound_);
   notice_->may_go = false;
   Orders orders{stretch.until, course_.steps(), kStretch, stretch.saves ? begin_checkpoint() : 0};
+  orders.dataset_size = crew_.samples();
   if (callbacks_.lr_schedule) {
     orders.until = std::min(orders.until, course_.step() + kMaxScheduledSteps);
     orders.learning_rates = scheduled_rates(orders.until);
@@ -274,8 +316,31 @@ void Run::train() {
   show();
   if (!end_stretch(false)) return;
   note();
+  if (course_.is_over() || !copy_to_peers()) return;
+  replace_straggler();
   // The ranks that write a checkpoint may not all be in the next group.
-  if (!course_.is_over() && crew_.has_more() && finish_checkpoint()) is_formed_ = false;
+  if (is_formed_ && crew_.has_more() && finish_checkpoint()) is_formed_ = false;
+}
+
+bool Run::copy_to_peers() {
+  std::uint64_t interval = settings_.peer_checkpoint_every;
+  if (interval == 0 || course_.step() % interval != 0 || !is_sound_) return true;
+  std::string problem;
+  charge("peer checkpoints", [&] { peers_.save(cursor_, problem); });
+  if (!problem.empty()) failed(problem);
+  return problem.empty();
+}
+
+void Run::replace_straggler() {
+  std::int64_t delay = settings_.replace_straggler_after_ms;
+  if (!slow_rank_ || delay == 0 || now() - slow_since_ < delay) return crew_.cancel_replacement();
+  if (!is_sound_ || !crew_.prepare_replacement(*slow_rank_)) return;
+  charge("stragglers", [&] {
+    if (!save()) return;
+    crew_.replace_straggler(is_saved());
+    slowest_ = {};
+    is_formed_ = false;
+  });
 }
 
 bool Run::needs_average() const {
@@ -305,6 +370,7 @@ void Run::average() {
   if (!problem.empty()) return failed(problem);
   averaged_step_ = course_.step();
   saves_.forget_saved_step();
+  peers_.discard();
   save();
 }
 
@@ -351,6 +417,7 @@ void Run::make_room() {
   if (!save()) return;
   notice_->may_go = true;
   if (notice_->is_given) {
+    board_.set_state("preempted");
     std::this_thread::sleep_for(kEndOfProgram);
     throw_failure(Error(ErrorKind::cancelled, "training was preempted"));
   }
@@ -382,7 +449,10 @@ bool Run::finish(Outcome& out) {
   show();
   if (out.skipped_batches > 0)
     announce(fmt::format("training skipped {} batches in {} steps", out.skipped_batches, out.step));
-  if (!is_lost) return true;
+  if (!is_lost) {
+    board_.set_state("succeeded");
+    return true;
+  }
   Error error(
       ErrorKind::unavailable,
       fmt::format("training finished after {} steps, but the final checkpoint could not be written to {}: {}",
@@ -394,13 +464,13 @@ Outcome Run::go() {
   Outcome out;
   for (bool is_done = false; !is_done;) {
     if (!is_formed_)
-      form();
+      charge(has_begun_ ? "recovery" : "startup", [&] { form(); });
     else if ((must_leave_ || notice_->is_given) && !course_.is_over())
-      make_room();
+      charge("preemption", [&] { make_room(); });
     else if (needs_average())
-      average();
+      charge("local SGD", [&] { average(); });
     else if (needs_evaluation())
-      evaluate();
+      charge("evaluation", [&] { evaluate(); });
     else if (course_.reports())
       report();
     else if (!course_.is_over())

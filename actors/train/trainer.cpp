@@ -116,6 +116,7 @@ void check_parameter_servers(const ParameterServers& options, const Settings& al
   check_non_negative("cpus of parameter_servers()", options.cpus);
   for (auto [name, is_set] : {std::pair("checkpoint_dir()", !all.folder.empty()),
                               {"elastic ranks", all.most_ranks > all.ranks},
+                              {"peer_checkpoint_every()", all.peer_checkpoint_every > 0},
                               {"initial_weights()", !all.initial_weights.empty()},
                               {"clip_grad_norm()", all.clip > 0},
                               {"rollback_on_loss_spike()", all.spike > 0},
@@ -147,6 +148,19 @@ void check_checkpoint_options(const Settings& all) {
     refuse("checkpoint_every() requires checkpoint_dir()");
 }
 
+void check_health_options(const Settings& all) {
+  for (auto [name, time] : {std::pair("replace_straggler_after()", all.replace_straggler_after_ms),
+                            {"stall_alert_after()", all.stall_alert_after_ms}}) {
+    if (time < 0 || time > kMaxStepTimeoutMs)
+      refuse(fmt::format("{} must be from 0 to 1 year, got {} ms", name, time));
+  }
+  if (all.peer_checkpoint_every > 0 && all.averaging == Averaging::parameter_server)
+    refuse("peer_checkpoint_every() cannot be combined with Averaging::parameter_server");
+  if (!all.topology.required.empty() && all.most_ranks > all.ranks)
+    refuse(fmt::format("require_topology() requires a fixed number of ranks, got ranks({}, {})", all.ranks,
+                       all.most_ranks));
+}
+
 Settings checked(Settings all) {
   if (all.ranks == 0 || all.most_ranks > kMostRanks)
     refuse(fmt::format("ranks() must be from 1 to {}, got {}", kMostRanks,
@@ -170,6 +184,7 @@ Settings checked(Settings all) {
   if (all.parameter_servers) check_parameter_servers(*all.parameter_servers, all);
   check_engine_options(all);
   check_checkpoint_options(all);
+  check_health_options(all);
   if (all.local_sgd) all.local_sgd = checked_local_sgd(*all.local_sgd, all);
   for (const auto& [option, path] :
        {std::pair("log_dir()", all.log_dir), std::pair("initial_weights()", all.initial_weights)}) {

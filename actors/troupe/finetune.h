@@ -84,6 +84,8 @@ struct Config {
   std::string code_directory = ".";  // The lineage records the commit of the Git repository around it.
   double router_aux_loss_coef = 0;
   std::optional<train::LocalSgd> local_sgd = {};
+  TopologyRequest topology = {};
+  std::uint64_t peer_checkpoint_every = 0;  // In steps. With 0, there are no checkpoints in memory.
 };
 
 // Reads a training file. Each override has the form "optimizer.lr=1e-4". Paths in the file are relative to

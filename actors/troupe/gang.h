@@ -56,6 +56,24 @@ class GangOptions {
   // Requires a different node for each bundle.
   GangOptions& strict_spread() { return strategy(GangRequest::Strategy::strict_spread); }
 
+  // Requires all bundles to be in one domain of a topology level, such as "rack" (docs/concepts/topology.md).
+  GangOptions& require_topology(std::string level) {
+    request_.topology.required = std::move(level);
+    return *this;
+  }
+  // Uses as few domains of that level as possible. Once the group is next in line, it waits up to `wait` for
+  // as few domains as it would need on an idle cluster.
+  GangOptions& prefer_topology(std::string level, std::chrono::milliseconds wait = {}) {
+    request_.topology.preferred = std::move(level);
+    request_.topology.wait_ms = wait.count();
+    return *this;
+  }
+  // Keeps the bundles off this node. It can be called for several nodes.
+  GangOptions& exclude_node(std::string name) {
+    request_.excluded_nodes.push_back(std::move(name));
+    return *this;
+  }
+
   // Sets the queue (default: the job's queue).
   GangOptions& queue(std::string name) {
     request_.queue = std::move(name);

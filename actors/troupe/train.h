@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/cluster/topology_request.h"
 #include "troupe/detail/recipe.h"
 #include "troupe/errors.h"
 #include "troupe/parallel.h"
@@ -168,6 +169,9 @@ struct Settings {
   ParallelLayout parallel = {};
   std::optional<LocalSgd> local_sgd = std::nullopt;
   std::optional<ParameterServers> parameter_servers = std::nullopt;
+  TopologyRequest topology = {};
+  std::uint64_t peer_checkpoint_every = 0;
+  std::int64_t replace_straggler_after_ms = 300'000, stall_alert_after_ms = 600'000;
 };
 
 // Receives the loss of a step and the metrics of Model::evaluate(). Returning false stops the training.
@@ -201,6 +205,13 @@ class Trainer {
   Trainer& gpus(double per_rank) { return set(settings_.gpus, per_rank); }
   // Spreads the ranks over as many nodes as possible (default: as few as possible).
   Trainer& spread() { return set(settings_.spreads, true); }
+  // Keep the ranks within one domain of a topology level, such as "rack", or in as few domains as possible;
+  // see GangOptions.
+  Trainer& require_topology(std::string level) { return set(settings_.topology.required, std::move(level)); }
+  Trainer& prefer_topology(std::string level, std::chrono::milliseconds wait = {}) {
+    return set(settings_.topology.preferred, std::move(level))
+        .set(settings_.topology.wait_ms, {wait.count()});
+  }
 
   // Exactly one of these two must be set.
   Trainer& steps(std::uint64_t count) { return set(settings_.steps, count); }
@@ -301,6 +312,9 @@ class Trainer {
   Trainer& checkpoint_every(std::chrono::milliseconds time) {
     return set(settings_.checkpoint_every_ms, {time.count()});
   }
+  // Also copies the state into the memory of two nodes at this interval (default: never). If one node is
+  // lost, training resumes from there, and reads no checkpoint. The ranks wait while they copy.
+  Trainer& peer_checkpoint_every(std::uint64_t steps) { return set(settings_.peer_checkpoint_every, steps); }
   // Sets how many of the latest checkpoints are kept (default: 3).
   Trainer& keep_checkpoints(std::uint32_t count) { return set(settings_.keep_checkpoints, count); }
   // Also keeps the checkpoint with the best value of a metric of Model::evaluate().
@@ -313,6 +327,16 @@ class Trainer {
   // have waited 5 minutes for it, or after an hour if no rank responds.
   Trainer& step_timeout(std::chrono::milliseconds time) {
     return set(settings_.step_timeout_ms, {time.count()});
+  }
+  // Moves a rank that has been a straggler for this time to another node, if one has free resources (default:
+  // 5 minutes). 0 disables it.
+  Trainer& replace_straggler_after(std::chrono::milliseconds time) {
+    return set(settings_.replace_straggler_after_ms, {time.count()});
+  }
+  // Raises an alert if no new step has completed for this time, and for five times the duration of the last
+  // step (default: 10 minutes). 0 disables it.
+  Trainer& stall_alert_after(std::chrono::milliseconds time) {
+    return set(settings_.stall_alert_after_ms, {time.count()});
   }
 
   // Calls Model::evaluate() on the ranks at this interval and at the end (default: never).

@@ -134,9 +134,30 @@ void read_gate(const Workflow& workflow, const Section& section, Step& step) {
 }
 
 void read_job(const Workflow& workflow, const Section& top, const Section& section, Step& step) {
-  section.expect({"command", "gate",   "inputs",    "outputs",  "after",      "env",         "cpus",
-                  "gpus",    "memory", "resources", "nodes",    "launch",     "node",        "labels",
-                  "retries", "queue",  "priority",  "estimate", "time_limit", "preemptible", "grace_period"});
+  section.expect({"command",
+                  "gate",
+                  "inputs",
+                  "outputs",
+                  "after",
+                  "env",
+                  "cpus",
+                  "gpus",
+                  "memory",
+                  "resources",
+                  "nodes",
+                  "launch",
+                  "node",
+                  "labels",
+                  "retries",
+                  "queue",
+                  "priority",
+                  "estimate",
+                  "time_limit",
+                  "preemptible",
+                  "grace_period",
+                  "require_topology",
+                  "prefer_topology",
+                  "topology_wait"});
   if (!section.has("command"))
     section.fail(fmt::format("the step {} requires a command or a gate", step.name));
   step.inputs = read_paths(workflow, section, "inputs");

@@ -48,4 +48,14 @@ Durability read_durability(wire::Durability::Reader from) {
   return out;
 }
 
+void write_topology(wire::TopologyRequest::Builder to, const TopologyRequest& from) {
+  to.setRequired(from.required.c_str());
+  to.setPreferred(from.preferred.c_str());
+  to.setWaitMs(from.wait_ms);
+}
+
+TopologyRequest read_topology(wire::TopologyRequest::Reader from) {
+  return {from.getRequired().cStr(), from.getPreferred().cStr(), from.getWaitMs()};
+}
+
 }  // namespace troupe

@@ -3,6 +3,7 @@
 
 #include "core/cluster/durability.h"
 #include "core/cluster/records.h"
+#include "core/cluster/topology_request.h"
 #include "core/protocol/cluster.capnp.h"
 
 namespace troupe {
@@ -11,5 +12,7 @@ void write_endpoint(wire::Endpoint::Builder to, const Endpoint& from);
 Endpoint read_endpoint(wire::Endpoint::Reader from);
 void write_durability(wire::Durability::Builder to, const Durability& from);
 Durability read_durability(wire::Durability::Reader from);
+void write_topology(wire::TopologyRequest::Builder to, const TopologyRequest& from);
+TopologyRequest read_topology(wire::TopologyRequest::Reader from);
 
 }  // namespace troupe

@@ -18,6 +18,21 @@ struct NodeInfo {
   release @7 :Release;
   runsJobs @8 :Bool;        # Its agent is a TaskAgent (jobs.capnp).
   expiresUnixMs @9 :Int64;  # The time at which the node must shut down, or 0.
+  gpuDistances @10 :Data;   # Mirrors gcs::GpuLinks (gcs/placement/gpu_links.h). It is empty if they are unknown.
+}
+
+struct NodeFault {
+  # The reason why a node, or one of its GPUs, is out of service.
+  gpu @0 :Int32 = -1;       # The GPU's slot, or -1 for the whole node.
+  cause @1 :Text;           # xid, ecc, missing_gpu, disk, health_check or job_failures
+  reason @2 :Text;
+  sinceUnixMs @3 :Int64;    # The head sets it.
+  isOver @4 :Bool;          # The agent reports that the condition has ended.
+}
+
+struct TopologyRequest {
+  # Mirrors troupe::TopologyRequest (core/cluster/topology_request.h).
+  required @0 :Text; preferred @1 :Text; waitMs @2 :Int64;
 }
 
 struct TaskKey {
@@ -102,6 +117,8 @@ struct Gang {
   detached @10 :Bool;
   getOrCreate @11 :Bool;
   endsWithActors @12 :Bool; # with the last of those that were spawned into it
+  topology @13 :TopologyRequest;
+  excludedNodes @14 :List(Text);
 }
 enum GangPhase { waiting @0; placed @1; leaving @2; }
 struct GangState {
@@ -109,6 +126,7 @@ struct GangState {
   nodes @3 :List(Text);     # of each bundle, when it is placed
   waiting @4 :Text;         # why it waits
   failure @5 :Common.Failure;  # it cannot be placed: no cluster like this one could hold it
+  knowsTopology @6 :Bool;   # Older heads leave it false, and ignore `topology` and `excludedNodes`.
 }
 
 struct ActorSpec {
@@ -210,6 +228,7 @@ interface Session {
   groupPost @11 (group :UInt64, generation :UInt64, rank :UInt32, board :UInt32, bytes :Data, patienceMs :UInt32, partial :Bool)
     -> (posts :List(GroupPost));  # cancellable
   # Shows something to the other ranks; answers with what all of them show. May be repeated.
+  # With `partial`, the head adds the flight records of ranks that have not posted, or no bytes if they do not respond.
   limits @12 () -> (silenceMs :UInt32);
   # How long a node may be silent, at most, before the head declares it lost.
   flushOutput @13 () -> ();  # cancellable
@@ -256,6 +275,10 @@ interface JobClient {
   # The actors of this process must leave their places. Answered when they have saved what they want to.
   readProgramFile @5 (index :UInt32, at :UInt64) -> (bytes :Data);
   # Returns the next piece of a file in the driver's manifest, or no bytes at the end of the file.
+  stacks @6 () -> (text :Text);
+  # Returns the stack of each thread that runs the program's code.
+  flightRecord @7 (group :UInt64, actor :UInt64) -> (record :Data);
+  # Returns the encoded RankReport of a member of a stalled group (runtime/group/flight_recorder.h).
 }
 
 interface WorkersAgent @0xc81be73999c7039f {
@@ -281,6 +304,8 @@ struct NodeView {
   actors @8 :UInt32; joinedUnix @9 :Int64; reason @10 :Text;
   lost @11 :Bool;           # for good; one that is neither alive nor lost may come back
   objectsPath @12 :Text; objectsPort @13 :UInt16;  # as in NodeInfo
+  faults @14 :List(NodeFault);
+  closed @15 :Bool;         # It is draining or out of service.
 }
 struct JobView {
   job @0 :UInt64; name @1 :Text; phase @2 :Text; pid @3 :Int32; hostId @4 :Text;

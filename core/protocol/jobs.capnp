@@ -39,6 +39,7 @@ struct JobSpec {
   after @19 :List(UInt64);            # Jobs or arrays that must succeed first.
   arrayLimit @20 :UInt32;             # The maximum number of the array's jobs that run at once, or 0.
   interactive @21 :Bool;              # The job holds its resources for as long as a command is attached to it.
+  topology @22 :Cluster.TopologyRequest;
 }
 
 enum BatchState { waiting @0; running @1; stopping @2; succeeded @3; failed @4; stopped @5; }
@@ -191,6 +192,8 @@ interface TaskMembership extends(Telemetry.ObservedMembership) {
   reportTasks @0 (tasks :List(TaskStatus), closed :Bool) -> ();
   # Returns when the statuses are durable. The node reports a task when it starts, has new output, or ends, and again
   # after each join. `closed` says that the node is shutting down and starts no more tasks.
+  reportFaults @1 (faults :List(Cluster.NodeFault)) -> ();
+  # Returns when the faults are durable. It is idempotent.
 }
 
 # The records of the control store. A record with a later version is moved to the quarantine.

@@ -6,7 +6,9 @@ using Common = import "common.capnp";
 using Cluster = import "cluster.capnp";
 $Cxx.namespace("troupe::wire");
 
-struct NodeRecord { info @0 :Cluster.NodeInfo; alive @1 :Bool; joinedUnix @2 :Int64; reason @3 :Text; }
+struct NodeRecord {
+  info @0 :Cluster.NodeInfo; alive @1 :Bool; joinedUnix @2 :Int64; reason @3 :Text; faults @4 :List(Cluster.NodeFault);
+}
 struct JobRecord { info @0 :Cluster.JobInfo; ended @1 :Bool; startedUnix @2 :Int64; endedUnix @3 :Int64; reason @4 :Text; process @5 :UInt64; }
 struct ActorRecord {
   spec @0 :Cluster.ActorSpec; job @1 :UInt64; incarnation @2 :UInt32; phase @3 :Common.ActorPhase;

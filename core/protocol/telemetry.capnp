@@ -48,4 +48,6 @@ interface ObserverAdmin extends(Fleet.FleetAdmin) {
   metrics @6 () -> (text :Text);
   record @7 (ms :UInt32) -> ();
   timeline @8 (job :UInt64, from :UInt64) -> (json :Text);
+  overview @9 () -> (json :Text);
+  stacks @10 (target :Text) -> (text :Text);  # The target is an actor's ID or name, or job:ID for a driver.
 }

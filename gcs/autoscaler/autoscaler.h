@@ -32,6 +32,7 @@ struct SeenNode {
   std::optional<std::uint64_t>
       held;  // objects there that somebody holds; none: not known since it was closed
   Time time_left = NodePlan::kUnlimited;
+  std::string fault = {};  // The reason why it is out of service, if it is.
 };
 
 struct Sight {

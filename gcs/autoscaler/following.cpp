@@ -88,8 +88,10 @@ void Autoscaler::follow(Known& one, const SeenNode* node, Time now, Orders& out)
       } else {
         if (!is_young) pauses_.erase(one.record.type);
         one.is_drained = !node->is_open;
-        if (one.is_drained && !node->works)
-          advance(one, InstanceTrigger::unneeded, now, out, "it was drained");
+        if (!one.is_drained || node->works) break;
+        if (is_young && !node->fault.empty()) blame(one, node->fault, now);
+        advance(one, InstanceTrigger::unneeded, now, out,
+                node->fault.empty() ? "it was drained" : node->fault);
       }
       break;
     }

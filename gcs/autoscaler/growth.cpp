@@ -41,6 +41,7 @@ void Autoscaler::explain(const Wish& wish, std::uint64_t left) {
   if (left > 1) what += " and " + std::to_string(left - 1) + " more";
   if (const Resources* never = find_impossible(types_, wish)) {
     what += fmt::format(": no node type can fit {}", never->describe());
+    if (!wish.level.empty()) what += fmt::format(" and has the label {}", wish.level);
     if (wish.duration > 0 && find_impossible(types_, {wish.bundles, wish.strategy, 1, {}}) == nullptr)
       what += fmt::format(" for {} s within its time limit", wish.duration / 1000);
     if (wish.strategy == Strategy::strict_pack && wish.bundles.size() > 1)

@@ -1,6 +1,8 @@
 #include "gcs/autoscaler/node_plan.h"
 
 #include <algorithm>
+#include <map>
+#include <optional>
 #include <utility>
 
 #include "gcs/placement/gang_plan.h"
@@ -17,7 +19,8 @@ bool holds_all(const NodeSlots& slots, const std::vector<Resources>& bundles) {
 const Resources* find_impossible(const std::vector<NodeType>& types, const Wish& wish) {
   std::vector<NodeSlots> all;
   for (const NodeType& type : types) {
-    if (type.most > 0 && type.lasts(wish.duration)) all.emplace_back(type.resources);
+    bool has_level = wish.level.empty() || !label_value(type.resources, wish.level).empty();
+    if (type.most > 0 && type.lasts(wish.duration) && has_level) all.emplace_back(type.resources);
   }
   auto some = [&](auto&& holds) { return std::any_of(all.begin(), all.end(), holds); };
   if (wish.strategy == Strategy::strict_pack) {
@@ -44,12 +47,50 @@ std::uint64_t NodePlan::serve(const Wish& wish) {
   std::size_t from = 0;  // what had no room for one has none for the next
   while (served < wish.count) {
     ++turn_;
-    bool is_placed = wish.strategy == Strategy::strict_pack ? place_together(wish, from)
-                                                            : place(wish, wish.count - served, from);
+    bool is_placed =
+        wish.level.empty() ? place_anywhere(wish, wish.count - served, from) : place_in_one_domain(wish);
     if (!is_placed) break;
     ++served;
   }
   return served;
+}
+
+bool NodePlan::place_anywhere(const Wish& wish, std::uint64_t alike, std::size_t& from) {
+  return wish.strategy == Strategy::strict_pack ? place_together(wish, from) : place(wish, alike, from);
+}
+
+bool NodePlan::is_in_domain(const NodeSlots& node) const {
+  return confined_ == nullptr || domain_of(node.total(), confined_->levels, confined_->level) == domain_;
+}
+
+// Takes the domain in which the nodes that must be launched cost least.
+bool NodePlan::place_in_one_domain(const Wish& wish) {
+  std::map<std::string, NodePlan> trials;
+  auto trial_of = [&](const NodeSlots& node) -> NodePlan& {
+    return trials[domain_of(node.total(), wish.levels, wish.level)];
+  };
+  for (const Offer& offer : offers_) trial_of(offer.empty).offers_.push_back(offer);
+  for (const Node& node : nodes_) {
+    if (lasts(node, wish.duration)) trial_of(node.free).add(node.free);
+  }
+  trials.erase("");
+  std::optional<double> lowest_cost;
+  for (auto& [domain, trial] : trials) {
+    std::size_t from = 0;
+    ++trial.turn_;
+    if (!trial.place_anywhere(wish, 1, from)) continue;
+    double cost = 0;
+    for (const NodeType* type : trial.take_launches()) cost += type->cost;
+    if (lowest_cost && cost >= *lowest_cost) continue;
+    lowest_cost = cost;
+    domain_ = domain;
+  }
+  if (!lowest_cost) return false;
+  confined_ = &wish;
+  std::size_t from = 0;
+  bool is_placed = place_anywhere(wish, 1, from);
+  confined_ = nullptr;
+  return is_placed;
 }
 
 bool NodePlan::place(const Wish& wish, std::uint64_t alike, std::size_t& from) {
@@ -60,7 +101,7 @@ bool NodePlan::place(const Wish& wish, std::uint64_t alike, std::size_t& from) {
     const Resources& bundle = wish.bundles[i];
     if (i > 0 && !(bundle == wish.bundles[i - 1])) at = 0;
     while (at < nodes_.size() && ((apart && nodes_[at].last == turn_) || !nodes_[at].free.fits(bundle) ||
-                                  !lasts(nodes_[at], wish.duration)))
+                                  !lasts(nodes_[at], wish.duration) || !is_in_domain(nodes_[at].free)))
       ++at;
     std::uint64_t left = apart ? 1 : std::max<std::uint64_t>(alike, wish.bundles.size() - i);
     if (at == nodes_.size() && !launch({bundle}, left, wish.duration)) {
@@ -74,7 +115,9 @@ bool NodePlan::place(const Wish& wish, std::uint64_t alike, std::size_t& from) {
 }
 
 bool NodePlan::place_together(const Wish& wish, std::size_t& from) {
-  while (from < nodes_.size() && !holds_all(nodes_[from].free, wish.bundles)) ++from;
+  while (from < nodes_.size() &&
+         !(is_in_domain(nodes_[from].free) && holds_all(nodes_[from].free, wish.bundles)))
+    ++from;
   if (from == nodes_.size() && !launch(wish.bundles, 1)) return false;
   std::vector<Taken> taken;
   for (const Resources& bundle : wish.bundles) {
@@ -94,7 +137,7 @@ bool NodePlan::launch(const std::vector<Resources>& bundles, std::uint64_t alike
   double lowest = 0;
   for (std::size_t i = 0; i < offers_.size(); ++i) {
     const Offer& offer = offers_[i];
-    if (offer.room == 0 || !offer.type->lasts(duration)) continue;
+    if (offer.room == 0 || !offer.type->lasts(duration) || !is_in_domain(offer.empty)) continue;
     std::int64_t most = static_cast<std::int64_t>(std::min<std::uint64_t>(alike, 1'000'000));
     std::int64_t fit =
         bundles.size() == 1 ? count_fitting(offer.empty, bundles[0], most) : holds_all(offer.empty, bundles);

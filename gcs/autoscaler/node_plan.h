@@ -19,8 +19,10 @@ struct Wish {
   std::vector<Resources> bundles;
   Strategy strategy = Strategy::pack;
   std::uint64_t count = 1;
-  std::string who;    // for people
-  Time duration = 0;  // Its nodes must last this long.
+  std::string who;             // for people
+  Time duration = 0;           // Its nodes must last this long.
+  std::string level = {};      // Unless it is empty, all its nodes are in one domain of this level.
+  TopologyLevels levels = {};  // They are set together with `level`.
 };
 
 class NodePlan {
@@ -60,6 +62,9 @@ class NodePlan {
   };
   static constexpr std::size_t kNoOffer = ~std::size_t{0};
 
+  bool place_in_one_domain(const Wish& wish);
+  bool place_anywhere(const Wish& wish, std::uint64_t alike, std::size_t& from);
+  bool is_in_domain(const NodeSlots& node) const;
   bool place(const Wish& wish, std::uint64_t alike, std::size_t& from);
   bool place_together(const Wish& wish, std::size_t& from);
   bool launch(const std::vector<Resources>& bundles, std::uint64_t alike, Time duration = 0);
@@ -70,6 +75,8 @@ class NodePlan {
   std::vector<Offer> offers_;
   std::vector<Node> nodes_;
   std::uint64_t turn_ = 0;
+  const Wish* confined_ = nullptr;  // While it is set, only nodes in `domain_` are used.
+  std::string domain_;
   std::size_t told_ = 0;  // of nodes_, by take_launches()
 };
 

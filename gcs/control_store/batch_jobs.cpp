@@ -27,6 +27,7 @@ GangPtr gang_spec_of(GangId id, const JobSpec& spec, bool overran) {
   demand.gives_way = demand.estimate != spec.time_limit;
   demand.preemptible = spec.preemptible;
   demand.notice = spec.grace + kTimeToReport;
+  demand.topology = spec.topology;
   gang->name = "job " + to_string(job_of_gang(id));
   gang->detached = true;
   return gang;

@@ -117,6 +117,7 @@ std::string ControlStore::check() const {
     Resources all = placement_.node(id)->free();
     all.add(used[id]);
     all.set_units("cpu", all.units("cpu") - placement_.node(id)->owed_cpu());
+    all.set_units("gpu", all.units("gpu") - placement_.node(id)->held_out_of_service());
     if (all != placement_.node(id)->total()) return "node " + to_string(id) + ": resources do not add up";
   }
   for (const auto& [id, job] : jobs_) {

@@ -19,6 +19,8 @@ ControlStore::ControlStore(Options options) : options_(std::move(options)) {
     if (type.most > 0) may_come.push_back(type.resources);
   }
   placement_.expect(may_come);
+  placement_.set_levels(options_.topology_levels);
+  scheduler_.set_levels(options_.topology_levels);
 }
 
 void ControlStore::apply(Event event, Time now, Actions& out) {

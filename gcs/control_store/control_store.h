@@ -16,6 +16,7 @@
 #include "gcs/control_store/dangling.h"
 #include "gcs/control_store/events.h"
 #include "gcs/control_store/records.h"
+#include "gcs/jobs/failure_ledger.h"
 #include "gcs/placement/placement.h"
 #include "gcs/queue/scheduler.h"
 
@@ -36,6 +37,8 @@ class ControlStore {
     std::uint64_t id_block = 1000;
     std::vector<NodeType> types = {};  // of nodes that may come by themselves
     JobTable::Options jobs = {};
+    TopologyLevels topology_levels = default_topology_levels();
+    std::uint32_t max_job_failures = 3;  // See FailureLedger.
   };
 
   explicit ControlStore(Options options);
@@ -73,6 +76,8 @@ class ControlStore {
   Time required_lifetime(GangId gang) const;                   // Returns how long its nodes must last, or 0.
   std::set<std::string> missing_nodes() const;                 // Returns the lost nodes that jobs wait for.
   const Placement& placement() const { return placement_; }
+  const TopologyLevels& topology_levels() const { return options_.topology_levels; }
+  bool accepts_work(const NodeRecord& node) const;  // It is neither draining nor out of service.
   ActorId named(const std::string& name) const;
   NodeId node_named(const std::string& name) const;  // of a node that is not dead
   ActorState state_of(const ActorRecord& record) const;
@@ -139,6 +144,20 @@ class ControlStore {
   void on(TasksReported&, Actions&);
   void on(ImportJobs&, Actions&);
   void on(LegacyCommandEnded&, Actions&);
+  void on(FaultsReported&, Actions&);
+
+  // Nodes and GPUs that are out of service (health.cpp).
+  void add_fault(NodeId id, NodeFault fault, Actions& out);
+  bool is_widespread(const NodeFault& fault) const;
+  void inherit_faults(NodeRecord& node) const;
+  void apply_faults(NodeId id);
+  void evict_for_faults(NodeId id, Actions& out);
+  void evict_from_gpu(NodeId id, const NodeFault& fault, Actions& out);
+  void evict_from_node(NodeId id, const NodeFault& fault, Actions& out);
+  static bool can_restart_elsewhere(const ActorRecord& record);
+  static std::string why_emptied(const NodeRecord& node);
+  void report_task(const TaskStatus& status, Actions& out);
+  std::vector<NodeId> suspects_to_avoid(const BatchJob& job) const;
 
   // Batch jobs (batch_jobs.cpp, job_nodes.cpp, legacy_jobs.cpp).
   void settle_all(Actions& out);
@@ -246,6 +265,7 @@ class ControlStore {
   void end_job_on(NodeId node, JobId job, Actions& out);
   void close_job_if_gone(JobId id);
   void lose_node(NodeId id, const std::string& reason, Actions& out);
+  void add_to_placement(NodeId id, const NodeInfo& info, bool is_open);
   void return_node(NodeId id, NodeRecord& node, NodeJoin& join, Actions& out);
   void forget_awaited(Actions& out);
   struct Restored;  // what restore() gathers
@@ -301,6 +321,7 @@ class ControlStore {
   std::uint64_t settled_changes_ = ~std::uint64_t{0};  // of the placement, that gangs were settled at
   bool nodes_changed_ = false;
   JobTable batch_{options_.jobs};
+  FailureLedger failures_{options_.max_job_failures};
   std::set<NodeId> legacy_nodes_;                       // Their agents cannot run batch jobs.
   std::vector<std::pair<NodeId, Time>> limited_nodes_;  // These expire at that time.
   Time exclusions_due_ = 0;  // Until then, the jobs' excluded nodes are up to date.

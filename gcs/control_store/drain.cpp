@@ -16,14 +16,21 @@ void ControlStore::on(NodeDrain& e, Actions& out) {
   NodeRecord& node = nodes_.at(id);
   node.draining = e.on;
   drained_.erase({std::exchange(node.leave_by, 0), id});
-  if (node.phase == NodePhase::alive) placement_.set_open(id, !e.on);
+  bool clears_faults = !e.on && e.clears_faults && !node.faults.empty();
+  if (clears_faults) {
+    node.faults.clear();
+    apply_faults(id);
+    persist(Table::nodes, id.value, out);
+  }
+  if (node.phase == NodePhase::alive) placement_.set_open(id, accepts_work(node));
   if (e.on && e.notice >= 0) drain(id, e.notice, out);
-  reply(e.request, Done{"node " + e.name}, 0, out);
+  reply(e.request, Done{"node " + e.name}, clears_faults ? turn_ : 0, out);
 }
 
 void ControlStore::drain(NodeId id, Time notice, Actions& out) {
   NodeRecord& node = nodes_.at(id);
   node.leave_by = now_ + notice;
+  node.spares_fixed_actors = false;
   std::string why = fmt::format("node {} is being drained", node.info.name);
   std::vector<GangId> gangs;
   for (const auto& [gang, record] : gangs_) {
@@ -52,8 +59,10 @@ void ControlStore::empty_node(NodeId id, Actions& out) {
   std::vector<ActorRecord*> there;
   for (ProcessId process : node.processes)
     processes_.at(process).hosted.each([&](ActorRecord& record) { there.push_back(&record); });
-  for (ActorRecord* record : there)
-    move_out(*record, fmt::format("node {} is being drained", node.info.name), out);
+  if (node.spares_fixed_actors)
+    std::erase_if(there,
+                  [&](const ActorRecord* one) { return !node.evicted_actors.contains(one->spec->actor); });
+  for (ActorRecord* record : there) move_out(*record, why_emptied(node), out);
 }
 
 // Others may need it while they save their work: it leaves after them.
@@ -83,8 +92,8 @@ void ControlStore::on(Ready& e, Actions& out) {
     if (record.leaves) {
       leaving.emplace_back(&record, "preempted by other work");
     } else if (record.bundle == kAnyBundle) {
-      if (node.leave_by != 0)
-        leaving.emplace_back(&record, fmt::format("node {} is being drained", node.info.name));
+      bool is_spared = node.spares_fixed_actors && !node.evicted_actors.contains(record.spec->actor);
+      if (node.leave_by != 0 && !is_spared) leaving.emplace_back(&record, why_emptied(node));
     } else if (const GangRecord* of = gang(record.spec->seat.gang); of->phase == GangPhase::leaving) {
       leaving.emplace_back(&record, of->why);
     }

@@ -36,8 +36,14 @@ struct NodeDrain {
   RequestId request = 0;
   std::string name;
   bool on = true;
-  Time notice = -1;  // then those that are there leave, after that time at most; -1: they stay
-};                   // takes no new actors
+  Time notice = -1;            // then those that are there leave, after that time at most; -1: they stay
+  bool clears_faults = false;  // Only an operator returns a node to service.
+};                             // takes no new actors
+struct FaultsReported {
+  RequestId request = 0;
+  NodeId node;
+  std::vector<NodeFault> faults;
+};
 
 // Jobs and the sessions of their processes.
 struct JobOpen {
@@ -199,10 +205,11 @@ struct Shutdown {
   bool forget = false;
 };  // every job ends, every node leaves; detached durable actors wait for the next head, unless `forget`
 
-using Event = std::variant<NodeJoin, NodeLost, NodeReturnFailed, JobReturnFailed, NodeRemove, NodeDrain,
-                           JobOpen, JobEnd, SessionOpen, SessionClosed, Spawn, Resolve, Find, Kill, TakeOver,
-                           Lend, GangCreate, GangAwait, GangRemove, SetQueues, SetInstance, Ready, ActorAlive,
-                           ActorFailed, ProcessEnded, ActorDestroyed, JobEndedOn, Acknowledge, Tick, Shutdown,
-                           SubmitJob, ChangeJobs, TasksReported, ImportJobs, LegacyCommandEnded>;
+using Event =
+    std::variant<NodeJoin, NodeLost, NodeReturnFailed, JobReturnFailed, NodeRemove, NodeDrain, JobOpen,
+                 JobEnd, SessionOpen, SessionClosed, Spawn, Resolve, Find, Kill, TakeOver, Lend, GangCreate,
+                 GangAwait, GangRemove, SetQueues, SetInstance, Ready, ActorAlive, ActorFailed, ProcessEnded,
+                 ActorDestroyed, JobEndedOn, Acknowledge, Tick, Shutdown, SubmitJob, ChangeJobs,
+                 TasksReported, ImportJobs, LegacyCommandEnded, FaultsReported>;
 
 }  // namespace troupe::gcs

@@ -4,14 +4,17 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/labels.h"
 #include "gcs/control_store/control_store.h"
+#include "gcs/placement/topology_plan.h"
 
 namespace troupe::gcs {
 
 // The cluster as it would be if nothing ran there.
 class ControlStore::Emptied {
  public:
-  explicit Emptied(const ControlStore& core) : slots_(core.placement_.empty_hosts()) {
+  explicit Emptied(const ControlStore& core)
+      : levels_(core.topology_levels()), slots_(core.placement_.empty_hosts()) {
     hosts_.reserve(slots_.size());
     for (const auto& [id, slots] : slots_) hosts_.push_back({id, &slots, 0});
     if (core.options_.types.empty()) return;
@@ -24,19 +27,30 @@ class ControlStore::Emptied {
   }
   Emptied(const Emptied&) = delete;
 
-  Chance judge(const Demand& demand) const {
-    if (plan_gang(hosts_, demand.bundles, demand.strategy)) return Chance::now;
-    if (types_.empty()) return Chance::never;
+  Chance judge(const GangSpec& spec) const {
+    const Demand& demand = spec.demand;
+    if (spec.excluded_nodes.empty() && fits(demand, hosts_)) return Chance::now;
     std::vector<Host> all = hosts_;
+    for (const std::string& name : spec.excluded_nodes)
+      std::erase_if(all, [&](const Host& host) { return host.slots->total().units(name_label(name)) > 0; });
+    if (!spec.excluded_nodes.empty() && fits(demand, all)) return Chance::now;
+    if (types_.empty()) return Chance::never;
     std::uint64_t number = ~std::uint64_t{0};  // no node has it
     for (const auto& [slots, most] : types_) {
       for (std::size_t i = std::min<std::size_t>(most, demand.bundles.size()); i > 0; --i)
         all.push_back({{number--}, &slots, 0});
     }
-    return plan_gang(all, demand.bundles, demand.strategy) ? Chance::later : Chance::never;
+    return fits(demand, all) ? Chance::later : Chance::never;
   }
 
  private:
+  bool fits(const Demand& demand, const std::vector<Host>& hosts) const {
+    if (demand.topology.required.empty())
+      return plan_gang(hosts, demand.bundles, demand.strategy).has_value();
+    return plan_in_topology(hosts, demand.bundles, demand.strategy, levels_, demand.topology).has_value();
+  }
+
+  const TopologyLevels& levels_;
   std::vector<std::pair<NodeId, NodeSlots>> slots_;
   std::vector<Host> hosts_;
   std::vector<std::pair<NodeSlots, std::uint32_t>> types_;  // that may come, and how many
@@ -44,7 +58,10 @@ class ControlStore::Emptied {
 
 namespace {
 
-bool alike(const Demand& a, const Demand& b) { return a.strategy == b.strategy && a.bundles == b.bundles; }
+bool alike(const GangSpec& a, const GangSpec& b) {
+  return a.demand.strategy == b.demand.strategy && a.demand.bundles == b.demand.bundles &&
+         a.demand.topology == b.demand.topology && a.excluded_nodes == b.excluded_nodes;
+}
 
 }  // namespace
 
@@ -55,8 +72,7 @@ void ControlStore::judge_gangs(Actions& out) {
   judged_ = nullptr;
   for (auto& [id, record] : gangs_) {
     if (record.phase != GangPhase::waiting || record.removed) continue;
-    if (judged_ == nullptr || !alike(judged_->demand, record.spec->demand))
-      judged_chance_ = cluster.judge(record.spec->demand);
+    if (judged_ == nullptr || !alike(*judged_, *record.spec)) judged_chance_ = cluster.judge(*record.spec);
     judged_ = record.spec;
     apply_judgement(record, out);
     scheduler_.exclude(id, excluded_nodes(record));
@@ -65,8 +81,8 @@ void ControlStore::judge_gangs(Actions& out) {
 
 // Those that come one after the other are often alike.
 void ControlStore::judge_new(GangRecord& record, Actions& out) {
-  if (judged_ == nullptr || !alike(judged_->demand, record.spec->demand))
-    judged_chance_ = Emptied(*this).judge(record.spec->demand);
+  if (judged_ == nullptr || !alike(*judged_, *record.spec))
+    judged_chance_ = Emptied(*this).judge(*record.spec);
   judged_ = record.spec;
   apply_judgement(record, out);
   scheduler_.exclude(record.spec->demand.id, excluded_nodes(record));

@@ -63,16 +63,23 @@ GangState ControlStore::state_of(const GangRecord& record) const {
     return state;
   }
   std::size_t count = record.spec->demand.bundles.size();
+  const std::string& level = record.spec->demand.topology.required;
+  std::string within = level.empty() ? "" : ", within one " + level;
   if (record.may_be) {
     state.waiting = "waiting for new nodes with capacity for ";
     if (count > 1) state.waiting += std::to_string(count) + " times ";
-    state.waiting += record.spec->demand.bundles.front().describe();
+    state.waiting += record.spec->demand.bundles.front().describe() + within;
     return state;
   }
   state.waiting = "no node in the cluster can ever fit ";
   if (count > 1)
     state.waiting = fmt::format("the cluster can never fit {} bundles together, each of ", count);
-  state.waiting += record.spec->demand.bundles.front().describe();
+  state.waiting += record.spec->demand.bundles.front().describe() + within;
+  if (!level.empty() && std::none_of(nodes_.begin(), nodes_.end(), [&](const auto& entry) {
+        return entry.second.phase != NodePhase::dead &&
+               !label_value(entry.second.info.resources, level).empty();
+      }))
+    state.waiting += fmt::format("; no node was started with --label {}=NAME", level);
   state.failure = std::make_shared<Error>(ErrorKind::infeasible, state.waiting);
   return state;
 }

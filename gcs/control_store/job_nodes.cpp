@@ -17,7 +17,7 @@ std::string time_text(Time time) { return text::format_duration(static_cast<doub
 }  // namespace
 
 void ControlStore::on(TasksReported& e, Actions& out) {
-  for (const TaskStatus& status : e.tasks) batch_.report(status, now_);
+  for (const TaskStatus& status : e.tasks) report_task(status, out);
   if (auto node = nodes_.find(e.node);
       e.closed && node != nodes_.end() && node->second.phase == NodePhase::alive) {
     node->second.is_closed = true;
@@ -182,6 +182,9 @@ std::string ControlStore::reason_of(const BatchJob& job, Time now) const {
       if (const JobSpec& spec = batch_.spec(job);
           state.failure && spec.launch != JobLaunch::once && spec.nodes > 1)
         reason += fmt::format("; --launch needs {} separate nodes", spec.nodes);
+      for (NodeId suspect : suspects_to_avoid(job))
+        reason += fmt::format("; it avoids node {}, on which several jobs have failed",
+                              nodes_.at(suspect).info.name);
     }
   } else if (job.state == BatchState::running && reason.empty()) {
     reason = job.history.back().message;  // The attempt is ending.

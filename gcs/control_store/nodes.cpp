@@ -16,6 +16,12 @@ bool same_agent(const NodeInfo& known, const NodeInfo& joining) {
 
 }  // namespace
 
+void ControlStore::add_to_placement(NodeId id, const NodeInfo& info, bool is_open) {
+  placement_.add_node(
+      id, info.name, with_label(info.resources, name_label(info.name)), is_open,
+      GpuLinks(info.gpu_distances, static_cast<std::size_t>(info.resources.units("gpu") / Resources::kOne)));
+}
+
 void ControlStore::on(NodeJoin& e, Actions& out) {
   NodeInfo& info = e.info;
   for (auto& [id, node] : nodes_) {
@@ -29,6 +35,7 @@ void ControlStore::on(NodeJoin& e, Actions& out) {
       reply(e.request, NodeJoined{id, node.info.name, true}, turn_, out);  // before the commands to it
       return_node(id, node, e, out);
       reconcile_tasks(id, e.tasks, out);
+      evict_for_faults(id, out);
       return;
     }
     if (info.name.empty() ? !same : node.info.name != info.name) continue;
@@ -52,13 +59,15 @@ void ControlStore::on(NodeJoin& e, Actions& out) {
   NodeRecord node;
   node.info = std::move(info);
   node.joined = now_;
-  placement_.add_node(id, node.info.name, with_label(node.info.resources, name_label(node.info.name)), true);
+  inherit_faults(node);
+  add_to_placement(id, node.info, true);
   nodes_changed_ = true;
   persist(Table::nodes, id.value, out);
   reply(e.request, NodeJoined{id, node.info.name}, turn_, out);
   nodes_.emplace(id, std::move(node));
   update_exclusions();
   reconcile_tasks(id, e.tasks, out);
+  evict_for_faults(id, out);
   if (!ending_) return;
   out.push_back({turn_, ShutdownNode{id, "the cluster was shut down"}});
   lose_node(id, "the cluster was shut down", out);
@@ -124,7 +133,7 @@ void ControlStore::return_node(NodeId id, NodeRecord& node, NodeJoin& join, Acti
   node.phase = NodePhase::alive;
   node.deadline = 0;
   node.info.address = join.info.address;
-  placement_.set_open(id, !node.draining);
+  placement_.set_open(id, accepts_work(node));
   std::set<JobId> leased = node.jobs;
   // A job without a lease there left no trace in the store, but its zygote may run.
   for (JobId job_id : join.jobs) {

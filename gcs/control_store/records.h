@@ -148,7 +148,10 @@ struct NodeRecord {
   Time leave_by = 0;  // draining: its actors are ended then; 0: they stay
   std::string reason;
   std::set<ProcessId> processes;
-  std::set<JobId> jobs;  // with an entry in JobRecord::nodes
+  std::set<JobId> jobs;              // with an entry in JobRecord::nodes
+  std::vector<NodeFault> faults;     // A node that joins under the same name inherits them.
+  bool spares_fixed_actors = false;  // At `leave_by`, only `evicted_actors` must leave.
+  std::set<ActorId> evicted_actors;
 };
 
 struct JobRecord {
@@ -179,6 +182,7 @@ struct StoredNode {
   bool alive = false;
   Time joined = 0;
   std::string reason;
+  std::vector<NodeFault> faults = {};
 };
 struct StoredJob {
   JobInfo info;

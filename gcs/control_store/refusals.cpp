@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "gcs/control_store/control_store.h"
+#include "gcs/placement/topology_plan.h"
 
 namespace troupe::gcs {
 
@@ -22,22 +23,38 @@ std::vector<NodeId> ControlStore::excluded_nodes(const ActorRecord& record) cons
 }
 
 std::vector<NodeId> ControlStore::excluded_nodes(const GangRecord& record) const {
-  if (GangId id = record.spec->demand.id; job_of_gang(id)) return excluded_for_job(id);
+  const Demand& demand = record.spec->demand;
+  std::vector<NodeId> excluded;
+  if (job_of_gang(demand.id)) {
+    excluded = excluded_for_job(demand.id);
+    if (const BatchJob* job = batch_job_of(demand.id)) {
+      for (NodeId id : suspects_to_avoid(*job)) excluded.push_back(id);
+    }
+    return excluded;
+  }
+  for (const std::string& name : record.spec->excluded_nodes) {
+    if (NodeId id = node_named(name)) excluded.push_back(id);
+  }
   const JobRecord* job = this->job(record.job);
-  if (job == nullptr || job->refusing_nodes.empty()) return {};
+  if (job == nullptr || job->refusing_nodes.empty()) return excluded;
   auto empty_nodes = placement_.empty_hosts();
   std::vector<Host> others;
   for (const auto& [id, slots] : empty_nodes) {
-    if (!job->refusing_nodes.contains(id)) others.push_back({id, &slots, 0});
+    if (!job->refusing_nodes.contains(id) && std::count(excluded.begin(), excluded.end(), id) == 0)
+      others.push_back({id, &slots, 0});
   }
-  if (!plan_gang(others, record.spec->demand.bundles, record.spec->demand.strategy)) return {};
-  return {job->refusing_nodes.begin(), job->refusing_nodes.end()};
+  if (plan_in_topology(others, demand.bundles, demand.strategy, topology_levels(), demand.topology))
+    excluded.insert(excluded.end(), job->refusing_nodes.begin(), job->refusing_nodes.end());
+  return excluded;
 }
 
 bool ControlStore::can_move(const ActorRecord& record) const {
   const GangRecord* gang = this->gang(record.spec->seat.gang);
   if (gang == nullptr || record.spec->seat.elsewhere) return !excluded_nodes(record).empty();
-  return gang->job == record.job && !excluded_nodes(*gang).empty();
+  if (gang->job != record.job) return false;
+  std::vector<NodeId> excluded = excluded_nodes(*gang);
+  return std::any_of(excluded.begin(), excluded.end(),
+                     [&](NodeId id) { return jobs_.at(record.job).refusing_nodes.contains(id); });
 }
 
 void ControlStore::on_refusal(ProcessId process, const Cause& why, Actions& out) {

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "core/base/labels.h"
 #include "gcs/control_store/control_store.h"
 
 namespace troupe::gcs {
@@ -28,12 +27,12 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
     node.info = std::move(stored.info);
     node.joined = stored.joined;
     node.reason = std::move(stored.reason);
+    node.faults = std::move(stored.faults);
     node.phase = stored.alive ? NodePhase::awaited : NodePhase::dead;
     if (stored.alive) {
       node.deadline = now + options_.grace;
       deadlines_.insert(node.deadline);
-      placement_.add_node(stored.id, node.info.name,
-                          with_label(node.info.resources, name_label(node.info.name)), false);
+      add_to_placement(stored.id, node.info, false);
     } else {
       dead_nodes_.push_back(stored.id);
     }
@@ -78,6 +77,9 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
   nodes_changed_ = true;
   Restored found;
   for (StoredActor& stored : snapshot.actors) restore_actor(stored, found, out);
+  for (const auto& [id, node] : nodes_)
+    if (!node.faults.empty())
+      apply_faults(id);  // Work may still hold these GPUs, and has claimed them by now.
   for (int i = 0; i < kCounters; ++i) next_[i] = limits_[i] += snapshot.margin;
   for (const StoredActor& stored : snapshot.actors) link_to_owner(stored, found);
   for (auto& [id, job] : jobs_) close_job_if_gone(id);

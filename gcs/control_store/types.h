@@ -51,7 +51,26 @@ struct NodeInfo {
   std::string objects_path;  // of its object store; see wire::NodeInfo
   std::uint16_t objects_port = 0;
   bool runs_jobs = false;
-  Time expires = 0;  // The time at which it must shut down, or 0.
+  Time expires = 0;                              // The time at which it must shut down, or 0.
+  std::vector<std::uint8_t> gpu_distances = {};  // See GpuLinks.
+};
+
+// Mirrors wire::NodeFault.
+struct NodeFault {
+  static constexpr std::int32_t kWholeNode = -1;
+
+  std::int32_t gpu = kWholeNode;
+  std::string cause, reason;
+  Time since = 0;
+  bool is_over = false;
+
+  // Returns "node a" or "GPU 1 of node a".
+  std::string subject(const std::string& node) const {
+    return (gpu == kWholeNode ? "node " : "GPU " + std::to_string(gpu) + " of node ") + node;
+  }
+  std::string describe(const std::string& node) const {
+    return subject(node) + " is out of service: " + reason;
+  }
 };
 
 struct JobInfo {
@@ -108,6 +127,7 @@ struct GangSpec {
   bool detached = false;
   bool get_or_create = false;
   bool ends_with_actors = false;  // when the last one that belongs to it has ended
+  std::vector<std::string> excluded_nodes = {};
 };
 using GangPtr = std::shared_ptr<const GangSpec>;
 

@@ -12,12 +12,19 @@ namespace {
 
 constexpr std::size_t kNamed = 8;  // missing ranks in one message
 
-// Ranks of one node next to each other, nodes in the order of their first member.
-void order_by_node(std::vector<GroupRank>& ranks) {
-  std::map<NodeId, std::size_t> first;
-  for (std::size_t i = 0; i < ranks.size(); ++i) first.emplace(ranks[i].node, i);
+// Makes the ranks of each domain and of each node adjacent, in the order of their first member.
+void order_by_location(std::vector<GroupRank>& ranks, const std::vector<const GroupJoin*>& joins) {
+  std::map<std::pair<std::size_t, std::string>, std::size_t> first_in_domain;
+  std::map<NodeId, std::size_t> first_on_node;
+  std::map<ActorId, std::vector<std::size_t>> keys;
+  for (std::size_t i = 0; i < ranks.size(); ++i) {
+    std::vector<std::size_t>& key = keys[ranks[i].actor];
+    for (const std::string& domain : joins[i]->domains)
+      key.push_back(first_in_domain.try_emplace({key.size(), domain}, i).first->second);
+    key.push_back(first_on_node.try_emplace(ranks[i].node, i).first->second);
+  }
   std::stable_sort(ranks.begin(), ranks.end(), [&](const GroupRank& a, const GroupRank& b) {
-    return first.at(a.node) < first.at(b.node);
+    return keys.at(a.actor) < keys.at(b.actor);
   });
 }
 
@@ -131,6 +138,7 @@ void GroupTable::form(Group& group, GroupActions& out) {
   group.lost.clear();
   group.boards.clear();
   bool keep_order = false;
+  std::vector<const GroupJoin*> joins;
   std::uint64_t newest = group.generation;
   for (ActorId member : group.members) {
     auto at = group.joiners.find(member);
@@ -138,8 +146,9 @@ void GroupTable::form(Group& group, GroupActions& out) {
     keep_order |= at->second.join.keep_order;
     newest = std::max(newest, at->second.join.after);
     group.ranks.push_back(at->second.join.rank);
+    joins.push_back(&at->second.join);
   }
-  if (!keep_order) order_by_node(group.ranks);
+  if (!keep_order) order_by_location(group.ranks, joins);
   group.generation = newest + 1;
   for (auto& [actor, joiner] : group.joiners) {
     out.push_back(GroupReply{joiner.join.request, GroupFormed{group.generation, group.ranks}});
@@ -164,6 +173,12 @@ void GroupTable::lose(GroupId id, Group& group, ActorId actor, std::uint32_t inc
     }
   }
   close_boards(group, error, out);
+}
+
+std::vector<GroupRank> GroupTable::ranks_of(GroupId group, std::uint64_t generation) const {
+  auto at = groups_.find(group);
+  return at != groups_.end() && at->second.generation == generation ? at->second.ranks
+                                                                    : std::vector<GroupRank>();
 }
 
 void GroupTable::leave(GroupId id, ActorId actor, std::uint32_t incarnation, GroupActions& out) {

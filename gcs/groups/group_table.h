@@ -36,10 +36,11 @@ struct GroupJoin {
   GroupId group = 0;
   std::vector<ActorId> members;  // as the group was made; the same in each join
   GroupRank rank;
-  std::uint64_t after = 0;  // the generation it was in; 0: none
-  bool reform = false;      // members that are dead may be missing
-  bool keep_order = false;  // ranks in the order of members, not by node
-  Time patience = 0;        // milliseconds
+  std::uint64_t after = 0;                // the generation it was in; 0: none
+  bool reform = false;                    // members that are dead may be missing
+  bool keep_order = false;                // ranks in the order of members, not by node
+  Time patience = 0;                      // milliseconds
+  std::vector<std::string> domains = {};  // The location of the rank's node at each level, the widest first.
 };
 
 struct GroupFormed {
@@ -98,6 +99,8 @@ class GroupTable {
   void tick(Time now, GroupActions& out);
   std::optional<Time> wake_at() const;  // a tick is due then
 
+  // Returns the ranks of this generation, or none if it is not the current one.
+  std::vector<GroupRank> ranks_of(GroupId group, std::uint64_t generation) const;
   std::size_t size() const { return groups_.size(); }
 
  private:

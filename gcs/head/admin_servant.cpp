@@ -158,6 +158,48 @@ kj::Promise<void> AdminServant::logs(LogsContext context) {
   });
 }
 
+kj::Promise<void> AdminServant::stacks(StacksContext context) {
+  constexpr auto kStacksTimeout = 25 * kj::SECONDS;
+  std::string target = text(context.getParams().getTarget());
+  const ControlStore& core = head().core();
+  ProcessId process;
+  std::string title;
+  if (target.starts_with("job:")) {
+    const JobRecord* job = core.job(job_target(target));
+    if (job == nullptr || job->ended)
+      fail(ErrorKind::not_found, fmt::format("{} has no running driver; for a batch job, name the job of its "
+                                             "Troupe program, or use a debugger in `troupe job exec`",
+                                             target));
+    process = job->driver;
+    title = fmt::format("driver of job {} ({}), process {}", to_string(job->info.job), job->info.name,
+                        job->info.pid);
+  } else {
+    const ActorRecord* record = core.actor(actor_target(core, target));
+    if (record == nullptr) fail(ErrorKind::not_found, fmt::format("actor {} not found", target));
+    if (!record->node)
+      fail(ErrorKind::not_found,
+           fmt::format("actor {} is {}, so it has no stack", target, to_string(record->phase)));
+    process = record->process;
+    title = fmt::format("actor {} ({}) on node {}", to_string(record->spec->actor), record->spec->class_name,
+                        core.node(record->node)->info.name);
+  }
+  ClientOutbox* peer = head().client(process);
+  if (peer == nullptr) fail(ErrorKind::unavailable, title + " is not connected to the head");
+  auto answered = peer->client().stacksRequest().send().then(
+      [context, title](capnp::Response<wire::JobClient::StacksResults>&& response) mutable {
+        context.getResults().setText(text(title + "\n" + text(response.getText())));
+      },
+      [title](kj::Exception&& failure) {
+        fail(ErrorKind::unavailable,
+             failure.getType() == kj::Exception::Type::UNIMPLEMENTED
+                 ? title + " was built with an older release, which cannot show stacks"
+                 : title + ": " + error_of(failure).message);
+      });
+  return answered.exclusiveJoin(head().timer().afterDelay(kStacksTimeout).then([title] {
+    fail(ErrorKind::deadline_exceeded, title + " did not respond within 25s; its process may be stopped");
+  }));
+}
+
 kj::Promise<void> AdminServant::shutdown(ShutdownContext context) {
   head().end().with_cluster(context.getParams().getForget());
   return kj::READY_NOW;

@@ -78,6 +78,8 @@ void add_gangs(const ControlStore& core, QueueRoom& room, std::vector<Wish>& out
     for (const Resources& bundle : demand.bundles) all.add(bundle);
     if (room.take(demand.queue, all, 1) == 0) continue;
     out.push_back({demand.bundles, demand.strategy, 1, name_of(record), core.required_lifetime(id)});
+    out.back().level = demand.topology.required;
+    if (!out.back().level.empty()) out.back().levels = core.topology_levels();
   }
 }
 
@@ -128,7 +130,8 @@ Sight look_at(const ControlStore& core, const std::map<std::string, std::uint64_
     if (node.phase == NodePhase::dead || slots == nullptr) continue;
     SeenNode seen{node.info.name, slots};
     // One that has not come back yet, after a restart of the head, will take what waits.
-    seen.is_open = !node.draining;
+    seen.is_open = core.accepts_work(node);
+    if (!node.faults.empty()) seen.fault = node.faults.front().describe(node.info.name);
     bool is_free = slots->free() == slots->total();
     seen.works = !is_free || awaited.count(node.info.name) != 0 || has_company(core, node, running);
     seen.is_empty = is_free && core.placement().live(id) == 0;

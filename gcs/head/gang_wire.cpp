@@ -32,6 +32,8 @@ GangPtr read(wire::Gang::Reader from) {
   spec->detached = from.getDetached();
   spec->get_or_create = from.getGetOrCreate();
   spec->ends_with_actors = from.getEndsWithActors();
+  demand.topology = read_topology(from.getTopology());
+  for (auto name : from.getExcludedNodes()) spec->excluded_nodes.push_back(text(name));
   return spec;
 }
 
@@ -59,6 +61,9 @@ void write(wire::Gang::Builder to, const GangSpec& from) {
   to.setDetached(from.detached);
   to.setGetOrCreate(from.get_or_create);
   to.setEndsWithActors(from.ends_with_actors);
+  if (!demand.topology.empty()) write_topology(to.initTopology(), demand.topology);
+  auto excluded = to.initExcludedNodes(static_cast<unsigned>(from.excluded_nodes.size()));
+  for (unsigned i = 0; i < excluded.size(); ++i) excluded.set(i, text(from.excluded_nodes[i]));
 }
 
 QueueTree read_queues(capnp::List<wire::Queue>::Reader from, Time half_life) {
@@ -96,6 +101,7 @@ void write(wire::GangState::Builder to, const GangState& from) {
   to.setGang(from.gang.value);
   to.setPhase(static_cast<wire::GangPhase>(from.phase));
   to.setEpoch(from.epoch);
+  to.setKnowsTopology(true);
   auto nodes = to.initNodes(static_cast<unsigned>(from.nodes.size()));
   for (unsigned i = 0; i < nodes.size(); ++i) nodes.set(i, text(from.nodes[i]));
   to.setWaiting(text(from.waiting));

@@ -48,6 +48,29 @@ NodeId node_beside(const ControlStore& core, ProcessId driver) {
   return {};
 }
 
+// A rank that hangs in its own code never times out, so it does not post its record. The head asks for it.
+kj::Promise<void> add_absent_records(HeadState& head, GroupId group, std::uint64_t generation,
+                                     GroupPosts& posts) {
+  constexpr std::size_t kMaxAsked = 16;
+  constexpr auto kRecordTimeout = 1500 * kj::MILLISECONDS;  // HeadExchange waits 2 s beyond its deadline.
+  std::vector<GroupRank> ranks = head.groups().table().ranks_of(group, generation);
+  kj::Vector<kj::Promise<void>> asked;
+  for (std::uint32_t rank = 0; rank < ranks.size() && asked.size() < kMaxAsked; ++rank) {
+    ClientOutbox* peer = head.client(ranks[rank].process);
+    if (peer == nullptr || posts.by_rank.contains(rank)) continue;
+    auto request = peer->client().flightRecordRequest();
+    request.setGroup(group);
+    request.setActor(ranks[rank].actor.value);
+    posts.by_rank[rank].clear();
+    asked.add(request.send().then(
+        [&posts, rank](capnp::Response<wire::JobClient::FlightRecordResults>&& response) {
+          posts.by_rank[rank].assign(response.getRecord().asChars().begin(), response.getRecord().size());
+        },
+        [&posts, rank](kj::Exception&&) { posts.by_rank.erase(rank); }));
+  }
+  return kj::joinPromises(asked.releaseAsArray()).exclusiveJoin(head.timer().afterDelay(kRecordTimeout));
+}
+
 }  // namespace
 
 kj::Promise<void> SessionServant::groupJoin(GroupJoinContext context) {
@@ -70,6 +93,10 @@ kj::Promise<void> SessionServant::groupJoin(GroupJoinContext context) {
       return not_current(join.rank.actor, join.rank.incarnation);
     join.rank.node = head().core().actor(join.rank.actor)->node;
   }
+  const TopologyLevels& levels = head().core().topology_levels();
+  const NodeRecord* node = head().core().node(join.rank.node);
+  for (std::size_t depth = 1; depth <= levels.size(); ++depth)
+    join.domains.push_back(node != nullptr ? location_of(node->info.resources, levels, depth) : "");
   // A member that died before it could join is as dead as one that dies now.
   auto& groups = head().groups();
   std::vector<IncarnationOver> dead;
@@ -98,14 +125,25 @@ kj::Promise<void> SessionServant::groupPost(GroupPostContext context) {
   post.partial = params.getPartial();
   context.releaseParams();
   allow_cancellation(context);
-  return head().groups().post(std::move(post)).then([context](kj::Own<GroupPosts>&& posts) mutable {
-    auto list = context.getResults().initPosts(static_cast<unsigned>(posts->by_rank.size()));
-    unsigned i = 0;
-    for (const auto& [rank, shown] : posts->by_rank) {
-      list[i].setRank(rank);
-      list[i++].setBytes(kj::arrayPtr(reinterpret_cast<const kj::byte*>(shown.data()), shown.size()));
-    }
-  });
+  auto complete = [weak = head_, group = post.group, generation = post.generation, is_partial = post.partial](
+                      kj::Own<GroupPosts>&& posts) -> kj::Promise<kj::Own<GroupPosts>> {
+    auto head = weak.lock();
+    if (!is_partial || !head) return kj::mv(posts);
+    auto added = add_absent_records(*head, group, generation, *posts);
+    return added.then([posts = kj::mv(posts)]() mutable { return kj::mv(posts); });
+  };
+  return head()
+      .groups()
+      .post(std::move(post))
+      .then(kj::mv(complete))
+      .then([context](kj::Own<GroupPosts>&& posts) mutable {
+        auto list = context.getResults().initPosts(static_cast<unsigned>(posts->by_rank.size()));
+        unsigned i = 0;
+        for (const auto& [rank, shown] : posts->by_rank) {
+          list[i].setRank(rank);
+          list[i++].setBytes(kj::arrayPtr(reinterpret_cast<const kj::byte*>(shown.data()), shown.size()));
+        }
+      });
 }
 
 kj::Promise<void> SessionServant::groupResume(GroupResumeContext context) {

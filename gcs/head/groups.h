@@ -26,6 +26,7 @@ class Groups {
   void over(const IncarnationOver& over);
   // Of a member that has ended, how; nothing of one that lives or may return.
   std::optional<IncarnationOver> ended(ActorId member) const;
+  const GroupTable& table() const { return table_; }
 
  private:
   template <class T>

@@ -137,7 +137,8 @@ JobSpec read(wire::JobSpec::Reader from) {
           .error = string_of(from.getError()),
           .after = ids_of(from.getAfter()),
           .array_limit = from.getArrayLimit(),
-          .interactive = from.getInteractive()};
+          .interactive = from.getInteractive(),
+          .topology = read_topology(from.getTopology())};
 }
 
 void write(wire::JobSpec::Builder to, const JobSpec& from, Secrets secrets) {
@@ -166,6 +167,7 @@ void write(wire::JobSpec::Builder to, const JobSpec& from, Secrets secrets) {
   for (unsigned i = 0; i < after.size(); ++i) after.set(i, from.after[i].value);
   to.setArrayLimit(from.array_limit);
   to.setInteractive(from.interactive);
+  if (!from.topology.empty()) write_topology(to.initTopology(), from.topology);
 }
 
 JobFilter read(wire::JobFilter::Reader from) {

@@ -103,6 +103,11 @@ kj::Promise<void> AdminServant::record(RecordContext context) {
   return kj::READY_NOW;
 }
 
+kj::Promise<void> AdminServant::overview(OverviewContext context) {
+  context.getResults().setJson(text(observer_of(head()).overview(head().now())));
+  return kj::READY_NOW;
+}
+
 kj::Promise<void> AdminServant::timeline(TimelineContext context) {
   auto asked = context.getParams();
   context.getResults().setJson(text(observer_of(head()).timeline().read(asked.getJob(), asked.getFrom())));

@@ -20,7 +20,7 @@ kj::Promise<void> when_empty(const std::weak_ptr<HeadState>& weak, NodeId node, 
 
 kj::Promise<void> AdminServant::drain(DrainContext context) {
   auto params = context.getParams();
-  NodeDrain event{0, text(params.getNode()), params.getOn(), params.getNoticeMs()};
+  NodeDrain event{0, text(params.getNode()), params.getOn(), params.getNoticeMs(), true};
   auto make = [&](RequestId request) {
     event.request = request;
     return event;
@@ -37,6 +37,11 @@ kj::Promise<void> MembershipServant::leave(LeaveContext context) {
   head().apply(NodeDrain{0, node->info.name, true, notice});
   allow_cancellation(context);
   return when_empty(head_, node_, head().timer().now() + notice * kj::MILLISECONDS);
+}
+
+kj::Promise<void> MembershipServant::reportFaults(ReportFaultsContext context) {
+  std::vector<NodeFault> faults = read(context.getParams().getFaults());
+  return head().ask([&](RequestId request) { return FaultsReported{request, node_, faults}; }).ignoreResult();
 }
 
 kj::Promise<void> AdminServant::queues(QueuesContext context) {

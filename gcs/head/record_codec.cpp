@@ -32,6 +32,7 @@ std::string encode_node(const NodeRecord& from) {
     write(to.initInfo(), from.info);
     to.setAlive(from.phase != NodePhase::dead);
     to.setJoinedUnix(from.joined / 1000);
+    if (!from.faults.empty()) write(to.initFaults(static_cast<unsigned>(from.faults.size())), from.faults);
     to.setReason(text(from.reason));
   });
 }
@@ -138,7 +139,12 @@ void require(bool sound) {
 }
 
 StoredNode read_node(std::uint64_t id, wire::NodeRecord::Reader from) {
-  return {{id}, read(from.getInfo()), from.getAlive(), from.getJoinedUnix() * 1000, text(from.getReason())};
+  return {{id},
+          read(from.getInfo()),
+          from.getAlive(),
+          from.getJoinedUnix() * 1000,
+          text(from.getReason()),
+          read(from.getFaults())};
 }
 
 StoredJob read_job(std::uint64_t id, wire::JobRecord::Reader from) {

@@ -50,6 +50,8 @@ class MembershipServant final : public wire::TaskMembership::Server, private Ser
   kj::Promise<void> observe(ObserveContext context) override;
   // job_servant.cpp
   kj::Promise<void> reportTasks(ReportTasksContext context) override;
+  // queue_servant.cpp
+  kj::Promise<void> reportFaults(ReportFaultsContext context) override;
 
  private:
   void report_one(wire::NodeEvent::Reader event);
@@ -118,6 +120,7 @@ class AdminServant final : public wire::JobsAdmin::Server, private Servant {
   kj::Promise<void> leave(LeaveContext context) override;
   kj::Promise<void> fleet(FleetContext context) override;
   kj::Promise<void> dashboard(DashboardContext context) override;
+  kj::Promise<void> stacks(StacksContext context) override;
   // observer_servant.cpp
   kj::Promise<void> changes(ChangesContext context) override;
   kj::Promise<void> findActors(FindActorsContext context) override;
@@ -128,6 +131,7 @@ class AdminServant final : public wire::JobsAdmin::Server, private Servant {
   kj::Promise<void> metrics(MetricsContext context) override;
   kj::Promise<void> record(RecordContext context) override;
   kj::Promise<void> timeline(TimelineContext context) override;
+  kj::Promise<void> overview(OverviewContext context) override;
   // job_servant.cpp
   kj::Promise<void> submitJob(SubmitJobContext context) override;
   kj::Promise<void> listJobs(ListJobsContext context) override;

@@ -70,6 +70,14 @@ void view_node(const ControlStore& core, NodeId id, wire::NodeView::Builder to) 
   std::string reason = node.reason;
   if (node.phase == NodePhase::awaited) reason = "has not reconnected since the head restarted";
   if (node.phase == NodePhase::alive && node.draining) reason = "draining";
+  if (node.phase == NodePhase::alive && !node.faults.empty()) {
+    for (const NodeFault& fault : node.faults) {
+      std::string subject = fault.gpu == NodeFault::kWholeNode ? "" : fmt::format("GPU {} is ", fault.gpu);
+      reason += fmt::format("{}{}out of service: {}", reason.empty() ? "" : "; ", subject, fault.reason);
+    }
+    write(to.initFaults(static_cast<unsigned>(node.faults.size())), node.faults);
+  }
+  to.setClosed(!core.accepts_work(node));
   to.setReason(text(reason));
   const NodeSlots* slots = core.placement().node(id);
   auto shown = [&](Resources all) {

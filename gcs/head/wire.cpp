@@ -31,9 +31,34 @@ Resources read(capnp::List<wire::Amount>::Reader from) {
 }
 
 NodeInfo read(wire::NodeInfo::Reader from) {
-  return {text(from.getName()),    text(from.getHostId()),    from.getPid(),
-          text(from.getAddress()), read(from.getResources()), text(from.getObjectsPath()),
-          from.getObjectsPort(),   from.getRunsJobs(),        from.getExpiresUnixMs()};
+  return {text(from.getName()),
+          text(from.getHostId()),
+          from.getPid(),
+          text(from.getAddress()),
+          read(from.getResources()),
+          text(from.getObjectsPath()),
+          from.getObjectsPort(),
+          from.getRunsJobs(),
+          from.getExpiresUnixMs(),
+          {from.getGpuDistances().begin(), from.getGpuDistances().end()}};
+}
+
+std::vector<NodeFault> read(capnp::List<wire::NodeFault>::Reader from) {
+  std::vector<NodeFault> all;
+  all.reserve(from.size());
+  for (auto one : from)
+    all.push_back(
+        {one.getGpu(), text(one.getCause()), text(one.getReason()), one.getSinceUnixMs(), one.getIsOver()});
+  return all;
+}
+
+void write(capnp::List<wire::NodeFault>::Builder to, const std::vector<NodeFault>& from) {
+  for (unsigned i = 0; i < to.size(); ++i) {
+    to[i].setGpu(from[i].gpu);
+    to[i].setCause(text(from[i].cause));
+    to[i].setReason(text(from[i].reason));
+    to[i].setSinceUnixMs(from[i].since);
+  }
 }
 
 JobInfo read(wire::JobInfo::Reader from) {
@@ -86,6 +111,7 @@ void write(wire::NodeInfo::Builder to, const NodeInfo& from) {
   to.setObjectsPort(from.objects_port);
   to.setRunsJobs(from.runs_jobs);
   to.setExpiresUnixMs(from.expires);
+  if (!from.gpu_distances.empty()) to.setGpuDistances({from.gpu_distances.data(), from.gpu_distances.size()});
 }
 
 void write(wire::JobInfo::Builder to, const JobInfo& from) {

@@ -13,6 +13,7 @@ NodeInfo read(wire::NodeInfo::Reader from);
 JobInfo read(wire::JobInfo::Reader from);
 SpecPtr read(wire::ActorSpec::Reader from);
 GangPtr read(wire::Gang::Reader from);
+std::vector<NodeFault> read(capnp::List<wire::NodeFault>::Reader from);
 
 // `init` is the builder's init function for the list, bound to its struct.
 template <class Init>
@@ -32,6 +33,7 @@ void write(wire::Gang::Builder to, const GangSpec& from);
 void write(wire::GangState::Builder to, const GangState& from);
 QueueTree read_queues(capnp::List<wire::Queue>::Reader from, Time half_life);
 void write(wire::Queue::Builder to, const Queue& from);
+void write(capnp::List<wire::NodeFault>::Builder to, const std::vector<NodeFault>& from);  // Of equal size.
 
 inline wire::ActorPhase wire_phase(ActorPhase phase) { return static_cast<wire::ActorPhase>(phase); }
 inline wire::Isolation wire_isolation(Isolation isolation) {

@@ -53,6 +53,7 @@ struct JobSpec {
   std::vector<JobId> after;
   std::uint32_t array_limit = 0;
   bool interactive = false;
+  TopologyRequest topology = {};
 
   // Returns how long an attempt is expected to run, or 0 if that is unknown.
   Time duration() const {

@@ -92,8 +92,8 @@ std::string Observer::metrics(Time now, bool is_store_ready) const {
   for (const auto& [job, cost] : costs_)
     add("troupe_job_cost_total", "Cost of a job's reservations, based on node prices.", cost,
         {{"job_id", to_string(job)}});
-  std::map<std::string, int> causes = {
-      {"restart_loop", 0}, {"slow_rank", 0}, {"idle_gpu", 0}, {"disk", 0}, {"slow_store", 0}};
+  std::map<std::string, int> causes = {{"restart_loop", 0}, {"slow_rank", 0},  {"idle_gpu", 0},
+                                       {"disk", 0},         {"slow_store", 0}, {"out_of_service", 0}};
   for (const auto& [cause, words] : alarms(now)) ++causes[cause];
   for (const auto& [cause, number] : causes)
     add("troupe_alarms", "Active alerts by cause; `troupe status` shows their messages.", number,

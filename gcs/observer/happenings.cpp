@@ -67,11 +67,32 @@ void Observer::tell(Happening event) {
                     event.causes.empty() ? "" : event.causes[0], event.time * kNsOfMs}});
 }
 
+void Observer::look_at_faults(const NodeRecord& node, SeenNode& seen, Time now) {
+  const std::string& name = node.info.name;
+  for (const NodeFault& fault : node.faults) {
+    auto is_same = [&](const NodeFault& other) {
+      return other.gpu == fault.gpu && other.cause == fault.cause;
+    };
+    if (std::any_of(seen.faults.begin(), seen.faults.end(), is_same)) continue;
+    count("troupe_node_faults_total", "Faults that took a node or a GPU out of service.",
+          {{"cause", fault.cause}});
+    tell({now, "node", fault.subject(name), "is out of service", true, {fault.reason}, name});
+  }
+  std::set<std::int32_t> told;
+  for (const NodeFault& fault : node.faults) told.insert(fault.gpu);
+  for (const NodeFault& fault : seen.faults) {
+    if (told.insert(fault.gpu).second)
+      tell({now, "node", fault.subject(name), "is back in service", false, {}, name});
+  }
+  seen.faults = node.faults;
+}
+
 void Observer::look_at(NodeId id, Time now) {
   const NodeRecord* node = core_.node(id);
   if (node != nullptr && node->phase != NodePhase::dead) {
     if (nodes_.try_emplace(id).second)
       tell({now, "node", "node " + node->info.name, "has joined", false, {}, node->info.name});
+    look_at_faults(*node, nodes_.at(id), now);
     return;
   }
   auto seen = nodes_.extract(id);

@@ -1,5 +1,7 @@
 #include "gcs/observer/observer.h"
 
+#include <cmath>
+
 #include "core/telemetry/notes.h"
 #include "core/telemetry/series.h"
 
@@ -18,7 +20,7 @@ Observer::Observer(const ControlStore& core, const std::string& events_file, Tim
       boards_(static_cast<std::uint64_t>(now) * 1000),
       ticked_(now) {
   for (const auto& [id, node] : core.nodes())
-    if (node.phase != NodePhase::dead) nodes_.try_emplace(id);
+    if (node.phase != NodePhase::dead) nodes_[id].faults = node.faults;
   for (const auto& [id, job] : core.jobs()) look_at(id, now);
 }
 
@@ -68,6 +70,10 @@ Time Observer::report(NodeId from, telemetry::Report news, Time now) {
   if (seen == nodes_.end() || node == nullptr) return 0;
   seen->second.leaves |= news.last;
   seen->second.price = news.price;
+  for (const auto& sample : news.samples) {
+    if (sample.name == "troupe_gpu_busy_ratio")
+      seen->second.busy_gpus[sample.labels] = std::isfinite(sample.value) ? sample.value : 0;
+  }
   if (!news.uses.empty()) seen->second.uses.clear();
   for (const auto& use : news.uses) seen->second.uses[use.process] = use;
   if (!news.slices.empty() && (!recorded_.empty() || now < record_until_ + kLastSlices))
@@ -99,12 +105,20 @@ void Observer::tick(Time now) {
     return job == nullptr || (job->ended && job->live == 0 && now > job->ended_at + kLastSlices);
   });
   add_costs(std::max<Time>(now - std::exchange(ticked_, now), 0));
+  record_utilization(now);
 }
 
 std::multimap<std::string, std::string> Observer::alarms(Time now) const {
   std::multimap<std::string, std::string> out;
   for (const auto& [key, words] : boards_.texts(telemetry::kAlarmBoard))
     out.emplace(key.substr(0, key.find(':')), words);
+  for (const auto& [id, seen] : nodes_) {
+    const NodeRecord* node = seen.faults.empty() ? nullptr : core_.node(id);
+    if (node == nullptr) continue;
+    for (const NodeFault& fault : seen.faults)
+      out.emplace("out_of_service", fault.describe(node->info.name) + "; `troupe drain " + node->info.name +
+                                        " --undo` returns it");
+  }
   for (const auto& [actor, loop] : looping_) out.emplace("restart_loop", loop.second);
   if (slow_writes_.size() == kSlowWrites && now - slow_writes_.front() < kWritesCount)
     out.emplace("slow_store",

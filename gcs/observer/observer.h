@@ -46,6 +46,7 @@ class Observer {
   telemetry::Use use_of(const ActorRecord& actor) const;           // its process's
   double cost_of(JobId job) const;
   std::string metrics(Time now, bool is_store_ready) const;  // cluster_metrics.cpp
+  std::string overview(Time now) const;                      // Returns the JSON that overview.cpp describes.
   const EventLog& events() const { return events_; }
   const Boards& boards() const { return boards_; }
   const Timeline& timeline() const { return timeline_; }
@@ -55,7 +56,16 @@ class Observer {
     double price = 0;
     bool leaves = false;
     std::unordered_map<std::uint64_t, telemetry::Use> uses;
+    std::map<std::string, double> busy_gpus;  // By the labels of their metric.
+    std::vector<NodeFault> faults;
   };
+  struct Utilization {
+    Time at = 0;
+    double gpus = 0, reserved_gpus = 0, busy_gpus = 0, cpus = 0, reserved_cpus = 0;
+  };
+  Utilization utilization(Time now) const;  // overview.cpp
+  void record_utilization(Time now);
+  void look_at_faults(const NodeRecord& node, SeenNode& seen, Time now);
   static std::uint64_t source_of(NodeId node) { return ~node.value; }  // no process has that number
   Time take(std::uint64_t source, const telemetry::Report& news, Time now);
   void count(const char* name, const char* help, const telemetry::Labels& labels = {});
@@ -79,6 +89,7 @@ class Observer {
   std::map<ActorId, Time> unplaced_;                         // of jobs that are recorded: since when
   std::map<ActorId, std::pair<Time, std::string>> looping_;  // until when that is told, and the words
   std::map<JobId, double> costs_;
+  std::deque<Utilization> history_;
   std::deque<Time> slow_writes_;  // when they ended
   std::uint64_t writes_ = 0;
   Time writing_ = 0, record_until_ = 0, ticked_;

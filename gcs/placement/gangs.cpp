@@ -12,11 +12,32 @@ void Placement::add_gang(GangId id, std::vector<Resources> bundles) {
 
 const std::vector<Part>& Placement::place_gang(GangId id, const std::vector<NodeId>& nodes) {
   const std::vector<Resources>& wanted = *bundles_.wanted(id);
+  // The bundles on one node share the best-connected set of GPUs. Fractions could take GPUs out of that set.
+  bool has_fractions = std::any_of(wanted.begin(), wanted.end(), [](const Resources& bundle) {
+    return bundle.units(kGpuName) % Resources::kOne != 0;
+  });
+  auto whole_gpus = [&](std::size_t bundle) { return wanted[bundle].units(kGpuName) / Resources::kOne; };
+  std::map<NodeId, std::size_t> gpu_counts;
+  for (std::size_t i = 0; i < nodes.size() && !has_fractions; ++i) {
+    if (whole_gpus(i) > 0 && nodes_.at(nodes[i]).links.are_known())
+      gpu_counts[nodes[i]] += static_cast<std::size_t>(whole_gpus(i));
+  }
+  std::map<NodeId, GpuSlots> chosen;
+  for (auto [node, count] : gpu_counts)
+    chosen[node] = nodes_.at(node).links.choose(nodes_.at(node).slots.free_gpus(), count);
+
   std::vector<Part> parts;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     Node& node = nodes_.at(nodes[i]);
     spread_.erase(order_of(nodes[i], node));
-    parts.push_back({nodes[i], node.slots.take(wanted[i])});
+    if (auto set = chosen.find(nodes[i]); set != chosen.end()) {
+      GpuSlots& left = set->second;
+      parts.push_back({nodes[i], GpuSlots(left.begin(), left.begin() + whole_gpus(i))});
+      left.erase(left.begin(), left.begin() + whole_gpus(i));
+      node.slots.claim(wanted[i], parts.back().gpus);
+    } else {
+      parts.push_back({nodes[i], node.take(wanted[i])});
+    }
     ++node.live;
     if (node.open) spread_.insert(order_of(nodes[i], node));
   }
@@ -40,7 +61,7 @@ bool Placement::claim_gang(GangId id, const std::vector<Part>& parts) {
 Grant Placement::grant(ActorId actor, NodeId id) {
   Node& node = nodes_.at(id);
   spread_.erase(order_of(id, node));
-  Grant grant{actor, id, node.slots.take(waiting_.at(actor).shape->wanted)};
+  Grant grant{actor, id, node.take(waiting_.at(actor).shape->wanted)};
   ++node.live;
   if (node.open) spread_.insert(order_of(id, node));
   cancel(actor);

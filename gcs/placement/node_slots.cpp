@@ -55,7 +55,7 @@ bool NodeSlots::fits(const Resources& wanted) const {
 
 std::size_t NodeSlots::free_slots() const {
   return static_cast<std::size_t>(std::count_if(slots_.begin(), slots_.end(), [](const Slot& slot) {
-    return slot.used == 0 && slot.size == Resources::kOne;
+    return slot.used == 0 && slot.size == Resources::kOne && slot.is_in_service;
   }));
 }
 
@@ -63,7 +63,7 @@ std::size_t NodeSlots::free_slots() const {
 const NodeSlots::Slot* NodeSlots::slot_for_fraction(std::int64_t units) const {
   const Slot* best = nullptr;
   for (const Slot& slot : slots_) {
-    if (slot.whole || slot.used + units > slot.size) continue;
+    if (slot.whole || slot.used + units > slot.size || !slot.is_in_service) continue;
     if (best == nullptr || slot.used > best->used) best = &slot;
   }
   return best;
@@ -84,7 +84,7 @@ GpuSlots NodeSlots::take(const Resources& wanted) {
   } else {
     for (const Slot& slot : slots_) {
       if (gpu <= 0) break;
-      if (slot.used != 0) continue;
+      if (slot.used != 0 || !slot.is_in_service) continue;
       gpus.push_back(slot.number);
       gpu -= Resources::kOne;
     }
@@ -102,7 +102,7 @@ bool NodeSlots::claim(const Resources& wanted, const GpuSlots& gpus) {
   for (std::uint16_t number : gpus) {
     if (std::count(gpus.begin(), gpus.end(), number) != 1) return false;
     const Slot* one = slot(number);
-    if (one == nullptr) return false;
+    if (one == nullptr || !one->is_in_service) return false;
     if (whole ? one->used != 0 || one->size != Resources::kOne : (one->whole || one->used + gpu > one->size))
       return false;
   }
@@ -117,13 +117,38 @@ bool NodeSlots::claim(const Resources& wanted, const GpuSlots& gpus) {
 
 void NodeSlots::give_back(const Resources& wanted, const GpuSlots& gpus) {
   std::int64_t gpu = wanted.units(kGpu);
+  free_.add(wanted);
   for (std::uint16_t number : gpus) {
     Slot* one = slot(number);
     one->used -= std::min(gpu, Resources::kOne);
     if (one->used == 0) one->whole = false;
+    if (!one->is_in_service) free_.set_units(kGpu, free_.units(kGpu) - std::min(gpu, Resources::kOne));
   }
-  free_.add(wanted);
   pay();
+}
+
+bool NodeSlots::set_in_service(std::uint16_t gpu, bool is_in_service) {
+  Slot* one = slot(gpu);
+  if (one == nullptr || one->is_in_service == is_in_service) return false;
+  one->is_in_service = is_in_service;
+  std::int64_t sign = is_in_service ? 1 : -1;
+  total_.set_units(kGpu, total_.units(kGpu) + sign * one->size);
+  free_.set_units(kGpu, free_.units(kGpu) + sign * (one->size - one->used));
+  return true;
+}
+
+std::int64_t NodeSlots::held_out_of_service() const {
+  std::int64_t held = 0;
+  for (const Slot& slot : slots_) held += slot.is_in_service ? 0 : slot.used;
+  return held;
+}
+
+GpuSlots NodeSlots::free_gpus() const {
+  GpuSlots gpus;
+  for (const Slot& slot : slots_) {
+    if (slot.used == 0 && slot.size == Resources::kOne && slot.is_in_service) gpus.push_back(slot.number);
+  }
+  return gpus;
 }
 
 void NodeSlots::pay() {
@@ -152,7 +177,7 @@ std::string NodeSlots::check() const {
   for (const Slot& slot : slots_) {
     if (slot.used < 0 || slot.used > slot.size) return "a gpu slot is overcommitted";
     if (slot.whole && slot.used != Resources::kOne) return "a whole gpu slot is shared";
-    used += slot.used;
+    if (slot.is_in_service) used += slot.used;
   }
   if (total_.units(kGpu) - free_.units(kGpu) != used) return "gpu slots and the sum of gpu differ";
   return {};

@@ -34,6 +34,11 @@ class NodeSlots {
   void lend_cpu(std::int64_t units);
   void take_cpu_back(std::int64_t units);
   std::int64_t owed_cpu() const { return owed_cpu_; }
+  // A GPU that is out of service counts neither as total nor as free, and its holders may still give it back.
+  // Returns whether anything has changed.
+  bool set_in_service(std::uint16_t gpu, bool is_in_service);
+  std::int64_t held_out_of_service() const;  // Returns the units of such GPUs that are still held.
+  GpuSlots free_gpus() const;                // Returns the slots that a request for whole GPUs can take.
 
   const Resources& total() const { return total_; }
   const Resources& free() const { return free_; }
@@ -45,6 +50,7 @@ class NodeSlots {
     bool whole = false;
     std::int64_t used = 0;
     std::int64_t size = Resources::kOne;
+    bool is_in_service = true;
   };
   const Slot* slot_for_fraction(std::int64_t units) const;  // none: null
   Slot* slot(std::uint16_t number);

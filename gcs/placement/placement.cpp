@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <string_view>
 
 namespace troupe::gcs {
 
@@ -10,13 +11,33 @@ Placement::Order Placement::order_of(NodeId id, const Node& node) const {
   return {node.live, -node.slots.free().units("cpu"), id};
 }
 
-void Placement::add_node(NodeId id, const std::string& name, Resources total, bool open) {
+void Placement::add_node(NodeId id, const std::string& name, Resources total, bool open, GpuLinks links) {
   remove_node(id);
   Node& node = nodes_.insert_or_assign(id, Node{name, NodeSlots(std::move(total)), open, 0}).first->second;
+  node.links = std::move(links);
+  if (!levels_.empty()) node.rack = domain_of(node.slots.total(), levels_, levels_.back());
+  nodes_in_racks_ += node.rack.empty() ? 0 : 1;
   by_name_[name] = id;
   if (open) spread_.insert(order_of(id, node));
   unblock_all();
   rejudge_ = true;
+}
+
+void Placement::set_gpu_in_service(NodeId id, std::uint16_t gpu, bool is_in_service) {
+  auto at = nodes_.find(id);
+  if (at == nodes_.end() || !at->second.slots.set_in_service(gpu, is_in_service)) return;
+  unblock_all();
+  rejudge_ = true;
+  if (reserved_ == id) update_reservation();
+}
+
+GpuSlots Placement::Node::take(const Resources& wanted) {
+  auto whole_gpus =
+      static_cast<std::size_t>(links.are_known() ? wanted.units(kGpuName) / Resources::kOne : 0);
+  if (whole_gpus == 0) return slots.take(wanted);
+  GpuSlots gpus = links.choose(slots.free_gpus(), whole_gpus);
+  slots.claim(wanted, gpus);
+  return gpus;
 }
 
 void Placement::remove_node(NodeId id) {
@@ -25,6 +46,7 @@ void Placement::remove_node(NodeId id) {
   spread_.erase(order_of(id, at->second));
   auto named = by_name_.find(at->second.name);
   if (named != by_name_.end() && named->second == id) by_name_.erase(named);
+  nodes_in_racks_ -= at->second.rack.empty() ? 0 : 1;
   nodes_.erase(at);
   rejudge_ = true;
   if (reserved_ == id) update_reservation();
@@ -166,19 +188,42 @@ bool Placement::reserved_against(NodeId node, const Shape& shape) const {
                      [&](const auto& entry) { return reserving_->wanted.units(entry.first) > 0; });
 }
 
+bool Placement::is_usable(NodeId id, const Shape& shape) const {
+  return nodes_.at(id).slots.fits(shape.wanted) && !reserved_against(id, shape) && !shape.excludes(id);
+}
+
+// Within that rack, the usual order applies.
+NodeId Placement::choose_in_fullest_rack(const Shape& shape) const {
+  struct Rack {
+    NodeId first;
+    std::int64_t free_gpus = 0;
+  };
+  std::map<std::string_view, Rack> racks;
+  int candidates_left = 512;  // This bounds the cost of each actor in a large cluster.
+  for (const Order& order : spread_) {
+    if (!is_usable(order.id, shape)) continue;
+    const Node& node = nodes_.at(order.id);
+    racks.try_emplace(node.rack, Rack{order.id}).first->second.free_gpus += node.slots.free().units(kGpuName);
+    if (--candidates_left == 0) break;
+  }
+  auto fullest = std::min_element(racks.begin(), racks.end(), [](const auto& a, const auto& b) {
+    return a.second.free_gpus < b.second.free_gpus;
+  });
+  return fullest == racks.end() ? NodeId{} : fullest->second.first;
+}
+
 NodeId Placement::choose(const Shape& shape) const {
   if (shape.seat.gang && (!shape.seat.elsewhere || shape.seat.queued)) return {};
-  auto usable = [&](NodeId id) {
-    return nodes_.at(id).slots.fits(shape.wanted) && !reserved_against(id, shape) && !shape.excludes(id);
-  };
   if (!shape.affinity.empty()) {
     auto named = by_name_.find(shape.affinity);
-    bool ok = named != by_name_.end() && nodes_.at(named->second).open && usable(named->second);
+    bool ok = named != by_name_.end() && nodes_.at(named->second).open && is_usable(named->second, shape);
     return ok ? named->second : NodeId{};
   }
+  if (nodes_in_racks_ > 0 && shape.avoid.empty() && shape.wanted.units(kGpuName) > 0)
+    return choose_in_fullest_rack(shape);
   auto fallback = shape.avoid.end();
   for (const Order& order : spread_) {
-    if (!usable(order.id)) continue;
+    if (!is_usable(order.id, shape)) continue;
     auto avoided = std::find(shape.avoid.begin(), shape.avoid.end(), order.id);
     if (avoided == shape.avoid.end()) return order.id;
     fallback = std::min(fallback, avoided);
@@ -279,7 +324,7 @@ void Placement::settle(Settled& out) {
     Node& node = nodes_.at(id);
     spread_.erase(order_of(id, node));
     ActorId actor = shape->queue.begin()->second;
-    out.granted.push_back({actor, id, node.slots.take(shape->wanted)});
+    out.granted.push_back({actor, id, node.take(shape->wanted)});
     ++node.live;
     spread_.insert(order_of(id, node));
     count_pass(*shape, order);

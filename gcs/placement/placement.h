@@ -24,7 +24,9 @@
 #include "core/base/ids.h"
 #include "gcs/placement/bundles.h"
 #include "gcs/placement/gang_plan.h"
+#include "gcs/placement/gpu_links.h"
 #include "gcs/placement/node_slots.h"
+#include "gcs/placement/topology.h"
 
 namespace troupe::gcs {
 
@@ -44,7 +46,9 @@ class Placement {
  public:
   static constexpr std::uint32_t kMostPasses = 100;
 
-  void add_node(NodeId id, const std::string& name, Resources total, bool open);
+  void set_levels(TopologyLevels levels) { levels_ = std::move(levels); }  // Precedes add_node().
+  void add_node(NodeId id, const std::string& name, Resources total, bool open, GpuLinks links = {});
+  void set_gpu_in_service(NodeId id, std::uint16_t gpu, bool is_in_service);
   void remove_node(NodeId id);          // what it had given is gone with it
   void set_open(NodeId id, bool open);  // closed: takes nothing new
   // Empty nodes like these may come: who fits on one is not infeasible. Once, before all else.
@@ -135,6 +139,10 @@ class Placement {
     NodeSlots slots;
     bool open = true;
     std::uint32_t live = 0;
+    GpuLinks links = {};
+    std::string rack = {};  // Its domain of the narrowest level, if it has one.
+
+    GpuSlots take(const Resources& wanted);  // It must fit.
   };
   struct Order {  // spread: fewest live actors first, then most free CPUs
     std::uint32_t live;
@@ -151,6 +159,8 @@ class Placement {
   bool could_hold(const Node& node, const Shape& shape) const;
   bool may_come_for(const Shape& shape) const;
   NodeId choose(const Shape& shape) const;
+  bool is_usable(NodeId id, const Shape& shape) const;
+  NodeId choose_in_fullest_rack(const Shape& shape) const;
   bool reserved_against(NodeId node, const Shape& shape) const;
   void judge(Shape& shape);
   void update_reservation();
@@ -160,6 +170,8 @@ class Placement {
   void set_blocked(Shape& shape, bool blocked);
 
   std::map<NodeId, Node> nodes_;
+  TopologyLevels levels_;
+  std::size_t nodes_in_racks_ = 0;
   std::unordered_map<std::string, NodeId> by_name_;
   std::vector<NodeSlots> expected_;
   std::set<Order> spread_;  // open nodes

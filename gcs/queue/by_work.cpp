@@ -77,6 +77,7 @@ void Scheduler::State::decide_by_work(const std::vector<Host>& hosts, Time now, 
     }
     nodes = all.plan(*gang.shape);
     gang.looked_at = round;
+    begin_topology_wait(gang);
     gang.why = nodes ? queue::Why::leaving : queue::Why::turn;
     if (!nodes) {
       impossible(*gang.shape, hosts);

@@ -11,6 +11,7 @@
 #include "core/base/ids.h"
 #include "core/base/resources.h"
 #include "gcs/placement/gang_plan.h"
+#include "gcs/placement/topology.h"
 
 namespace troupe::gcs {
 
@@ -31,6 +32,7 @@ struct Demand {
   Time notice = 0;  // what it needs to save its work
   // If it is backfilled and exceeds its estimate, the work that it overtook may preempt it.
   bool gives_way = false;
+  TopologyRequest topology = {};
 };
 
 struct Queue {

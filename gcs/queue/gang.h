@@ -2,11 +2,13 @@
 #pragma once
 
 #include <algorithm>
+#include <iterator>
 #include <limits>
 #include <memory>
 #include <tuple>
 #include <vector>
 
+#include "gcs/placement/topology_plan.h"
 #include "gcs/queue/scheduler.h"
 
 namespace troupe::gcs::queue {
@@ -18,20 +20,34 @@ inline constexpr Time kNever = std::numeric_limits<Time>::max();
 struct Shape {
   std::vector<Resources> bundles;
   Strategy strategy = Strategy::pack;
-  std::vector<NodeId> excluded;  // No bundle is placed on these nodes.
-  std::vector<double> need;      // in all; see Shares::amounts()
-  double width = 0;              // GPUs; of those without any, CPUs
-  std::uint64_t full = 0;        // the round in which it did not fit
-  std::uint64_t too_long = 0;    // the round in which it fitted only for a while
-  std::uint64_t impossible = 0;  // the cluster that could not hold it if it were empty; see State::cluster
-  std::uint64_t possible = 0;    // the last one that could, as far as it was asked
+  std::vector<NodeId> excluded;   // No bundle is placed on these nodes.
+  std::vector<double> need;       // in all; see Shares::amounts()
+  double width = 0;               // GPUs; of those without any, CPUs
+  std::uint64_t full = 0;         // the round in which it did not fit
+  std::uint64_t too_long = 0;     // the round in which it fitted only for a while
+  std::uint64_t impossible = 0;   // the cluster that could not hold it if it were empty; see State::cluster
+  std::uint64_t possible = 0;     // the last one that could, as far as it was asked
+  TopologyRequest topology = {};  // Its wait is 0 once the gang has waited long enough.
+  const TopologyLevels* levels = nullptr;  // It is null or empty if all nodes are alike.
+  std::size_t max_domains = 0;             // Of the preferred level while the gang waits for it, or 0.
+  std::uint64_t measured = 0;              // The cluster for which `max_domains` was computed.
 
   bool excludes(NodeId node) const { return std::count(excluded.begin(), excluded.end(), node) > 0; }
+  bool has_levels() const { return levels != nullptr && !levels->empty(); }
+  // Returns whether the nodes on which it fits depend on each other.
+  bool is_confined() const { return !topology.required.empty() || max_domains > 0; }
+  // The hosts must be sorted by ID.
   std::optional<std::vector<NodeId>> plan_on(const std::vector<Host>& hosts) const {
-    if (excluded.empty()) return plan_gang(hosts, bundles, strategy);
-    std::vector<Host> allowed = hosts;
-    std::erase_if(allowed, [this](const Host& host) { return excludes(host.id); });
-    return plan_gang(allowed, bundles, strategy);
+    std::vector<Host> allowed;
+    if (!excluded.empty())
+      std::copy_if(hosts.begin(), hosts.end(), std::back_inserter(allowed),
+                   [this](const Host& host) { return !excludes(host.id); });
+    static const TopologyLevels kNoLevels;
+    const TopologyLevels& known = levels != nullptr ? *levels : kNoLevels;
+    auto nodes = plan_in_topology(excluded.empty() ? hosts : allowed, bundles, strategy, known, topology);
+    if (nodes && max_domains > 0 && count_domains(hosts, *nodes, known, topology.preferred) > max_domains)
+      return std::nullopt;
+    return nodes;
   }
 };
 
@@ -71,7 +87,8 @@ struct Gang {
   Why why = Why::turn;
   std::uint64_t looked_at = 0;  // the round that said so
   GangId other;
-  Time expected = 0;  // its start; 0 or kNever: not known
+  Time expected = 0;           // its start; 0 or kNever: not known
+  Time topology_deadline = 0;  // It accepts any domains from then on. It is 0 until the gang is next in line.
 
   Time ran_by(Time now) const { return ran + (state == State::waiting ? 0 : std::max<Time>(0, now - since)); }
   bool may_be_overdue() const { return backfilled && demand.gives_way && state == State::running; }

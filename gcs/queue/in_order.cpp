@@ -216,6 +216,7 @@ class InOrder {
       return;
     }
     state_.first = gang.demand.id;
+    state_.begin_topology_wait(gang);
     say(gang, Why::places);
     gang.expected = reservation_->at();
     if (gang.expected != kNever) state_.next_start = Expected{state_.first, gang.expected};

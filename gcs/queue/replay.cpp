@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <cmath>
 #include <deque>
+#include <map>
 #include <set>
+
+#include "gcs/placement/topology_plan.h"
 
 namespace troupe::gcs {
 namespace {
@@ -22,9 +25,12 @@ class Player {
   Player(const std::vector<TraceJob>& trace, const ReplaySettings& settings)
       : trace_(trace), settings_(settings), scheduler_(settings.policy), jobs_(trace.size()) {
     scheduler_.configure(settings.queues, 0);
+    if (!settings.ignores_topology) scheduler_.set_levels(settings.levels);
     for (const Resources& node : settings.nodes) {
       const NodeSlots& slots = slots_.emplace_back(node);
       hosts_.push_back({{hosts_.size() + 1}, &slots, 0});
+      idle_hosts_.push_back({hosts_.back().id, &idle_slots_.emplace_back(node), 0});
+      has_racks_ |= !settings.levels.empty() && !label_value(node, settings.levels.back()).empty();
       most_gpus_ = std::max(most_gpus_, slots.total().amount("gpu"));
       result_.capacity += slots.total().amount("gpu");
     }
@@ -93,6 +99,8 @@ class Player {
     demand.estimate = std::max<Time>(1, traced.estimate > 0 ? traced.estimate : traced.duration);
     demand.preemptible = true;
     demand.notice = settings_.notice;
+    if (has_racks_ && !settings_.ignores_topology && settings_.topology_wait > 0 && job.bundles.size() > 1)
+      demand.topology = {"", settings_.levels.back(), settings_.topology_wait};
     if (auto checked = scheduler_.check_demand(demand); !checked) {
       result_.jobs[number].reason = checked.error().message;
       return;
@@ -131,6 +139,18 @@ class Player {
     scheduler_.yielded(id_of(number), now);
   }
 
+  void count_split(const Job& job, const std::vector<NodeId>& nodes) {
+    if (!has_racks_ || nodes.size() == 1) return;
+    const TopologyLevels& levels = settings_.levels;
+    auto [needed, is_new] = racks_needed_.try_emplace(job.width, 0);
+    if (is_new) {
+      auto ideal = plan_in_topology(idle_hosts_, job.bundles, Strategy::pack, levels, {});
+      needed->second = count_domains(idle_hosts_, ideal.value_or(nodes), levels, levels.back());
+    }
+    ++result_.multi_node_starts;
+    if (count_domains(hosts_, nodes, levels, levels.back()) > needed->second) ++result_.split_starts;
+  }
+
   // False: nothing changed.
   bool settle(Time now) {
     Decisions decisions;
@@ -145,6 +165,7 @@ class Player {
       }
       if (job.left == trace_[number].duration) result_.jobs[number].started = now;
       job.since = now;
+      count_split(job, start.nodes);
       used_ += job.width;
       --waiting_;
       plan_event(number, now + job.left);
@@ -162,8 +183,10 @@ class Player {
   const ReplaySettings& settings_;
   Scheduler scheduler_;
   std::vector<Job> jobs_;
-  std::deque<NodeSlots> slots_;
-  std::vector<Host> hosts_;
+  std::deque<NodeSlots> slots_, idle_slots_;
+  std::vector<Host> hosts_, idle_hosts_;
+  bool has_racks_ = false;
+  std::map<double, std::size_t> racks_needed_;  // By the width of a job.
   double most_gpus_ = 0, used_ = 0;
   std::size_t waiting_ = 0;
   std::set<std::pair<Time, std::size_t>> events_;

@@ -14,6 +14,10 @@ struct ReplaySettings {
   QueueTree queues;
   std::vector<Resources> nodes;
   Time notice = 0;  // a job keeps its places so long when it makes room, and loses no work
+  TopologyLevels levels = default_topology_levels();
+  bool ignores_topology =
+      false;               // The scheduler treats all nodes alike, and the levels serve only for counting.
+  Time topology_wait = 0;  // Jobs prefer the narrowest level, and wait this long for it.
 };
 
 struct ReplayedJob {
@@ -35,6 +39,9 @@ struct Replay {
   std::vector<Load> load;
   double capacity = 0;  // in the unit of Load::used
   std::size_t preemptions = 0;
+  // The starts of jobs on several nodes, and those of them that span more domains of the narrowest level than
+  // they would on an idle cluster. Both are 0 if no node has a label of that level.
+  std::size_t multi_node_starts = 0, split_starts = 0;
 
   Time makespan() const;               // from the first submission to the last end
   double average() const;              // milliseconds from submission to end

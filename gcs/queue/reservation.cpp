@@ -23,8 +23,8 @@ class Search {
   }
 
   bool run() {
-    if (std::count(shape_.bundles.begin(), shape_.bundles.end(), shape_.bundles[0]) ==
-        std::ssize(shape_.bundles))
+    if (!shape_.is_confined() && std::count(shape_.bundles.begin(), shape_.bundles.end(),
+                                            shape_.bundles[0]) == std::ssize(shape_.bundles))
       return run_for_alike();
     std::size_t step = 1, enough = 0;  // so many endings are known to do; 0: none yet
     while (true) {

@@ -46,7 +46,8 @@ void Room::changed(std::size_t host) {
 }
 
 std::optional<std::vector<NodeId>> Room::plan_often(const Shape& shape) {
-  if (shape.bundles.size() != 1 || !shape.excluded.empty()) return plan(shape);
+  if (shape.bundles.size() != 1 || !shape.excluded.empty() || !shape.topology.required.empty())
+    return plan(shape);
   if (keys_.empty()) {
     for (std::size_t i = 0; i < hosts_.size(); ++i) keys_.push_back(tight(i));
     tightest_ = keys_;
@@ -56,7 +57,14 @@ std::optional<std::vector<NodeId>> Room::plan_often(const Shape& shape) {
   auto at = std::lower_bound(tightest_.begin(), tightest_.end(), Tight{wanted.units("gpu"), 0, 0});
   for (; at != tightest_.end(); ++at) {
     const Host& host = hosts_[at->host];
-    if (host.slots->fits(wanted)) return std::vector{host.id};
+    if (!host.slots->fits(wanted)) continue;
+    // All idle nodes look alike in the index, but not in the topology.
+    // A plan looks at all nodes, so the rest of a large array takes them in the order of their IDs.
+    constexpr int kMaxTopologyPlans = 32;
+    if (shape.has_levels() && host.slots->free() == host.slots->total() &&
+        ++topology_plans_ <= kMaxTopologyPlans)
+      return plan(shape);
+    return std::vector{host.id};
   }
   return std::nullopt;
 }

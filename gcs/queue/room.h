@@ -50,6 +50,7 @@ class Room {
   std::vector<NodeSlots*> own_;  // of each host; null: it is not changed here
   std::vector<Tight> keys_;      // of each host; empty: there is no index yet
   std::vector<Tight> tightest_;  // the same, in order
+  int topology_plans_ = 0;       // Of single bundles.
 };
 
 // Takes what is free of `wanted`; of GPUs whole ones.

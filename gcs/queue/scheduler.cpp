@@ -32,12 +32,13 @@ Gang* Scheduler::State::find(GangId id) {
 }
 
 std::shared_ptr<Shape> Scheduler::State::share_shape(std::vector<Resources> bundles, Strategy strategy,
+                                                     const TopologyRequest& topology,
                                                      std::vector<NodeId> excluded) {
   std::size_t hash = hash_of(bundles, strategy);
   auto [at, end] = shapes.equal_range(hash);
   for (; at != end; ++at) {
     if (at->second->strategy == strategy && at->second->bundles == bundles &&
-        at->second->excluded == excluded)
+        at->second->excluded == excluded && at->second->topology == topology)
       return at->second;
   }
   if (shapes.size() >= most_shapes) {
@@ -57,6 +58,8 @@ std::shared_ptr<Shape> Scheduler::State::share_shape(std::vector<Resources> bund
   shape->bundles = std::move(bundles);
   shape->strategy = strategy;
   shape->excluded = std::move(excluded);
+  shape->topology = topology;
+  shape->levels = &levels_in_use;
   shapes.emplace(hash, shape);
   return shape;
 }
@@ -66,6 +69,7 @@ void Scheduler::State::enter(Gang& gang) {
     Time left = gang.ends(0);
     gang.length = left == kNever ? 0 : std::bit_width(static_cast<std::uint64_t>(std::max<Time>(1, left)));
     lines.add(gang);
+    if (gang.topology_deadline != 0) topology_deadlines.emplace(gang.topology_deadline, gang.demand.id);
   } else {
     shares.add(gang.queue, gang.shape->need);
     running.emplace(end_of(gang), &gang);
@@ -78,6 +82,7 @@ void Scheduler::State::enter(Gang& gang) {
 void Scheduler::State::leave(Gang& gang) {
   if (gang.state == Gang::State::waiting) {
     lines.remove(gang);
+    topology_deadlines.erase({gang.topology_deadline, gang.demand.id});
   } else {
     shares.remove(gang.queue, gang.shape->need);
     running.erase(end_of(gang));
@@ -125,10 +130,15 @@ void Scheduler::configure(QueueTree tree, Time now) {
   }
 }
 
+void Scheduler::set_levels(TopologyLevels levels) {
+  state_->levels = std::move(levels);
+  ++state_->cluster;
+}
+
 void Scheduler::submit(Demand demand, Time now) {
   ended(demand.id, now);
   Gang& gang = state_->gangs[demand.id];
-  gang.shape = state_->share_shape(std::move(demand.bundles), demand.strategy);
+  gang.shape = state_->share_shape(std::move(demand.bundles), demand.strategy, demand.topology);
   gang.queue = state_->shares.find(demand.queue);
   std::int64_t turn = state_->policy == Policy::fair ? -std::int64_t{demand.priority} : 0;
   gang.rank = {turn, demand.submitted, demand.id};
@@ -140,7 +150,8 @@ void Scheduler::exclude(GangId id, std::vector<NodeId> nodes) {
   Gang* gang = state_->find(id);
   if (gang == nullptr || gang->shape->excluded == nodes) return;
   state_->leave(*gang);
-  gang->shape = state_->share_shape(gang->shape->bundles, gang->shape->strategy, std::move(nodes));
+  gang->shape = state_->share_shape(gang->shape->bundles, gang->shape->strategy, gang->shape->topology,
+                                    std::move(nodes));
   state_->enter(*gang);
 }
 
@@ -180,6 +191,10 @@ void Scheduler::yielded(GangId id, Time now) {
   gang->places.clear();
   state_->leaving.erase(id);
   gang->why = queue::Why::turn;
+  gang->topology_deadline = 0;
+  if (gang->shape->topology != gang->demand.topology)
+    gang->shape = state_->share_shape(gang->shape->bundles, gang->shape->strategy, gang->demand.topology,
+                                      gang->shape->excluded);
   state_->enter(*gang);
 }
 
@@ -196,6 +211,7 @@ void Scheduler::decide(const std::vector<Host>& hosts, Time now, Decisions& out)
   std::size_t which = 0;  // nodes of the same size differ in their labels
   for (const Host& host : hosts) which = which * 0x9E3779B97F4A7C15u + host.id.value;
   if (std::exchange(state.hosts, which) != which || before != state.shares.cluster()) ++state.cluster;
+  state.prepare_topology(hosts);
   if (state.by_work())
     state.decide_by_work(hosts, now, out);
   else
@@ -203,9 +219,11 @@ void Scheduler::decide(const std::vector<Host>& hosts, Time now, Decisions& out)
 }
 
 std::optional<Time> Scheduler::wake_at() const {
+  Time at = state_->wake_at.value_or(kNever);
   auto overdue = state_->estimates.lower_bound({state_->now + 1, {}});
-  if (overdue == state_->estimates.end()) return state_->wake_at;
-  return std::min(overdue->first, state_->wake_at.value_or(kNever));
+  if (overdue != state_->estimates.end()) at = std::min(at, overdue->first);
+  if (!state_->topology_deadlines.empty()) at = std::min(at, state_->topology_deadlines.begin()->first);
+  return at == kNever ? std::nullopt : std::optional(at);
 }
 
 std::optional<Expected> Scheduler::next_start() const { return state_->next_start; }

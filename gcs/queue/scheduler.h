@@ -78,6 +78,7 @@ class Scheduler {
   // At any time; who waits or runs stays. Queues are of `fair` only: to the other policies all are one.
   // Precondition: check_queues(tree) finds nothing.
   void configure(QueueTree tree, Time now);
+  void set_levels(TopologyLevels levels);  // Without levels, which is the default, all nodes are alike.
   // What is wrong with a demand, in words for whoever made it: an unknown queue, more than its limit.
   Result<void> check_demand(const Demand& demand) const;
 

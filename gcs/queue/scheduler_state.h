@@ -19,8 +19,12 @@ struct Scheduler::State {
   bool by_work() const { return policy == Policy::shortest || policy == Policy::attained; }
   Gang* find(GangId id);
   std::shared_ptr<queue::Shape> share_shape(std::vector<Resources> bundles, Strategy strategy,
+                                            const TopologyRequest& topology,
                                             std::vector<NodeId> excluded = {});
-  void enter(Gang& gang);  // its queue, in its present state
+  // topology_waits.cpp
+  void prepare_topology(const std::vector<Host>& hosts);  // At the start of a round.
+  void begin_topology_wait(Gang& gang);                   // The gang is next in line and does not fit.
+  void enter(Gang& gang);                                 // its queue, in its present state
   void leave(Gang& gang);
 
   bool impossible(queue::Shape& shape,
@@ -31,6 +35,10 @@ struct Scheduler::State {
   void preempt(Gang& victim, GangId in_favour_of, Time now, Decisions& out);
 
   Policy policy;
+  TopologyLevels levels;
+  TopologyLevels levels_in_use;   // It is empty if no open node has a label of any level.
+  std::uint64_t levels_seen = 0;  // The cluster that `levels_in_use` describes.
+  std::set<std::pair<Time, GangId>> topology_deadlines;
   queue::Shares shares;
   queue::Lines lines;
   std::unordered_map<GangId, Gang> gangs;

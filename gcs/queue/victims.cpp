@@ -128,10 +128,8 @@ std::optional<std::vector<NodeId>> plan_without(const Room& free, const Shape& s
   return room.plan(shape);
 }
 
-}  // namespace
-
-std::optional<Victims> choose_victims(const Room& free, const Shape& shape,
-                                      const std::vector<Gang*>& candidates, Time now) {
+std::optional<Victims> choose_anywhere(const Room& free, const Shape& shape,
+                                       const std::vector<Gang*>& candidates, Time now) {
   if (candidates.empty() || !plan_without(free, shape, candidates)) return std::nullopt;
   Choice choice(free, candidates, now);
   bool enough = true;
@@ -163,6 +161,42 @@ std::optional<Victims> choose_victims(const Room& free, const Shape& shape,
   auto nodes = plan_without(free, shape, gangs);
   if (!nodes) return std::nullopt;
   return Victims{std::move(gangs), std::move(*nodes)};
+}
+
+}  // namespace
+
+// A gang that needs one domain gains nothing from preemptions in several, so each domain is tried alone.
+std::optional<Victims> choose_victims(const Room& free, const Shape& shape,
+                                      const std::vector<Gang*>& candidates, Time now) {
+  if (!shape.is_confined() || !shape.has_levels()) return choose_anywhere(free, shape, candidates, now);
+  const std::string& level = shape.max_domains == 1 ? shape.topology.preferred : shape.topology.required;
+  if (level.empty()) return choose_anywhere(free, shape, candidates, now);
+  struct Domain {
+    std::vector<Host> hosts;
+    std::vector<Gang*> candidates;
+  };
+  std::map<std::string, Domain> domains;
+  std::map<NodeId, Domain*> domain_of_node;
+  for (const Host& host : free.hosts()) {
+    Domain& domain = domains[domain_of(host.slots->total(), *shape.levels, level)];
+    domain.hosts.push_back(host);
+    domain_of_node[host.id] = &domain;
+  }
+  for (Gang* gang : candidates) {
+    for (const BundlePlace& place : gang->places) {
+      auto found = domain_of_node.find(place.node);
+      if (found == domain_of_node.end()) continue;
+      std::vector<Gang*>& there = found->second->candidates;
+      if (there.empty() || there.back() != gang) there.push_back(gang);
+    }
+  }
+  std::optional<Victims> cheapest;
+  for (const auto& entry : domains) {
+    auto victims = choose_anywhere(Room(entry.second.hosts), shape, entry.second.candidates, now);
+    if (victims && (!cheapest || cost_of(victims->gangs, now) < cost_of(cheapest->gangs, now)))
+      cheapest = std::move(victims);
+  }
+  return cheapest;
 }
 
 }  // namespace troupe::gcs::queue

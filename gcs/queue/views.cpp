@@ -25,6 +25,11 @@ std::string describe(const queue::Shape& shape) {
   if (alike && shape.bundles.size() > 1) text = count + " times " + text;
   if (shape.strategy == Strategy::strict_pack) text += " on one node";
   if (shape.strategy == Strategy::strict_spread) text += " on separate nodes";
+  if (!shape.topology.required.empty()) text += " within one " + shape.topology.required;
+  if (shape.max_domains > 0 && shape.bundles.size() > 1)
+    text += fmt::format(" within {} of level {} (preferred)",
+                        shape.max_domains == 1 ? "one domain" : fmt::format("{} domains", shape.max_domains),
+                        shape.topology.preferred);
   return text;
 }
 
@@ -37,6 +42,8 @@ Result<void> Scheduler::check_demand(const Demand& demand) const {
   for (const Resources& bundle : demand.bundles) {
     if (auto checked = check_request(bundle); !checked) return checked.error();
   }
+  if (auto checked = check_topology_request(demand.topology, state_->levels); !checked)
+    return checked.error();
   if (state_->policy != Policy::fair) return {};
   std::size_t queue = shares.find(demand.queue);
   if (shares.queue(queue).name != demand.queue) {

@@ -136,7 +136,8 @@ WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& jo
     }
     auto cpus = (worker->cpu_units + Resources::kOne - 1) / Resources::kOne;
     if (spec.getOptions().getPinned())
-      worker->cpus = cpus_.take(static_cast<std::size_t>(std::max<std::int64_t>(cpus, 1)));
+      worker->cpus = cpus_.take(static_cast<std::size_t>(std::max<std::int64_t>(cpus, 1)),
+                                options_.gpus.cpus_near(worker->gpus));
   }
   return *worker;
 }
@@ -183,6 +184,9 @@ WorkerStart AgentState::parameters_of(const WorkerProcess& worker) const {
   if (worker.cpu_units > 0)
     start.threads = static_cast<int>(std::max<std::int64_t>(1, worker.cpu_units / Resources::kOne));
   start.cpus = cpu_list(worker.cpus);
+  // Linux allocates memory on the NUMA node of the thread that first uses it.
+  std::vector<int> near = options_.gpus.cpus_near(worker.gpus);
+  if (worker.cpus.empty() && std::ssize(near) >= start.threads) start.cpus = cpu_list(near);
   // On a node with GPUs a worker sees its own slots only.
   if (options_.resources.units("gpu") > 0) {
     start.set_devices = true;

@@ -13,7 +13,8 @@ class CpuSlots {
   explicit CpuSlots(std::vector<int> cpus) : uses_(cpus.size()), cpus_(std::move(cpus)) {}
 
   // So many neighbours, those that the fewest have so far; all when there are not as many.
-  std::vector<int> take(std::size_t count);
+  // Among equally used ones, it prefers the CPUs in `near`, which is sorted.
+  std::vector<int> take(std::size_t count, const std::vector<int>& near = {});
   void give_back(const std::vector<int>& cpus);
 
  private:

@@ -16,6 +16,7 @@
 #include "core/os/memory_use.h"
 #include "core/os/process.h"
 #include "runtime/agent/agent_state.h"
+#include "runtime/agent/node_health.h"
 #include "runtime/agent/node_reports.h"
 #include "runtime/agent/servants.h"
 #include "runtime/agent/tasks/task_host.h"
@@ -39,6 +40,8 @@ void write_info(wire::NodeInfo::Builder to, const NodeAgent::Options& options, c
   write_current_release(to.initRelease());
   to.setAddress(options.tcp_host.c_str());
   to.setExpiresUnixMs(options.expires_unix_ms);
+  if (!options.gpus.distances.empty())
+    to.setGpuDistances({options.gpus.distances.data(), options.gpus.distances.size()});
   const auto& amounts = options.resources.all();
   auto list = to.initResources(static_cast<unsigned>(amounts.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
@@ -86,6 +89,7 @@ NodeAgent::NodeAgent(Executor& loop, Options options)
 NodeAgent::~NodeAgent() noexcept(false) {
   alive_ = nullptr;
   state_->set_tasks(nullptr);
+  health_ = nullptr;
   reports_ = nullptr;
   objects_ = nullptr;
   membership_ = nullptr;
@@ -142,10 +146,12 @@ kj::Promise<void> NodeAgent::join(kj::Own<RpcConnection> connection) {
 
 void NodeAgent::start_reports() {
   if (!state_->options().reports || finishing_) return;
-  reports_ = std::make_unique<NodeReports>(loop_, *state_, objects_.get(), [this] {
+  auto head = [this] {
     return telemetry::Reporter::Head{
         membership_.map([](auto& one) -> capnp::Capability::Client { return one; }), connection_};
-  });
+  };
+  reports_ = std::make_unique<NodeReports>(loop_, *state_, objects_.get(), head);
+  health_ = std::make_unique<NodeHealth>(loop_, state_->options(), head);
 }
 
 bool NodeAgent::drop_chosen_name() { return state_->drop_chosen_name(); }

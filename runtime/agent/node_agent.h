@@ -23,12 +23,14 @@
 #include "core/config/head_watch.h"
 #include "core/control/rpc.h"
 #include "core/protocol/cluster.capnp.h"
+#include "runtime/agent/gpu_topology.h"
 #include "runtime/agent/memory_monitor.h"
 #include "runtime/agent/starter.h"
 
 namespace troupe {
 
 class AgentState;
+class NodeHealth;
 class NodeReports;
 class ObjectService;
 
@@ -69,6 +71,10 @@ class NodeAgent {
         false;  // The parent of `tasks` holds only the task directories of other nodes.
     std::chrono::milliseconds max_shutdown_grace = std::chrono::milliseconds::max();  // Of tasks.
     std::int64_t expires_unix_ms = 0;  // The time at which the node will be shut down, or 0.
+    GpuTopology gpus;
+    std::string health_check;  // A shell command, or empty. Like all health checks, it requires `reports`.
+    std::chrono::milliseconds health_check_interval = std::chrono::minutes(1);
+    std::chrono::seconds health_check_timeout{60};
   };
   static constexpr auto kHeartbeat = 150 * kj::MILLISECONDS;
   static constexpr auto kRetry = 100 * kj::MILLISECONDS;
@@ -126,6 +132,7 @@ class NodeAgent {
   std::shared_ptr<AgentState> state_;
   std::unique_ptr<ObjectService> objects_;
   std::unique_ptr<NodeReports> reports_;
+  std::unique_ptr<NodeHealth> health_;
   HeadWatch watch_;
   kj::Own<kj::PromiseFulfiller<void>> tell_ended_;
   kj::Promise<void> ended_;

@@ -76,7 +76,7 @@ std::string NodeUse::look_at_gpus(const Facts& facts) {
         "waiting for data",
         gpu, name_, facts.holders[slot]);
     telemetry::post_alarm("idle_gpu", name_ + "/" + gpu, idle > facts.gpu_idle ? words : "");
-    out += (out.empty() ? "{\"busy\":" : ",{\"busy\":") + telemetry::number(use->busy) +
+    out += (out.empty() ? "{\"slot\":" : ",{\"slot\":") + gpu + ",\"busy\":" + telemetry::number(use->busy) +
            ",\"used\":" + std::to_string(use->used) + ",\"total\":" + std::to_string(use->total) + "}";
   }
   return out;

@@ -24,12 +24,13 @@ bool is_calling(const std::string& file) {
 }
 const std::string kEnd = "\n";
 
+std::mutex resolver_mutex;
+
 }  // namespace
 
 std::vector<std::string> describe_frames(std::span<void* const> frames) {
-  static std::mutex mutex;
   static std::map<void*, std::string> known;
-  std::lock_guard lock(mutex);
+  std::lock_guard lock(resolver_mutex);
   if (known.size() > kMostCached) known.clear();
   std::vector<std::string> lines;
   std::unique_ptr<backward::TraceResolver> resolver;
@@ -58,6 +59,26 @@ std::vector<std::string> describe_frames(std::span<void* const> frames) {
     }
     if (at->second == kEnd) break;
     if (!at->second.empty()) lines.push_back(at->second);
+  }
+  return lines;
+}
+
+std::vector<std::string> describe_all_frames(std::span<void* const> frames) {
+  std::lock_guard lock(resolver_mutex);
+  backward::TraceResolver resolver;
+  resolver.load_addresses(frames.data(), static_cast<int>(frames.size()));
+  std::vector<std::string> lines;
+  for (void* frame : frames) {
+    backward::ResolvedTrace trace =
+        resolver.resolve(backward::ResolvedTrace(backward::Trace(static_cast<char*>(frame) - 1, 0)));
+    auto add = [&](const backward::ResolvedTrace::SourceLoc& source, const std::string& otherwise) {
+      lines.push_back(source.function.empty() ? otherwise : source.function);
+      if (!source.filename.empty())
+        lines.back() += " at " + source.filename + ":" + std::to_string(source.line);
+    };
+    for (auto inlined = trace.inliners.rbegin(); inlined != trace.inliners.rend(); ++inlined)
+      add(*inlined, "?");
+    add(trace.source, trace.object_function.empty() ? trace.object_filename : trace.object_function);
   }
   return lines;
 }

@@ -9,5 +9,7 @@
 namespace troupe {
 
 std::vector<std::string> describe_frames(std::span<void* const> frames);
+// The same without a limit, and including the runtime's own frames.
+std::vector<std::string> describe_all_frames(std::span<void* const> frames);
 
 }  // namespace troupe

@@ -109,7 +109,7 @@ std::optional<Error> why_not(const std::vector<Greeting>& greetings, int size, b
 }  // namespace
 
 Result<std::unique_ptr<DataPath>> Communicator::make_path() {
-  if (options_.device.is_cpu()) return make_host_path(*mesh_, options_.rank, options_.size);
+  if (options_.device.is_cpu()) return make_host_path(*mesh_, options_.rank, options_.size, options_.host);
   auto path = make_nccl_path(options_.rank, options_.size, options_.host);
   if (!path) return path.error();
   return std::unique_ptr<DataPath>(std::move(*path));

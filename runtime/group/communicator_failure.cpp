@@ -144,16 +144,18 @@ Error Communicator::late(const Item& item, const MeshFailure& failure) {
               std::string(to_string(item.operation.kind)) + " #" + std::to_string(item.sequence) +
                   " of a group of " + std::to_string(options_.size) + " ranks, generation " +
                   std::to_string(options_.generation) + ": " + failure.error.message);
-  if (auto finding = diagnose(all, options_.size)) error.message += "; " + finding->text;
+  std::optional<Finding> finding = diagnose(all, options_.size);
+  if (finding) error.message += "; " + finding->text;
   error.message += options_.numbering;
   if (has_other_groups)
     error.message +=
         "; other groups of this process have pending operations: on GPUs, a send or receive blocks the later "
         "operations of other groups until its peer has called it, and all ranks must call the operations of "
         "different groups in the same order";
-  error.because(
-      Error(ErrorKind::deadline_exceeded,
-            "the last operations of rank " + std::to_string(options_.rank) + ":\n" + to_text(mine, 8)));
+  std::string details =
+      "the last operations of rank " + std::to_string(options_.rank) + ":\n" + to_text(mine, 8);
+  if (finding) details += describe_culprit(*finding, all);
+  error.because(Error(ErrorKind::deadline_exceeded, details));
   late_ = error;
   return error;
 }

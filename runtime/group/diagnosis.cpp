@@ -217,6 +217,17 @@ const char* to_string(Kind kind) {
   return kNames[static_cast<std::size_t>(kind)];
 }
 
+std::string describe_culprit(const Finding& finding, const std::vector<RankReport>& reports) {
+  for (const RankReport& report : reports) {
+    if (report.state != RankReport::State::answered || report.note.empty() ||
+        std::ranges::count(finding.ranks, report.rank) == 0)
+      continue;
+    return fmt::format("the last operations of rank {0}:\n{1}the stack of rank {0}:\n{2}", report.rank,
+                       to_text(report, 4), report.note);
+  }
+  return {};
+}
+
 std::optional<Finding> diagnose(const std::vector<RankReport>& reports, int size) {
   if (auto finding = gone(reports)) return finding;
   std::vector<Rank> ranks;

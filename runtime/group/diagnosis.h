@@ -32,4 +32,7 @@ const char* to_string(Finding::Kind kind);
 // no difference, or only one rank is known. The records' clocks may differ between ranks.
 std::optional<Finding> diagnose(const std::vector<RankReport>& reports, int size);
 
+// Returns the last operations and the stack of the first rank of the finding whose report has a stack.
+std::string describe_culprit(const Finding& finding, const std::vector<RankReport>& reports);
+
 }  // namespace troupe

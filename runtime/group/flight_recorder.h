@@ -37,7 +37,7 @@ struct RankReport {
   enum class State : std::uint8_t { answered = 0, dead = 1, unreachable = 2 };
   std::int32_t rank = 0;
   State state = State::answered;
-  std::string note;               // of a dead or unreachable one: why
+  std::string note;               // Why it is dead or unreachable, or else its stack if it was taken.
   std::int64_t taken_ns = 0;      // on that rank's clock
   std::vector<OpRecord> records;  // oldest first
 };

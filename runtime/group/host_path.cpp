@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "runtime/group/host_hierarchy.h"
 #include "runtime/group/ring.h"
 
 namespace troupe {
@@ -14,7 +15,14 @@ void copy_bytes(std::byte* to, const std::byte* from, std::size_t bytes) {
 
 class HostPath final : public DataPath {
  public:
-  HostPath(Mesh& mesh, int rank, int size) : mesh_(mesh), rank_(rank), size_(size) {}
+  HostPath(Mesh& mesh, int rank, int size, std::string host)
+      : mesh_(mesh), rank_(rank), size_(size), host_(std::move(host)) {}
+
+  Result<std::string> address() override { return HostHierarchy::describe_rank(host_); }
+  Result<void> connect(const std::vector<std::string>& addresses) override {
+    hierarchy_ = HostHierarchy::of(addresses, rank_);
+    return {};
+  }
 
   Device device() const override { return Device::cpu(); }
   Tensor pack(const Tensor& from) override { return from.clone(); }
@@ -91,6 +99,8 @@ class HostPath final : public DataPath {
   bool all_reduce(const Plan& plan) {
     std::int64_t count = plan.in_counts[at(rank_)];
     copy_bytes(plan.out, plan.in, bytes(plan, count));
+    if (hierarchy_ && hierarchy_->applies_to(plan.dtype, bytes(plan, count)))
+      return hierarchy_->all_reduce(mesh_, plan, count);
     auto bounds = even_bounds(count, size_of(plan.dtype), size_);
     return combine(plan, plan.out, bounds) && ring(plan, plan.out, bounds).all_gather();
   }
@@ -183,12 +193,14 @@ class HostPath final : public DataPath {
 
   Mesh& mesh_;
   const int rank_, size_;
+  const std::string host_;
+  std::optional<HostHierarchy> hierarchy_;
 };
 
 }  // namespace
 
-std::unique_ptr<DataPath> make_host_path(Mesh& mesh, int rank, int size) {
-  return std::make_unique<HostPath>(mesh, rank, size);
+std::unique_ptr<DataPath> make_host_path(Mesh& mesh, int rank, int size, const std::string& host) {
+  return std::make_unique<HostPath>(mesh, rank, size, host);
 }
 
 void finish_small(const Plan& plan, int rank, const std::vector<Contribution>& all) {

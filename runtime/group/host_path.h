@@ -10,7 +10,7 @@
 
 namespace troupe {
 
-std::unique_ptr<DataPath> make_host_path(Mesh& mesh, int rank, int size);
+std::unique_ptr<DataPath> make_host_path(Mesh& mesh, int rank, int size, const std::string& host = "");
 
 // The result of an operation whose elements all came with the check: no message is needed.
 void finish_small(const Plan& plan, int rank, const std::vector<Contribution>& all);

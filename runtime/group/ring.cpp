@@ -8,13 +8,18 @@
 
 namespace troupe {
 
+int Ring::neighbor(int direction) const {
+  int position = (rank + direction + size) % size;
+  return members.empty() ? position : members[static_cast<std::size_t>(position)];
+}
+
 bool Ring::reduce_scatter(ReduceOp op, DType dtype) {
   if (size == 1) return true;
   auto me = static_cast<std::size_t>(rank);
   if (dtype == DType::f16 || dtype == DType::bf16)
     return reduce_scatter_short(memory + bounds[me], op, dtype);
   Pieces pieces(*this);
-  int right = (rank + 1) % size, left = (rank - 1 + size) % size;
+  int right = neighbor(1), left = neighbor(-1);
   auto arrived = std::make_unique_for_overwrite<std::byte[]>(2 * pieces.piece);
   auto from_left = mesh.buffer(arrived.get(), 2 * pieces.piece);
   auto to_right = mesh.buffer(memory, bounds.back());
@@ -86,7 +91,7 @@ bool Ring::reduce_scatter_to(std::byte* result, ReduceOp op, DType dtype) {
 bool Ring::all_gather() {
   if (size == 1) return true;
   Pieces pieces(*this);
-  int right = (rank + 1) % size, left = (rank - 1 + size) % size;
+  int right = neighbor(1), left = neighbor(-1);
   auto buffer = mesh.buffer(memory, bounds.back());
   std::size_t count = pieces.count();
   for (std::size_t i = 0; i < count + 2; ++i) {

@@ -17,6 +17,9 @@ struct Ring {
   std::uint64_t tag;
   std::byte* memory;
   std::vector<std::size_t> bounds;  // bytes: block i lies between bounds[i] and bounds[i + 1]
+  // The ranks in the mesh of the ring's members, unless the ring has all ranks. Only reduce_scatter() of
+  // types other than 16-bit floats and all_gather() support it.
+  std::vector<int> members = {};
 
   // Afterwards block `rank` holds the combination of that block of all ranks; the others hold anything.
   bool reduce_scatter(ReduceOp op, DType dtype);
@@ -27,6 +30,7 @@ struct Ring {
   bool all_gather();
 
  private:
+  int neighbor(int direction) const;
   bool reduce_scatter_short(std::byte* result, ReduceOp op, DType dtype);  // of 16-bit floats: ring_short.cpp
 };
 

@@ -9,6 +9,7 @@
 #include "core/control/kj_error.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
+#include "runtime/process/inspection.h"
 #include "runtime/process/own_program.h"
 #include "runtime/process/warning.h"
 #include "runtime/process/wire_types.h"
@@ -27,7 +28,7 @@ struct Ignore final : kj::TaskSet::ErrorHandler {
 
 class ControlPlane::Client final : public wire::JobClient::Server {
  public:
-  explicit Client(ControlPlane& plane) : plane_(plane) {}
+  explicit Client(ControlPlane& plane) : plane_(plane), inspection_(plane.loop_.timer()) {}
   kj::Promise<void> changed(ChangedContext context) override {
     for (auto state : context.getParams().getStates()) plane_.told(read_news(state));
     return kj::READY_NOW;
@@ -59,9 +60,20 @@ class ControlPlane::Client final : public wire::JobClient::Server {
     context.getResults().setBytes({reinterpret_cast<const kj::byte*>(piece->data()), piece->size()});
     return kj::READY_NOW;
   }
+  kj::Promise<void> stacks(StacksContext context) override {
+    return inspection_.stacks().then(
+        [context](const std::string& text) mutable { context.getResults().setText(text.c_str()); });
+  }
+  kj::Promise<void> flightRecord(FlightRecordContext context) override {
+    return inspection_.flight_record(context.getParams().getGroup(), {context.getParams().getActor()})
+        .then([context](const std::string& record) mutable {
+          context.getResults().setRecord({reinterpret_cast<const kj::byte*>(record.data()), record.size()});
+        });
+  }
 
  private:
   ControlPlane& plane_;
+  Inspection inspection_;
 };
 
 ControlPlane::ControlPlane(Executor& loop, LinkIdentity self, Hooks hooks)
@@ -326,7 +338,7 @@ void ControlPlane::nodes(Answer<std::vector<NodeSummary>> answer) {
                                node.getPid(),
                                read_resources(node.getTotal()),
                                read_resources(node.getFree()),
-                               node.getReason() == "draining"});
+                               node.getClosed() || node.getReason() == "draining"});
               }
               answer(std::move(out));
             });

@@ -11,6 +11,7 @@
 #include "core/base/error.h"
 #include "core/base/ids.h"
 #include "core/base/resources.h"
+#include "core/cluster/topology_request.h"
 
 namespace troupe {
 
@@ -33,6 +34,8 @@ struct GangRequest {
   std::optional<std::int64_t> notice_ms;  // may be preempted, and what its actors need to save their work
   ActorId owner;                          // it ends with this one; none: with the process
   bool detached = false, get_or_create = false, ends_with_actors = false;
+  TopologyRequest topology = {};
+  std::vector<std::string> excluded_nodes = {};
 };
 
 struct GangNews {

@@ -1,5 +1,6 @@
 #include "runtime/process/gang_client.h"
 
+#include "core/cluster/wire.h"
 #include "core/control/kj_error.h"
 
 namespace troupe {
@@ -40,18 +41,28 @@ void write(wire::Gang::Builder to, const GangRequest& from) {
   to.setDetached(from.detached);
   to.setGetOrCreate(from.get_or_create);
   to.setEndsWithActors(from.ends_with_actors);
+  if (!from.topology.empty()) write_topology(to.initTopology(), from.topology);
+  auto excluded = to.initExcludedNodes(static_cast<unsigned>(from.excluded_nodes.size()));
+  for (unsigned i = 0; i < excluded.size(); ++i) excluded.set(i, from.excluded_nodes[i].c_str());
 }
 
 }  // namespace
 
 void GangClient::create(GangRequest request, const Answer<GangNews>& answer) {
-  auto send = [request = std::make_shared<GangRequest>(std::move(request)),
+  auto send = [this, request = std::make_shared<GangRequest>(std::move(request)),
                answer](wire::Session::Client& session) {
     auto call = session.gangCreateRequest();
     write(call.initGang(), *request);
-    return call.send().then([answer](capnp::Response<wire::Session::GangCreateResults> response) {
-      answer(read(response.getState()));
-    });
+    return call.send().then(
+        [this, request, answer](capnp::Response<wire::Session::GangCreateResults> response) {
+          bool has_constraints = !request->topology.required.empty() || !request->excluded_nodes.empty();
+          if (!has_constraints || response.getState().getKnowsTopology())
+            return answer(read(response.getState()));
+          remove(request->gang);
+          answer(Error(ErrorKind::mismatch,
+                       "the head runs an older release, which supports neither require_topology() nor "
+                       "exclude_node(); upgrade the head"));
+        });
   };
   session_.request(send, answer);
 }

@@ -94,6 +94,20 @@ std::shared_ptr<GroupMember> GroupMember::of(const GroupDescription& description
   return member;
 }
 
+std::optional<RankReport> GroupMember::report_of(std::uint64_t group, ActorId actor) {
+  std::shared_ptr<GroupMember> member;
+  {
+    std::lock_guard lock(registry().mutex);
+    if (auto seat = registry().seats.find({group, actor}); seat != registry().seats.end())
+      member = seat->second.member.lock();
+  }
+  std::shared_ptr<Communicator> communicator = member ? member->communicator() : nullptr;
+  std::optional<RankReport> report = communicator ? std::optional(communicator->report()) : std::nullopt;
+  Reaper::end(std::move(communicator));
+  Reaper::end(std::move(member));
+  return report;
+}
+
 GroupMember::GroupMember(GroupDescription description, ActorId actor, std::uint32_t incarnation)
     : description_(std::move(description)), actor_(actor), incarnation_(incarnation) {}
 

@@ -43,6 +43,8 @@ class GroupMember : public std::enable_shared_from_this<GroupMember> {
   // The one of this actor in this process.
   static std::shared_ptr<GroupMember> of(const GroupDescription& description, ActorId actor,
                                          std::uint32_t incarnation);
+  // Returns the flight record of that member, if it has a communicator.
+  static std::optional<RankReport> report_of(std::uint64_t group, ActorId actor);
   GroupMember(GroupDescription description, ActorId actor, std::uint32_t incarnation);
   ~GroupMember();
 

@@ -77,7 +77,14 @@ std::vector<RankReport> HeadExchange::collect(const RankReport& mine, std::int64
   auto shown = show(kRecords, encode_report(mine), deadline_ns, true);
   if (!shown) return {mine};
   for (auto& [rank, bytes] : *shown) {
-    if (auto report = decode_report(bytes)) out.push_back(std::move(*report));
+    if (bytes.empty())
+      out.push_back({static_cast<std::int32_t>(rank),
+                     RankReport::State::unreachable,
+                     "its process is stopped or cut off from the head",
+                     0,
+                     {}});
+    else if (auto report = decode_report(bytes))
+      out.push_back(std::move(*report));
   }
   return out;
 }

@@ -16,6 +16,8 @@ HAVE_THE_BEST = """return [...document.querySelectorAll("canvas")].map((one) => 
 # For each chart, the upper end of its vertical axis and the number of points that it draws.
 CHARTS = """return [...document.querySelectorAll("canvas")].map((canvas) => Chart.getChart(canvas))
   .map((chart) => ({max: chart.scales.y.max, points: chart.data.datasets.flatMap(({data}) => data).filter(({y}) => y !== null).length}))"""
+RACKS_OF_JOB = """return [...document.querySelectorAll(".gpu")].filter((gpu) => gpu.title.includes(arguments[0]))
+  .map((gpu) => gpu.closest(".rack").firstChild.textContent)"""
 # Trial 1 diverges after the lowest loss, trial 2 exceeds its time limit, and trial 3 explodes.
 UNEVEN_TRIAL = """
 case $TROUPE_TRIAL in
@@ -33,7 +35,12 @@ class Browser(InBrowser):
         self.shows(words)
         if PICTURES:
             self.browser.execute_script("document.activeElement.blur()")
-            self.browser.find_element("tag name", "body").screenshot(f"{PICTURES}/{name}.png")
+            for scheme, suffix in (("dark", "-dark"), ("light", "")):
+                self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
+                self.browser.execute_script("document.dispatchEvent(new Event('visibilitychange'))")
+                self.browser.set_window_size(1200, 200 + min(1200, self.browser.execute_script("return document.body.scrollHeight")))
+                time.sleep(0.5)
+                self.browser.find_element("tag name", "body").screenshot(f"{PICTURES}/{name}{suffix}.png")
 
     def confirm(self, button: str) -> None:
         self.click(f'button[aria-label^="{button}"]')
@@ -144,10 +151,63 @@ class Browser(InBrowser):
         self.shows("1 outside the axis range")
         self.assertLess(self.browser.execute_script(CHARTS)[0]["max"], 2)
 
+    def an_empty_cluster_explains_itself(self) -> None:
+        self.view("empty-overview", "Nothing is running.")
+        for name, words in (("trainings", "MFU"), ("workflows", "Workflow\tStep"), ("autoscaler", "does not autoscale"), ("node?name=x", "no node named x"), ("training?id=x", "not known")):
+            self.go(name)
+            self.view("empty-" + name.split("?")[0], words)
+
+    def the_overview_shows_who_holds_each_gpu(self) -> None:
+        names = [f"gpu-{rack}{place}" for rack in (1, 2) for place in "ab"]
+        nodes = [self.node(name, "--cpus", "8", "--gpus", "8", "--price", "20", "--label", f"rack={name[4]}", **WITH_GPUS) for name in names]
+        nodes.append(self.node("gpu-3a", "--cpus", "8", "--gpus", "8", "--label", "rack=3", "--health-check", "echo ib0 is down; false"))
+        submit = ("job", "submit", "--json", "--require-topology", "rack")
+        number = json.loads(troupe(*submit, "--name", "<i>pretrain</i>", "--nodes", "2", "--gpus", "8", "--", "sleep", "1000"))["job"]
+        training = self.start("health_probe", "train", "ranks=3 gpus=2 ms=5 steps=100000 dir=run every=100 peers=50 until_stop", until="")
+        troupe(*submit, "--name", "evaluate", "--gpus", "4", "--", "sleep", "1000")
+        troupe(*submit, "--name", "finetune", "--nodes", "2", "--gpus", "8", "--", "sleep", "1000")
+        self.go("trainings")
+        self.view("trainings", "run\trunning")
+        self.click("td a")
+        self.shows("Cost per epoch")
+        self.shows("peer checkpoints")
+        self.view("training", "\n500\t" if PICTURES else "Compute time per step")
+        self.go("overview")
+        self.shows("within one rack")
+        self.shows("gpu-3a is out of service")
+        self.view("overview", "26 of 42")
+        racks = self.browser.execute_script(RACKS_OF_JOB, f"job {number} <i>pretrain</i>")
+        self.assertEqual((len(racks), len(set(racks))), (16, 1))
+        self.click('a[href="#node?name=gpu-1a"]')
+        self.view("node", "85 %")
+        self.confirm("Drain gpu-1a")
+        self.confirm("Return to service gpu-1a")
+        Path("stop").touch()
+        self.assertEqual(training.wait(60), 0)
+        self.go("trainings")
+        self.shows("run\tsucceeded")
+        self.go("actors?phase=dead&q=train")
+        self.shows("train::Rank\tdead")
+        self.assertFalse(self.browser.find_elements("css selector", "#list td.state.failed"))
+        troupe("job", "stop", *(str(job["job"]) for job in json.loads(troupe("job", "list", "--active", "--json"))))
+        for node in nodes:
+            node.terminate()
+            node.wait(60)
+
+    def workflows_show_their_steps(self) -> None:
+        Path("flow.yaml").write_text("steps: {prepare: {command: 'true'}, fit: {command: exit 4, after: [prepare]}}")
+        support.run("workflow", "run", "flow.yaml", check=False)
+        self.go("workflows")
+        self.shows("flow.yaml\tprepare\tsucceeded")
+        self.view("workflows", "flow.yaml\tfit\tfailed")
+
     def test_a_cluster_at_work(self) -> None:
         self.shows("1 node,")
+        self.an_empty_cluster_explains_itself()
+        self.go("nodes")
         self.node("gpus", "--cpus", "4", "--gpus", "2", "--label", "zone=a", **WITH_GPUS)
         self.shows("\tzone=a\t")
+        self.the_overview_shows_who_holds_each_gpu()
         self.jobs_are_followed_and_stopped()
         self.a_job_has_a_page()
         self.sweeps_have_their_curves()
@@ -155,6 +215,7 @@ class Browser(InBrowser):
         self.language_models_have_their_tokens()
         self.failures_are_explained()
         self.trials_show_how_they_ended()
+        self.workflows_show_their_steps()
         self.assertEqual([entry for entry in self.browser.get_log("browser") if entry["level"] == "SEVERE"], [])
 
 

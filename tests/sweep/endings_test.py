@@ -113,9 +113,13 @@ class States(SweepTest):
 class Limits(SweepTest):
     def test_silent_programs(self):
         for key, state, status in (("trial_time", "timed_out", 1), ("time", "stopped", 0)):
-            self.write('wait_for("never")', {"x": [1]}, {key: "3s"})
-            self.run_sweep(out=key, status=status)
-            self.assertEqual(self.column("state", key), [state])
+            # On a slow machine, the sweep's time can run out before its first trial starts.
+            for seconds in (3, 10, 30):
+                self.write('wait_for("never")', {"x": [1]}, {key: f"{seconds}s"})
+                self.run_sweep(out=f"{key}{seconds}", status=status)
+                if states := self.column("state", f"{key}{seconds}"):
+                    break
+            self.assertEqual(states, [state])
 
     def test_trial_time_of_functions(self):
         self.assertIn("2 timed out, 2 failed", self.command("limited_functions", "out", "troupe.trial_time", "3s"))

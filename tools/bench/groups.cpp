@@ -1,10 +1,12 @@
 // Collectives between processes of this machine, against a program that uses Gloo alone: the same
 // connections, the same sizes, Gloo's own all-reduce.
+#include <fcntl.h>
 #include <gloo/allreduce.h>
 #include <gloo/math.h>
 #include <gloo/rendezvous/context.h>
 #include <gloo/rendezvous/file_store.h>
 #include <gloo/transport/tcp/device.h>
+#include <sched.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -15,6 +17,7 @@
 #include <thread>
 
 #include "core/base/clock.h"
+#include "core/os/fd.h"
 #include "runtime/group/communicator.h"
 #include "tools/bench/harness.h"
 
@@ -56,6 +59,20 @@ const Token& ranks_token() {
   return token;
 }
 
+// Under tools/bench/hosts, this moves the first half of the ranks to the near host and the others to the far
+// one. Returns the address of the rank's host.
+std::string enter_host(int rank, int size) {
+  const char* prefix = std::getenv("TROUPE_BENCH_NAMESPACES");
+  if (prefix == nullptr) return "127.0.0.1";
+  int host = 2 * rank / size;
+  UniqueFd network(::open((prefix + std::to_string(host)).c_str(), O_RDONLY | O_CLOEXEC));
+  if (!network || ::setns(network.get(), CLONE_NEWNET) != 0) {
+    std::perror("bench: cannot enter a network namespace");
+    std::_Exit(1);
+  }
+  return "10.91.7." + std::to_string(host + 1);
+}
+
 // Operations a second, of rank 0, after some that do not count.
 double rate(int rounds, const std::function<void()>& round) {
   for (int i = 0; i < std::max(rounds / 10, 1); ++i) round();
@@ -69,6 +86,7 @@ double with_troupe(const std::filesystem::path& folder, int rank, int size, std:
   options.token = ranks_token();
   options.rank = rank;
   options.size = size;
+  options.host = enter_host(rank, size);
   Communicator group(options, std::make_shared<FolderExchange>(folder, rank, size));
   Tensor tensor = Tensor::zeros(DType::f32, {count});
   auto good = [](Result<void> result) {
@@ -88,7 +106,8 @@ double with_troupe(const std::filesystem::path& folder, int rank, int size, std:
 }
 
 double with_gloo(const std::filesystem::path& folder, int rank, int size, std::int64_t count, int rounds) {
-  std::shared_ptr<gloo::transport::Device> device = gloo::transport::tcp::CreateDevice("127.0.0.1");
+  std::shared_ptr<gloo::transport::Device> device =
+      gloo::transport::tcp::CreateDevice(enter_host(rank, size).c_str());
   gloo::rendezvous::FileStore store(folder.string());
   auto context = std::make_shared<gloo::rendezvous::Context>(rank, size);
   context->connectFullMesh(store, device);

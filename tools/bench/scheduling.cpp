@@ -5,6 +5,7 @@
 #include <map>
 #include <random>
 
+#include "core/base/labels.h"
 #include "gcs/queue/scheduler.h"
 #include "tools/bench/harness.h"
 
@@ -32,9 +33,16 @@ double cpu_seconds() {
 
 class Cluster {
  public:
-  explicit Cluster(std::uint32_t nodes) {
-    for (std::uint64_t i = 1; i <= nodes; ++i)
-      hosts_.push_back({{i}, &slots_.emplace_back(amounts(96, 8)), 0});
+  // With racks, a rack has 18 nodes, a block has 16 racks, and a zone has 8 blocks.
+  explicit Cluster(std::uint32_t nodes, bool has_racks = false) {
+    if (has_racks) scheduler.set_levels(gcs::default_topology_levels());
+    for (std::uint64_t i = 0; i < nodes; ++i) {
+      Resources total = amounts(96, 8);
+      for (auto [level, size] : {std::pair("rack=", 18), {"block=", 18 * 16}, {"zone=", 18 * 16 * 8}}) {
+        if (has_racks) total = with_label(total, level + std::to_string(i / size));
+      }
+      hosts_.push_back({{i + 1}, &slots_.emplace_back(total), 0});
+    }
   }
 
   void submit(Demand demand) {
@@ -111,9 +119,9 @@ double take_rate() {
 
 // From its submission to its places, on a cluster of which seven tenths are taken; the slowest but one of
 // 100.
-double gang_ms() {
+double gang_ms(bool requires_block) {
   std::mt19937 random(1);
-  Cluster cluster(10'000);
+  Cluster cluster(10'000, requires_block);
   std::uint64_t last = 0;
   for (int i = 0; i < 7'000; ++i) cluster.submit({{++last}, {amounts(64, 8)}});
   for (int i = 0; i < 400; ++i) cluster.submit({{++last}, {amounts(4, 1.0 + random() % 4)}});
@@ -121,6 +129,7 @@ double gang_ms() {
   std::vector<double> times;
   for (int i = 0; i < 100; ++i) {
     Demand gang{{++last}, std::vector(i % 2 == 0 ? 1024 : 128, amounts(4, i % 2 == 0 ? 1 : 8))};
+    if (requires_block) gang.topology.required = "block";
     double begin = cpu_seconds();
     cluster.submit(std::move(gang));
     std::size_t started = cluster.decide();
@@ -144,7 +153,12 @@ std::vector<Case> scheduling_cases() {
           {.name = "schedule_gang",
            .unit = "ms",
            .what = "p99 time to schedule a gang of 1,024 GPUs on 10,000 hosts",
-           .value = gang_ms,
+           .value = [] { return gang_ms(false); },
+           .cluster = false},
+          {.name = "schedule_gang_topology",
+           .unit = "ms",
+           .what = "the same within one block of 16 racks",
+           .value = [] { return gang_ms(true); },
            .cluster = false}};
 }
 

@@ -51,6 +51,7 @@ const Command kCommands[] = {
     {"list", "list nodes, actors, jobs or objects", add_list},
     {"memory", "show the object store usage of each node", add_memory},
     {"logs", "show the output of an actor or a job", add_logs},
+    {"stack", "show the stack traces of an actor or a driver", add_stack},
     {"kill", "terminate an actor, a job or a node", add_kill},
     {"drain", "stop scheduling work on a node, and optionally evict its work", add_drain},
     {"down", "shut down the cluster", add_down},

@@ -9,6 +9,7 @@
 
 #include "actors/train/announce.h"
 #include "actors/train/answers.h"
+#include "actors/train/gang_options.h"
 #include "actors/train/metrics_log.h"
 #include "actors/train/parameter_server/worker.h"
 #include "actors/train/plan/batches.h"
@@ -31,7 +32,7 @@ class ServerRun {
         calls_(settings.ranks) {
     std::vector<Bundle> bundles(settings.ranks, Bundle().cpus(settings.cpus).gpus(settings.gpus));
     bundles.insert(bundles.end(), options_.servers, Bundle().cpus(options_.cpus));
-    gang_ = Gang(bundles, settings.spreads ? GangOptions().spread() : GangOptions().pack());
+    gang_ = Gang(bundles, gang_options_of(settings));
     auto placed = gang_.placed();
     if (!placed.wait_for(std::chrono::seconds(5)))
       announce("training is waiting for resources: " + gang_.waiting().get());

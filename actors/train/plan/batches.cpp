@@ -77,6 +77,12 @@ Batch detail::part_of_batch(const StepPlan& plan, std::uint32_t piece, std::uint
           order::mix(order::mix(plan.seed, plan.step), piece), plan.step, plan.position / plan.dataset_size};
 }
 
+std::uint64_t detail::digest_of(const Batch& batch) {
+  std::uint64_t digest = 0;
+  for (std::uint64_t sample : batch.samples) digest += order::mix(1, sample);
+  return digest;
+}
+
 std::vector<Batch> detail::micro_batches_of(const StepPlan& plan, const Settings& settings,
                                             const Topology& topology) {
   std::uint32_t replicas = settings.parallel.data_size(topology.ranks);

@@ -35,7 +35,7 @@ Course::Stretch Course::next(Time now, bool may_save) {
   Stretch out{steps_, false};
   for (std::uint64_t each :
        {settings_.evaluate_every, settings_.report_every, settings_.checkpoint_every_steps.value_or(0),
-        settings_.local_sgd ? settings_.local_sgd->every : 0})
+        settings_.local_sgd ? settings_.local_sgd->every : 0, settings_.peer_checkpoint_every})
     if (each > 0) out.until = std::min(out.until, (step_ / each + 1) * each);
   out.saves = !settings_.folder.empty() && may_save && is_checkpoint_due(now);
   if (out.saves) {

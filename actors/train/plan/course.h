@@ -45,6 +45,8 @@ class Course {
   // False: it makes no sense to try again.
   bool failed();
 
+  // Returns the intended time between checkpoints, unless the interval is given in steps.
+  Time checkpoint_interval(Time now) const { return settings_.checkpoint_every_ms.value_or(interval(now)); }
   std::uint64_t step() const { return step_; }
   std::uint64_t steps() const { return steps_; }
 

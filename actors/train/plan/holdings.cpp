@@ -162,6 +162,22 @@ std::uint32_t shard_in_mesh(const Settings& settings, std::uint32_t rank) {
   return rank - (position.batch - position.expert) * settings.parallel.tensor;
 }
 
+std::vector<std::vector<Slice>> into_messages(const std::vector<StateTensor>& tensors,
+                                              const std::vector<Slice>& slices) {
+  constexpr std::size_t kMessageBytes = 8 << 20;
+  std::vector<std::vector<Slice>> messages;
+  std::size_t bytes = kMessageBytes;
+  for (const Slice& slice : slices) {
+    if (bytes >= kMessageBytes) {
+      messages.emplace_back();
+      bytes = 0;
+    }
+    messages.back().push_back(slice);
+    bytes += byte_count(tensors, {&slice, 1});
+  }
+  return messages;
+}
+
 std::size_t byte_count(const std::vector<StateTensor>& tensors, std::span<const Slice> slices) {
   std::size_t bytes = 0;
   for (const Slice& slice : slices)

@@ -72,6 +72,9 @@ std::vector<Slice> share_of(const std::vector<Slice>& slices, const std::vector<
 std::uint32_t shard_in_mesh(const Settings& settings, std::uint32_t rank);
 
 std::size_t byte_count(const std::vector<StateTensor>& tensors, std::span<const Slice> slices);
+// Groups the slices into messages of about 8 MiB.
+std::vector<std::vector<Slice>> into_messages(const std::vector<StateTensor>& tensors,
+                                              const std::vector<Slice>& slices);
 
 // Returns the index of each rank's shard group. `group_size` is 0 for the ranks of a node. If the groups
 // would differ in size, the result is empty.

@@ -5,26 +5,30 @@
 namespace troupe::train {
 namespace {
 
-constexpr double kSlow = 1.5;
-constexpr int kStretches = 3;
+constexpr double kSlow = 1.5, kSlightlySlow = 1.2;
+constexpr int kStretches = 3, kLongStretches = 10;
 
 }  // namespace
 
 std::optional<Slow> Slowest::look(const std::vector<double>& seconds) {
   if (seconds.size() < 2) return std::nullopt;
-  auto slowest = static_cast<std::size_t>(std::max_element(seconds.begin(), seconds.end()) - seconds.begin());
-  std::vector<double> others = seconds;
-  others.erase(others.begin() + static_cast<std::ptrdiff_t>(slowest));
-  auto middle = others.begin() + static_cast<std::ptrdiff_t>(others.size() / 2);
-  std::nth_element(others.begin(), middle, others.end());
-  if (*middle <= 0 || seconds[slowest] < kSlow * *middle) {
-    in_a_row_ = 0;
-    return std::nullopt;
+  streaks_.resize(seconds.size());
+  std::vector<double> sorted = seconds;
+  std::sort(sorted.begin(), sorted.end());
+  std::size_t middle = (sorted.size() - 1) / 2;
+  std::optional<Slow> slowest;
+  for (std::size_t rank = 0; rank < seconds.size(); ++rank) {
+    double median_of_others = seconds[rank] > sorted[middle] ? sorted[middle] : sorted[middle + 1];
+    double ratio = median_of_others > 0 ? seconds[rank] / median_of_others : 0;
+    Streak& streak = streaks_[rank];
+    streak.slow = ratio >= kSlow ? streak.slow + 1 : 0;
+    // A single ordinary stretch does not clear a rank that has been slightly slow for long.
+    streak.slightly_slow =
+        std::clamp(streak.slightly_slow + (ratio >= kSlightlySlow ? 1 : -2), 0, 2 * kLongStretches);
+    bool is_straggler = streak.slow >= kStretches || streak.slightly_slow >= kLongStretches;
+    if (is_straggler && (!slowest || ratio > slowest->times)) slowest = Slow{rank, ratio};
   }
-  in_a_row_ = slowest == rank_ ? in_a_row_ + 1 : 1;
-  rank_ = slowest;
-  if (in_a_row_ < kStretches) return std::nullopt;
-  return Slow{slowest, seconds[slowest] / *middle};
+  return slowest;
 }
 
 }  // namespace troupe::train

@@ -15,13 +15,15 @@ struct Slow {
 
 class Slowest {
  public:
-  // After each stretch, with the seconds that each rank has computed for a sample. A rank is slow when it has
-  // been so in three stretches, one after the other.
+  // After each stretch, with the seconds that each rank has computed for a sample. A rank is slow after
+  // three consecutive stretches at 1.5 times the median of the others, or after about ten at 1.2 times.
   std::optional<Slow> look(const std::vector<double>& seconds);
 
  private:
-  std::size_t rank_ = 0;
-  int in_a_row_ = 0;
+  struct Streak {
+    int slow = 0, slightly_slow = 0;
+  };
+  std::vector<Streak> streaks_;  // By rank.
 };
 
 }  // namespace troupe::train

@@ -76,6 +76,7 @@ double HostEngine::compute_part(Sums::Part part, const std::vector<Tensor>& sums
     loss += current_model().gradients(batch, sums);
     totals.busy_seconds += std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
     totals.samples += batch.samples.size();
+    totals.sample_digest = totals.sample_digest.value_or(0) + detail::digest_of(batch);
   }
   return loss;
 }
@@ -84,6 +85,7 @@ detail::StepTotals HostEngine::compute(const detail::StepPlan& plan,
                                        const std::optional<detail::StepPlan>& /*next*/, bool wants_to_stop) {
   plan_ = plan;
   detail::StepTotals totals;
+  totals.sample_digest = 0;
   bool is_in_model = false;
   auto run_model = [&](Sums::Part part, const std::vector<Tensor>& sums) {
     is_in_model = true;

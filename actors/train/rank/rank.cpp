@@ -164,6 +164,7 @@ Report Rank::together(const std::function<void(Report&)>& work) {
     report.problem = error.what();
     report.has_timed_out = error.is_timeout();
   } catch (const detail::ReplicaMismatch& error) {
+    report.has_replica_mismatch = true;
     report.problem = error.what();
   } catch (...) {
     disconnect();

@@ -15,6 +15,7 @@
 
 #include "actors/train/checkpoint/tensor_source.h"
 #include "actors/train/plan/holdings.h"
+#include "actors/train/rank/peer_store.h"
 #include "actors/train/rank/saver.h"
 #include "troupe/actor.h"
 #include "troupe/train.h"
@@ -47,7 +48,8 @@ struct Orders {
   std::uint64_t checkpoint_id = 0;  // Unless it is 0, the current state is saved in the background first.
   bool is_final = false;            // Compares the replicas and waits for the checkpoint.
   std::vector<double> learning_rates =
-      {};  // Of the steps before `until`, if the program has its own schedule.
+      {};                          // Of the steps before `until`, if the program has its own schedule.
+  std::uint64_t dataset_size = 0;  // The size that the run has started with.
 };
 
 struct Report {
@@ -68,6 +70,10 @@ struct Report {
   std::uint64_t samples = 0;
   std::int64_t checkpoint_stall_ms = 0;
   std::vector<WrittenPart> written;
+  // The digest of the samples that this rank has trained on, minus that of its part of the planned batches.
+  // The sum over all ranks is 0 if each planned sample was used once.
+  std::uint64_t sample_balance = 0;
+  bool has_replica_mismatch = false;
 };
 
 class Rank {
@@ -92,6 +98,10 @@ class Rank {
   Report load_initial_weights();
   // Completes every rank's state from the slices that the ranks hold.
   Report adopt(const Cursor& cursor, Held held);
+
+  // Copy this rank's share to the stores, and read parts of it from them. They return the problem, if any.
+  std::string copy_to_peers(std::uint64_t copy_id, const std::vector<Handle<PeerStore>>& stores);
+  std::string load_from_peers(std::uint64_t copy_id, const std::vector<PeerSlices>& sources);
 
   // Local SGD. publish() writes this rank's share of the parameters into a directory, and load_mean()
   // replaces that share with the mean of one manifest of each site. share_mean() then gives it to the
@@ -155,4 +165,5 @@ inline constexpr auto troupe::actor<troupe::train::Rank> =
                  &troupe::train::Rank::load_initial_weights, &troupe::train::Rank::adopt,
                  &troupe::train::Rank::publish, &troupe::train::Rank::load_mean,
                  &troupe::train::Rank::share_mean, &troupe::train::Rank::train,
-                 &troupe::train::Rank::evaluate, &troupe::train::Rank::read>();
+                 &troupe::train::Rank::evaluate, &troupe::train::Rank::read,
+                 &troupe::train::Rank::copy_to_peers, &troupe::train::Rank::load_from_peers>();

@@ -82,6 +82,12 @@ bool Rank::step(const Orders& orders, bool wants_to_stop, Report& report) {
   detail::StepTotals totals = engine_->compute(plan, next, wants_to_stop);
   report.busy_seconds += totals.busy_seconds;
   report.samples += totals.samples;
+  if (totals.sample_digest) {
+    detail::StepPlan expected = plan;
+    expected.dataset_size = orders.dataset_size > 0 ? orders.dataset_size : dataset_size;
+    report.sample_balance += *totals.sample_digest - detail::digest_of(detail::part_of_batch(
+                                                         expected, topology_.rank, topology_.ranks));
+  }
 
   double loss = totals.loss / totals.weight;
   if (std::isfinite(loss) && cursor_.history.is_spike(loss, settings_.spike)) {

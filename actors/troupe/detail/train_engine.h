@@ -82,6 +82,9 @@ Batch part_of_batch(const StepPlan& plan, std::uint32_t piece, std::uint32_t pie
 // Returns a rank's micro-batches. The last ranks may get empty parts of a short batch.
 std::vector<Batch> micro_batches_of(const StepPlan& plan, const Settings& settings, const Topology& topology);
 
+// Returns a checksum of the samples, which does not depend on their order and adds up over batches.
+std::uint64_t digest_of(const Batch& batch);
+
 struct ParameterOptions {
   double lr_scale = 1, weight_decay = 0;
   bool operator==(const ParameterOptions&) const = default;
@@ -129,6 +132,9 @@ struct StepTotals {
   double busy_seconds = 0;
   std::uint64_t samples = 0;
   Metrics values = {}, sums = {};
+  // The sum of digest_of() over the samples that only this rank counts. It is unknown with a flexible
+  // context.
+  std::optional<std::uint64_t> sample_digest = std::nullopt;
 };
 
 struct Checksums {

@@ -103,11 +103,14 @@ std::string pod_manifest(const Cluster& cluster, const std::string& node, const 
   words.insert(words.end(), type.options.begin(), type.options.end());
   json token = {{"name", "TROUPE_TOKEN"}};
   token["valueFrom"]["secretKeyRef"] = {{"name", cluster.secret()}, {"key", "token"}};
+  // Kubernetes 1.35 and later copy this label from the machine to the pod. Before, the value is empty.
+  json zone = {{"name", "TROUPE_ZONE"}};
+  zone["valueFrom"]["fieldRef"]["fieldPath"] = "metadata.labels['topology.kubernetes.io/zone']";
   json container = {{"name", "node"},
                     {"image", type.settings.at("image")},
                     {"command", json::array({"troupe"})},
                     {"args", words},
-                    {"env", json::array({token})},
+                    {"env", json::array({token, zone})},
                     {"resources", resources_of(type.resources)},
                     {"terminationMessagePolicy", "FallbackToLogsOnError"}};
   merge(container, type, "container");

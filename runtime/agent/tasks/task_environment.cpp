@@ -30,6 +30,8 @@ void add_job_variables(wire::Task::Reader task, const NodeSettings& node, Variab
     for (const auto& [name, units] : bundle.all()) places += fmt::format(" {} {}", name, units);
     to["TROUPE_GANG"] = to_string(ActorId{task.getGang()});
     to["TROUPE_GANG_PLACES"] = places;
+    if (auto level = spec.getTopology().getRequired(); level.size() > 0)
+      to["TROUPE_GANG_TOPOLOGY"] = level.cStr();
   }
   if (task.getArrayIndex() >= 0) {
     to["TROUPE_ARRAY_JOB"] = std::to_string(task.getArrayJob());

@@ -41,6 +41,7 @@ class Control {
   virtual void hang(int device, bool hangs) = 0;
   virtual void lose_gpu(int device) = 0;
   virtual void raise_xid(int device, int xid) = 0;
+  virtual void add_ecc_error(int device) = 0;  // An uncorrectable one.
 
   // A null stream is the default stream.
   virtual void* create_stream(int device) = 0;

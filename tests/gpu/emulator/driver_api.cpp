@@ -49,6 +49,7 @@ class EmulatorControl final : public Control {
     card_state(card_of(device)).last_xid = xid;
     ++card_state(card_of(device)).xid_count;
   }
+  void add_ecc_error(int device) override { ++card_state(card_of(device)).ecc_errors; }
 
   void* create_stream(int device) override { return Stream::create(device, Stream::Kind::non_blocking); }
   void launch(int device, void* stream, std::function<void()> kernel) override {

@@ -31,7 +31,7 @@ std::atomic<std::uint64_t>& memory_per_gpu();
 std::atomic<std::int64_t>& network_delay_ms();
 
 struct CardState {
-  std::atomic<int> is_lost, hangs, xid_count, last_xid;
+  std::atomic<int> is_lost, hangs, xid_count, last_xid, ecc_errors;
 };
 CardState& card_state(int card);
 

@@ -1,5 +1,6 @@
 // The entry points of libnvidia-ml.so.1, after the NVML API Reference. NVML ignores CUDA_VISIBLE_DEVICES, but
 // not a device cgroup. A device handle is the address of the card's number.
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstdio>
@@ -102,6 +103,38 @@ int nvmlDeviceGetMemoryInfo(const int* device, unsigned long long* total_free_us
   total_free_used[0] = memory_per_gpu();
   total_free_used[2] = memory_in_use(*device, true);
   total_free_used[1] = total_free_used[0] - total_free_used[2];
+  return status_of(device);
+}
+
+int nvmlDeviceGetName(const int* device, char* text, unsigned size) {
+  std::snprintf(text, size, "Emulated GPU");
+  return status_of(device);
+}
+
+// With TROUPE_EMULATOR_NVLINK_STRIDE=N, cards whose numbers differ by a multiple of N are linked.
+int nvmlDeviceGetP2PStatus(const int* first, const int* second, int, int* status) {
+  constexpr int kLinkNotSupported = 5;
+  *status = (*first - *second) % setting("NVLINK_STRIDE", 1) == 0 ? 0 : kLinkNotSupported;
+  return status_of(first);
+}
+
+int nvmlDeviceGetTopologyCommonAncestor(const int* first, const int*, int* level) {
+  constexpr int kSystem = 50;
+  *level = kSystem;
+  return status_of(first);
+}
+
+// With TROUPE_EMULATOR_NUMA_NODES=N, card i is near the CPUs whose numbers equal i modulo N.
+int nvmlDeviceGetCpuAffinity(const int* device, unsigned words, unsigned long* mask) {
+  std::fill_n(mask, words, 0);
+  for (unsigned cpu = 0; cpu < words * 64; ++cpu) {
+    if ((static_cast<int>(cpu) - *device) % setting("NUMA_NODES", 1) == 0) mask[cpu / 64] |= 1UL << cpu % 64;
+  }
+  return status_of(device);
+}
+
+int nvmlDeviceGetTotalEccErrors(const int* device, int, int, unsigned long long* count) {
+  *count = static_cast<unsigned long long>(card_state(*device).ecc_errors);
   return status_of(device);
 }
 

@@ -51,6 +51,7 @@ class TorchCase(unittest.TestCase):
         """Each run starts with the name of its model. Returns the results, and keeps standard error in `self.messages`."""
         done = subprocess.run(self.command(*runs), cwd=self.directory, env=self.environment, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
         self.messages = done.stderr
+        self.assertNotIn("repeated or omitted samples", self.messages)
         self.assertEqual(done.returncode, 0, done.stderr)
         results = [json.loads(line) for line in done.stdout.splitlines() if line.startswith("{")]
         self.assertEqual(len(results), len(runs), done.stderr)

@@ -17,12 +17,14 @@ class Recovery(TorchCase):
             "batchnorm ranks=2 stage=1 fault=kill once=c": run,
             "transformer ranks=4 stage=3 hybrid=2 fault=kill once=d at=13": hybrid,
             "batchnorm ranks=2 fault=hang once=e timeout=10": run,
+            "batchnorm ranks=2 stage=3 fault=kill once=f peers=4 at=13": run,
         }
         results = self.assert_all_match(cases)
         self.assertTrue(all(result["restarts"] >= 1 for result in results))
         self.assertRegex(self.messages, r"rank \d on .* has not responded for .* step_timeout")
+        self.assertIn("restored step 12 from the peers' memory", self.messages)
         # A replica or a checkpoint saves the earlier steps.
-        for index in (0, 1, 3):
+        for index in (0, 1, 3, 5):
             self.assertLessEqual([step["step"] for step in results[index]["steps"]].count(1), 1)
         self.assertEqual([step["step"] for step in results[2]["steps"]].count(1), 2)
         numbers = [step["step"] for step in results[2]["steps"]]

@@ -142,6 +142,7 @@ train::Trainer make_trainer(const Options& options) {
     trainer.mixed_precision(options.text("precision") == "bf16" ? train::MixedPrecision::bf16
                                                                 : train::MixedPrecision::fp16);
   if (options.has("every")) trainer.checkpoint_every(options.number("every"));
+  trainer.peer_checkpoint_every(options.number("peers"));
   if (options.has("best")) trainer.keep_best_checkpoint(options.text("best"), train::MetricGoal::maximize);
   if (options.has("timeout")) trainer.step_timeout(std::chrono::seconds(options.number("timeout")));
   return trainer;

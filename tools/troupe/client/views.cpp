@@ -4,6 +4,7 @@
 
 #include "core/base/ids.h"
 #include "core/base/resources.h"
+#include "core/control/kj_error.h"
 
 namespace troupe::tools {
 namespace {
@@ -72,6 +73,12 @@ std::string actor_note(wire::ActorView::Reader actor) {
 }
 
 json to_json(wire::NodeView::Reader node) {
+  json faults = json::array();
+  for (auto fault : node.getFaults())
+    faults.push_back({{"gpu", fault.getGpu() < 0 ? json() : json(fault.getGpu())},
+                      {"cause", fault.getCause().cStr()},
+                      {"reason", fault.getReason().cStr()},
+                      {"since", fault.getSinceUnixMs() / 1000}});
   return {{"node", node.getNode()},
           {"name", node.getName().cStr()},
           {"alive", node.getAlive()},
@@ -82,7 +89,9 @@ json to_json(wire::NodeView::Reader node) {
           {"free", to_json(node.getFree())},
           {"actors", node.getActors()},
           {"joined", node.getJoinedUnix()},
-          {"reason", node.getReason().cStr()}};
+          {"reason", node.getReason().cStr()},
+          {"schedulable", node.getAlive() && !node.getClosed()},
+          {"faults", std::move(faults)}};
 }
 
 json to_json(wire::JobView::Reader job) {
@@ -115,6 +124,8 @@ json to_json(wire::ActorView::Reader actor) {
               {"infeasible", state.getInfeasible()},
               {"waiting", actor.getWaiting().cStr()}};
   if (state.hasFailure()) out["failure"] = state.getFailure().getMessage().cStr();
+  out["failed"] = state.getPhase() == wire::ActorPhase::DEAD && state.hasFailure() &&
+                  read_failure(state.getFailure()).kind != ErrorKind::cancelled;
   return out;
 }
 

@@ -75,7 +75,8 @@ Run add_drain(CLI::App& app) {
                {"--in", "DURATION",
                 "deadline for evicting the node's actors and jobs, which restart on other nodes if they can",
                 "no eviction"});
-  app.add_flag("--undo", options->undo, "schedule new work on the node again");
+  app.add_flag("--undo", options->undo,
+               "schedule new work on the node again, and return it and its GPUs to service");
   set_help(app, {.examples = {"troupe drain gpu-3 --in 30s", "troupe drain gpu-3 --undo"}});
   add_head_option(app, options->head);
   return [options] { return drain(*options); };

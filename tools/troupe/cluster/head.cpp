@@ -13,6 +13,7 @@
 #include <optional>
 #include <thread>
 
+#include "core/base/labels.h"
 #include "core/base/log.h"
 #include "core/base/version.h"
 #include "core/blobs/hash.h"
@@ -58,6 +59,8 @@ struct Options {
   bool standby = false;
   int lifeline = -1;
   int dashboard_port = 0;
+  std::string topology_levels = "zone,block,rack";
+  std::uint32_t max_job_failures = 3;
 };
 
 template <class T>
@@ -139,7 +142,20 @@ std::unique_ptr<Dashboard> show_dashboard(int port, const Token& token, const st
   return nullptr;
 }
 
+gcs::TopologyLevels parse_topology_levels(const std::string& text) {
+  gcs::TopologyLevels levels;
+  for (const std::string& level : CLI::detail::split(text, ',')) {
+    if (!fault_of_label(level + "=x").empty() || std::ranges::count(levels, level) > 0)
+      throw UsageError(fmt::format(
+          "--topology-levels: expected distinct label keys other than node, such as zone,rack, got \"{}\"",
+          text));
+    levels.push_back(level);
+  }
+  return levels;
+}
+
 int head(const Options& options) {
+  gcs::TopologyLevels topology_levels = parse_topology_levels(options.topology_levels);
   log_to("head");
   std::string folder = value(home());
   Token token = value(cluster_token(true));
@@ -194,6 +210,8 @@ int head(const Options& options) {
   server_options.heartbeat_timeout = options.heartbeat_timeout.value_or(1s).count() * kj::MILLISECONDS;
   server_options.core.grace = options.grace.value_or(30s).count();
   server_options.core.jobs.node_timeout = options.job_node_timeout.value_or(5min).count();
+  server_options.core.topology_levels = std::move(topology_levels);
+  server_options.core.max_job_failures = options.max_job_failures;
   server_options.read_legacy_jobs = read_legacy_table;
   if (!options.autoscale.empty())
     server_options.fleet =
@@ -261,6 +279,14 @@ Run add_head(CLI::App& app) {
                {"--job-node-timeout", "DURATION",
                 "time for which a running job waits for the agent of a lost node to come back", "5min"},
                {.min = 1s, .max = 1'000'000s});
+  add_value(
+      app, options->topology_levels,
+      {"--topology-levels", "KEYS", "keys of the node labels that describe the network, the widest first"});
+  add_integer(app, options->max_job_failures,
+              {"--max-job-failures", "N",
+               "number of jobs that fail on a node and succeed elsewhere before that node is taken out of "
+               "service; 0 disables this"},
+              0, 1000);
   add_integer(app, options->dashboard_port,
               {"--dashboard-port", "PORT",
                "loopback port of the dashboard and /metrics; 0 selects a free port, and -1 disables both"},

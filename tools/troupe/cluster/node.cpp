@@ -27,6 +27,7 @@
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/cluster/lifeline.h"
+#include "tools/troupe/cluster/location_labels.h"
 #include "tools/troupe/cluster/resource_options.h"
 
 namespace troupe::tools {
@@ -57,6 +58,8 @@ struct Options {
   std::optional<std::chrono::milliseconds> head_patience;
   int lines_per_second = 200;
   int lifeline = -1;
+  std::string health_check;
+  std::optional<std::chrono::milliseconds> health_check_interval, health_check_timeout;
 };
 
 // Tries until the head has taken the node in; errors that waiting does not mend end it at once.
@@ -159,6 +162,19 @@ std::unique_ptr<HttpServer> serve_metrics(const std::string& host, std::uint16_t
   return std::move(*server);
 }
 
+// A label from the command line takes precedence over a discovered one with the same key.
+void add_discovered_labels(const Options& options, NodeAgent::Options& to) {
+  to.gpus = discover_gpu_topology(static_cast<unsigned>(to.resources.amount("gpu")));
+  std::vector<std::string> labels = location_labels_from_environment();
+  labels.insert(labels.end(), to.gpus.labels.begin(), to.gpus.labels.end());
+  for (const std::string& label : labels) {
+    std::string key = label.substr(0, label.find('=') + 1);
+    if (std::ranges::none_of(options.labels,
+                             [&](const std::string& given) { return given.starts_with(key); }))
+      to.resources = with_label(std::move(to.resources), label);
+  }
+}
+
 int node(const Options& options) {
   if (options.name.find_first_of("/: \n") != std::string::npos) {
     throw UsageError(
@@ -175,6 +191,11 @@ int node(const Options& options) {
   agent_options.name = options.name;
   agent_options.tcp_host = options.host == "auto" ? host_towards(cluster->addresses.front()) : options.host;
   agent_options.resources = std::move(resources);
+  add_discovered_labels(options, agent_options);
+  agent_options.health_check = options.health_check;
+  agent_options.health_check_interval = options.health_check_interval.value_or(1min);
+  agent_options.health_check_timeout =
+      std::chrono::ceil<std::chrono::seconds>(options.health_check_timeout.value_or(1min));
   // Workers begin in other folders.
   agent_options.state =
       std::filesystem::absolute(options.state.empty() ? default_state(options.name) : options.state);
@@ -274,6 +295,16 @@ Run add_node(CLI::App& app) {
              {"--price", "PRICE", "hourly price of the node, used to compute the cost of jobs"}, 1e9);
   add_duration(app, options->gpu_idle,
                {"--gpu-idle", "DURATION", "idle time after which a reserved GPU raises an alert", "5min"});
+  add_value(app, options->health_check,
+            {"--health-check", "COMMAND",
+             "shell command that takes the node out of service if it fails twice in a row", "none"});
+  add_duration(app, options->health_check_interval,
+               {"--health-check-interval", "DURATION", "time between runs of the health check", "1min"},
+               {.min = 100ms, .max = 1'000'000s});
+  add_duration(
+      app, options->health_check_timeout,
+      {"--health-check-timeout", "DURATION", "time after which a run of the health check fails", "1min"},
+      {.min = 1s, .max = 1'000'000s});
   add_value(app, options->state,
             {"--state", "DIR", "directory for logs and sockets", "a new directory in $TROUPE_HOME/nodes"});
   add_duration(

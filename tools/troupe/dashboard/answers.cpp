@@ -5,6 +5,8 @@
 #include "tools/troupe/client/views.h"
 #include "tools/troupe/dashboard/job_rows.h"
 #include "tools/troupe/dashboard/rows.h"
+#include "tools/troupe/dashboard/workflow_rows.h"
+#include "tools/troupe/fleet/view.h"
 #include "tools/troupe/job/queries.h"
 #include "tools/troupe/observe/questions.h"
 
@@ -81,10 +83,13 @@ json summary(HeadClient& client) {
 
 std::optional<std::string> answer_page(HeadClient& client, const std::string& name, Fields query) {
   if (name == "notes") return ask_notes(client, query["board"], number_in(query["since"]));
+  if (name == "overview") return client.wait(observer(client).overviewRequest().send()).getJson().cStr();
   json out;
   if (name == "cluster") out = summary(client);
   if (name == "actors" || name == "ends") out = searched(client, name == "actors", query);
   if (name == "nodes") out = Rows(ask_nodes(client)).select(query);
+  if (name == "autoscaler") out = to_json(ask_for_fleet(client));
+  if (name == "workflows") out = Rows(workflow_rows(client)).select(query);
   if (name == "jobs") out = select_job_rows(client, query);
   if (name == "queues")
     out = Rows(queues_of(client.wait(client.admin().queuesRequest().send()))).select(query);

@@ -177,12 +177,12 @@ void Dashboard::act(const HttpRequest& request, HttpReply reply) {
           done(client.wait(kill.send()).getWhat().cStr());
         },
         refusal(out));
-  if (path == "/api/drain")
+  if (path == "/api/drain" || path == "/api/undrain")
     return watcher_.act(
         [=](HeadClient& client) {
           auto drain = client.admin().drainRequest();
           drain.setNode(target);
-          drain.setOn(true);
+          drain.setOn(path == "/api/drain");
           drain.setNoticeMs(-1);
           done(client.wait(drain.send()).getWhat().cStr());
         },

@@ -11,6 +11,8 @@
 #include "core/os/network_interface.h"
 #include "runtime/process/process.h"
 #include "tools/troupe/command.h"
+#include "tools/troupe/doctor/bandwidth.h"
+#include "tools/troupe/doctor/network_checks.h"
 #include "tools/troupe/doctor/reachability.h"
 
 namespace troupe::tools {
@@ -38,6 +40,8 @@ class NodeExaminer {
   std::vector<std::string> connect(const std::vector<std::pair<std::string, int>>& targets) {
     return connection_errors(targets);
   }
+  void send(const std::string& host, int port) { send_test_traffic(host, port); }
+  double receive() { return receive_test_traffic(listener_.get()); }
 
  private:
   UniqueFd listener_;
@@ -49,7 +53,8 @@ template <>
 inline constexpr auto troupe::actor<troupe::tools::NodeExaminer> =
     troupe::describe<troupe::tools::NodeExaminer>("troupe.NodeExaminer")
         .methods<&troupe::tools::NodeExaminer::facts, &troupe::tools::NodeExaminer::listen,
-                 &troupe::tools::NodeExaminer::connect>();
+                 &troupe::tools::NodeExaminer::connect, &troupe::tools::NodeExaminer::send,
+                 &troupe::tools::NodeExaminer::receive>();
 
 namespace troupe::tools {
 namespace {
@@ -133,11 +138,60 @@ CheckResult check_reachability(ExaminedNode& node) {
           fmt::format("connected to {0} of {0} other nodes", node.targets.size())};
 }
 
+std::vector<LinkMeasurement> measure_links(const std::vector<const ExaminedNode*>& nodes,
+                                           const std::vector<NodePair>& pairs) {
+  std::vector<std::pair<Future<void>, Future<double>>> calls;
+  calls.reserve(pairs.size());
+  for (auto [from, to] : pairs)
+    calls.emplace_back(nodes[from]
+                           ->examiner.with(examiner_call())
+                           .call<&NodeExaminer::send>(nodes[to]->facts.value().node_host, nodes[to]->port),
+                       nodes[to]->examiner.with(examiner_call()).call<&NodeExaminer::receive>());
+  std::vector<LinkMeasurement> links;
+  for (std::size_t i = 0; i < pairs.size(); ++i) {
+    LinkMeasurement& link = links.emplace_back(LinkMeasurement{pairs[i].first, pairs[i].second});
+    try {
+      calls[i].second.wait_for(kExaminerTimeout);
+      calls[i].first.get();
+      link.bytes_per_second = calls[i].second.get();
+    } catch (const Failure& failure) {
+      link.error = failure.error().message;
+    }
+  }
+  return links;
+}
+
+std::vector<CheckResult> check_bandwidth(const std::vector<ExaminedNode>& all) {
+  constexpr std::size_t kMaxRetests = 32;
+  std::vector<const ExaminedNode*> nodes;
+  std::vector<std::string> names;
+  for (const ExaminedNode& node : all) {
+    if (!node.facts) continue;
+    nodes.push_back(&node);
+    names.push_back(node.description.name);
+  }
+  std::vector<LinkMeasurement> links;
+  for (std::vector<NodePair>& pairs : plan_pair_rounds(nodes.size())) {
+    for (int direction = 0; direction < 2; ++direction) {
+      std::ranges::copy(measure_links(nodes, pairs), std::back_inserter(links));
+      for (NodePair& pair : pairs) std::swap(pair.first, pair.second);
+    }
+  }
+  // A link may have been slow only because it shared an uplink with the other pairs of its round.
+  double threshold = slow_link_threshold(links);
+  std::size_t retests = 0;
+  for (LinkMeasurement& link : links) {
+    if (link.error.empty() && link.bytes_per_second < threshold && ++retests <= kMaxRetests)
+      link = measure_links(nodes, {{link.from, link.to}}).front();
+  }
+  return judge_links(names, links);
+}
+
 }  // namespace
 
 void host_doctor_actors(int argc, char** argv) { Runtime worker(argc, argv, classes<NodeExaminer>); }
 
-std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head) {
+std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head, bool tests_bandwidth) {
   Runtime runtime(program_arguments().count, program_arguments().values, classes<NodeExaminer>,
                   RuntimeOptions().head(head.value_or("")).own_cluster(false));
   std::vector<ExaminedNode> all;
@@ -147,9 +201,10 @@ std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head) 
     if (!description.alive) continue;
     if (std::none_of(schedulable.begin(), schedulable.end(),
                      [&](const auto& one) { return one.id == description.id; })) {
-      places.push_back({description.name,
-                        {{"node", CheckResult::Status::skipped, "it is drained and accepts no actors",
-                          "run `troupe doctor` on that machine"}}});
+      places.push_back(
+          {description.name,
+           {{"node", CheckResult::Status::skipped, "it is drained or out of service, and accepts no actors",
+             "run `troupe doctor` on that machine"}}});
       continue;
     }
     auto examiner =
@@ -175,6 +230,7 @@ std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head) 
     places.push_back({node.description.name, node.results});
   }
   places.push_back({"", {check_nccl_versions(facts_by_node)}});
+  if (tests_bandwidth) std::ranges::copy(check_bandwidth(all), std::back_inserter(places.back().results));
   return places;
 }
 

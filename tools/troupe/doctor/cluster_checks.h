@@ -15,7 +15,7 @@ struct CheckedPlace {
 };
 
 // Throws Failure if the head cannot be reached.
-std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head);
+std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head, bool tests_bandwidth);
 
 // In a worker process of `troupe doctor`, hosts its actors and does not return.
 void host_doctor_actors(int argc, char** argv);

@@ -15,6 +15,7 @@ namespace {
 struct DoctorOptions {
   std::optional<std::string> head;
   bool cluster = false;
+  bool network = false;
   bool json = false;
 };
 
@@ -58,10 +59,10 @@ void print_results_as_json(const std::vector<CheckedPlace>& places) {
 }
 
 int run_doctor(const DoctorOptions& options) {
-  bool is_cluster = options.cluster || options.head.has_value();
+  bool is_cluster = options.cluster || options.network || options.head.has_value();
   std::vector<CheckedPlace> places;
   try {
-    places = is_cluster ? check_cluster(options.head)
+    places = is_cluster ? check_cluster(options.head, options.network)
                         : std::vector<CheckedPlace>{{"", check_machine(gather_machine_facts())}};
   } catch (const Failure& failure) {
     throw Failed(failure.error());
@@ -80,10 +81,13 @@ Run add_doctor(CLI::App& app) {
   app.add_flag(
       "--cluster", options->cluster,
       "check every node and the connections between nodes, instead of this machine; --head implies it");
+  app.add_flag(
+      "--network", options->network,
+      "also measure the bandwidth between pairs of nodes, to find a slow node or link; implies --cluster");
   app.add_flag("--json", options->json, "print the results as JSON");
   add_head_option(app, options->head);
   set_help(app, {.notes = {"The exit status is 1 if a check reports an error. Warnings do not change it."},
-                 .examples = {"troupe doctor", "troupe doctor --cluster"}});
+                 .examples = {"troupe doctor", "troupe doctor --cluster", "troupe doctor --network"}});
   return [options] { return run_doctor(*options); };
 }
 

@@ -134,6 +134,8 @@ JobSpec make_job_spec(const JobPlan& plan) {
                .priority = plan.priority,
                .retries = plan.retries,
                .preemptible = plan.preemptible};
+  spec.topology = {plan.required_topology, plan.preferred_topology,
+                   plan.topology_wait ? plan.topology_wait->count() : 0};
   if (plan.estimate) spec.estimate_ms = plan.estimate->count();
   if (plan.time_limit) spec.time_limit_ms = plan.time_limit->count();
   if (plan.grace_period) spec.grace_ms = plan.grace_period->count();

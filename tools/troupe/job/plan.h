@@ -38,6 +38,8 @@ struct JobPlan {
   std::string array;
   std::vector<std::string> after;
   bool hold = false;
+  std::string required_topology = {}, preferred_topology = {};
+  std::optional<std::chrono::milliseconds> topology_wait = {};
 };
 
 // Validates the plan and prints warnings. The caller sets the dependencies, the array limit and the upload.

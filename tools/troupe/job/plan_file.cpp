@@ -110,6 +110,8 @@ void read_durations(const Section& all, JobPlan& plan) {
                "note: {}: time is an estimate and does not stop the job; to set a limit, use time_limit or "
                "--time-limit\n",
                all.file());
+  if (all.has("topology_wait"))
+    plan.topology_wait = milliseconds(std::llround(all.seconds("topology_wait") * 1000));
   if (all.has("time_limit")) plan.time_limit = milliseconds(read_time_limit(all, "time_limit"));
   if (const char* key = all.key("grace_period", "notice"); all.has(key))
     plan.grace_period = milliseconds(std::llround(all.seconds(key) * 1000));
@@ -122,12 +124,12 @@ void check_job_keys(const Section& all) {
     if (key != "folder" && key.starts_with('f') && !settings::suggestion(key, {"folder"}).empty())
       all.fail(fmt::format("unknown key {} in the file; did you mean workdir?", key), pair.first);
   }
-  all.expect(
-      {"command", "workdir",   "upload_workdir", "env",        "name",        "cpus",         "gpus",
-       "memory",  "resources", "nodes",          "launch",     "node",        "labels",       "retries",
-       "queue",   "priority",  "estimate",       "time_limit", "preemptible", "grace_period", "output",
-       "error",   "array",     "after",          "hold"},
-      {"folder", "ship", "time", "notice"});
+  all.expect({"command",     "workdir",          "upload_workdir",  "env",          "name",     "cpus",
+              "gpus",        "memory",           "resources",       "nodes",        "launch",   "node",
+              "labels",      "retries",          "queue",           "priority",     "estimate", "time_limit",
+              "preemptible", "grace_period",     "output",          "error",        "array",    "after",
+              "hold",        "require_topology", "prefer_topology", "topology_wait"},
+             {"folder", "ship", "time", "notice"});
 }
 
 JobPlan read_plan(const Section& all, const fs::path& path) {
@@ -149,6 +151,8 @@ JobPlan read_plan(const Section& all, const fs::path& path) {
   if (all.has("launch")) plan.launch = all.choice("launch", {"node", "gpu"});
   plan.node = all.text("node");
   plan.labels = read_labels(all);
+  plan.required_topology = all.text("require_topology");
+  plan.preferred_topology = all.text("prefer_topology");
   plan.retries = static_cast<std::uint32_t>(all.integer("retries", plan.retries, 0, UINT32_MAX));
   plan.queue = all.text("queue");
   plan.priority = static_cast<std::int32_t>(all.integer("priority", 0, INT32_MIN, INT32_MAX));

@@ -66,6 +66,17 @@ void add_allocation_options(CLI::App& app, PlanOptions& options) {
                "the first, and "
                "its actors can use all"},
               1, UINT32_MAX);
+  add_value(app, plan.required_topology,
+            {"--require-topology", "LEVEL",
+             "topology level, such as rack, within one domain of which all bundles must be", "none"});
+  add_value(app, plan.preferred_topology,
+            {"--prefer-topology", "LEVEL",
+             "topology level of which the bundles use as few domains as possible", "none"});
+  add_duration(
+      app, plan.topology_wait,
+      {"--topology-wait", "DURATION",
+       "time for which the job, once it is next in line, waits for the placement of --prefer-topology",
+       "0s"});
   add_value(app, plan.queue, {"--queue", "NAME", "queue to submit to", "the queue named default"});
   add_integer(app, plan.priority, {"--priority", "N", "priority within the queue; higher values run first"},
               INT32_MIN, INT32_MAX);
@@ -159,6 +170,9 @@ void merge_job_file(const CLI::App& app, JobPlan& plan) {
   take("--node", &JobPlan::node);
   take("--label", &JobPlan::labels);
   take("--nodes", &JobPlan::nodes);
+  take("--require-topology", &JobPlan::required_topology);
+  take("--prefer-topology", &JobPlan::preferred_topology);
+  take("--topology-wait", &JobPlan::topology_wait);
   take("--launch", &JobPlan::launch);
   take("--retries", &JobPlan::retries);
   take("--queue", &JobPlan::queue);

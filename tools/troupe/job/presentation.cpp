@@ -192,6 +192,8 @@ ordered_json job_details_json(const BatchJob& job) {
   out["resources"] = std::move(resources);
   out["labels"] = std::move(labels);
   out["launch"] = null_unless(spec.launch != wire::JobLaunch::ONCE, launch_name(spec.launch));
+  out["require_topology"] = null_unless(!spec.topology.required.empty(), spec.topology.required);
+  out["prefer_topology"] = null_unless(!spec.topology.preferred.empty(), spec.topology.preferred);
   out["priority"] = spec.priority;
   out["preemptible"] = spec.preemptible;
   out["retries"] = spec.retries;

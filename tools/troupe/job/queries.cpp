@@ -91,6 +91,19 @@ std::uint64_t resolve_job(HeadClient& client, const JobName& name) {
   return resolve_jobs(client, {name}).front();
 }
 
+void check_head_supports(HeadClient& client, const JobSpec& spec) {
+  if (spec.topology.required.empty()) return;
+  try {
+    client.wait(jobs_admin(client).stacksRequest().send());  // This method is as old as topology levels.
+  } catch (const HeadFailed& failure) {
+    if (failure.is_unreachable()) throw;
+    if (failure.is_unimplemented)
+      throw HeadFailed(
+          Error(ErrorKind::mismatch,
+                "the head runs an older release, which does not support require_topology; upgrade the head"));
+  }
+}
+
 JobPage list_job_page(HeadClient& client, const JobFilter& filter, const JobRange& range) {
   auto request = jobs_admin(client).listJobsRequest();
   write_filter(request.initFilter(), filter);

@@ -1,6 +1,7 @@
 #include "tools/troupe/job/records.h"
 
 #include <utility>
+#include "core/cluster/wire.h"
 
 namespace troupe::tools {
 namespace {
@@ -46,6 +47,7 @@ JobSpec read_job_spec(wire::JobSpec::Reader from) {
               .error = bytes_of(from.getError()),
               .array_limit = from.getArrayLimit(),
               .interactive = from.getInteractive()};
+  out.topology = read_topology(from.getTopology());
   if (out.queue.empty()) out.queue = "default";
   for (auto word : from.getCommand()) out.command.push_back(bytes_of(word));
   for (auto amount : from.getResources()) out.resources.set_units(amount.getName().cStr(), amount.getUnits());
@@ -80,6 +82,7 @@ void write_job_spec(wire::JobSpec::Builder to, const JobSpec& from) {
   to.setAfter(kj::arrayPtr(from.after.data(), from.after.size()));
   to.setArrayLimit(from.array_limit);
   to.setInteractive(from.interactive);
+  if (!from.topology.empty()) write_topology(to.initTopology(), from.topology);
 }
 
 BatchJob read_batch_job(wire::BatchJob::Reader from, std::shared_ptr<const JobSpec> spec) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "core/base/resources.h"
+#include "core/cluster/topology_request.h"
 #include "core/protocol/jobs.capnp.h"
 
 namespace troupe::tools {
@@ -44,6 +45,7 @@ struct JobSpec {
   JobIds after;
   std::uint32_t array_limit = 0;
   bool interactive = false;
+  TopologyRequest topology = {};
 
   double total(const std::string& resource) const { return resources.amount(resource) * nodes; }
 };

@@ -48,6 +48,8 @@ constexpr SlurmOption kSlurmOptions[] = {
     {"--qos", "-q", "--queue NAME; a job has one queue instead of a partition, an account and a QOS", ""},
     {"--requeue", "", "--retries N or --preemptible", ""},
     {"--signal", "", "--grace-period DURATION and a handler for SIGTERM; no other signal is sent", ""},
+    {"--switches", "", "--prefer-topology rack with --topology-wait DURATION, or --require-topology rack",
+     ""},
     {"--time", "-t", "--time-limit", "DURATION"},
     {"--wait", "-W", "--wait", ""},
     {"--wrap", "", "-- sh -c COMMAND", ""},

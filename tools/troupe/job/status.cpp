@@ -50,6 +50,9 @@ std::string describe_spec(const JobSpec& spec) {
   out +=
       field_line("Resources", spec.nodes == 1 ? resources : fmt::format("{} x ({})", spec.nodes, resources));
   if (spec.launch != wire::JobLaunch::ONCE) out += field_line("Launch", launch_name(spec.launch));
+  if (!spec.topology.required.empty()) out += field_line("Topology", "within one " + spec.topology.required);
+  if (!spec.topology.preferred.empty())
+    out += field_line("Topology", "preferably within one " + spec.topology.preferred);
   out += field_line("Time limit", duration_or_empty(spec.time_limit_ms));
   out += field_line("Estimate", duration_or_empty(spec.estimate_ms));
   out += field_line("Output", spec.output);

@@ -55,6 +55,7 @@ void upload_workdir(JobSpec& spec, const std::optional<std::string>& head) {
 }
 
 Submitted submit_job(HeadClient& client, const JobSpec& spec, const SubmitMode& mode) {
+  check_head_supports(client, spec);
   auto request = jobs_admin(client).submitJobRequest();
   write_job_spec(request.initSpec(), spec);
   request.setArrayIndexes(kj::arrayPtr(mode.array_indexes.data(), mode.array_indexes.size()));

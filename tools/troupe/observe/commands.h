@@ -1,4 +1,4 @@
-// troupe events, top, timeline
+// troupe events, top, timeline, stack
 #pragma once
 
 #include "tools/troupe/client/head_client.h"
@@ -8,6 +8,7 @@ namespace troupe::tools {
 Run add_events(CLI::App& app);
 Run add_top(CLI::App& app);
 Run add_timeline(CLI::App& app);
+Run add_stack(CLI::App& app);
 
 // What the head has from there on, once the processes have told it. Job 0: all. They throw Failed.
 std::uint64_t end_of_timeline(HeadClient& client);

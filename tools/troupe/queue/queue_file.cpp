@@ -1,6 +1,7 @@
 #include "tools/troupe/queue/queue_file.h"
 
 #include <fmt/core.h>
+#include "core/base/labels.h"
 
 #include <cerrno>
 #include <cmath>
@@ -127,11 +128,17 @@ std::vector<Resources> read_nodes(const Section& all) {
   if (all.node("nodes").items.empty())
     all.fail("nodes must list at least one node, such as \"nodes: [{count: 4, gpus: 8}]\"");
   std::vector<Resources> nodes;
+  int racks = 0;
   for (const auto& item : all.node("nodes").items) {
     Section node(item, all.file(), "a node");
-    node.expect({"count", "cpus", "gpus", "memory", "resources"});
+    node.expect({"count", "cpus", "gpus", "memory", "resources", "rack_size"});
     std::int64_t count = node.integer("count", 1, 1, kMostNodes);
-    nodes.insert(nodes.end(), static_cast<std::size_t>(count), read_amounts(node));
+    std::int64_t rack_size = node.integer("rack_size", 0, 1, kMostNodes);
+    Resources resources = read_amounts(node);
+    for (std::int64_t i = 0; i < count; ++i) {
+      if (rack_size > 0 && i % rack_size == 0) ++racks;
+      nodes.push_back(rack_size > 0 ? with_label(resources, "rack=" + std::to_string(racks)) : resources);
+    }
   }
   return nodes;
 }

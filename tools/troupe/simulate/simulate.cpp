@@ -18,8 +18,8 @@ namespace {
 struct Options {
   std::string cluster, trace, chart;
   std::vector<std::string> policies{"fair"};
-  std::optional<std::chrono::milliseconds> grace_period;
-  bool json = false;
+  std::optional<std::chrono::milliseconds> grace_period, topology_wait;
+  bool json = false, ignores_topology = false;
 };
 
 const std::map<std::string, gcs::Policy> kPolicies = {{"fifo", gcs::Policy::fifo},
@@ -65,6 +65,8 @@ nlohmann::json to_json(const std::string& policy, const gcs::Replay& replay,
           {"makespan_s", seconds(static_cast<double>(replay.makespan()))},
           {"utilisation", replay.utilisation()},
           {"preemptions", replay.preemptions},
+          {"multi_node_starts", replay.multi_node_starts},
+          {"split_starts", replay.split_starts},
           {"jobs", std::move(jobs)}};
 }
 
@@ -86,9 +88,11 @@ int simulate(const Options& options) {
   std::vector<gcs::Replay> replays;
   Table table({"POLICY", "AVERAGE", "MEDIAN", "P90", "P99", "MAKESPAN", "UTILIZATION", "PREEMPTIONS"});
   for (const std::string& policy : options.policies) {
-    const auto& replay =
-        replays.emplace_back(gcs::replay(*trace, {kPolicies.at(policy), cluster.queues, cluster.nodes,
-                                                  options.grace_period ? options.grace_period->count() : 0}));
+    gcs::ReplaySettings settings{kPolicies.at(policy), cluster.queues, cluster.nodes,
+                                 options.grace_period ? options.grace_period->count() : 0};
+    settings.ignores_topology = options.ignores_topology;
+    settings.topology_wait = options.topology_wait ? options.topology_wait->count() : 0;
+    const auto& replay = replays.emplace_back(gcs::replay(*trace, settings));
     if (options.json) std::printf("%s\n", to_json(policy, replay, *trace).dump().c_str());
     auto part = [&](double which) { return in_seconds(static_cast<double>(replay.percentile(which))); };
     table.add({policy, in_seconds(replay.average()), part(0.5), part(0.9), part(0.99),
@@ -98,6 +102,11 @@ int simulate(const Options& options) {
   }
   if (!options.json) {
     std::printf("%s", table.text().c_str());
+    for (std::size_t i = 0; i < replays.size(); ++i) {
+      if (replays[i].multi_node_starts > 0)
+        std::printf("%s: %zu of %zu starts on several nodes spanned more racks than needed\n",
+                    options.policies[i].c_str(), replays[i].split_starts, replays[i].multi_node_starts);
+    }
     print_rest(replays.front(), *trace);
   }
   if (!trace->empty() && count_ended(replays.front()) == 0) return kFailed;
@@ -132,10 +141,18 @@ Run add_simulate(CLI::App& app) {
       app, options->grace_period,
       {"--grace-period,--notice", "DURATION", "time for which a preempted job keeps its resources", "0s"},
       {.max = std::chrono::seconds(1'000'000'000), .plain_number_unit = std::chrono::seconds(1)});
+  add_duration(app, options->topology_wait,
+               {"--topology-wait", "DURATION",
+                "time for which a job that is next in line waits for the fewest racks", "0s"},
+               {.max = std::chrono::seconds(1'000'000'000)});
+  app.add_flag("--ignore-topology", options->ignores_topology,
+               "place jobs without regard to racks, for comparison")
+      ->excludes("--topology-wait");
   add_value(app, options->chart, {"--svg", "FILE", "output file for a chart of the load", "no chart"});
   app.add_flag("--json", options->json, "print one JSON object per policy, including every job");
   set_help(app,
            {.notes = {"A minimal cluster file is `nodes: [{count: 4, gpus: 8, cpus: 96}]`.",
+                      "Add `rack_size: 16` to such an entry to divide its nodes into racks.",
                       "The trace needs the columns job_id, num_gpu, submit_time and duration.",
                       "The columns num_cpu, queue, priority and estimate are optional.",
                       "Times in the trace are in seconds."},

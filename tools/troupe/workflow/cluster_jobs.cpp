@@ -49,6 +49,7 @@ std::uint64_t submit_once(JobSession& session, const JobSpec& spec) {
   return session.retry([&](HeadClient& client) {
     std::vector<BatchJob> existing = list_batch_jobs(client, {.name = spec.name});
     if (!existing.empty()) return existing.front().id;
+    check_head_supports(client, spec);
     auto request = jobs_admin(client).submitJobRequest();
     write_job_spec(request.initSpec(), spec);
     return call_jobs_admin(client, request).getId();

@@ -202,6 +202,7 @@ class TorchEngine : public Engine {
     std::optional<Batch> following;
     if (next && !settings_.parallel.flexible_context)
       following = micro_batches_of(*next, settings_, *topology_).front();
+    std::optional<std::uint64_t> sample_digest = digest_of_own(batches);
     StepSums sums;
     double busy_seconds = PassRunner({hooks_, settings_, state_.device, runner_, reducer_, prefetcher_, sums},
                                      std::move(batches), loss_scale_ / plan.size, following)
@@ -210,10 +211,20 @@ class TorchEngine : public Engine {
     gradient_factor_ = plan.size / totals.weight / loss_scale_;
     gradient_norm_ = std::sqrt(sums.squared_norm()) * gradient_factor_;
     totals.busy_seconds = busy_seconds;
+    totals.sample_digest = sample_digest;
     if (!settings_.parallel.divides_model()) return totals;
     for (const auto& [name, bytes] : channels_.take_bytes_sent())
       totals.sums.emplace_back("bytes_sent/" + name, bytes);
     return totals;
+  }
+
+  std::optional<std::uint64_t> digest_of_own(const std::vector<MicroBatch>& batches) const {
+    if (settings_.parallel.flexible_context) return std::nullopt;
+    MeshPosition position = position_of(settings_.parallel, topology_->ranks, topology_->rank);
+    std::uint64_t digest = 0;
+    if (position.pipeline != 0 || position.context != 0 || position.tensor != 0) return digest;
+    for (const MicroBatch& own : batches) digest += own.counts ? digest_of(own.batch) : 0;
+    return digest;
   }
 
   StepTotals finish_attempt(StepSums& sums, const std::vector<std::int64_t>& versions, bool wants_to_stop) {

@@ -4,6 +4,7 @@ import { make, setText, update, updateRows } from "/elements.js";
 import { ask, select } from "/head.js";
 import { drawJob, leaveJob, plainText } from "/job.js";
 import { lists } from "/lists.js";
+import { pages } from "/pages.js";
 
 const find = (selector) => document.querySelector(selector);
 
@@ -11,7 +12,7 @@ const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
 const view = () => {
   const [name, query] = location.hash.slice(1).split("?");
-  return { name: name === "job" || Object.hasOwn(lists, name) ? name : "nodes", query: new URLSearchParams(query) };
+  return { name: name === "job" || Object.hasOwn(lists, name) || Object.hasOwn(pages, name) ? name : "overview", query: new URLSearchParams(query) };
 };
 
 const address = (name, query) => `#${name}${query.size ? `?${query}` : ""}`;
@@ -33,7 +34,7 @@ const act = async (what, words, target) => {
   if (dialog.returnValue !== "yes") return;
   const body = JSON.stringify({ target });
   const done = ask(`/api/${what}`, { method: "POST", headers: { "Content-Type": "application/json" }, body });
-  const outcome = find(view().name === "job" ? "#job output" : "#outcome");
+  const outcome = find(view().name === "job" ? "#job output" : pages[view().name] ? "#page output" : "#outcome");
   outcome.textContent = `${words} ${target}: …`;
   outcome.textContent = `${words} ${target}: ${await done.then(() => "done", (error) => error.message)}`;
   show();
@@ -45,17 +46,27 @@ const complain = (error) => {
 };
 
 const drawViews = (current) => {
-  const views = Object.entries(lists).filter(([, { title }]) => title);
+  const views = Object.entries({ overview: pages.overview, ...lists, ...pages }).filter(([, { title }]) => title);
   update(find("#views"), views.map(([key, { title }]) => make("a", title, { href: `#${key}`, ariaCurrent: key === current ? "page" : null })));
 };
 
+const drawPage = ({ top = [], charts = [], bottom = [] }) => {
+  update(find("#page-top"), top);
+  updateCharts(find("#page-charts"), charts);
+  update(find("#page-bottom"), bottom);
+};
+
 const drawFrame = ({ name, query }) => {
-  find("#list").hidden = name === "job";
+  find("#list").hidden = !lists[name];
   find("#job").hidden = name !== "job";
+  find("#page").hidden = !pages[name];
+  find("#page output").textContent = "";
+  drawPage({});
   leaveJob();
-  if (name === "job") {
+  if (!lists[name]) {
     find("tbody").replaceChildren();
-    return drawViews("jobs");
+    updateCharts(find("#charts"), []);
+    return drawViews(name === "job" ? "jobs" : (pages[name].below ?? name));
   }
   const list = lists[name];
   drawViews(list.below ?? name);
@@ -89,9 +100,9 @@ const cellsOf = (list, row) => {
   return [...cells, ["actions", actions]];
 };
 
-const drawPages = ({ page, pages }) => {
-  const link = (to, text) => make("a", text, { href: changed("page", to), hidden: to < 1 || to > pages });
-  update(find("#pages"), pages > 1 ? [link(page - 1, "Previous"), make("span", ` Page ${page} of ${pages} `), link(page + 1, "Next")] : []);
+const drawPages = ({ page, pages: count }) => {
+  const link = (to, text) => make("a", text, { href: changed("page", to), hidden: to < 1 || to > count });
+  update(find("#pages"), count > 1 ? [link(page - 1, "Previous"), make("span", ` Page ${page} of ${count} `), link(page + 1, "Next")] : []);
 };
 
 const loadingLogs = new Set();
@@ -125,6 +136,14 @@ const show = async () => {
   if (name === "job") {
     drawLog(null);
     return Promise.all([ask("/api/cluster").then(drawSummary), drawJob(query.get("id"), act)]).catch(complain);
+  }
+  if (pages[name]) {
+    drawLog(null);
+    return Promise.all([ask("/api/cluster"), pages[name].draw(query, act)]).then(([cluster, page]) => {
+      if (mine !== asked) return;
+      drawSummary(cluster);
+      drawPage(page);
+    }).catch(complain);
   }
   const wanted = new URLSearchParams(query);
   const [list, start] = [lists[name], performance.now()];

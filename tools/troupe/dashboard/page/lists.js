@@ -1,6 +1,7 @@
 // What each list shows: [value, title, how it is written]. Values come from the head as they are; they are text, never
 // markup.
 import { age, duration, isLabel, resources, size } from "/amounts.js";
+import { trainings } from "/training.js";
 import { work } from "/work.js";
 
 const inUse = (total, row) =>
@@ -15,18 +16,26 @@ const nodeNames = (names) => (names.length > 3 ? `${names[0]} and ${names.length
 const ends = [["time", "Time", (time) => new Date(time).toLocaleString("sv")], ["who", "Source", (who, row) => (row.others ? `${who} and ${row.others} more` : who)],
   ["phase", "Event", (_, row) => (row.what.endsWith("detached") ? "continues detached" : row.what)], ["node", "Node"], ["causes", "Cause", (causes) => causes.join("\n↳ caused by ")], ["user", "User"], ["command", "Command"]];
 
+export const nodeActions = (row) => {
+  const drain = row.schedulable ? [["drain", "Drain", row.name]] : [];
+  const undrain = !row.schedulable || row.faults.length ? [["undrain", "Return to service", row.name]] : [];
+  return row.alive ? [...drain, ...undrain, ["kill", "Kill", `node:${row.name}`]] : [];
+};
+
+const nodeState = (alive, row) => (!alive ? "gone" : row.schedulable ? "alive" : row.faults.length ? "out of service" : "draining");
+
 // links: [words, list, its filters]; actions: [route, words, target]. A choice is a value, or [value, words].
 export const lists = {
   nodes: {
     title: "Nodes",
-    columns: [["name", "Name"], ["alive", "State", (alive) => (alive ? "alive" : "gone")], ["actors", "Actors"], ["cpu", "CPU", percent], ["memory", "Memory", bytes],
+    columns: [["name", "Name"], ["alive", "State", nodeState], ["actors", "Actors"], ["cpu", "CPU", percent], ["memory", "Memory", bytes],
       ["gpus", "GPUs", (gpus) => gpus?.map((gpu) => `${percent(gpu.busy)}, ${size("memory", gpu.used)} of ${bytes(gpu.total)}`).join("\n")],
       ["total", "Reserved", (total, row) => (row.alive ? inUse(total, row) : "")], ["labels", "Labels", (_, row) => Object.keys(row.total ?? {}).filter(isLabel).join(", ")],
       ["joined", "Uptime", (joined, row) => age(row.alive && joined)], ["address", "Address"], ["reason", "Details"]],
     unsorted: ["labels"],
     choices: { alive: [["true", "alive"], ["false", "gone"]] },
-    links: (row) => [["Actors", "actors", { node: row.name }], ["Events", "ends", { node: row.name }]],
-    actions: (row) => (row.alive ? [["drain", "Drain", row.name], ["kill", "Kill", `node:${row.name}`]] : []),
+    links: (row) => [["Open", "node", { name: row.name }], ["Actors", "actors", { node: row.name }], ["Events", "ends", { node: row.name }]],
+    actions: nodeActions,
   },
   actors: {
     title: "Actors",
@@ -49,6 +58,14 @@ export const lists = {
     log: (row) => `job:${row.job}`,
     links: (row) => [row.batch ? ["Open", "job", { id: row.job }] : ["Actors", "actors", { job: row.job }], ["Events", "ends", { job: row.job }]],
     actions: (row) => (row.phase === "ended" ? [] : [row.submitted ? ["stop/job", "Stop", `${row.job}`] : ["kill", "Kill", `job:${row.job}`]]),
+  },
+  trainings,
+  workflows: {
+    title: "Workflows",
+    sort: "-job",
+    columns: [["workflow", "Workflow"], ["step", "Step"], ["phase", "State"], ["job", "Job"], ["user", "User"], ["run_time", "Run time", duration], ["started", "Age", age], ["reason", "Details"]],
+    choices: { phase: ["waiting", "running", "succeeded", "failed", "stopped"] },
+    links: (row) => [["Open", "job", { id: row.job }]],
   },
   ...work,
   ends: { title: "Events", columns: ends, unsorted: ends.map(([key]) => key), choices: { phase: ["failed"] } },

@@ -1,0 +1,17 @@
+// Translates the placement settings of a training. Pure.
+#pragma once
+
+#include "troupe/gang.h"
+#include "troupe/train.h"
+
+namespace troupe::train {
+
+inline GangOptions gang_options_of(const Settings& settings) {
+  GangOptions options;
+  if (settings.spreads) options.spread();
+  const TopologyRequest& topology = settings.topology;
+  return options.require_topology(topology.required)
+      .prefer_topology(topology.preferred, std::chrono::milliseconds(topology.wait_ms));
+}
+
+}  // namespace troupe::train

@@ -1,0 +1,76 @@
+#include "runtime/agent/hardware_monitor.h"
+
+#include <algorithm>
+#include <condition_variable>
+#include <mutex>
+#include <utility>
+
+#include "core/os/signals.h"
+
+namespace troupe {
+
+struct HardwareMonitor::Shared {
+  std::mutex mutex;
+  std::condition_variable changed;
+  std::vector<DetectedFault> faults;
+  std::uint64_t rounds = 0;
+  bool must_stop = false, has_stopped = false;
+};
+
+HardwareMonitor::HardwareMonitor(unsigned gpus, std::string directory)
+    : shared_(std::make_shared<Shared>()),
+      thread_(thread_without_signals([shared = shared_, gpus, directory = std::move(directory)] {
+        run(*shared, gpus, directory);
+        std::lock_guard lock(shared->mutex);
+        shared->has_stopped = true;
+        shared->changed.notify_all();
+      })) {}
+
+HardwareMonitor::~HardwareMonitor() {
+  std::unique_lock lock(shared_->mutex);
+  shared_->must_stop = true;
+  shared_->changed.notify_all();
+  bool has_stopped =
+      shared_->changed.wait_for(lock, std::chrono::seconds(2), [this] { return shared_->has_stopped; });
+  lock.unlock();
+  has_stopped ? thread_.join() : thread_.detach();
+}
+
+std::vector<DetectedFault> HardwareMonitor::take_faults() {
+  std::lock_guard lock(shared_->mutex);
+  return std::exchange(shared_->faults, {});
+}
+
+std::uint64_t HardwareMonitor::completed_rounds() const {
+  std::lock_guard lock(shared_->mutex);
+  return shared_->rounds;
+}
+
+// Xid errors are read often, so that the head hears of one before the job that it has crashed exits.
+void HardwareMonitor::run(Shared& shared, unsigned gpus, const std::string& directory) {
+  constexpr int kFullDiskChecks = 3;
+  constexpr std::size_t kMaxUntaken = 10'000;
+  constexpr std::chrono::milliseconds kCheckInterval{1000}, kXidInterval{100};
+  GpuChecks checks(gpus);
+  int full_disk_checks = 0;
+  for (std::chrono::steady_clock::time_point next_check;;) {
+    std::vector<DetectedFault> faults = checks.take_xid_errors();
+    if (faults.empty() && std::chrono::steady_clock::now() >= next_check) {
+      next_check = std::chrono::steady_clock::now() + kCheckInterval;
+      faults = checks.check_devices();
+      std::optional<std::string> full = find_full_disk(directory);
+      full_disk_checks = full ? std::min(full_disk_checks + 1, kFullDiskChecks) : 0;
+      if (!full || full_disk_checks == kFullDiskChecks)
+        faults.push_back({-1, "disk", full.value_or(""), !full});
+    }
+    std::unique_lock lock(shared.mutex);
+    if (shared.faults.size() < kMaxUntaken)
+      shared.faults.insert(shared.faults.end(), faults.begin(), faults.end());
+    ++shared.rounds;
+    if (shared.changed.wait_for(lock, checks.has_events() ? kXidInterval : kCheckInterval,
+                                [&] { return shared.must_stop; }))
+      return;
+  }
+}
+
+}  // namespace troupe

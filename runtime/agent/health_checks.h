@@ -1,0 +1,50 @@
+// Detects the faults that take a node or one of its GPUs out of service (docs/operations/health.md).
+//
+// Owner: HardwareMonitor. Thread: any one that may block.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace troupe {
+
+struct DetectedFault {
+  int gpu = -1;  // The slot, or -1 for the whole node.
+  std::string cause, reason;
+  bool is_over = false;
+};
+
+class GpuChecks {
+ public:
+  explicit GpuChecks(unsigned slots) : gpus_(slots) {}
+  ~GpuChecks();
+  GpuChecks(const GpuChecks&) = delete;
+  GpuChecks& operator=(const GpuChecks&) = delete;
+
+  // Returns the new ECC errors and the missing GPUs, and subscribes to the Xid errors of the GPUs that it
+  // finds.
+  std::vector<DetectedFault> check_devices();
+  bool has_events() const { return events_ != nullptr; }
+  std::vector<DetectedFault> take_xid_errors();
+
+ private:
+  struct Gpu {
+    void* card = nullptr;  // MIG instances share it. It is null until NVML has found the GPU.
+    std::optional<unsigned long long> ecc_errors;
+  };
+  void watch(Gpu& gpu, void* device);
+  void check_gpu(unsigned slot, std::vector<DetectedFault>& out);
+
+  std::vector<Gpu> gpus_;
+  void* events_ = nullptr;
+};
+
+// Returns the reason if the directory's file system has no room for logs.
+std::optional<std::string> find_full_disk(const std::string& directory);
+
+// Runs a shell command, and once more if it fails. Returns the reason if both attempts fail.
+std::optional<std::string> run_health_check(const std::string& command, std::chrono::seconds timeout);
+
+}  // namespace troupe

@@ -1,0 +1,101 @@
+#include "runtime/agent/node_health.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/os/signals.h"
+#include "core/protocol/jobs.capnp.h"
+
+namespace troupe {
+
+NodeHealth::NodeHealth(Executor& loop, const NodeAgent::Options& options,
+                       std::function<telemetry::Reporter::Head()> head)
+    : loop_(loop),
+      options_(options),
+      head_(std::move(head)),
+      hardware_(static_cast<unsigned>(options.resources.amount("gpu")), options.state),
+      next_command_(loop.timer().now()) {
+  running_ = run().eagerlyEvaluate(nullptr);
+}
+
+// The silence is counted in polls, so a process that was stopped for a while finds no fault.
+void NodeHealth::poll_hardware(kj::Duration interval) {
+  constexpr auto kMaxSilence = 120 * kj::SECONDS;
+  for (DetectedFault& fault : hardware_.take_faults()) add(std::move(fault));
+  std::uint64_t rounds = hardware_.completed_rounds();
+  bool is_silent = std::exchange(hardware_rounds_, rounds) == rounds;
+  hardware_silence_ = is_silent ? hardware_silence_ + interval : 0 * kj::SECONDS;
+  if (hardware_silence_ < kMaxSilence) return;
+  hardware_silence_ = 0 * kj::SECONDS;
+  add({-1, "unresponsive",
+       "the GPU driver or the file system of " + options_.state + " has not responded for 2 minutes"});
+}
+
+// The thread is detached, so that a slow command does not delay the end of the node.
+void NodeHealth::poll_command() {
+  if (command_ && command_->is_done) {
+    if (const auto& failure = command_->failure) add({-1, "health_check", *failure});
+    command_ = nullptr;
+    next_command_ = loop_.timer().now() + options_.health_check_interval.count() * kj::MILLISECONDS;
+  }
+  if (command_ || options_.health_check.empty() || loop_.timer().now() < next_command_) return;
+  command_ = std::make_shared<CommandRun>();
+  thread_without_signals([run = command_, command = options_.health_check,
+                          timeout = options_.health_check_timeout] {
+    run->failure = run_health_check(command, timeout);
+    run->is_done = true;
+  }).detach();
+}
+
+// A lasting condition is reported again, in case an operator has returned the node too early.
+void NodeHealth::add(DetectedFault fault) {
+  constexpr auto kRepeatInterval = 10 * kj::SECONDS;
+  FaultKey key(fault.gpu, fault.cause);
+  bool is_disk = fault.cause == "disk";
+  if (is_disk && !std::exchange(may_have_disk_fault_, !fault.is_over) && fault.is_over) return;
+  if (fault.is_over) {
+    last_reported_.erase(key);
+  } else if (is_disk || fault.cause == "missing_gpu") {
+    auto [entry, is_new] = last_reported_.try_emplace(key, loop_.timer().now());
+    if (!is_new && loop_.timer().now() - entry->second < kRepeatInterval) return;
+    entry->second = loop_.timer().now();
+  }
+  unreported_[key] = std::move(fault);
+}
+
+kj::Promise<void> NodeHealth::report() {
+  if (unreported_.empty()) return kj::READY_NOW;
+  auto head = head_();
+  KJ_IF_MAYBE (client, head.observed) {
+    auto request = client->castAs<wire::TaskMembership>().reportFaultsRequest();
+    auto faults = request.initFaults(static_cast<unsigned>(unreported_.size()));
+    unsigned next = 0;
+    for (const auto& entry : unreported_) {
+      auto to = faults[next++];
+      to.setGpu(entry.second.gpu);
+      to.setCause(entry.second.cause.c_str());
+      to.setReason(entry.second.reason.c_str());
+      to.setIsOver(entry.second.is_over);
+    }
+    auto sent =
+        request.send().ignoreResult().then([this] { unreported_.clear(); },
+                                           [this](kj::Exception&& failure) {
+                                             if (failure.getType() == kj::Exception::Type::UNIMPLEMENTED)
+                                               unreported_.clear();
+                                           });
+    return sent.exclusiveJoin(loop_.timer().afterDelay(10 * kj::SECONDS));
+  }
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> NodeHealth::run() {
+  bool is_frequent = options_.resources.units("gpu") > 0 || !options_.health_check.empty();
+  kj::Duration interval = (is_frequent ? 100 : 2000) * kj::MILLISECONDS;
+  poll_hardware(interval);
+  poll_command();
+  return report().then([this, interval] { return loop_.timer().afterDelay(interval); }).then([this] {
+    return run();
+  });
+}
+
+}  // namespace troupe

@@ -1,0 +1,46 @@
+"""A stalled group names the rank at fault. TROUPE_STALL_RUNS sets the number of seeded runs of each fault."""
+
+import json
+import os
+import unittest
+
+from clinic import Clinic
+
+RUNS = int(os.environ.get("TROUPE_STALL_RUNS", "1"))
+VERDICTS = {
+    "skip": "rank {} did not call all_reduce",
+    "other": r"rank {}\b[^;]* broadcast",
+    "hang": "rank {} did not call all_reduce",
+    "die": r"rank {}\b",
+    "stop": "rank {} cannot be reached",
+}
+
+
+class Stalls(Clinic):
+    def test_the_culprit_is_named(self):
+        self.head()
+        self.add("a")
+        at_once = min(RUNS, 4)
+        for seed in range(0, RUNS, at_once):
+            runs = [json.loads(line) for line in self.done("health_probe", "stall", f"seed={seed} runs={at_once}").splitlines() if line.startswith("{")]
+            self.assertEqual(len(runs), at_once * len(VERDICTS))
+            for run in runs:
+                with self.subTest(seed=seed, fault=run["fault"]):
+                    self.assertRegex(run["error"], VERDICTS[run["fault"]].format(run["culprit"]))
+                    if run["fault"] == "hang":
+                        self.assertRegex(run["error"], rf"the stack of rank {run['culprit']}:(?s:.*)(wait_for_release|troupe stack)")
+
+    def test_stack_shows_an_actor_and_its_driver(self):
+        self.head()
+        self.add("a")
+        program = self.start("health_probe", "busy")
+        self.soon(lambda: [actor for actor in self.listed("actors") if actor["phase"] == "alive"])
+        self.soon(lambda: "wait_for_release" in self.done("troupe", "stack", "busy"), lambda: self.done("troupe", "stack", "busy"))
+        self.assertIn("main", self.done("troupe", "stack", f"job:{self.listed('jobs')[0]['job']}"))
+        self.assertIn("absent", self.done("troupe", "stack", "absent", status=1))
+        self.touch("release")
+        self.assertEqual(program.wait(60), 0, program.said())
+
+
+if __name__ == "__main__":
+    unittest.main()

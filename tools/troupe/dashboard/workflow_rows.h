@@ -1,0 +1,14 @@
+// The rows of the dashboard's list of workflows. Thread: the client's. Throws Failed.
+#pragma once
+
+#include <nlohmann/json.hpp>
+
+#include "tools/troupe/client/head_client.h"
+
+namespace troupe::tools {
+
+// Returns the latest job of each step and of each controller, among the 1,000 newest jobs. It reads no files,
+// because the head may not see the workflow's directory.
+nlohmann::json workflow_rows(HeadClient& client);
+
+}  // namespace troupe::tools
