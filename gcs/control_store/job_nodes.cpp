@@ -182,6 +182,11 @@ std::string ControlStore::reason_of(const BatchJob& job, Time now) const {
       if (const JobSpec& spec = batch_.spec(job);
           state.failure && spec.launch != JobLaunch::once && spec.nodes > 1)
         reason += fmt::format("; --launch needs {} separate nodes", spec.nodes);
+      auto has_fault = [](const auto& entry) {
+        return entry.second.phase != NodePhase::dead && !entry.second.faults.empty();
+      };
+      if (reason.find("even when idle") != std::string::npos && std::ranges::any_of(nodes_, has_fault))
+        reason += "; some nodes or GPUs are out of service (see `troupe list nodes`)";
       for (NodeId suspect : suspects_to_avoid(job))
         reason += fmt::format("; it avoids node {}, on which several jobs have failed",
                               nodes_.at(suspect).info.name);

@@ -76,7 +76,9 @@ std::vector<void*> frames_of_thread(pid_t thread, bool& is_stuck) {
   int depth = stack_request.depth;
   is_stuck = is_claimed && depth < 0;
   if (depth <= kSignalFrames) return {};
-  return {stack_request.frames.begin() + kSignalFrames, stack_request.frames.begin() + depth};
+  std::vector<void*> frames(stack_request.frames.begin() + kSignalFrames,
+                            stack_request.frames.begin() + depth);
+  return frames;
 }
 
 struct SharedStack {

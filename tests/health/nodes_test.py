@@ -10,7 +10,7 @@ from clinic import ECC_ERROR, LOST_GPU, Clinic
 
 class Nodes(Clinic):
     def node_of_job(self):
-        (job,) = json.loads(self.done("troupe", "job", "list", "--json"))
+        job = json.loads(self.done("troupe", "job", "list", "--json"))
         return job["nodes"][0] if job["state"] == "running" else None
 
     def test_an_xid_error_moves_a_training_to_a_healthy_node(self):

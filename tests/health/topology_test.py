@@ -15,7 +15,7 @@ def write_mixed_trace(path, seed):
     """Jobs of 1 to 64 GPUs that arrive at about 80% of the capacity of 128 nodes."""
     draw, now, lines = random.Random(seed), 0.0, ["job_id,num_gpu,submit_time,duration"]
     for job in range(3000):
-        now += draw.expovariate(1 / 49)
+        now += draw.expovariate(1 / 38)
         gpus = draw.choices((1, 2, 4, 8, 16, 32, 64), (30, 15, 15, 15, 11, 8, 6))[0]
         lines.append(f"{job},{gpus},{now:.0f},{60 + draw.expovariate(1 / 3600):.0f}")
     path.write_text("\n".join(lines))
@@ -31,7 +31,7 @@ class Topology(Clinic):
         self.assertEqual(set(self.probe("train", "require=rack")["nodes"]), {"b", "d"})
         self.assertEqual(set(self.probe("gang", "size=3 exclude=b")["nodes"]), {"a", "c", "d"})
         submit = ("troupe", "job", "submit", "--nodes", "2", "--require-topology")
-        job = str(json.loads(self.done(*submit, "rack", "--json", "--", "health_probe", "train", "require=rack"))["job"])
+        job = str(self.result(self.start(*submit, "rack", "--json", "--", "health_probe", "train", "require=rack"))["job"])
         self.done("troupe", "job", "wait", job)
         self.assertRegex(self.done("troupe", "job", "logs", job), '"nodes": "(bd|db)"')
         self.assertIn("within one rack", self.done("troupe", "job", "status", job))
@@ -75,7 +75,7 @@ class Topology(Clinic):
         for host, rate in enumerate(("200mbit", "200mbit", "5mbit", "200mbit")):
             subprocess.run(["tc", "-n", network.space(host), "qdisc", "replace", "dev", "eth", "root", "tbf", "rate", rate, "burst", "64kb", "latency", "20ms"], check=True)
         rows = json.loads(self.done(*network.command(0, ["troupe", "doctor", "--network", "--json"])))
-        self.assertRegex([row["detail"] for row in rows if row["check"] == "network"][0], r"^every link from node c is slow: 0\.00")
+        self.assertRegex([row["detail"] for row in rows if row["check"] == "bandwidth"][0], r"^every link from node c is slow: 0\.00")
 
 
 if __name__ == "__main__":

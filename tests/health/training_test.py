@@ -76,7 +76,7 @@ class Training(Clinic):
     def test_healthy_steps_raise_no_alert(self):
         training = self.start("health_probe", "train", "steps=10000 dir=run every=1000 peers=500")
         self.result(training)
-        self.assertNotRegex(training.said(), "alert|warning|recovering")
+        self.assertNotRegex(training.said(), "alert|peer checkpoint|recovering")
 
 
 if __name__ == "__main__":

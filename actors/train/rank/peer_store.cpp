@@ -4,7 +4,14 @@
 #include <cstring>
 #include <stdexcept>
 
+#include "troupe/runtime.h"
+
 namespace troupe::train {
+namespace {
+
+const LibraryClasses<PeerStore> known_peer_store;
+
+}  // namespace
 
 std::size_t PeerStore::put(std::uint64_t copy_id, const std::vector<Slice>& slices, const Tensor& bytes) {
   Tensor own = bytes.clone();  // The argument may be a view of memory that its sender owns.

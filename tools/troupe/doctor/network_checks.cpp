@@ -13,9 +13,9 @@ std::string in_gigabits(double bytes_per_second) {
 
 CheckResult describe_bad_link(const std::string& subject, const LinkMeasurement& link, double threshold) {
   if (!link.error.empty())
-    return {"network", CheckResult::Status::error, fmt::format("{} is broken: {}", subject, link.error),
+    return {"bandwidth", CheckResult::Status::error, fmt::format("{} is broken: {}", subject, link.error),
             "check the routes and firewalls of these nodes"};
-  return {"network", CheckResult::Status::warning,
+  return {"bandwidth", CheckResult::Status::warning,
           fmt::format("{} is slow: {}, while good links reach {}", subject,
                       in_gigabits(link.bytes_per_second), in_gigabits(2 * threshold)),
           "check the network interface, the cable and the switch port; `troupe drain NODE` takes a node out "
@@ -50,7 +50,8 @@ double slow_link_threshold(const std::vector<LinkMeasurement>& links) {
 
 std::vector<CheckResult> judge_links(const std::vector<std::string>& nodes,
                                      const std::vector<LinkMeasurement>& links) {
-  if (links.empty()) return {{"network", CheckResult::Status::skipped, "there is no pair of nodes to test"}};
+  if (links.empty())
+    return {{"bandwidth", CheckResult::Status::skipped, "there is no pair of nodes to test"}};
   double threshold = slow_link_threshold(links);
   auto is_bad = [&](const LinkMeasurement& link) {
     return !link.error.empty() || link.bytes_per_second < threshold;
@@ -83,7 +84,7 @@ std::vector<CheckResult> judge_links(const std::vector<std::string>& nodes,
   }
   if (!results.empty()) return results;
   auto [slowest, fastest] = std::ranges::minmax(links, {}, &LinkMeasurement::bytes_per_second);
-  return {{"network", CheckResult::Status::ok,
+  return {{"bandwidth", CheckResult::Status::ok,
            fmt::format("{} pairs reach {} to {}", links.size() / 2, in_gigabits(slowest.bytes_per_second),
                        in_gigabits(fastest.bytes_per_second))}};
 }
