@@ -185,7 +185,8 @@ std::string ControlStore::reason_of(const BatchJob& job, Time now) const {
       auto has_fault = [](const auto& entry) {
         return entry.second.phase != NodePhase::dead && !entry.second.faults.empty();
       };
-      if (reason.find("even when idle") != std::string::npos && std::ranges::any_of(nodes_, has_fault))
+      if ((state.failure || reason.find("even when idle") != std::string::npos) &&
+          std::ranges::any_of(nodes_, has_fault))
         reason += "; some nodes or GPUs are out of service (see `troupe list nodes`)";
       for (NodeId suspect : suspects_to_avoid(job))
         reason += fmt::format("; it avoids node {}, on which several jobs have failed",

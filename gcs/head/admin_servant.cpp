@@ -166,6 +166,8 @@ kj::Promise<void> AdminServant::stacks(StacksContext context) {
   std::string title;
   if (target.starts_with("job:")) {
     const JobRecord* job = core.job(job_target(target));
+    if (job == nullptr && core.batch().job(job_target(target)) == nullptr)
+      fail(ErrorKind::not_found, target + " not found");
     if (job == nullptr || job->ended)
       fail(ErrorKind::not_found, fmt::format("{} has no running driver; for a batch job, name the job of its "
                                              "Troupe program, or use a debugger in `troupe job exec`",

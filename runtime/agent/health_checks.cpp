@@ -110,20 +110,13 @@ std::optional<std::string> find_full_disk(const std::string& directory) {
 }
 
 std::optional<std::string> run_health_check(const std::string& command, std::chrono::seconds timeout) {
-  std::string reason;
-  for (int attempt = 0; attempt < 2; ++attempt) {
-    auto result = capture_command({"/bin/sh", "-c", command}, {"", overlay_environment({}, {}), timeout});
-    if (result && result->wait_status == 0) return std::nullopt;
-    if (!result) {
-      reason = "the health check failed: " + result.error().message;
-      continue;
-    }
-    std::string line = last_line_of(result->errors);
-    if (line.empty()) line = last_line_of(result->output);
-    reason = fmt::format("the health check {}{}{}", describe_exit(result->wait_status),
-                         line.empty() ? "" : ": ", line);
-  }
-  return reason;
+  auto result = capture_command({"/bin/sh", "-c", command}, {"", overlay_environment({}, {}), timeout});
+  if (!result) return "the health check failed: " + result.error().message;
+  if (result->wait_status == 0) return std::nullopt;
+  std::string line = last_line_of(result->errors);
+  if (line.empty()) line = last_line_of(result->output);
+  return fmt::format("the health check {}{}{}", describe_exit(result->wait_status), line.empty() ? "" : ": ",
+                     line);
 }
 
 }  // namespace troupe

@@ -44,7 +44,7 @@ class GpuChecks {
 // Returns the reason if the directory's file system has no room for logs.
 std::optional<std::string> find_full_disk(const std::string& directory);
 
-// Runs a shell command, and once more if it fails. Returns the reason if both attempts fail.
+// Runs a shell command, and returns the reason if it fails.
 std::optional<std::string> run_health_check(const std::string& command, std::chrono::seconds timeout);
 
 }  // namespace troupe

@@ -34,7 +34,9 @@ void NodeHealth::poll_hardware(kj::Duration interval) {
 // The thread is detached, so that a slow command does not delay the end of the node.
 void NodeHealth::poll_command() {
   if (command_ && command_->is_done) {
-    if (const auto& failure = command_->failure) add({-1, "health_check", *failure});
+    const std::optional<std::string>& failure = command_->failure;
+    if (std::exchange(has_command_failed_, failure.has_value()) && failure)
+      add({-1, "health_check", *failure});
     command_ = nullptr;
     next_command_ = loop_.timer().now() + options_.health_check_interval.count() * kj::MILLISECONDS;
   }
@@ -49,17 +51,9 @@ void NodeHealth::poll_command() {
 
 // A lasting condition is reported again, in case an operator has returned the node too early.
 void NodeHealth::add(DetectedFault fault) {
-  constexpr auto kRepeatInterval = 10 * kj::SECONDS;
   FaultKey key(fault.gpu, fault.cause);
   bool is_disk = fault.cause == "disk";
   if (is_disk && !std::exchange(may_have_disk_fault_, !fault.is_over) && fault.is_over) return;
-  if (fault.is_over) {
-    last_reported_.erase(key);
-  } else if (is_disk || fault.cause == "missing_gpu") {
-    auto [entry, is_new] = last_reported_.try_emplace(key, loop_.timer().now());
-    if (!is_new && loop_.timer().now() - entry->second < kRepeatInterval) return;
-    entry->second = loop_.timer().now();
-  }
   unreported_[key] = std::move(fault);
 }
 

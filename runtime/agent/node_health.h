@@ -40,8 +40,8 @@ class NodeHealth {
   kj::Duration hardware_silence_ = 0 * kj::SECONDS;
   std::shared_ptr<CommandRun> command_;
   kj::TimePoint next_command_;
+  bool has_command_failed_ = false;  // In its previous run.
   std::map<FaultKey, DetectedFault> unreported_;
-  std::map<FaultKey, kj::TimePoint> last_reported_;
   bool may_have_disk_fault_ = true;  // The head remembers the faults of an earlier agent with this name.
   kj::Promise<void> running_{nullptr};
 };

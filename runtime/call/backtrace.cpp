@@ -71,14 +71,20 @@ std::vector<std::string> describe_all_frames(std::span<void* const> frames) {
   for (void* frame : frames) {
     backward::ResolvedTrace trace =
         resolver.resolve(backward::ResolvedTrace(backward::Trace(static_cast<char*>(frame) - 1, 0)));
-    auto add = [&](const backward::ResolvedTrace::SourceLoc& source, const std::string& otherwise) {
-      lines.push_back(source.function.empty() ? otherwise : source.function);
-      if (!source.filename.empty())
-        lines.back() += " at " + source.filename + ":" + std::to_string(source.line);
+    // The inlined functions come innermost first, each with the location from which it was called.
+    const backward::ResolvedTrace::SourceLoc* location = &trace.source;
+    auto add = [&](const std::string& function) {
+      lines.push_back(function);
+      if (!location->filename.empty())
+        lines.back() += " at " + location->filename + ":" + std::to_string(location->line);
     };
-    for (auto inlined = trace.inliners.rbegin(); inlined != trace.inliners.rend(); ++inlined)
-      add(*inlined, "?");
-    add(trace.source, trace.object_function.empty() ? trace.object_filename : trace.object_function);
+    for (const auto& inlined : trace.inliners) {
+      add(inlined.function);
+      location = &inlined;
+    }
+    add(!trace.object_function.empty()   ? trace.object_function
+        : !trace.source.function.empty() ? trace.source.function
+                                         : trace.object_filename);
   }
   return lines;
 }

@@ -158,25 +158,27 @@ class Browser(InBrowser):
             self.view("empty-" + name.split("?")[0], words)
 
     def the_overview_shows_who_holds_each_gpu(self) -> None:
-        names = [f"gpu-{rack}{place}" for rack in (1, 2) for place in "ab"]
-        nodes = [self.node(name, "--cpus", "8", "--gpus", "8", "--price", "20", "--label", f"rack={name[4]}", **WITH_GPUS) for name in names]
-        nodes.append(self.node("gpu-3a", "--cpus", "8", "--gpus", "8", "--label", "rack=3", "--health-check", "echo ib0 is down; false"))
+        for name in ("gpu-1a", "gpu-1b", "gpu-2a", "gpu-2b"):
+            self.node(name, "--cpus", "8", "--gpus", "8", "--price", "20", "--label", f"rack={name[4]}", **WITH_GPUS)
+        self.node("gpu-3a", "--cpus", "8", "--gpus", "8", "--label", "rack=3", "--health-check", "echo ib0 is down; false", "--health-check-interval", "1s")
+        self.shows("gpu-3a is out of service")
+        title = "pretrain" if PICTURES else "<i>pretrain</i>"
         submit = ("job", "submit", "--json", "--require-topology", "rack")
-        number = json.loads(troupe(*submit, "--name", "<i>pretrain</i>", "--nodes", "2", "--gpus", "8", "--", "sleep", "1000"))["job"]
+        number = json.loads(troupe(*submit, "--name", title, "--nodes", "2", "--gpus", "8", "--", "sleep", "1000"))["job"]
         training = self.start("health_probe", "train", "ranks=3 gpus=2 ms=5 steps=100000 dir=run every=100 peers=50 until_stop", until="")
-        troupe(*submit, "--name", "evaluate", "--gpus", "4", "--", "sleep", "1000")
-        troupe(*submit, "--name", "finetune", "--nodes", "2", "--gpus", "8", "--", "sleep", "1000")
         self.go("trainings")
         self.view("trainings", "run\trunning")
         self.click("td a")
         self.shows("Cost per epoch")
         self.shows("peer checkpoints")
         self.view("training", "\n500\t" if PICTURES else "Compute time per step")
+        troupe(*submit, "--name", "evaluate", "--gpus", "4", "--", "sleep", "1000")
+        troupe(*submit, "--name", "finetune", "--nodes", "2", "--gpus", "8", "--", "sleep", "1000")
+        time.sleep(60 if PICTURES else 0)  # The charts get a point every 30 s.
         self.go("overview")
         self.shows("within one rack")
-        self.shows("gpu-3a is out of service")
         self.view("overview", "26 of 42")
-        racks = self.browser.execute_script(RACKS_OF_JOB, f"job {number} <i>pretrain</i>")
+        racks = self.browser.execute_script(RACKS_OF_JOB, f"job {number} {title}")
         self.assertEqual((len(racks), len(set(racks))), (16, 1))
         self.click('a[href="#node?name=gpu-1a"]')
         self.view("node", "85 %")
@@ -189,10 +191,6 @@ class Browser(InBrowser):
         self.go("actors?phase=dead&q=train")
         self.shows("train::Rank\tdead")
         self.assertFalse(self.browser.find_elements("css selector", "#list td.state.failed"))
-        troupe("job", "stop", *(str(job["job"]) for job in json.loads(troupe("job", "list", "--active", "--json"))))
-        for node in nodes:
-            node.terminate()
-            node.wait(60)
 
     def workflows_show_their_steps(self) -> None:
         Path("flow.yaml").write_text("steps: {prepare: {command: 'true'}, fit: {command: exit 4, after: [prepare]}}")
@@ -207,7 +205,6 @@ class Browser(InBrowser):
         self.go("nodes")
         self.node("gpus", "--cpus", "4", "--gpus", "2", "--label", "zone=a", **WITH_GPUS)
         self.shows("\tzone=a\t")
-        self.the_overview_shows_who_holds_each_gpu()
         self.jobs_are_followed_and_stopped()
         self.a_job_has_a_page()
         self.sweeps_have_their_curves()
@@ -216,6 +213,7 @@ class Browser(InBrowser):
         self.failures_are_explained()
         self.trials_show_how_they_ended()
         self.workflows_show_their_steps()
+        self.the_overview_shows_who_holds_each_gpu()
         self.assertEqual([entry for entry in self.browser.get_log("browser") if entry["level"] == "SEVERE"], [])
 
 

@@ -36,6 +36,7 @@ class Stalls(Clinic):
         program = self.start("health_probe", "busy")
         self.soon(lambda: [actor for actor in self.listed("actors") if actor["phase"] == "alive"])
         self.soon(lambda: "wait_for_release" in self.done("troupe", "stack", "busy"), lambda: self.done("troupe", "stack", "busy"))
+        self.assertNotRegex(self.done("troupe", "stack", "busy"), "wait_for_release.* at /usr/")
         self.assertIn("main", self.done("troupe", "stack", f"job:{self.listed('jobs')[0]['job']}"))
         self.assertIn("absent", self.done("troupe", "stack", "absent", status=1))
         self.touch("release")

@@ -36,6 +36,7 @@ class Topology(Clinic):
         self.assertRegex(self.done("troupe", "job", "logs", job), '"nodes": "(bd|db)"')
         self.assertIn("within one rack", self.done("troupe", "job", "status", job))
         self.assertIn("zone, block, rack", self.done(*submit, "row", "--", "true", status=1))
+        self.assertIn("empty value", self.done(*submit, "", "--", "true", status=2))
         self.assertIn("within one rack", self.done("health_probe", "gang", "size=3 require=rack", status=1))
         self.assertIn("can never fit", self.done("health_probe", "gang", "size=4 exclude=a", status=1))
         self.assertIn("--require-topology rack", self.done("troupe", "job", "submit", "--nodes", "2", "--wait", "--", "health_probe", "train", "require=rack", status=1))

@@ -165,6 +165,14 @@ std::unique_ptr<HttpServer> serve_metrics(const std::string& host, std::uint16_t
 // A label from the command line takes precedence over a discovered one with the same key.
 void add_discovered_labels(const Options& options, NodeAgent::Options& to) {
   to.gpus = discover_gpu_topology(static_cast<unsigned>(to.resources.amount("gpu")));
+  for (const char* key : {"zone=", "block=", "rack="}) {
+    if (std::ranges::count_if(options.labels,
+                              [&](const std::string& given) { return given.starts_with(key); }) > 1)
+      fmt::print(stderr,
+                 "node: --label {}... is given more than once; the topology uses only the alphabetically "
+                 "first value\n",
+                 key);
+  }
   std::vector<std::string> labels = location_labels_from_environment();
   labels.insert(labels.end(), to.gpus.labels.begin(), to.gpus.labels.end());
   for (const std::string& label : labels) {
@@ -180,6 +188,8 @@ int node(const Options& options) {
     throw UsageError(
         fmt::format("--name: expected a name without spaces, '/' or ':', got \"{}\"", options.name));
   }
+  if (options.health_check.empty() && (options.health_check_interval || options.health_check_timeout))
+    throw UsageError("--health-check-interval and --health-check-timeout require --health-check");
   Resources resources = options.resources.resources();
   for (const std::string& label : options.labels) {
     if (std::string fault = fault_of_label(label); !fault.empty()) throw UsageError("--label: " + fault);

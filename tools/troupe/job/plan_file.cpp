@@ -152,6 +152,9 @@ JobPlan read_plan(const Section& all, const fs::path& path) {
   plan.node = all.text("node");
   plan.labels = read_labels(all);
   plan.required_topology = all.text("require_topology");
+  if (all.all().find("require_topology") != nullptr && plan.required_topology.empty())
+    all.fail("require_topology must be a level, such as rack, got an empty value",
+             all.node("require_topology"));
   plan.preferred_topology = all.text("prefer_topology");
   plan.retries = static_cast<std::uint32_t>(all.integer("retries", plan.retries, 0, UINT32_MAX));
   plan.queue = all.text("queue");

@@ -142,6 +142,8 @@ JobPlan parsed_plan(const CLI::App& app, const PlanOptions& options) {
     plan.memory = static_cast<double>(parse_size_option("--memory", options.memory));
     if (memory_lacks_unit(plan.memory)) throw UsageError(describe_missing_unit("--memory", plan.memory));
   }
+  if (app.count("--require-topology") > 0 && plan.required_topology.empty())
+    throw UsageError("--require-topology: expected a level, such as rack, got an empty value");
   for (const char* option : {"--time-limit", "--estimate"}) {
     if (app.count(option) == 0) continue;
     std::string problem = describe_missing_time_unit(option, app.get_option(option)->results().back());

@@ -83,7 +83,7 @@ export const drawOverview = async (query) => {
   const numbers = tiles([
     ["Nodes", `${overview.nodes.length}`],
     ["GPUs reserved", gpus.length ? `${gpus.filter((gpu) => gpu.jobs.length).length} of ${gpus.length}` : ""],
-    ["GPUs busy", percent(sum(measured.map((gpu) => gpu.use.busy)) / measured.length)],
+    ["GPUs busy", measured.length ? percent(sum(measured.map((gpu) => gpu.use.busy)) / gpus.length) : ""],
     ["CPUs reserved", `${Math.round(10 * reservedCpus) / 10} of ${cpus}`],
     ["Nodes with faults", `${overview.nodes.filter((node) => node.faults.length).length || ""}`],
     ["Running jobs", `${running.total}`],
