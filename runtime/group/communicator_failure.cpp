@@ -9,6 +9,7 @@
 #include "core/base/throws_error.h"
 #include "runtime/group/communicator.h"
 #include "runtime/group/diagnosis.h"
+#include "runtime/group/nccl_path.h"
 
 namespace troupe {
 

@@ -192,7 +192,7 @@ int main(int argc, char** argv) try {
   std::vector<std::jthread> runs;
   for (unsigned i = 0; command == "stall" && i < Options(line).number("runs"); ++i) {
     for (const char* fault : {"skip", "other", "hang", "die", "stop"})
-      runs.emplace_back(run_stall, fault, 5 * Options(line).number("seed") + runs.size());
+      runs.emplace_back(run_stall, fault, std::size_t{5} * Options(line).number("seed") + runs.size());
   }
   return 0;
 } catch (const std::exception& error) {

@@ -6,7 +6,7 @@ namespace troupe::train {
 namespace {
 
 constexpr double kSlow = 1.5, kSlightlySlow = 1.2;
-constexpr int kStretches = 3, kLongStretches = 10;
+constexpr int kStretches = 5, kLongStretches = 10;
 
 }  // namespace
 

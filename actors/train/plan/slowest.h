@@ -16,7 +16,7 @@ struct Slow {
 class Slowest {
  public:
   // After each stretch, with the seconds that each rank has computed for a sample. A rank is slow after
-  // three consecutive stretches at 1.5 times the median of the others, or after about ten at 1.2 times.
+  // five consecutive stretches at 1.5 times the median of the others, or after about ten at 1.2 times.
   std::optional<Slow> look(const std::vector<double>& seconds);
 
  private:

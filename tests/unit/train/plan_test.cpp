@@ -83,9 +83,9 @@ TEST(TrainVote, TheFurthestThatMostAgreeOn) {
 TEST(TrainSlowest, IsWhoIsSlowAgainAndAgain) {
   Slowest slowest;
   EXPECT_FALSE(slowest.look({9}));
-  for (int i = 0; i < 2; ++i) EXPECT_FALSE(slowest.look({1, 2, 1.1}));
+  for (int i = 0; i < 4; ++i) EXPECT_FALSE(slowest.look({1, 2, 1.1}));
   EXPECT_FALSE(slowest.look({1, 1.2, 1.1}));  // once not: from the beginning
-  for (int i = 0; i < 2; ++i) EXPECT_FALSE(slowest.look({1, 2.2, 1.1}));
+  for (int i = 0; i < 4; ++i) EXPECT_FALSE(slowest.look({1, 2.2, 1.1}));
   EXPECT_EQ(slowest.look({1, 2.2, 1.1}), (Slow{1, 2.2 / 1.1}));
   EXPECT_FALSE(slowest.look({3, 1, 1}));  // another one
 }

@@ -147,6 +147,7 @@ TEST(TopologyPlan, TheAutoscalerCompletesOneDomain) {
 
 TEST(GpuLinks, ChoosesLinkedGpusAndKeepsPairsFree) {
   std::vector<std::uint8_t> distances;
+  distances.reserve(16);
   for (int pair = 0; pair < 16; ++pair)
     distances.push_back(pair / 4 == pair % 4 ? 0 : pair / 4 % 2 == pair % 2 ? 1 : 60);
   GpuLinks links(distances, 4);
