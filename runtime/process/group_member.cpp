@@ -58,6 +58,8 @@ class Reaper {
 
 // Ranks that abort NCCL are slower to report a loss than ranks on CPUs.
 constexpr std::chrono::seconds kGpuGrace{2};
+// On a busy machine, other ranks give up before the head has named the rank that died.
+constexpr std::chrono::seconds kCpuGrace{1};
 
 // For comparison, where nobody else reaches the machine.
 Transport transport() {
@@ -191,6 +193,7 @@ void GroupMember::formed(GroupFormed formed, const Done& done) {
   options.host = Process::get().tcp_host();
   options.token = Process::get().token();
   options.transport = transport();
+  options.grace = kCpuGrace;
   if (description_.gpu) {
     options.device = Device::cuda(0);
     options.picks_gpu = is_program(actor_);

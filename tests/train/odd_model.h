@@ -33,7 +33,10 @@ class Odd : public train::Model {
   double gradients(const train::Batch& batch, const std::vector<Tensor>& sums) override {
     if (pause_ > 0) ::usleep(pause_ * static_cast<unsigned>(batch.samples.size()));
     if (how_ == "tight" && batch.samples.size() > 1) throw std::runtime_error("out of memory");
-    if (how_ == "hangs" && batch.step == 50 && is_first()) ::pause();
+    // The signal that takes the stack of a hung rank ends one pause().
+    if (how_ == "hangs" && batch.step == 50 && is_first()) {
+      while (true) ::pause();
+    }
     if (how_ == "blocks" && batch.step == 299) block_last_checkpoint();
     double loss = 0;
     for (std::uint64_t sample : batch.samples) {
