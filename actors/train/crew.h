@@ -50,8 +50,8 @@ class Crew {
   void begin_training(const Orders& orders);
   std::vector<Report> end_training(std::string& problem);
 
-  // Starts a spare for this rank on another node, and returns whether it is ready. Each rank is replaced at
-  // most once, because its samples may be the cause.
+  // Starts a spare for this rank on another node, and returns whether it is ready. A replacement is not
+  // replaced again, because the slowness may come from its samples.
   bool prepare_replacement(std::size_t rank);
   void cancel_replacement() { spare_.reset(); }
   void replace_straggler(bool is_saved);  // It requires a ready spare, and must be followed by form().

@@ -130,7 +130,7 @@ std::string ControlStore::why_emptied(const NodeRecord& node) {
                           : fmt::format("node {} is being drained", node.info.name);
 }
 
-// Such a fault probably lies in something that the nodes share, such as a file system or the check itself.
+// A fault on many nodes probably has a shared cause, such as a network file system or a broken check.
 bool ControlStore::is_widespread(const NodeFault& fault) const {
   std::size_t alive = 0, affected = 0;
   for (const auto& entry : nodes_) {

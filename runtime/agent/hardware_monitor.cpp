@@ -46,7 +46,7 @@ std::uint64_t HardwareMonitor::completed_rounds() const {
   return shared_->rounds;
 }
 
-// Xid errors are read often, so that the head hears of one before the job that it has crashed exits.
+// Xid errors are polled often, so that the fault usually reaches the head before the crashed job exits.
 void HardwareMonitor::run(Shared& shared, unsigned gpus, const std::string& directory) {
   constexpr int kFullDiskChecks = 3;
   constexpr std::size_t kMaxUntaken = 10'000;

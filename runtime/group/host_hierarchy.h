@@ -1,4 +1,4 @@
-// An all-reduce that reduces within each host first, so that each element leaves a host only once.
+// An all-reduce that reduces within each host first, so that less data crosses the network.
 //
 // Owner: the host path. Thread: the communicator's.
 #pragma once
