@@ -284,6 +284,9 @@ Config read_settings(const Section& top) {
   read_count(top, "checkpoint_every", config.checkpoint_every, 1);
   read_count(top, "peer_checkpoint_every", config.peer_checkpoint_every, 1);
   config.topology = {top.text("require_topology"), top.text("prefer_topology")};
+  if (top.has("require_topology") && config.topology.required.empty())
+    top.fail("require_topology must be a level, such as rack, got an empty value",
+             top.node("require_topology"));
   if (top.has("topology_wait"))
     config.topology.wait_ms = static_cast<std::int64_t>(1000 * top.seconds("topology_wait"));
   read_count(top, "keep_checkpoints", config.keep_checkpoints, 1);

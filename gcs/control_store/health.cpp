@@ -23,6 +23,13 @@ bool has_slot(const GpuSlots& gpus, std::int32_t gpu) {
   return std::find(gpus.begin(), gpus.end(), gpu) != gpus.end();
 }
 
+// The hosts then point into the result, whose elements keep their addresses when it is moved.
+std::deque<NodeSlots> make_hosts_idle(std::vector<Host>& hosts) {
+  std::deque<NodeSlots> idle;
+  for (Host& host : hosts) host.slots = &idle.emplace_back(host.slots->total());
+  return idle;
+}
+
 }  // namespace
 
 // The autoscaler replaces a node of its own as a whole, so one bad GPU closes it.
@@ -146,8 +153,7 @@ void ControlStore::evict_from_node(NodeId id, const NodeFault& fault, Actions& o
   NodeRecord& node = nodes_.at(id);
   if (is_widespread(fault)) return;
   std::vector<Host> others = placement_.hosts();
-  std::deque<NodeSlots> idle;
-  for (Host& host : others) host.slots = &idle.emplace_back(host.slots->total());
+  std::deque<NodeSlots> idle = make_hosts_idle(others);
   for (const NodeType& type : options_.types) {
     for (std::uint32_t i = 0; i < std::min<std::uint32_t>(type.most, 1024); ++i)
       others.push_back({{~std::uint64_t{0} - others.size()}, &idle.emplace_back(type.resources), 0});
@@ -226,8 +232,7 @@ std::vector<NodeId> ControlStore::suspects_to_avoid(const BatchJob& job) const {
   std::vector<Host> others = placement_.hosts();
   std::erase_if(others,
                 [&](const Host& host) { return std::count(unusable.begin(), unusable.end(), host.id) > 0; });
-  std::deque<NodeSlots> idle;
-  for (Host& host : others) host.slots = &idle.emplace_back(host.slots->total());
+  std::deque<NodeSlots> idle = make_hosts_idle(others);
   const Demand& demand = record->spec->demand;
   if (!plan_in_topology(others, demand.bundles, demand.strategy, topology_levels(), demand.topology))
     return {};

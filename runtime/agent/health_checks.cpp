@@ -54,8 +54,13 @@ GpuChecks::~GpuChecks() {
 
 void GpuChecks::watch(Gpu& gpu, void* device) {
   if (!nvml("nvmlDeviceGetDeviceHandleFromMigDeviceHandle", device, &gpu.card)) gpu.card = device;
-  if (events_ != nullptr || nvml("nvmlEventSetCreate", &events_))
-    nvml("nvmlDeviceRegisterEvents", gpu.card, kXidEventType, events_);
+  int status = events_ != nullptr ? 0 : nvml_status("nvmlEventSetCreate", &events_);
+  if (status == 0) status = nvml_status("nvmlDeviceRegisterEvents", gpu.card, kXidEventType, events_);
+  if (status == 0) return;
+  fmt::print(
+      stderr,
+      "node: Xid errors of GPU {} are not monitored, because subscribing to them failed with NVML error {}\n",
+      &gpu - gpus_.data(), status);
 }
 
 void GpuChecks::check_gpu(unsigned slot, std::vector<DetectedFault>& out) {

@@ -41,6 +41,13 @@ class Nodes(Clinic):
         self.done("troupe", "drain", "a", "--undo")
         self.soon(lambda: self.faults("a") == {(3, "missing_gpu")})
 
+    def test_a_node_says_when_it_cannot_monitor_xid_errors(self):
+        self.head()
+        node = self.add("a", gpus=2, TROUPE_EMULATOR_XID_EVENTS="0")
+        self.says(node, "Xid errors of GPU 1 are not monitored")
+        self.inject("a", 1, ECC_ERROR)
+        self.soon(lambda: self.faults("a") == {(1, "ecc")})
+
     def test_a_failing_health_check_moves_a_job(self):
         self.head()
         self.add("a", "--health-check", "if [ -e sick ]; then echo ib0 is down; exit 3; fi", "--health-check-interval", "100ms")

@@ -30,6 +30,12 @@ class Stalls(Clinic):
                     if run["fault"] == "hang":
                         self.assertRegex(run["error"], rf"the stack of rank {run['culprit']}:(?s:.*)(wait_for_release|troupe stack)")
 
+    @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "resolving the symbols takes longer than the head waits")
+    def test_the_report_of_a_hang_includes_the_stack(self):
+        self.head()
+        self.add("a")
+        self.soon(lambda: "wait_for_release" in self.done("health_probe", "stall", "seed=0 runs=1"))
+
     def test_stack_shows_an_actor_and_its_driver(self):
         self.head()
         self.add("a")

@@ -149,7 +149,7 @@ int nvmlEventSetFree(NvmlEventSet* set) {
 }
 
 int nvmlDeviceRegisterEvents(const int* device, unsigned long long types, NvmlEventSet* set) {
-  if (types != kXidCriticalErrorEvent) return kNotSupported;
+  if (types != kXidCriticalErrorEvent || setting("XID_EVENTS", 1) == 0) return kNotSupported;
   (*set)[device] = card_state(*device).xid_count;
   return status_of(device);
 }

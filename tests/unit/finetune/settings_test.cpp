@@ -66,6 +66,7 @@ TEST_F(FinetuneSettings, ErrorsNameTheLineAndTheKey) {
                      {"lora: {rnak: 8}", "unknown key rnak in lora; did you mean rank?"},
                      {"parallel: {zero: 4}", "zero must be an integer from 0 to 3"},
                      {"precision: fp8", "precision must be one of f32, bf16"},
+                     {"require_topology: ''", "require_topology must be a level"},
                      {"epochs: 2", "epochs cannot be combined with steps"}}) {
     EXPECT_THAT(error_of([&] { read(std::string(kMinimal) + entry.first); }),
                 HasSubstr(std::string("f.yaml:5: ") + entry.second));

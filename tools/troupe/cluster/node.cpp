@@ -11,6 +11,7 @@
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
+#include <future>
 #include <optional>
 
 #include "core/base/labels.h"
@@ -20,6 +21,7 @@
 #include "core/control/kj_error.h"
 #include "core/control/rpc.h"
 #include "core/os/memory_use.h"
+#include "core/os/signals.h"
 #include "core/telemetry/metric_table.h"
 #include "core/telemetry/scrape.h"
 #include "runtime/agent/node_agent.h"
@@ -162,9 +164,22 @@ std::unique_ptr<HttpServer> serve_metrics(const std::string& host, std::uint16_t
   return std::move(*server);
 }
 
+// The thread is abandoned if the driver hangs.
+GpuTopology discover_gpus_or_fail(unsigned slots) {
+  constexpr std::chrono::minutes kDriverTimeout{2};
+  if (slots == 0) return {};
+  std::packaged_task<GpuTopology()> discovery([slots] { return discover_gpu_topology(slots); });
+  std::future<GpuTopology> topology = discovery.get_future();
+  thread_without_signals(std::move(discovery)).detach();
+  if (topology.wait_for(kDriverTimeout) != std::future_status::ready)
+    throw Failed(Error(ErrorKind::unavailable,
+                       "the GPU driver has not responded for 2 minutes; check it with nvidia-smi"));
+  return topology.get();
+}
+
 // A label from the command line takes precedence over a discovered one with the same key.
 void add_discovered_labels(const Options& options, NodeAgent::Options& to) {
-  to.gpus = discover_gpu_topology(static_cast<unsigned>(to.resources.amount("gpu")));
+  to.gpus = discover_gpus_or_fail(static_cast<unsigned>(to.resources.amount("gpu")));
   for (const char* key : {"zone=", "block=", "rack="}) {
     if (std::ranges::count_if(options.labels,
                               [&](const std::string& given) { return given.starts_with(key); }) > 1)

@@ -1,13 +1,12 @@
 // What each list shows: [value, title, how it is written]. Values come from the head as they are; they are text, never
 // markup.
 import { age, duration, isLabel, resources, size } from "/amounts.js";
+import { percent } from "/parts.js";
 import { trainings } from "/training.js";
 import { work } from "/work.js";
 
 const inUse = (total, row) =>
   Object.entries(total ?? {}).filter(([name]) => !isLabel(name)).map(([name, amount]) => `${name} ${size(name, amount - (row.free?.[name] ?? 0))} of ${size(name, amount)}`).join(", ");
-
-const percent = (part) => (part === undefined ? "" : `${Math.round(100 * part)} %`);
 
 const bytes = (amount) => (!amount ? "" : amount < 2 ** 30 ? `${Math.ceil(amount / 2 ** 20)} MiB` : size("memory", amount));
 
@@ -22,7 +21,9 @@ export const nodeActions = (row) => {
   return row.alive ? [...drain, ...undrain, ["kill", "Kill", `node:${row.name}`]] : [];
 };
 
-const nodeState = (alive, row) => (!alive ? "gone" : row.schedulable ? "alive" : row.faults.length ? "out of service" : "draining");
+const goneState = (row) => (row.reason === "it was removed" ? "removed" : "disconnected");
+
+const nodeState = (alive, row) => (!alive ? goneState(row) : row.schedulable ? "alive" : row.faults.length ? "out of service" : "draining");
 
 // links: [words, list, its filters]; actions: [route, words, target]. A choice is a value, or [value, words].
 export const lists = {
