@@ -24,7 +24,12 @@ HardwareMonitor::HardwareMonitor(unsigned gpus, std::string directory)
         std::lock_guard lock(shared->mutex);
         shared->has_stopped = true;
         shared->changed.notify_all();
-      })) {}
+      })) {
+  // Work must not start before the first round, which subscribes to Xid errors and counts the ECC errors so
+  // far.
+  std::unique_lock lock(shared_->mutex);
+  shared_->changed.wait_for(lock, std::chrono::seconds(5), [&] { return gpus == 0 || shared_->rounds > 0; });
+}
 
 HardwareMonitor::~HardwareMonitor() {
   std::unique_lock lock(shared_->mutex);
@@ -67,6 +72,7 @@ void HardwareMonitor::run(Shared& shared, unsigned gpus, const std::string& dire
     if (shared.faults.size() < kMaxUntaken)
       shared.faults.insert(shared.faults.end(), faults.begin(), faults.end());
     ++shared.rounds;
+    shared.changed.notify_all();
     if (shared.changed.wait_for(lock, checks.has_events() ? kXidInterval : kCheckInterval,
                                 [&] { return shared.must_stop; }))
       return;

@@ -1,7 +1,8 @@
 // Runs the checks of a node's GPUs and disk on a thread of its own, because a driver or a file system can
 // hang.
 //
-// Owner: NodeHealth. The methods never block for long. A thread that hangs is abandoned.
+// Owner: NodeHealth. The constructor waits for the first checks of the GPUs, for at most 5 s. The methods
+// never block for long. A thread that hangs is abandoned.
 #pragma once
 
 #include <memory>

@@ -68,6 +68,11 @@ NodeAgent::Options completed(ControlLoop& loop, NodeAgent::Options options) {
   return options;
 }
 
+telemetry::Reporter::Head head_for_reports(kj::Maybe<wire::Membership::Client>& membership,
+                                           std::uint64_t connection) {
+  return {membership.map([](auto& client) -> capnp::Capability::Client { return client; }), connection};
+}
+
 }  // namespace
 
 NodeAgent::NodeAgent(ControlLoop& loop, Options options)
@@ -138,6 +143,10 @@ kj::Promise<void> NodeAgent::join(kj::Own<RpcConnection> connection) {
   if (auto ready = start_objects(); !ready) return kj_exception(ready.error());
   if (auto ready = start_tasks(); !ready) return kj_exception(ready.error());
   if (state_->options().reaps_orphans) ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+  // The GPUs are monitored before the head can place work on them.
+  if (state_->options().reports && !health_)
+    health_ = std::make_unique<NodeHealth>(loop_, state_->options(),
+                                           [this] { return head_for_reports(membership_, connection_); });
   return enter(kj::mv(connection)).then([this] {
     loop_.spawn("heartbeat", beat());
     start_reports();
@@ -146,12 +155,8 @@ kj::Promise<void> NodeAgent::join(kj::Own<RpcConnection> connection) {
 
 void NodeAgent::start_reports() {
   if (!state_->options().reports || finishing_) return;
-  auto head = [this] {
-    return telemetry::Reporter::Head{
-        membership_.map([](auto& one) -> capnp::Capability::Client { return one; }), connection_};
-  };
-  reports_ = std::make_unique<NodeReports>(loop_, *state_, objects_.get(), head);
-  health_ = std::make_unique<NodeHealth>(loop_, state_->options(), head);
+  reports_ = std::make_unique<NodeReports>(loop_, *state_, objects_.get(),
+                                           [this] { return head_for_reports(membership_, connection_); });
 }
 
 bool NodeAgent::drop_chosen_name() { return state_->drop_chosen_name(); }

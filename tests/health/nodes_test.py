@@ -41,6 +41,12 @@ class Nodes(Clinic):
         self.done("troupe", "drain", "a", "--undo")
         self.soon(lambda: self.faults("a") == {(3, "missing_gpu")})
 
+    def test_a_node_joins_only_when_it_monitors_xid_errors(self):
+        self.head()
+        self.add("a", gpus=1, TROUPE_EMULATOR_SUBSCRIBE_MS="2000")
+        self.inject("a", 0, 48)
+        self.soon(lambda: self.faults("a") == {(0, "xid")})
+
     def test_a_node_says_when_it_cannot_monitor_xid_errors(self):
         self.head()
         node = self.add("a", gpus=2, TROUPE_EMULATOR_XID_EVENTS="0")

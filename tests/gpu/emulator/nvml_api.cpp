@@ -150,6 +150,7 @@ int nvmlEventSetFree(NvmlEventSet* set) {
 
 int nvmlDeviceRegisterEvents(const int* device, unsigned long long types, NvmlEventSet* set) {
   if (types != kXidCriticalErrorEvent || setting("XID_EVENTS", 1) == 0) return kNotSupported;
+  std::this_thread::sleep_for(std::chrono::milliseconds(setting("SUBSCRIBE_MS", 0)));
   (*set)[device] = card_state(*device).xid_count;
   return status_of(device);
 }
