@@ -338,8 +338,7 @@ add_executable(gpu_fault health/gpu_fault.cpp)
 target_link_libraries(gpu_fault PRIVATE troupe_core)
 foreach(test nodes stalls topology training)
   add_test(NAME Health.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/health/${test}_test.py)
-  set_tests_properties(Health.${test} PROPERTIES TIMEOUT ${long_limit} LABELS health
-                       ENVIRONMENT TROUPE_SANITIZE=${TROUPE_SANITIZE})
+  set_tests_properties(Health.${test} PROPERTIES TIMEOUT ${long_limit} LABELS health)
 endforeach()
 
 add_test(NAME Compatibility.samples COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/stored_test.py)

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 
+#include "core/base/log.h"
 #include "core/os/capture.h"
 #include "core/os/process.h"
 #include "runtime/agent/nvml.h"
@@ -57,10 +58,10 @@ void GpuChecks::watch(Gpu& gpu, void* device) {
   int status = events_ != nullptr ? 0 : nvml_status("nvmlEventSetCreate", &events_);
   if (status == 0) status = nvml_status("nvmlDeviceRegisterEvents", gpu.card, kXidEventType, events_);
   if (status == 0) return;
-  fmt::print(
-      stderr,
-      "node: Xid errors of GPU {} are not monitored, because subscribing to them failed with NVML error {}\n",
-      &gpu - gpus_.data(), status);
+  log(Level::warning,
+      fmt::format(
+          "Xid errors of GPU {} are not monitored, because subscribing to them failed with NVML error {}",
+          &gpu - gpus_.data(), status));
 }
 
 void GpuChecks::check_gpu(unsigned slot, std::vector<DetectedFault>& out) {

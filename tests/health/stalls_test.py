@@ -30,7 +30,6 @@ class Stalls(Clinic):
                     if run["fault"] == "hang":
                         self.assertRegex(run["error"], rf"the stack of rank {run['culprit']}:(?s:.*)(wait_for_release|troupe stack)")
 
-    @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "resolving the symbols takes longer than the head waits")
     def test_the_report_of_a_hang_includes_the_stack(self):
         self.head()
         self.add("a")

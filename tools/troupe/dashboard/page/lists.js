@@ -21,9 +21,7 @@ export const nodeActions = (row) => {
   return row.alive ? [...drain, ...undrain, ["kill", "Kill", `node:${row.name}`]] : [];
 };
 
-const goneState = (row) => (row.reason === "it was removed" ? "removed" : "disconnected");
-
-const nodeState = (alive, row) => (!alive ? goneState(row) : row.schedulable ? "alive" : row.faults.length ? "out of service" : "draining");
+const nodeState = (alive, row) => (!alive ? "gone" : row.schedulable ? "alive" : row.faults.length ? "out of service" : "draining");
 
 // links: [words, list, its filters]; actions: [route, words, target]. A choice is a value, or [value, words].
 export const lists = {
