@@ -331,6 +331,16 @@ foreach(test heads machines redis)
                        ENVIRONMENT TROUPE_SANITIZE=${TROUPE_SANITIZE})
 endforeach()
 
+# Users, permissions and encryption.
+add_executable(security_probe security/probe.cpp)
+target_link_libraries(security_probe PRIVATE troupe_actors)
+add_executable(rpc_request security/request.cpp)
+target_link_libraries(rpc_request PRIVATE troupe_core capnpc)
+foreach(test accounts encryption permissions users)
+  add_test(NAME Security.${test} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/security/${test}_test.py)
+  set_tests_properties(Security.${test} PROPERTIES TIMEOUT ${long_limit} LABELS security)
+endforeach()
+
 # Topology, hardware faults and stalls.
 add_executable(health_probe health/probe.cpp)
 target_link_libraries(health_probe PRIVATE troupe_train)

@@ -18,10 +18,11 @@ using Mac = std::array<std::uint8_t, kProofMacBytes>;
 
 // Empty when the library fails; then nothing is proved.
 std::optional<Mac> mac_of(const Token& token, const char* label, const ProofNonce& server,
-                          const ProofNonce& client) {
+                          const ProofNonce& client, const std::string& binding) {
   std::string message = label;
   message.append(reinterpret_cast<const char*>(server.data()), server.size());
   message.append(reinterpret_cast<const char*>(client.data()), client.size());
+  message += token.claim() + binding;
   Mac mac;
   unsigned size = 0;
   if (!HMAC(EVP_sha256(), token.bytes().data(), static_cast<int>(token.bytes().size()),
@@ -54,6 +55,19 @@ Error unauthenticated(const std::string& message) { return Error(ErrorKind::unau
 
 constexpr char kSameToken[] = "use the head's token file on every machine";
 
+std::string describe_refusal(Admission admission, const Token& token) {
+  if (admission == Admission::untrusted_certificate)
+    return "the server rejected this process's TLS certificate, which must be valid and issued by the "
+           "cluster's "
+           "certificate authority";
+  if (token.claim().empty())
+    return fmt::format("the server rejected this process's cluster token; {}", kSameToken);
+  if (admission != Admission::revoked)
+    return "the server rejected this process's token, which is mistyped or belongs to another cluster";
+  if (token.claim().starts_with("job")) return "this process has the token of a job that has ended";
+  return "this token was revoked or replaced; ask an administrator for a new one";
+}
+
 }  // namespace
 
 Result<ServerProof> ServerProof::create(const Token& token) {
@@ -75,21 +89,39 @@ ProofStep ServerProof::feed(std::span<const std::byte> bytes) {
     step.error = unauthenticated("the authentication handshake has already finished");
     return step;
   }
-  if (!take(received_, kProofAnswerBytes, bytes, step.consumed)) return step;
+  while (missing() > 0) {
+    if (!take(received_, received_.size() + missing(), bytes, step.consumed)) return step;
+  }
   ended_ = true;
   ProofNonce client;
   std::memcpy(client.data(), received_.data(), client.size());
-  std::optional<Mac> own = mac_of(token_, "server", nonce_, client);
-  if (own && equal(mac_of(token_, "client", nonce_, client), received_.data() + kProofNonceBytes)) {
-    step.send.push_back(0);
+  std::string claim = received_.substr(kProofAnswerBytes);
+  bool is_own = claim == token_.claim();
+  Token token = is_own ? token_ : token_.derive(claim);
+  std::optional<Mac> own = mac_of(token, "server", nonce_, client, binding_);
+  bool is_proved =
+      own && (is_own || (admit_ && !claim.empty())) &&
+      equal(mac_of(token, "client", nonce_, client, binding_), received_.data() + kProofNonceBytes);
+  Admission admission = !is_proved ? Admission::wrong_token : admit_ ? admit_(claim) : Admission::welcome;
+  step.send.push_back(static_cast<char>(admission));
+  if (admission == Admission::welcome) {
+    claim_ = std::move(claim);
     append(step.send, *own);
     step.done = true;
   } else {
-    step.send.assign(kProofVerdictBytes, 0);
-    step.send[0] = 1;
-    step.error = unauthenticated("the peer does not have this cluster's token");
+    step.send.resize(kProofVerdictBytes);
+    step.error =
+        unauthenticated(admission == Admission::wrong_token ? "the peer does not have this cluster's token"
+                        : admission == Admission::revoked   ? "the token " + claim + " is not valid here"
+                                                            : "the peer's TLS certificate is not trusted");
   }
   return step;
+}
+
+std::size_t ServerProof::missing() const {
+  bool has_claim = received_.size() > kProofMagicBytes && received_.starts_with(kClaimMagic);
+  std::size_t claim_size = has_claim ? static_cast<std::uint8_t>(received_[kProofMagicBytes]) : 0;
+  return kProofAnswerBytes + claim_size - received_.size();
 }
 
 Error ServerProof::interrupted() const {
@@ -129,7 +161,11 @@ ProofStep ClientProof::feed(std::span<const std::byte> bytes) {
 void ClientProof::read_greeting(ProofStep& step) {
   std::memcpy(server_nonce_.data(), received_.data() + kProofMagicBytes, server_nonce_.size());
   received_.clear();
-  std::optional<Mac> own = mac_of(token_, "client", server_nonce_, nonce_);
+  if (!token_.claim().empty()) {
+    std::memcpy(nonce_.data(), kClaimMagic, kProofMagicBytes);
+    nonce_[kProofMagicBytes] = static_cast<std::uint8_t>(token_.claim().size());
+  }
+  std::optional<Mac> own = mac_of(token_, "client", server_nonce_, nonce_, binding_);
   if (!own) {
     state_ = State::ended;
     step.error = unauthenticated("HMAC-SHA256 is not available in this OpenSSL");
@@ -137,15 +173,15 @@ void ClientProof::read_greeting(ProofStep& step) {
   }
   append(step.send, nonce_);
   append(step.send, *own);
+  step.send += token_.claim();
   state_ = State::verdict;
 }
 
 void ClientProof::read_verdict(ProofStep& step) {
   state_ = State::ended;
   if (received_[0] != 0) {
-    step.error =
-        unauthenticated(fmt::format("the server rejected this process's cluster token; {}", kSameToken));
-  } else if (!equal(mac_of(token_, "server", server_nonce_, nonce_), received_.data() + 1)) {
+    step.error = unauthenticated(describe_refusal(static_cast<Admission>(received_[0]), token_));
+  } else if (!equal(mac_of(token_, "server", server_nonce_, nonce_, binding_), received_.data() + 1)) {
     step.error =
         unauthenticated(fmt::format("the server does not have this cluster's token; {}", kSameToken));
   } else {

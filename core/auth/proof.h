@@ -6,7 +6,10 @@
 //
 // HMAC is HMAC-SHA256 (RFC 2104, FIPS 180-4). Nonces are fresh, so nothing recorded is worth anything; the
 // labels differ, so nothing reflected is either. It proves who opens the connection; it does not encrypt what
-// follows.
+// follows (handshake.h does).
+//
+// A client with a derived token starts its nonce with kClaimMagic and the length of its claim, and sends the
+// claim after the answer. Both HMACs then use the derived token. They also cover the claim and the binding.
 //
 // Pure state machines without I/O. The caller sends Step::send, feeds what it reads, and stops at `done` or
 // `error` (after sending: a refused client is told). When the connection ends before, it reports
@@ -15,6 +18,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -25,6 +29,7 @@
 namespace troupe {
 
 inline constexpr char kProofMagic[] = "TROUPE\x01\n";
+inline constexpr char kClaimMagic[] = "CLAIM\x01\r\n";
 inline constexpr std::size_t kProofMagicBytes = 8;
 inline constexpr std::size_t kProofNonceBytes = 32;
 inline constexpr std::size_t kProofMacBytes = 32;
@@ -33,6 +38,9 @@ inline constexpr std::size_t kProofAnswerBytes = kProofNonceBytes + kProofMacByt
 inline constexpr std::size_t kProofVerdictBytes = 1 + kProofMacBytes;
 
 using ProofNonce = std::array<std::uint8_t, kProofNonceBytes>;
+
+// The status of a verdict.
+enum class Admission : std::uint8_t { welcome, wrong_token, revoked, untrusted_certificate };
 
 struct ProofStep {
   std::string send;            // bytes for the other side, perhaps none
@@ -46,13 +54,22 @@ class ServerProof {
   static Result<ServerProof> create(const Token& token);
   ServerProof(const Token& token, const ProofNonce& nonce) : token_(token), nonce_(nonce) {}  // for tests
 
+  // Decides about a client that has proved its claim. Without it, only this server's own token is welcome.
+  void admit_with(std::function<Admission(const std::string& claim)> admit) { admit_ = std::move(admit); }
+  void bind(std::string channel) { binding_ = std::move(channel); }  // TlsSession::binding()
+
   std::string greeting() const;  // to be sent first
+  std::size_t missing() const;   // The number of bytes that feed() is known to need.
+  const std::string& claim() const { return claim_; }
   ProofStep feed(std::span<const std::byte> bytes);
   Error interrupted() const;
 
  private:
   Token token_;
   ProofNonce nonce_;
+  std::function<Admission(const std::string&)> admit_;
+  std::string binding_;
+  std::string claim_;
   std::string received_;
   bool ended_ = false;
 };
@@ -65,6 +82,7 @@ class ClientProof {
   static Result<ClientProof> create(const Token& token);
   ClientProof(const Token& token, const ProofNonce& nonce) : token_(token), nonce_(nonce) {}  // for tests
 
+  void bind(std::string channel) { binding_ = std::move(channel); }  // Call it before feeding the greeting.
   ProofStep feed(std::span<const std::byte> bytes);
   Error interrupted() const;
 
@@ -76,6 +94,7 @@ class ClientProof {
   Token token_;
   ProofNonce nonce_;
   ProofNonce server_nonce_{};
+  std::string binding_;
   std::string received_;
   State state_ = State::greeting;
 };

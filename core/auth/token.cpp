@@ -3,11 +3,15 @@
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <stdexcept>
 
+#include "core/auth/claim.h"
 #include "core/auth/random.h"
 #include "core/os/fd.h"
 
@@ -48,7 +52,7 @@ Result<void> write_all(int fd, std::string_view text, const std::string& path) {
 Token::~Token() { OPENSSL_cleanse(bytes_.data(), bytes_.size()); }
 
 bool Token::operator==(const Token& other) const {
-  return CRYPTO_memcmp(bytes_.data(), other.bytes_.data(), kBytes) == 0;
+  return CRYPTO_memcmp(bytes_.data(), other.bytes_.data(), kBytes) == 0 && claim_ == other.claim_;
 }
 
 Result<Token> Token::random() {
@@ -61,6 +65,10 @@ Result<Token> Token::random() {
 Result<Token> Token::parse(std::string_view hex) {
   hex = trimmed(hex);
   Token token;
+  if (std::size_t end = hex.rfind(kClaimSeparator); end != hex.npos && Claim::parse(hex.substr(0, end))) {
+    token.claim_ = hex.substr(0, end);
+    hex.remove_prefix(end + 1);
+  }
   bool right = hex.size() == 2 * kBytes;
   for (std::size_t i = 0; right && i < kBytes; ++i) {
     int high = digit(hex[2 * i]), low = digit(hex[2 * i + 1]);
@@ -68,9 +76,23 @@ Result<Token> Token::parse(std::string_view hex) {
     token.bytes_[i] = static_cast<std::uint8_t>(high * 16 + low);
   }
   // The text itself is not shown: it may be the secret with a slip of the pen.
-  if (!right) return Error(ErrorKind::invalid_argument, "a cluster token must be 64 hexadecimal digits");
+  if (!right)
+    return Error(ErrorKind::invalid_argument,
+                 "a token must be 64 hexadecimal digits, or a line that `troupe user add` printed");
   return token;
 }
+
+Token Token::derive(std::string claim) const {
+  Token derived;
+  derived.claim_ = std::move(claim);
+  std::string message = "claim " + derived.claim_;
+  if (HMAC(EVP_sha256(), bytes_.data(), kBytes, reinterpret_cast<const unsigned char*>(message.data()),
+           message.size(), derived.bytes_.data(), nullptr) == nullptr)
+    throw std::runtime_error("HMAC-SHA256 is not available in this OpenSSL");
+  return derived;
+}
+
+std::string Token::text() const { return claim_.empty() ? hex() : claim_ + kClaimSeparator + hex(); }
 
 std::string Token::hex() const {
   constexpr char kDigits[] = "0123456789abcdef";
@@ -113,7 +135,9 @@ Result<Token> load_token(const std::string& path) {
   Result<Token> token = Token::parse({text, size});
   OPENSSL_cleanse(text, sizeof text);
   if (!token)
-    return bad_file(path, "does not contain a token of 64 hexadecimal digits; remove it or copy it again");
+    return bad_file(path,
+                    "does not contain a token of 64 hexadecimal digits or from `troupe user add`; remove it "
+                    "or copy it again");
   return token;
 }
 
@@ -121,7 +145,7 @@ Result<void> store_token(const std::string& path, const Token& token) {
   std::string temporary = path + ".XXXXXX";
   UniqueFd fd(::mkostemp(temporary.data(), O_CLOEXEC));  // mode 0600
   if (!fd) return system_error(errno, "creating the token file " + path);
-  Result<void> result = write_all(fd.get(), token.hex() + "\n", path);
+  Result<void> result = write_all(fd.get(), token.text() + "\n", path);
   // A link appears with all its content or not at all, and never replaces another file.
   if (result && ::link(temporary.c_str(), path.c_str()) != 0) {
     result = errno == EEXIST

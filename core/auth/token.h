@@ -1,5 +1,6 @@
-// The cluster token: a secret of 32 random bytes that every process of a cluster holds and proves to hold
-// (proof.h). Written as 64 hexadecimal digits, in a file that only its owner can read.
+// A secret of 32 bytes that a process proves to hold (proof.h). The cluster token is random, and is written
+// as 64 hexadecimal digits in a file that only its owner can read. The tokens of users and jobs are derived
+// from it, and their text begins with their claim (claim.h).
 //
 // A Token is a value; its memory is wiped when it is destroyed. Any thread.
 #pragma once
@@ -26,7 +27,12 @@ class Token {
   Token& operator=(const Token&) = default;
   ~Token();
 
-  std::string hex() const;
+  // The secret is HMAC-SHA256 of the claim under this token, so only this token's holders can compute it.
+  Token derive(std::string claim) const;
+  const std::string& claim() const { return claim_; }  // It is empty for the cluster token.
+
+  std::string text() const;  // parse() reads it.
+  std::string hex() const;   // The secret without the claim.
   std::span<const std::uint8_t, kBytes> bytes() const { return bytes_; }
   bool operator==(const Token& other) const;  // in constant time
 
@@ -34,6 +40,7 @@ class Token {
   Token() = default;
 
   std::array<std::uint8_t, kBytes> bytes_{};
+  std::string claim_;
 };
 
 // not_found when there is no file; invalid_argument when it is not a token, or others than its owner (this

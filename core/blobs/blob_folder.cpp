@@ -68,6 +68,11 @@ UniqueFd lock(const std::string& folder) {
 
 }  // namespace
 
+Result<std::string> blobs_path_of(const std::string& user) {
+  auto path = blobs_path();
+  return path && !user.empty() ? *path + "/users/" + user : path;
+}
+
 Result<std::string> blobs_path() {
   if (const char* given = std::getenv("TROUPE_BLOBS"); given != nullptr && *given != 0)
     return std::string(given);

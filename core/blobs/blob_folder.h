@@ -25,6 +25,8 @@ namespace troupe {
 
 // $TROUPE_BLOBS, else $TROUPE_HOME/blobs.
 Result<std::string> blobs_path();
+// The head keeps the blobs of each user in a store of their own. An empty name means the cluster token.
+Result<std::string> blobs_path_of(const std::string& user);
 
 class BlobFolder : public BlobStore {
  public:

@@ -1,7 +1,8 @@
 #include "core/blobs/blob_servant.h"
 
-#include <atomic>
 #include <ctime>
+#include <map>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -20,11 +21,16 @@ std::vector<std::string> strings(capnp::List<capnp::Text>::Reader from) {
 }
 
 // It looks at every file, so not after each name.
-void collect_now_and_then(const BlobFolder& folder) {
+void collect_now_and_then(const BlobFolder& folder, const std::string& user) {
   constexpr std::time_t kEvery = 3600;
-  static std::atomic<std::time_t> last{0};
-  if (std::time_t period = std::time(nullptr) / kEvery; last.exchange(period) != period)
-    (void)folder.collect({});
+  static std::mutex mutex;
+  static std::map<std::string, std::time_t> last;
+  std::time_t period = std::time(nullptr) / kEvery;
+  {
+    std::lock_guard lock(mutex);
+    if (std::exchange(last[user], period) == period) return;
+  }
+  (void)folder.collect({});
 }
 
 }  // namespace
@@ -32,12 +38,15 @@ void collect_now_and_then(const BlobFolder& folder) {
 // The folder, and the thread that uses it.
 class BlobServant::Store {
  public:
+  explicit Store(std::string user) : user_(std::move(user)) {}
+  const std::string& user() const { return user_; }
+
   // `work` gets the folder; its Error is the call's.
   template <class R>
   kj::Promise<R> run(std::function<Result<R>(BlobFolder&)> work) {
     auto done = background_.run<Result<R>>([this, work = std::move(work)]() -> Result<R> {
       if (!folder_) {
-        auto path = blobs_path();
+        auto path = blobs_path_of(user_);
         if (!path) return path.error();
         auto opened = BlobFolder::open(*path);
         if (!opened) return opened.error();
@@ -52,6 +61,7 @@ class BlobServant::Store {
   }
 
  private:
+  std::string user_;
   std::optional<BlobFolder> folder_;  // used by the thread alone
   Background background_;
 };
@@ -89,7 +99,7 @@ class BlobServant::UploadServant final : public wire::Upload::Server {
   std::shared_ptr<std::optional<BlobWriter>> writer_ = std::make_shared<std::optional<BlobWriter>>();
 };
 
-BlobServant::BlobServant() : store_(std::make_shared<Store>()) {}
+BlobServant::BlobServant(std::string user) : store_(std::make_shared<Store>(std::move(user))) {}
 BlobServant::~BlobServant() noexcept(false) = default;
 
 kj::Promise<void> BlobServant::missing(MissingContext context) {
@@ -138,12 +148,12 @@ kj::Promise<void> BlobServant::keep(KeepContext context) {
 kj::Promise<void> BlobServant::drop(DropContext context) {
   std::string name = context.getParams().getName();
   return store_
-      ->run<bool>([name](BlobFolder& folder) -> Result<bool> {
+      ->run<bool>([name, user = store_->user()](BlobFolder& folder) -> Result<bool> {
         auto all = folder.list("shared/" + name);
         if (!all) return all.error();
         for (const auto& [one, blob] : *all) (void)folder.unbind(one);
         (void)folder.unbind("shared/" + name);
-        collect_now_and_then(folder);
+        collect_now_and_then(folder, user);
         return true;
       })
       .ignoreResult();

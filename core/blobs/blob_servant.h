@@ -10,9 +10,9 @@
 
 namespace troupe {
 
-class BlobServant final : public wire::BlobStore::Server {
+class BlobServant : public wire::BlobStore::Server {
  public:
-  BlobServant();
+  explicit BlobServant(std::string user = "");  // As in blobs_path_of().
   ~BlobServant() noexcept(false);
   kj::Promise<void> missing(MissingContext context) override;
   kj::Promise<void> add(AddContext context) override;

@@ -58,7 +58,7 @@ std::vector<Address> some_nodes(ControlLoop& loop, wire::Door::Client& head) {
 bool fetch_from_node(ControlLoop& loop, const Address& node, const std::string& blob, const BlobFolder& to,
                      const std::function<bool()>& is_canceled) try {
   auto token = cluster_token(false);
-  if (!token) return false;
+  if (!token || !token->claim().empty()) return false;  // Only the head has the blobs of users.
   auto connection =
       loop.timer().timeoutAfter(kNodePatience, rpc_connect(loop, node, *token)).wait(loop.scope());
   auto store = connection->bootstrap().castAs<wire::NodeDoor>().blobsRequest().send().getStore();

@@ -20,8 +20,10 @@ struct Endpoint {
   std::string unix_path;
   std::string tcp_host;
   std::uint16_t tcp_port = 0;
-  std::uint16_t lane = 0;  // of the process
-  std::int32_t pid = 0;    // on its host
+  std::uint16_t lane = 0;   // of the process
+  std::int32_t pid = 0;     // on its host
+  std::string key = {};     // As in wire::Endpoint.
+  bool is_foreign = false;  // As in wire::Endpoint.
   bool operator==(const Endpoint&) const = default;
 };
 

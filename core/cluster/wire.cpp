@@ -23,6 +23,8 @@ Endpoint read_endpoint(wire::Endpoint::Reader from) {
   out.tcp_host = from.getTcpHost().cStr();
   out.tcp_port = from.getTcpPort();
   out.pid = from.getPid();
+  out.key = from.getKey().cStr();
+  out.is_foreign = from.getForeign();
   return out;
 }
 

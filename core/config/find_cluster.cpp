@@ -61,7 +61,8 @@ Result<Token> cluster_token(bool create) {
     auto token = Token::parse(hex);
     if (!token) {
       return Error(ErrorKind::invalid_argument,
-                   "TROUPE_TOKEN must be the 64 hexadecimal digits from the head's token file");
+                   "TROUPE_TOKEN must be the 64 hexadecimal digits from the head's token file, or a token "
+                   "from `troupe user add`");
     }
     return token;
   }

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <vector>
 
+#include "core/auth/tls_settings.h"
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "core/protocol/cluster.capnp.h"
@@ -107,13 +108,21 @@ class Search {
   std::size_t done_ = 0, failed_ = 0;
 };
 
+kj::Promise<kj::Own<RpcConnection>> adopt_tls_setting(kj::Promise<kj::Own<RpcConnection>> connecting) {
+  return connecting.then([](kj::Own<RpcConnection> head) {
+    if (head->peer().is_encrypted) require_tls();
+    return head;
+  });
+}
+
 }  // namespace
 
 kj::Promise<kj::Own<RpcConnection>> connect_to_head(ControlLoop& loop, ClusterLocation cluster) {
-  if (cluster.addresses.size() == 1) return rpc_connect(loop, cluster.addresses.front(), cluster.token);
+  if (cluster.addresses.size() == 1)
+    return adopt_tls_setting(rpc_connect(loop, cluster.addresses.front(), cluster.token));
   auto search = kj::heap<Search>(loop, std::move(cluster));
   auto found = search->run();
-  return found.attach(kj::mv(search));
+  return adopt_tls_setting(found.attach(kj::mv(search)));
 }
 
 kj::Promise<kj::Own<RpcConnection>> find_head(ControlLoop& loop, const std::optional<std::string>& head) {

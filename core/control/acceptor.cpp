@@ -12,7 +12,6 @@
 #include <cerrno>
 #include <cstring>
 
-#include "core/auth/proof.h"
 #include "core/control/address.h"
 #include "core/control/kj_error.h"
 #include "core/os/forked.h"
@@ -23,53 +22,7 @@ namespace {
 // When accept fails for want of descriptors or memory, trying again at once would spin.
 constexpr auto kPause = std::chrono::milliseconds(50);
 
-std::span<const std::byte> bytes_of(const std::string& text) { return std::as_bytes(std::span(text)); }
-
-kj::Promise<void> write_text(SocketStream& stream, const std::string& text) {
-  return stream.write(text.data(), text.size());
-}
-
-// Reads exactly `size` bytes; an early end is the proof's to name.
-template <class Proof>
-kj::Promise<std::string> read_text(SocketStream& stream, std::size_t size, Proof& proof) {
-  auto buffer = kj::heapArray<char>(size);
-  auto promise = stream.tryRead(buffer.begin(), size, size);
-  return promise.then([buffer = kj::mv(buffer), size, &proof](size_t got) -> std::string {
-    if (got < size) kj::throwFatalException(kj_exception(proof.interrupted()));
-    return std::string(buffer.begin(), size);
-  });
-}
-
-kj::Promise<void> outcome(SocketStream& stream, const ProofStep& step) {
-  auto sent = step.send.empty() ? kj::Promise<void>(kj::READY_NOW) : write_text(stream, step.send);
-  if (!step.error) return sent;
-  return sent.then([error = *step.error]() -> kj::Promise<void> { return kj_exception(error); });
-}
-
 }  // namespace
-
-kj::Promise<void> prove_to_client(SocketStream& stream, const Token& token) {
-  auto created = ServerProof::create(token);
-  if (!created) return kj_exception(created.error());
-  auto proof = kj::heap<ServerProof>(*created);
-  auto& p = *proof;
-  return write_text(stream, p.greeting())
-      .then([&stream, &p] { return read_text(stream, kProofAnswerBytes, p); })
-      .then([&stream, &p](std::string answer) { return outcome(stream, p.feed(bytes_of(answer))); })
-      .attach(kj::mv(proof));
-}
-
-kj::Promise<void> prove_to_server(SocketStream& stream, const Token& token) {
-  auto created = ClientProof::create(token);
-  if (!created) return kj_exception(created.error());
-  auto proof = kj::heap<ClientProof>(*created);
-  auto& p = *proof;
-  return read_text(stream, kProofGreetingBytes, p)
-      .then([&stream, &p](std::string greeting) { return outcome(stream, p.feed(bytes_of(greeting))); })
-      .then([&stream, &p] { return read_text(stream, kProofVerdictBytes, p); })
-      .then([&stream, &p](std::string verdict) { return outcome(stream, p.feed(bytes_of(verdict))); })
-      .attach(kj::mv(proof));
-}
 
 // Shared with Asio handlers that may outlive the acceptor.
 struct Acceptor::Watch : std::enable_shared_from_this<Watch> {
@@ -93,10 +46,11 @@ struct Acceptor::Watch : std::enable_shared_from_this<Watch> {
   Acceptor* owner;
 };
 
-Acceptor::Acceptor(ControlLoop& loop, UniqueFd listening, Token token, Handler on_peer)
+Acceptor::Acceptor(ControlLoop& loop, UniqueFd listening, Token token, Handler on_peer, ClaimCheck admits)
     : loop_(loop),
       token_(std::move(token)),
       on_peer_(std::move(on_peer)),
+      admits_(std::move(admits)),
       proofs_(*this),
       watch_(std::make_shared<Watch>(loop.io(), listening.release(), *this)) {
   keep_from_forks(watch_->listening.native_handle());
@@ -140,9 +94,11 @@ void Acceptor::accept_ready() {
 }
 
 void Acceptor::prove(UniqueFd fd) {
+  auto handshake = Handshake::as_server(fd.get(), token_, admits_);
+  if (!handshake) return refuse(handshake.error().message);
   ++unproven_;
   auto stream = kj::heap<SocketStream>(loop_, std::move(fd));
-  auto proved = prove_to_client(*stream, token_);
+  auto proved = stream->authenticate(std::move(*handshake));
   auto late = loop_.timer().afterDelay(kProofMs * kj::MILLISECONDS).then([]() -> kj::Promise<void> {
     return kj_exception(Error(ErrorKind::unauthenticated, "the peer did not authenticate in time"));
   });

@@ -24,7 +24,8 @@ class Acceptor final : private kj::TaskSet::ErrorHandler {
   static constexpr unsigned kMaxUnproven = 256;
   using Handler = std::function<void(kj::Own<SocketStream>)>;
 
-  Acceptor(ControlLoop& loop, UniqueFd listening, Token token, Handler on_peer);
+  // `admits` lets in holders of tokens that are derived from `token`. SocketStream::peer() names them.
+  Acceptor(ControlLoop& loop, UniqueFd listening, Token token, Handler on_peer, ClaimCheck admits = nullptr);
   ~Acceptor() noexcept(false);
 
  private:
@@ -37,14 +38,11 @@ class Acceptor final : private kj::TaskSet::ErrorHandler {
   ControlLoop& loop_;
   Token token_;
   Handler on_peer_;
+  ClaimCheck admits_;
   RateLimit refusals_{5};
   unsigned unproven_ = 0;
   kj::TaskSet proofs_;
   std::shared_ptr<Watch> watch_;
 };
-
-// Both halves of the proof over a stream; rejected with an Error of kind unauthenticated or unavailable.
-kj::Promise<void> prove_to_server(SocketStream& stream, const Token& token);
-kj::Promise<void> prove_to_client(SocketStream& stream, const Token& token);
 
 }  // namespace troupe

@@ -40,6 +40,7 @@ Result<SocketAddress> resolve(const Address& address) {
                       address.path, sizeof un.sun_path - 1));
     }
     std::memcpy(un.sun_path, address.path.data(), address.path.size());
+    if (address.is_abstract()) un.sun_path[0] = '\0';
     out.size = sizeof un;
     return out;
   }
@@ -120,7 +121,7 @@ Result<UniqueFd> listen_on(const Address& address, Address& bound) {
   if (!fd) return system_error(errno, "cannot create a socket");
   bound = address;
   if (address.is_unix()) {
-    if (!is_taken(*target)) ::unlink(address.path.c_str());
+    if (!address.is_abstract() && !is_taken(*target)) ::unlink(address.path.c_str());
   } else {
     int on = 1;
     ::setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
@@ -133,7 +134,7 @@ Result<UniqueFd> listen_on(const Address& address, Address& bound) {
     }
     return error;
   }
-  if (address.is_unix()) ::chmod(address.path.c_str(), 0600);
+  if (address.is_unix() && !address.is_abstract()) ::chmod(address.path.c_str(), 0600);
   if (::listen(fd.get(), kListenQueue) != 0) {
     return system_error(errno, "cannot listen on " + address.text());
   }

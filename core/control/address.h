@@ -15,6 +15,8 @@ struct Address {
   std::string path;
 
   bool is_unix() const { return !path.empty(); }
+  // A path that starts with '@' names a socket without a file, which every account can connect to.
+  bool is_abstract() const { return path.starts_with('@'); }
   std::string text() const;
 };
 

@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "core/auth/handshake.h"
 #include "core/auth/token.h"
 #include "core/control/address.h"
 #include "core/control/loop.h"
@@ -12,6 +13,6 @@ namespace troupe {
 
 // The first that answers. There is one at least.
 kj::Promise<kj::Own<SocketStream>> connect_to_any(ControlLoop& loop, std::vector<Address> addresses,
-                                                  const Token& token);
+                                                  const Token& token, ServerKind server = ServerKind::daemon);
 
 }  // namespace troupe

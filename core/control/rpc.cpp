@@ -9,26 +9,65 @@
 
 namespace troupe {
 
-RpcListener::RpcListener(ControlLoop& loop, UniqueFd listening, Token token,
-                         capnp::Capability::Client bootstrap)
-    : server_(kj::mv(bootstrap)),
-      acceptor_(loop, std::move(listening), std::move(token), [this](kj::Own<SocketStream> stream) {
-        stream->read_ahead();
-        server_.accept(kj::mv(stream));
-      }) {}
-
 namespace {
 
-kj::Own<kj::AsyncIoStream> reading_ahead(kj::Own<SocketStream> stream) {
-  stream->read_ahead();
-  return stream;
-}
+// A connection fails when its peer disconnects or is revoked, which needs no report.
+struct IgnoreConnectionFailures final : kj::TaskSet::ErrorHandler {
+  void taskFailed(kj::Exception&&) override {}
+};
 
 }  // namespace
 
+RpcListener::RpcListener(ControlLoop& loop, UniqueFd listening, Token token,
+                         capnp::Capability::Client bootstrap)
+    : RpcListener(
+          loop, std::move(listening), std::move(token),
+          [client = std::make_shared<capnp::Capability::Client>(kj::mv(bootstrap))](const PeerIdentity&) {
+            return *client;
+          },
+          nullptr) {}
+
+RpcListener::RpcListener(ControlLoop& loop, UniqueFd listening, Token token, Bootstrap bootstrap,
+                         ClaimCheck admits)
+    : loop_(loop),
+      bootstrap_(std::move(bootstrap)),
+      admits_(std::move(admits)),
+      on_failure_(kj::heap<IgnoreConnectionFailures>()),
+      connections_(*on_failure_),
+      acceptor_(
+          loop, std::move(listening), std::move(token),
+          [this](kj::Own<SocketStream> stream) { serve(kj::mv(stream)); }, admits_) {
+  if (admits_) connections_.add(drop_revoked_peers());
+}
+
+void RpcListener::serve(kj::Own<SocketStream> stream) {
+  PeerIdentity peer = stream->peer();
+  auto connection = kj::heap<RpcConnection>(kj::mv(stream), bootstrap_(peer), true);
+  auto ended = connection->on_disconnect();
+  ended = ended.attach(kj::mv(connection));
+  if (peer.claim.empty()) return connections_.add(kj::mv(ended));
+  auto entry = peers_.emplace(peers_.end());
+  entry->first = peer.claim;
+  connections_.add(
+      entry->second.wrap(kj::mv(ended)).attach(kj::defer([this, entry] { peers_.erase(entry); })));
+}
+
+kj::Promise<void> RpcListener::drop_revoked_peers() {
+  return loop_.timer().afterDelay(1 * kj::SECONDS).then([this] {
+    for (auto& [claim, canceler] : peers_) {
+      if (!admits_(claim)) canceler.cancel("the token is no longer valid");
+    }
+    return drop_revoked_peers();
+  });
+}
+
 RpcConnection::RpcConnection(kj::Own<SocketStream> stream, capnp::Capability::Client bootstrap,
                              bool server_side)
-    : RpcConnection(reading_ahead(kj::mv(stream)), kj::mv(bootstrap), server_side) {}
+    : RpcConnection(kj::Own<kj::AsyncIoStream>(kj::mv(stream)), kj::mv(bootstrap), server_side) {
+  auto& socket = static_cast<SocketStream&>(*stream_);
+  socket.read_ahead();
+  peer_ = socket.peer();
+}
 
 RpcConnection::RpcConnection(kj::Own<kj::AsyncIoStream> stream, capnp::Capability::Client bootstrap,
                              bool server_side)
@@ -72,16 +111,19 @@ kj::Promise<Addresses> look_up(ControlLoop& loop, const Address& address) {
   return paf.promise.attach(kj::mv(resolver));
 }
 
-kj::Promise<kj::Own<SocketStream>> connect_to(ControlLoop& loop, const Address& address, const Token& token) {
+kj::Promise<kj::Own<SocketStream>> connect_to(ControlLoop& loop, const Address& address, const Token& token,
+                                              ServerKind server) {
   auto started = start_connect(address);
   if (!started) return kj_exception(started.error());
   auto stream = kj::heap<SocketStream>(loop, std::move(*started));
   int fd = stream->descriptor();
   auto connected = stream->when_connected();
-  auto proved = connected.then([fd, address, token, &stream = *stream]() -> kj::Promise<void> {
+  auto proved = connected.then([fd, address, token, server, &stream = *stream]() -> kj::Promise<void> {
     auto result = connect_result(fd, address);
     if (!result) return kj_exception(result.error());
-    return prove_to_server(stream, token);
+    auto handshake = Handshake::as_client(fd, token, server);
+    if (!handshake) return kj_exception(handshake.error());
+    return stream.authenticate(std::move(*handshake));
   });
   return proved.then([stream = kj::mv(stream)]() mutable { return kj::mv(stream); });
 }
@@ -89,22 +131,22 @@ kj::Promise<kj::Own<SocketStream>> connect_to(ControlLoop& loop, const Address& 
 }  // namespace
 
 kj::Promise<kj::Own<SocketStream>> connect_to_any(ControlLoop& loop, std::vector<Address> addresses,
-                                                  const Token& token) {
+                                                  const Token& token, ServerKind server) {
   Address first = addresses.front();
-  auto attempt = connect_to(loop, first, token);
+  auto attempt = connect_to(loop, first, token, server);
   addresses.erase(addresses.begin());
   if (addresses.empty()) return attempt;
-  return attempt.catch_([&loop, token, rest = std::move(addresses)](
+  return attempt.catch_([&loop, token, server, rest = std::move(addresses)](
                             kj::Exception&& failure) -> kj::Promise<kj::Own<SocketStream>> {
     if (error_of(failure).kind != ErrorKind::unavailable) return kj::mv(failure);
-    return connect_to_any(loop, rest, token);
+    return connect_to_any(loop, rest, token, server);
   });
 }
 
 kj::Promise<kj::Own<SocketStream>> connect_authenticated(ControlLoop& loop, const Address& address,
-                                                         const Token& token) {
-  auto connected = look_up(loop, address).then([&loop, token](Addresses known) {
-    return connect_to_any(loop, std::move(known), token);
+                                                         const Token& token, ServerKind server) {
+  auto connected = look_up(loop, address).then([&loop, token, server](Addresses known) {
+    return connect_to_any(loop, std::move(known), token, server);
   });
   auto late = loop.timer()
                   .afterDelay((kConnectMs + kProofMs) * kj::MILLISECONDS)

@@ -7,22 +7,13 @@
 
 #include <capnp/rpc-twoparty.h>
 
+#include <list>
 #include <string>
 
 #include "core/control/acceptor.h"
 #include "core/control/address.h"
 
 namespace troupe {
-
-// Serves `bootstrap` to every peer that knows the token.
-class RpcListener {
- public:
-  RpcListener(ControlLoop& loop, UniqueFd listening, Token token, capnp::Capability::Client bootstrap);
-
- private:
-  capnp::TwoPartyServer server_;
-  Acceptor acceptor_;
-};
 
 // One connection to a server, or one side of an inherited socket pair.
 class RpcConnection {
@@ -36,17 +27,43 @@ class RpcConnection {
   // of what it gave fail as they should.
   capnp::Capability::Client bootstrap();
   kj::Promise<void> on_disconnect() { return client_.onDisconnect(); }
+  const PeerIdentity& peer() const { return peer_; }
 
  private:
+  PeerIdentity peer_;
   kj::Own<kj::AsyncIoStream> stream_;
   capnp::TwoPartyClient client_;
   kj::Maybe<capnp::Capability::Client> bootstrap_;
 };
 
+// Serves RPC to every peer that proves a token.
+class RpcListener {
+ public:
+  using Bootstrap = std::function<capnp::Capability::Client(const PeerIdentity&)>;
+
+  RpcListener(ControlLoop& loop, UniqueFd listening, Token token, capnp::Capability::Client bootstrap);
+  // Also serves the derived tokens that `admits` accepts, and disconnects them within a second when it no
+  // longer does.
+  RpcListener(ControlLoop& loop, UniqueFd listening, Token token, Bootstrap bootstrap, ClaimCheck admits);
+
+ private:
+  void serve(kj::Own<SocketStream> stream);
+  kj::Promise<void> drop_revoked_peers();
+
+  ControlLoop& loop_;
+  Bootstrap bootstrap_;
+  ClaimCheck admits_;
+  std::list<std::pair<std::string, kj::Canceler>> peers_;  // Those with a derived token.
+  kj::Own<kj::TaskSet::ErrorHandler> on_failure_;
+  kj::TaskSet connections_;
+  Acceptor acceptor_;
+};
+
 // Connects and proves; rejected with an Error (kj_error.h) of kind unavailable, unauthenticated or
 // invalid_argument.
 kj::Promise<kj::Own<SocketStream>> connect_authenticated(ControlLoop& loop, const Address& address,
-                                                         const Token& token);
+                                                         const Token& token,
+                                                         ServerKind server = ServerKind::daemon);
 kj::Promise<kj::Own<RpcConnection>> rpc_connect(ControlLoop& loop, const Address& address, const Token& token,
                                                 capnp::Capability::Client bootstrap = nullptr);
 

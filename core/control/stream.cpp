@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "core/control/kj_error.h"
 #include "core/os/forked.h"
 
 namespace troupe {
@@ -34,6 +35,7 @@ struct SocketStream::State : std::enable_shared_from_this<State> {
 
   asio::io_context& io;
   asio::generic::stream_protocol::socket socket;
+  std::unique_ptr<TlsSession> tls;
   bool closed = false;  // by the owner
   bool broken = false;  // by the peer or an error
   bool flush_posted = false;
@@ -67,7 +69,7 @@ struct SocketStream::State : std::enable_shared_from_this<State> {
   void flush() {
     while (!broken && unsent() > 0) {
       ssize_t n =
-          ::send(socket.native_handle(), pending.data() + sent, unsent(), MSG_NOSIGNAL | MSG_DONTWAIT);
+          SocketView(socket.native_handle(), tls.get()).send(pending.data() + sent, unsent(), MSG_DONTWAIT);
       if (n >= 0) {
         sent += static_cast<std::size_t>(n);
       } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
@@ -128,7 +130,9 @@ struct SocketStream::State : std::enable_shared_from_this<State> {
       message.msg_iovlen = 1;
       message.msg_control = control;
       message.msg_controllen = sizeof control;
-      ssize_t n = ::recvmsg(socket.native_handle(), &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+      ssize_t n = tls ? tls->receive(buffer, size, MSG_DONTWAIT)
+                      : ::recvmsg(socket.native_handle(), &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+      if (n >= 0 && tls) return n;
       if (n >= 0) {
         for (auto* c = CMSG_FIRSTHDR(&message); c != nullptr; c = CMSG_NXTHDR(&message, c)) {
           if (c->cmsg_level != SOL_SOCKET || c->cmsg_type != SCM_RIGHTS) continue;
@@ -194,12 +198,33 @@ kj::Promise<void> SocketStream::when_connected() {
   return kj::mv(paf.promise);
 }
 
+kj::Promise<void> SocketStream::authenticate(std::unique_ptr<Handshake> handshake) {
+  auto wait = handshake->advance();
+  if (!wait) return kj_exception(wait.error());
+  if (*wait == IoWait::none) {
+    peer_ = handshake->peer();
+    state_->tls = handshake->take_tls();
+    return kj::READY_NOW;
+  }
+  auto ready = *wait == IoWait::readable ? state_->when_readable() : when_connected();
+  return ready.then(
+      [this, handshake = std::move(handshake)]() mutable { return authenticate(std::move(handshake)); });
+}
+
 void SocketStream::read_ahead() { state_->ahead_enabled = true; }
 
 int SocketStream::descriptor() const { return const_cast<State&>(*state_).socket.native_handle(); }
 
+Socket SocketStream::release_socket() {
+  state_->flush();
+  KJ_REQUIRE(state_->unsent() == 0, "a stream with pending bytes cannot be released");
+  std::unique_ptr<TlsSession> tls = std::move(state_->tls);
+  return {release(), std::move(tls)};
+}
+
 UniqueFd SocketStream::release() {
   State& s = *state_;
+  KJ_REQUIRE(s.tls == nullptr, "an encrypted stream must be released with its session");
   s.flush();
   KJ_REQUIRE(s.unsent() == 0 && s.ahead_begin == s.ahead_end,
              "a stream with pending bytes cannot be released");

@@ -14,6 +14,7 @@
 #include <span>
 #include <vector>
 
+#include "core/auth/handshake.h"
 #include "core/control/loop.h"
 #include "core/os/fd.h"
 
@@ -30,10 +31,15 @@ class SocketStream final : public kj::AsyncIoStream {
   // Resolves when a connect that was started has ended, well or not.
   kj::Promise<void> when_connected();
 
+  // Runs the handshake before anything else is read or written. The stream then uses its TLS session, if any.
+  kj::Promise<void> authenticate(std::unique_ptr<Handshake> handshake);
+  const PeerIdentity& peer() const { return peer_; }
+
   void read_ahead();
   int descriptor() const;
   // Gives the socket back to the caller; nothing may be pending or read ahead.
-  UniqueFd release();
+  Socket release_socket();
+  UniqueFd release();  // The same for a stream without TLS.
 
   // Sends `bytes` with descriptors attached (Unix sockets only), after everything written before.
   void write_with_fds(std::span<const std::byte> bytes, std::span<const int> fds);
@@ -52,6 +58,7 @@ class SocketStream final : public kj::AsyncIoStream {
   kj::Promise<size_t> read_loop(char* buffer, size_t min_bytes, size_t max_bytes, size_t done);
 
   std::shared_ptr<State> state_;
+  PeerIdentity peer_;
 };
 
 }  // namespace troupe

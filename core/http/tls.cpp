@@ -44,7 +44,8 @@ std::time_t TlsIdentity::written() const {
   }, key{};
   bool are_there =
       ::stat(files_.certificate.c_str(), &certificate) == 0 && ::stat(files_.key.c_str(), &key) == 0;
-  return are_there ? std::max(certificate.st_mtime, key.st_mtime) : 0;
+  auto nanoseconds = [](const timespec& time) { return time.tv_sec * 1'000'000'000 + time.tv_nsec; };
+  return are_there ? std::max(nanoseconds(certificate.st_mtim), nanoseconds(key.st_mtim)) : 0;
 }
 
 bool TlsIdentity::is_outdated() const {

@@ -20,10 +20,10 @@ constexpr std::size_t kBytesPerTurn = 4u << 20;  // so that one busy link does n
 constexpr std::size_t kVectors = 64;
 }  // namespace
 
-TcpLink::TcpLink(UniqueFd socket, std::size_t backlog_limit)
+TcpLink::TcpLink(Socket socket, std::size_t backlog_limit)
     : socket_(std::move(socket)), backlog_limit_(backlog_limit) {}
 
-Result<std::unique_ptr<TcpLink>> TcpLink::open(UniqueFd socket, std::size_t backlog_limit,
+Result<std::unique_ptr<TcpLink>> TcpLink::open(Socket socket, std::size_t backlog_limit,
                                                std::span<const std::byte> already_read) {
   int flags = ::fcntl(socket.get(), F_GETFL);
   if (flags < 0 || ::fcntl(socket.get(), F_SETFL, flags | O_NONBLOCK) != 0) {
@@ -55,10 +55,7 @@ void TcpLink::flush() {
 void TcpLink::send() {
   while (!queue_.empty() && !closed_ && !write_failed_) {
     iovec parts[kVectors];
-    msghdr message{};
-    message.msg_iov = parts;
-    message.msg_iovlen = queue_.gather(parts, kVectors);
-    ssize_t n = ::sendmsg(socket_.get(), &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+    ssize_t n = socket_.view().send({parts, queue_.gather(parts, kVectors)}, MSG_DONTWAIT);
     if (n >= 0) {
       queue_.pop(static_cast<std::size_t>(n));
       blocked_ = false;
@@ -100,7 +97,7 @@ void TcpLink::fill() {
     if (depth_ != 0 && old.capacity() != 0) retired_.push_back(std::move(old));
   }
   ssize_t n;
-  do n = ::recv(socket_.get(), input_.end(), input_.room(), MSG_DONTWAIT);
+  do n = socket_.view().receive(input_.end(), input_.room(), MSG_DONTWAIT);
   while (n < 0 && errno == EINTR);
   if (n > 0) {
     input_.grow(static_cast<std::size_t>(n));

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "core/auth/socket.h"
 #include "core/base/error.h"
 #include "core/link/frame_buffer.h"
 #include "core/link/link.h"
@@ -25,7 +26,7 @@ class TcpLink final : public Link {
  public:
   // Takes a connected stream socket over and makes it non-blocking, without delay. `already_read`: what the
   // handshake has read beyond its own end.
-  static Result<std::unique_ptr<TcpLink>> open(UniqueFd socket, std::size_t backlog_limit = kDefaultBacklog,
+  static Result<std::unique_ptr<TcpLink>> open(Socket socket, std::size_t backlog_limit = kDefaultBacklog,
                                                std::span<const std::byte> already_read = {});
 
   std::byte* begin_frame(std::size_t size) override;
@@ -42,14 +43,14 @@ class TcpLink final : public Link {
   void close(const std::string& reason) override;
 
  private:
-  TcpLink(UniqueFd socket, std::size_t backlog_limit);
+  TcpLink(Socket socket, std::size_t backlog_limit);
   bool whole_frame();  // one lies in the buffer; checks its header
   void fill();         // one read
   void send();         // as much as the socket takes
   void write_failed(int error);
   void shut(std::string reason);
 
-  UniqueFd socket_;
+  Socket socket_;
   OutQueue queue_;
   std::size_t backlog_limit_;
   bool blocked_ = false;  // the socket took no more; it will tell when it does

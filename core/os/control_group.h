@@ -24,7 +24,6 @@ class ControlGroups {
   };
   std::vector<Memory> memory() const;  // of each group that has a limit
 
- private:
   struct Group {
     bool unified = false;  // version 2
     std::string folder;
@@ -32,6 +31,7 @@ class ControlGroups {
   // This process's and all above it, in each hierarchy with that controller.
   static std::vector<Group> with(const std::string& controller, const std::string& root);
 
+ private:
   std::vector<Group> cpu_, memory_;
 };
 

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -47,6 +48,7 @@ struct Child {
   bool new_group;
   int death_signal;
   pid_t parent;
+  const SpawnOptions* options;
   int report = -1;           // It is a pipe for `failure`, where the memory may not be shared after all.
   int failure[2] = {-1, 0};  // These are the step that failed and its errno.
 
@@ -66,8 +68,24 @@ struct Child {
     }
   }
 
+  void confine() {
+    for (const std::string& file : options->cgroups) {
+      int procs = ::open(file.c_str(), O_WRONLY | O_CLOEXEC);
+      if (procs < 0 || ::write(procs, "0", 1) != 1) fail(3);
+      ::close(procs);
+    }
+    if (!options->account) return;
+    constexpr unsigned kCloseOnExec = 1U << 2;  // CLOSE_RANGE_CLOEXEC covers descriptors that root inherited.
+    ::syscall(SYS_close_range, 3U, ~0U, kCloseOnExec);
+    if (!become_account(*options->account)) fail(4);
+  }
+
   [[noreturn]] void run() {
-    if (new_group) ::setpgid(0, 0);
+    confine();  // It comes first, because a change of the account clears the death signal.
+    if (options->new_session)
+      ::setsid();
+    else if (new_group)
+      ::setpgid(0, 0);
     if (death_signal != 0) {
       ::signal(death_signal, SIG_DFL);  // The parent may ignore it.
       ::prctl(PR_SET_PDEATHSIG, death_signal);
@@ -122,6 +140,15 @@ int status_field(const std::string& process, const std::string& name) {
   return 0;
 }
 
+std::string first_line_of_executable(const SpawnOptions& options) {
+  FileAccessAs as_owner(options.account);
+  UniqueFd file(::open(options.executable.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  char bytes[256];
+  ssize_t count = file ? ::read(file.get(), bytes, sizeof bytes) : 0;
+  std::string_view start(bytes, static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
+  return std::string(start.substr(0, start.find('\n')));
+}
+
 }  // namespace
 
 Result<pid_t> spawn_process(const SpawnOptions& options) {
@@ -138,7 +165,8 @@ Result<pid_t> spawn_process(const SpawnOptions& options) {
               3,
               options.new_group,
               options.death_signal,
-              ::getpid()};
+              ::getpid(),
+              &options};
   for (auto [from, to] : options.fds) child.first_free = std::max(child.first_free, to + 1);
   // Signals would run this process's handlers in the child, on memory that both share.
   sigset_t all, before;
@@ -154,12 +182,13 @@ Result<pid_t> spawn_process(const SpawnOptions& options) {
   if (message[0] < 0) return pid;
   ::waitpid(pid, nullptr, 0);
   const char* what[] = {"cannot pass file descriptors to ", "cannot enter the working directory of ",
-                        "cannot execute "};
-  std::string text = what[std::clamp(message[0], 0, 2)] + options.executable;
+                        "cannot execute ", "cannot join the cgroup for ",
+                        "cannot switch the Unix account for "};
+  std::string text = what[std::clamp(message[0], 0, 4)] + options.executable;
   if (message[0] == 1) text += " (" + options.directory + ")";
   // For a script, ENOENT may be about its interpreter.
-  if (std::string line; message[0] == 2 && message[1] == ENOENT &&
-                        std::getline(std::ifstream(options.executable), line) && line.starts_with("#!"))
+  if (std::string line = message[0] == 2 && message[1] == ENOENT ? first_line_of_executable(options) : "";
+      line.starts_with("#!"))
     text += line.ends_with('\r')
                 ? ", whose #! line ends with a carriage return (convert it to Unix line endings)"
                 : fmt::format(" with the interpreter in its first line ({})", line);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/base/error.h"
+#include "core/os/account.h"
 
 namespace troupe {
 
@@ -20,7 +21,11 @@ struct SpawnOptions {
   std::string directory;                 // empty: this process's own
   std::vector<std::pair<int, int>> fds;  // from → to, besides 0, 1 and 2; all others must be close-on-exec
   bool new_group = true;
-  int death_signal = 0;  // sent to it when the starting thread ends
+  int death_signal = 0;      // sent to it when the starting thread ends
+  bool new_session = false;  // It gets a new group too, and loses this process's terminal.
+  // It enters its directory and executes its program as this account. That requires root.
+  std::optional<Account> account = {};
+  std::vector<std::string> cgroups = {};  // The cgroup.procs files of the groups that it joins.
 };
 
 // Starts it without copying this process's memory. Errors tell whether the process or its program could not

@@ -19,6 +19,16 @@ struct NodeInfo {
   runsJobs @8 :Bool;        # Its agent is a TaskAgent (jobs.capnp).
   expiresUnixMs @9 :Int64;  # The time at which the node must shut down, or 0.
   gpuDistances @10 :Data;   # Mirrors gcs::GpuLinks (gcs/placement/gpu_links.h). It is empty if they are unknown.
+  supportsUsers @11 :Bool;  # It honors Owner.
+  usersObjectsPath @12 :Text;  # The socket of the object stores of users.
+  isolationProblem @13 :Text;  # Explains how the node fails to separate the jobs of users, or is empty.
+}
+
+struct Owner {
+  # The user for whom a node runs a job. The jobs of the cluster token have none.
+  user @0 :Text;
+  account @1 :Text;         # A Unix account: NAME, UID or UID:GID.
+  claim @2 :Text;           # The node derives the job's token from it (core/auth/claim.h).
 }
 
 struct NodeFault {
@@ -67,6 +77,7 @@ struct JobInfo {
   pid @8 :Int32;
   release @9 :Release;
   manifest @10 :ProgramManifest;  # null: the nodes run `executable` as it is installed there
+  owner @11 :Text;          # The head sets it to the authenticated user. It is empty for the cluster token.
 }
 
 enum JournalPlace { node @0; shared @1; store @2; }
@@ -119,6 +130,7 @@ struct Gang {
   endsWithActors @12 :Bool; # with the last of those that were spawned into it
   topology @13 :TopologyRequest;
   excludedNodes @14 :List(Text);
+  user @15 :Text;           # As JobInfo.owner.
 }
 enum GangPhase { waiting @0; placed @1; leaving @2; }
 struct GangState {
@@ -135,6 +147,8 @@ struct ActorSpec {
   args @2 :Data;            # the constructor's arguments
   options @3 :ActorOptions;
   owner @4 :UInt64;         # owning actor, 0: the driver
+  user @5 :Text;            # As JobInfo.owner.
+  queue @6 :Text;           # The head sets it if the actor's resources count toward a queue without a gang.
 }
 
 struct Spawned {
@@ -196,7 +210,7 @@ interface Membership {
 }
 
 interface Agent {
-  startJob @0 (info :JobInfo, startedUnixMs :Int64, driverExited :Bool) -> ();
+  startJob @0 (info :JobInfo, startedUnixMs :Int64, driverExited :Bool, owner :Owner) -> ();
   place @1 (placements :List(Placement)) -> ();   # outcomes come as events
   destroy @2 (actors :List(Incarnation)) -> ();   # idempotent; own processes are killed with their group
   endJob @3 (job :UInt64) -> ();                  # kills every process of the job
@@ -306,6 +320,7 @@ struct NodeView {
   objectsPath @12 :Text; objectsPort @13 :UInt16;  # as in NodeInfo
   faults @14 :List(NodeFault);
   closed @15 :Bool;         # It is draining or out of service.
+  usersObjectsPath @16 :Text;  # As in NodeInfo.
 }
 struct JobView {
   job @0 :UInt64; name @1 :Text; phase @2 :Text; pid @3 :Int32; hostId @4 :Text;
@@ -322,6 +337,9 @@ struct ClusterView {
   pending @7 :UInt32; starting @8 :UInt32; alive @9 :UInt32; restarting @10 :UInt32; dead @11 :UInt32;
   warnings @12 :List(Text);     # infeasible actors, quarantined records, a store that is away
   storeAwaySince @13 :Int64;    # Unix seconds; 0: it is ready
+  encrypted @14 :Bool;          # The head requires TLS.
+  users @15 :UInt32;            # Those who are not revoked.
+  isolationProblems @16 :List(Text);  # Of the nodes, if the cluster has users. They are among the warnings too.
 }
 
 struct Queue {
@@ -329,6 +347,8 @@ struct Queue {
   quota @3 :List(Common.Amount); limit @4 :List(Common.Amount); borrows @5 :Bool = true;
   forbidden @6 :List(Text);  # The resources whose limit is 0.
   defaultTimeLimitMs @7 :Int64; maxTimeLimitMs @8 :Int64;  # Of batch jobs. With 0, the parent's value applies.
+  members @9 :List(Text);    # If it is null, the queue does not restrict who may use it.
+  maxPriority @10 :Int32;    # For users who are not administrators.
 }
 struct QueueView {
   queue @0 :Queue; waiting @1 :UInt32; running @2 :UInt32;  # gangs in it and below it

@@ -33,6 +33,8 @@ struct Endpoint {
   tcpPort @5 :UInt16;
   lane @6 :UInt16;          # the lane of the process that holds the actor
   pid @7 :Int32;            # on its host
+  key @8 :Text;             # The token that opens its links. If it is empty, the cluster token does.
+  foreign @9 :Bool;         # It belongs to another user than the caller, so the two share no object store.
 }
 
 enum Isolation { process @0; light @1; }

@@ -23,5 +23,5 @@ struct FleetView {
 interface FleetAdmin extends(Cluster.Admin) {
   # What Head.admin gives.
   fleet @0 () -> (fleet :FleetView);
-  dashboard @1 () -> (port :UInt16);  # on loopback of the head's machine; 0: there is none
+  dashboard @1 () -> (port :UInt16, url :Text);  # Port 0: there is none. Without a URL, it is HTTP on loopback.
 }

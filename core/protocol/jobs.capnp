@@ -40,6 +40,7 @@ struct JobSpec {
   arrayLimit @20 :UInt32;             # The maximum number of the array's jobs that run at once, or 0.
   interactive @21 :Bool;              # The job holds its resources for as long as a command is attached to it.
   topology @22 :Cluster.TopologyRequest;
+  owner @23 :Text;                    # As in Cluster.JobInfo.
 }
 
 enum BatchState { waiting @0; running @1; stopping @2; succeeded @3; failed @4; stopped @5; }
@@ -163,6 +164,7 @@ struct Task {
   masterPort @7 :UInt16;       # If it is 0 and the launch is not `once`, the node reserves a port and reports it.
   agentTimeoutMs @8 :Int64;    # The supervisor stops the command after this time without a node agent.
   appendsOutput @9 :Bool;      # An earlier attempt has started this rank, so its output files are not truncated.
+  owner @10 :Cluster.Owner;
 }
 
 struct TaskStatus {
@@ -194,6 +196,8 @@ interface TaskMembership extends(Telemetry.ObservedMembership) {
   # after each join. `closed` says that the node is shutting down and starts no more tasks.
   reportFaults @1 (faults :List(Cluster.NodeFault)) -> ();
   # Returns when the faults are durable. It is idempotent.
+  checkClaim @2 (claim :Text) -> (isValid :Bool, mayRun :Bool);
+  # Tells whether the token of a user or a job is still valid, and whether its holder may run programs.
 }
 
 # The records of the control store. A record with a later version is moved to the quarantine.

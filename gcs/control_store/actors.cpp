@@ -46,7 +46,7 @@ bool ControlStore::advance(ActorRecord& record, Trigger trigger, Actions& out) {
   if (next->to != ActorPhase::alive) record.endpoint = nullptr;
   if (next->effects & kPersist) persist(record, out);
   if (next->effects & kBury) {
-    auto named = names_.find(record.spec->name);
+    auto named = names_.find(record.spec->full_name());
     if (named != names_.end() && named->second == record.spec->actor) names_.erase(named);
     placement_.cancel(record.spec->actor);
     if (!record.node) withdraw(record);
@@ -204,6 +204,7 @@ void ControlStore::enqueue(ActorRecord& record) {
   Seat seat = record.spec->seat;
   const GangRecord* gang = this->gang(seat.gang);
   seat.queued = seat.elsewhere && gang != nullptr && node.empty() && !record.spec->resources.empty();
+  seat.queued |= !record.spec->queue.empty();
   placement_.wait(record.spec->actor, record.spec->resources, node, record.avoided, seat,
                   excluded_nodes(record));
   if (seat.queued) beyond_.push_back(record.spec->actor);

@@ -28,6 +28,7 @@ GangPtr gang_spec_of(GangId id, const JobSpec& spec, bool overran) {
   demand.preemptible = spec.preemptible;
   demand.notice = spec.grace + kTimeToReport;
   demand.topology = spec.topology;
+  demand.user = spec.owner;
   gang->name = "job " + to_string(job_of_gang(id));
   gang->detached = true;
   return gang;
@@ -69,7 +70,7 @@ void ControlStore::kill_batch_job(const JobEnd& e, Actions& out) {
   auto selected = batch_.select({.ids = {e.job}});
   std::vector<JobId> ids;
   for (const BatchJob* job : *selected) ids.push_back(job->id);
-  for (JobId id : ids) (void)batch_.kill(id, now_);
+  for (JobId id : ids) (void)batch_.kill(id, e.reason, now_);
   reply(e.request, Done{"job " + to_string(e.job)}, turn_, out);
 }
 
@@ -117,6 +118,13 @@ void ControlStore::carry_out(StopTask& effect, Actions& out) {
   if (job == nullptr || !job->runner) return out.push_back({turn_, effect});
   if (auto gang = gangs_.find(job->gang); gang != gangs_.end())
     warn_gang(gang->second, effect.grace + kTimeToReport, "its job is being stopped", out);
+}
+
+const std::string* ControlStore::owner_of(JobId id) const {
+  if (const JobRecord* found = job(id)) return &found->info.owner;
+  const BatchJob* found = batch_.job(id);
+  const Submission* submission = batch_.submission(found != nullptr ? found->submission : id);
+  return submission != nullptr ? &submission->spec.owner : nullptr;
 }
 
 const BatchJob* ControlStore::batch_job_of(GangId gang) const {

@@ -1,18 +1,26 @@
-// Actors of a submitted job that want more than it has reserved: further demand in its queue.
+// Actors of a submitted job that want more than it has reserved: further demand in its queue. The
+// actors that users start outside of a submitted job wait in a queue in the same way.
 #include <utility>
 
+#include "core/base/labels.h"
 #include "gcs/control_store/control_store.h"
 
 namespace troupe::gcs {
 
-void ControlStore::submit(ActorRecord& record, const GangRecord& of) {
+void ControlStore::submit(ActorRecord& record, const GangRecord* of) {
   Demand demand;
   demand.id = {record.spec->actor.value};  // no gang has it: they are numbered together
   demand.bundles = {record.spec->resources};
-  demand.queue = of.spec->demand.queue;
-  demand.priority = of.spec->demand.priority;
-  demand.preemptible = of.spec->demand.preemptible;
-  demand.notice = of.spec->demand.notice;
+  if (const std::string& node = record.home.empty() ? record.spec->node : record.home; !node.empty())
+    demand.bundles.front().set_units(name_label(node), Resources::kOne);
+  demand.queue = record.spec->queue;
+  demand.user = record.spec->user;
+  if (of != nullptr) {
+    demand.queue = of->spec->demand.queue;
+    demand.priority = of->spec->demand.priority;
+    demand.preemptible = of->spec->demand.preemptible;
+    demand.notice = of->spec->demand.notice;
+  }
   demand.submitted = now_;
   scheduler_.submit(std::move(demand), now_);
   scheduler_.exclude({record.spec->actor.value}, excluded_nodes(record));
@@ -27,8 +35,9 @@ void ControlStore::submit_beyond(Actions& out) {
   for (ActorId id : std::exchange(beyond_, {})) {
     auto at = actors_.find(id);
     if (at == actors_.end() || !placement_.waits(id) || at->second.queued) continue;
-    if (const GangRecord* of = gang(at->second.spec->seat.gang))
-      submit(at->second, *of);
+    if (const GangRecord* of = gang(at->second.spec->seat.gang);
+        of != nullptr || !at->second.spec->queue.empty())
+      submit(at->second, of);
     else
       enqueue(at->second);  // as if it had never had one
   }

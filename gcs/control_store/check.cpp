@@ -17,7 +17,7 @@ std::string ControlStore::check_gangs(const std::map<GangId, std::uint32_t>& mem
       if (!record.removed && batch_job_of(id) == nullptr) return who() + "has no job";
       continue;
     }
-    if (!record.removed && !record.spec->name.empty() && named_gang(record.spec->name) != id)
+    if (!record.removed && !record.spec->name.empty() && named_gang(record.spec->full_name()) != id)
       return who() + "is not found by its name";
     if (record.removed && record.actors.empty() && placement_.bundles().live(id) == 0)
       return who() + "was removed and is kept";
@@ -63,7 +63,8 @@ std::string ControlStore::check() const {
     if (is_beyond && !ending_ && !record.queued) return who() + "waits but is not queued for scheduling";
     if (record.infeasible && !queued) return who() + "is infeasible but does not wait";
     if (backs_off && wakes_.count({record.wake_at, id}) == 0) return who() + "has lost its backoff timer";
-    if (record.phase != ActorPhase::dead && !record.spec->name.empty() && named(record.spec->name) != id) {
+    if (record.phase != ActorPhase::dead && !record.spec->name.empty() &&
+        named(record.spec->full_name()) != id) {
       return who() + "has lost its name";
     }
     if (record.phase == ActorPhase::dead && !record.children.empty())

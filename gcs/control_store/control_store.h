@@ -72,6 +72,8 @@ class ControlStore {
   const std::optional<QueueTree>& queues() const { return queues_; }  // as they were given
   const std::map<std::uint64_t, Instance>& instances() const { return instances_; }
   const JobTable& batch() const { return batch_; }
+  // Returns the owner of a driver's job, a batch job or an array, or null if the ID is unknown.
+  const std::string* owner_of(JobId id) const;
   std::string reason_of(const BatchJob& job, Time now) const;  // Returns why it waits, or how it ended.
   Time required_lifetime(GangId gang) const;                   // Returns how long its nodes must last, or 0.
   std::set<std::string> missing_nodes() const;                 // Returns the lost nodes that jobs wait for.
@@ -240,7 +242,7 @@ class ControlStore {
   void move_out(ActorRecord& record, const std::string& why, Actions& out);
   void gang_left(GangId id, Actions& out);  // if nobody is in it any more
   // Actors of a submitted job that its gang has no room for: each is a gang of its own to the scheduler.
-  void submit(ActorRecord& record, const GangRecord& of);
+  void submit(ActorRecord& record, const GangRecord* of);  // Without a gang, the actor has its own queue.
   void submit_beyond(Actions& out);
   void withdraw(ActorRecord& record);
   void place_alone(const Start& start, Actions& out);

@@ -98,7 +98,7 @@ void ControlStore::on(GangCreate& e, Actions& out) {
   if (const GangRecord* known = gang(id)) return reply(e.request, state_of(*known), turn_, out);
   if (auto ok = check_spec(spec); !ok) return reply(e.request, ok.error(), turn_, out);
   if (auto ok = scheduler_.check_demand(spec.demand); !ok) return reply(e.request, ok.error(), turn_, out);
-  if (GangId taken = spec.name.empty() ? GangId{} : named_gang(spec.name)) {
+  if (GangId taken = spec.name.empty() ? GangId{} : named_gang(spec.full_name())) {
     if (spec.get_or_create) return reply(e.request, state_of(gangs_.at(taken)), turn_, out);
     return refuse(ErrorKind::already_exists, fmt::format("a gang named {} already exists", spec.name));
   }
@@ -112,7 +112,7 @@ void ControlStore::on(GangCreate& e, Actions& out) {
   record.job = from->second.job;
   record.submitted = now_;
   record.infeasible = true;  // until it was judged
-  if (!spec.name.empty()) gang_names_[spec.name] = id;
+  if (!spec.name.empty()) gang_names_[spec.full_name()] = id;
   placement_.add_gang(id, spec.demand.bundles);
   judge_new(record, out);
   persist(Table::gangs, id.value, out);
@@ -151,7 +151,7 @@ void ControlStore::remove_gang(GangId id, const std::string& why, Actions& out) 
   if (at == gangs_.end() || at->second.removed) return;
   GangRecord& record = at->second;
   record.removed = true;
-  if (!record.spec->name.empty() && !job_of_gang(id)) gang_names_.erase(record.spec->name);
+  if (!record.spec->name.empty() && !job_of_gang(id)) gang_names_.erase(record.spec->full_name());
   persist(Table::gangs, id.value, out);
   placement_.close_gang(id);
   for (const GangRecord::Waiter& waiter : std::exchange(record.waiters, {}))

@@ -204,7 +204,7 @@ void ControlStore::report_task(const TaskStatus& status, Actions& out) {
   bool has_exited = status.cause == AttemptCause::exited;
   std::uint64_t version = failures_.suspects_version();
   if (has_exited && status.status != 0 && job->history.back().cause == AttemptCause::none)
-    failures_.failed(submission, status.key.job, nodes[status.key.rank]);
+    failures_.failed(submission, status.key.job, nodes[status.key.rank], *owner_of(status.key.job));
   batch_.report(status, now_);
   job = batch_.job(status.key.job);
   if (has_exited && job != nullptr && job->state == BatchState::succeeded) {

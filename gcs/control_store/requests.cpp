@@ -94,7 +94,7 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
     owner = &at->second;
   }
   if (!spec->name.empty()) {
-    auto taken = names_.find(spec->name);
+    auto taken = names_.find(spec->full_name());
     if (taken != names_.end()) {
       const ActorRecord& holder = actors_.at(taken->second);
       after = std::max(after, holder.written);
@@ -103,7 +103,7 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
                                                          to_string(taken->second) + " of class " +
                                                          holder.spec->class_name)};
     }
-    names_.emplace(spec->name, id);
+    names_.emplace(spec->full_name(), id);
   }
   ActorRecord& record = actors_[id];
   record.spec = std::move(spec);
@@ -245,6 +245,9 @@ std::string ControlStore::waiting_reason(const ActorRecord& record) const {
   const GangRecord* gang = this->gang(record.spec->seat.gang);
   bool waits_with_gang = gang != nullptr && gang->phase == GangPhase::waiting && !record.spec->seat.elsewhere;
   if (waits_with_gang && placement_.waits(record.spec->actor)) return state_of(*gang).waiting;
+  bool waits_in_queue = record.queued && !record.spec->queue.empty() && !record.infeasible;
+  if (waits_in_queue && placement_.waits(record.spec->actor))
+    return scheduler_.reason({record.spec->actor.value});
   if (placement_.waits(record.spec->actor)) return placement_.reason(record.spec->actor);
   if (record.phase != ActorPhase::restarting) return {};
   if (record.node) return "waiting for its previous process to exit";

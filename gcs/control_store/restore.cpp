@@ -133,9 +133,10 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
     gang->second.actors.add(record);
   if (leased) hold_lease(record, stored);
   const GangRecord* of = gang(record.spec->seat.gang);
-  if (leased && of != nullptr && record.spec->seat.elsewhere && record.bundle == kAnyBundle &&
-      record.spec->node.empty() && !record.spec->resources.empty()) {
-    submit(record, *of);
+  bool is_beyond_gang = of != nullptr && record.spec->seat.elsewhere && record.spec->node.empty() &&
+                        !record.spec->resources.empty();
+  if (leased && record.bundle == kAnyBundle && (is_beyond_gang || !record.spec->queue.empty())) {
+    submit(record, of);
     scheduler_.started({id.value}, {{record.node, record.gpus}}, now_);
   }
   if (dead) return;
@@ -163,7 +164,7 @@ void ControlStore::restore_gang(StoredGang& stored) {
   nodes_changed_ = true;
   record.removed = stored.removed;
   if (!record.removed && !stored.spec->name.empty() && !job_of_gang(demand.id))
-    gang_names_[stored.spec->name] = demand.id;
+    gang_names_[stored.spec->full_name()] = demand.id;
   if (record.infeasible) return;  // until it is judged
   record.phase = GangPhase::placed;
   if (record.removed) return placement_.close_gang(demand.id);
@@ -317,7 +318,7 @@ void ControlStore::give_names(const Snapshot& snapshot, Restored& found, Actions
     ActorId id = stored.spec->actor;
     auto at = actors_.find(id);
     if (stored.spec->name.empty() || at == actors_.end() || at->second.phase == ActorPhase::dead) continue;
-    auto [holder, first] = names_.emplace(stored.spec->name, id);
+    auto [holder, first] = names_.emplace(stored.spec->full_name(), id);
     if (first) continue;
     std::string wrong = "its name " + stored.spec->name + " belongs to actor " + to_string(holder->second);
     found.dangling.push_back({id, wrong, "it was terminated", false});

@@ -53,6 +53,9 @@ struct NodeInfo {
   bool runs_jobs = false;
   Time expires = 0;                              // The time at which it must shut down, or 0.
   std::vector<std::uint8_t> gpu_distances = {};  // See GpuLinks.
+  bool supports_users = false;
+  std::string users_objects_path = {};
+  std::string isolation_problem = {};
 };
 
 // Mirrors wire::NodeFault.
@@ -84,7 +87,13 @@ struct JobInfo {
   std::string host_id;
   std::int32_t pid = 0;
   ProgramManifest manifest = {};
+  std::string owner = {};  // A user, or empty for the cluster token.
 };
+
+// Each user has their own names for actors and gangs. Others write such a name as "~USER/NAME".
+inline std::string qualified_name(const std::string& user, const std::string& name) {
+  return user.empty() || name.empty() ? name : "~" + user + "/" + name;
+}
 
 struct ActorSpec {
   ActorId actor;
@@ -104,6 +113,10 @@ struct ActorSpec {
   Seat seat;            // in a gang
   std::optional<Durability> durability;
   std::uint16_t threads = 0;  // As in wire::ActorOptions.
+  std::string user = {};      // As in wire::ActorSpec.
+  std::string queue = {};     // As in wire::ActorSpec.
+
+  std::string full_name() const { return qualified_name(user, name); }
   bool operator==(const ActorSpec&) const = default;
 };
 using SpecPtr = std::shared_ptr<const ActorSpec>;
@@ -128,6 +141,8 @@ struct GangSpec {
   bool get_or_create = false;
   bool ends_with_actors = false;  // when the last one that belongs to it has ended
   std::vector<std::string> excluded_nodes = {};
+
+  std::string full_name() const { return qualified_name(demand.user, name); }
 };
 using GangPtr = std::shared_ptr<const GangSpec>;
 

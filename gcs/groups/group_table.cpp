@@ -181,6 +181,11 @@ std::vector<GroupRank> GroupTable::ranks_of(GroupId group, std::uint64_t generat
                                                                     : std::vector<GroupRank>();
 }
 
+std::vector<ActorId> GroupTable::members_of(GroupId group) const {
+  auto at = groups_.find(group);
+  return at != groups_.end() ? at->second.members : std::vector<ActorId>();
+}
+
 void GroupTable::leave(GroupId id, ActorId actor, std::uint32_t incarnation, GroupActions& out) {
   auto at = groups_.find(id);
   if (at == groups_.end()) return;

@@ -101,6 +101,7 @@ class GroupTable {
 
   // Returns the ranks of this generation, or none if it is not the current one.
   std::vector<GroupRank> ranks_of(GroupId group, std::uint64_t generation) const;
+  std::vector<ActorId> members_of(GroupId group) const;
   std::size_t size() const { return groups_.size(); }
 
  private:

@@ -32,17 +32,18 @@ JobId job_target(const std::string& target) {
 const ActorRecord* last_named(const ControlStore& core, const std::string& name) {
   const ActorRecord* last = nullptr;
   for (const auto& [id, record] : core.actors()) {
-    if (name.empty() || record.spec->name != name) continue;
+    if (name.empty() || record.spec->full_name() != name) continue;
     if (last == nullptr || std::pair(record.written, id) > std::pair(last->written, last->spec->actor))
       last = &record;
   }
   return last;
 }
 
-ActorId actor_target(const ControlStore& core, const std::string& target, bool may_have_ended = false) {
-  if (ActorId named = core.named(target)) return named;
+ActorId actor_target(const ControlStore& core, const std::string& target, const std::string& key,
+                     bool may_have_ended) {
+  if (ActorId named = core.named(key)) return named;
   if (ActorId id = parse_actor_id(target)) return id;
-  if (const ActorRecord* ended = last_named(core, target)) {
+  if (const ActorRecord* ended = last_named(core, key)) {
     if (may_have_ended) return ended->spec->actor;
     fail(ErrorKind::not_found,
          fmt::format("no live actor is named {}; `troupe events` shows how the last one exited", target));
@@ -53,8 +54,24 @@ ActorId actor_target(const ControlStore& core, const std::string& target, bool m
 
 }  // namespace
 
+const ActorRecord& AdminServant::find_actor(const std::string& target, Access needed,
+                                            bool may_have_ended) const {
+  const ControlStore& core = head().core();
+  const ActorRecord* record = core.actor(actor_target(core, target, actor_key(target), may_have_ended));
+  if (record == nullptr) fail(ErrorKind::not_found, fmt::format("actor {} not found", target));
+  require(needed, *record);
+  return *record;
+}
+
+void AdminServant::view_job_for_caller(JobId id, wire::JobView::Builder to) const {
+  view_job(head().core(), id, to, head().now());
+  const BatchJob* job = head().core().batch().job(id);
+  if (job != nullptr && job->starts > 0 && !may(Access::read, id))
+    to.setReason(job->is_finished() ? to_string(job->state) : "");
+}
+
 kj::Promise<void> AdminServant::status(StatusContext context) {
-  view_cluster(head(), context.getResults().initCluster());
+  view_cluster(head(), visibility(), context.getResults().initCluster());
   return kj::READY_NOW;
 }
 
@@ -67,7 +84,7 @@ kj::Promise<void> AdminServant::jobs(JobsContext context) {
   std::vector<JobId> jobs = listed_jobs(head().core());
   auto list = context.getResults().initJobs(static_cast<unsigned>(jobs.size()));
   unsigned i = 0;
-  for (JobId id : jobs) view_job(head().core(), id, list[i++], head().now());
+  for (JobId id : jobs) view_job_for_caller(id, list[i++]);
   return kj::READY_NOW;
 }
 
@@ -77,7 +94,7 @@ kj::Promise<void> AdminServant::actors(ActorsContext context) {
   JobId job{params.getJob()};
   std::vector<const ActorRecord*> all;
   for (const auto& [id, record] : head().core().actors()) {
-    if (!job || record.job == job) all.push_back(&record);
+    if ((!job || record.job == job) && may(Access::read, record)) all.push_back(&record);
   }
   std::size_t limit =
       params.getLimit() == 0 ? all.size() : std::min<std::size_t>(params.getLimit(), all.size());
@@ -87,7 +104,7 @@ kj::Promise<void> AdminServant::actors(ActorsContext context) {
                       return dead_a != dead_b ? dead_b : a->spec->actor < b->spec->actor;
                     });
   auto list = context.getResults().initActors(static_cast<unsigned>(limit));
-  for (unsigned i = 0; i < limit; ++i) view_actor(head().core(), *all[i], list[i]);
+  for (unsigned i = 0; i < limit; ++i) view_actor(head().core(), *all[i], caller().user, list[i]);
   context.getResults().setTotal(static_cast<std::uint32_t>(all.size()));
   return kj::READY_NOW;
 }
@@ -97,12 +114,19 @@ kj::Promise<void> AdminServant::kill(KillContext context) {
   std::string target = text(params.getTarget());
   bool no_restart = params.getNoRestart();
   auto make = [&](RequestId request) -> Event {
-    if (target.rfind("job:", 0) == 0) return JobEnd{request, job_target(target), "it was killed"};
-    if (target.rfind("node:", 0) == 0) return NodeRemove{request, target.substr(5)};
-    return Kill{request, actor_target(head().core(), target), no_restart};
+    if (target.starts_with("job:")) {
+      require(Access::own, job_target(target));
+      return JobEnd{request, job_target(target),
+                    caller().has_cluster_token() ? "it was killed" : "it was killed by " + caller().user};
+    }
+    if (!target.starts_with("node:"))
+      return Kill{request, find_actor(target, Access::own).spec->actor, no_restart};
+    if (!caller().is_administrator()) deny(target, "removing a node requires the role administrator");
+    return NodeRemove{request, target.substr(5)};
   };
   (void)make(0);  // reports a bad target before anything waits
-  return head().ask(make).then([context](kj::Own<Answer>&& answer) mutable {
+  return head().ask(make).then([this, context](kj::Own<Answer>&& answer) mutable {
+    audit("kill", std::get<Done>(*answer).what);
     context.getResults().setWhat(text(std::get<Done>(*answer).what));
   });
 }
@@ -117,11 +141,10 @@ kj::Promise<void> AdminServant::logs(LogsContext context) {
   std::vector<NodeId> nodes;
   if (target.rfind("job:", 0) == 0) {
     job = job_target(target);
+    require(Access::read, job);
     for (const auto& [id, node] : core.nodes()) nodes.push_back(id);
   } else {
-    ActorId id = actor_target(core, target, true);
-    const ActorRecord* record = core.actor(id);
-    if (record == nullptr) fail(ErrorKind::not_found, fmt::format("actor {} not found", target));
+    const ActorRecord* record = &find_actor(target, Access::read, true);
     NodeId node = record->node ? record->node : record->last_node;
     if (!record->node && head().node(node) == nullptr) {
       fail(ErrorKind::not_found, fmt::format("actor {} is not running on any node; see the logs of job:{}",
@@ -165,6 +188,7 @@ kj::Promise<void> AdminServant::stacks(StacksContext context) {
   ProcessId process;
   std::string title;
   if (target.starts_with("job:")) {
+    require(Access::own, job_target(target));
     const JobRecord* job = core.job(job_target(target));
     if (job == nullptr && core.batch().job(job_target(target)) == nullptr)
       fail(ErrorKind::not_found, target + " not found");
@@ -176,8 +200,7 @@ kj::Promise<void> AdminServant::stacks(StacksContext context) {
     title = fmt::format("driver of job {} ({}), process {}", to_string(job->info.job), job->info.name,
                         job->info.pid);
   } else {
-    const ActorRecord* record = core.actor(actor_target(core, target));
-    if (record == nullptr) fail(ErrorKind::not_found, fmt::format("actor {} not found", target));
+    const ActorRecord* record = &find_actor(target, Access::own);
     if (!record->node)
       fail(ErrorKind::not_found,
            fmt::format("actor {} is {}, so it has no stack", target, to_string(record->phase)));
@@ -203,17 +226,20 @@ kj::Promise<void> AdminServant::stacks(StacksContext context) {
 }
 
 kj::Promise<void> AdminServant::shutdown(ShutdownContext context) {
+  audit("shut down", "cluster");
   head().end().with_cluster(context.getParams().getForget());
   return kj::READY_NOW;
 }
 
 kj::Promise<void> AdminServant::leave(LeaveContext) {
+  audit("shut down", "head");
   head().end().alone();
   return kj::READY_NOW;
 }
 
 kj::Promise<void> AdminServant::dashboard(DashboardContext context) {
   context.getResults().setPort(head().options().dashboard);
+  context.getResults().setUrl(text(head().options().dashboard_url));
   return kj::READY_NOW;
 }
 

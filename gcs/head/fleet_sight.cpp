@@ -99,9 +99,11 @@ void add_actors(const ControlStore& core, bool wakes, QueueRoom& room, std::vect
       count = 1;
     }
     const GangRecord* of = core.gang(line.seat.gang);
-    if (of != nullptr) count = room.take(of->spec->demand.queue, line.wanted, count);
+    const std::string& queue = of != nullptr ? of->spec->demand.queue : first->spec->queue;
+    if (!queue.empty()) count = room.take(queue, line.wanted, count);
     if (count == 0) continue;
-    std::string who = "actor " + to_string(first->spec->actor) + " (" + first->spec->class_name + ")";
+    std::string who = "actor " + to_string(first->spec->actor);
+    if (first->spec->user.empty()) who += " (" + first->spec->class_name + ")";  // Everybody can read this.
     out.push_back({{line.wanted}, Strategy::pack, count, std::move(who)});
   }
 }

@@ -7,7 +7,10 @@ namespace troupe::gcs {
 
 kj::Promise<void> SessionServant::gangCreate(GangCreateContext context) {
   head().refuse_if_overloaded();
-  GangPtr spec = read(context.getParams().getGang());
+  auto gang = context.getParams().getGang();
+  std::shared_ptr<GangSpec> spec = read(gang);
+  spec->demand.user = caller().user;
+  spec->demand.queue = admit_to_queue(text(gang.getQueue()), spec->demand.priority);
   auto make = [&](RequestId request) { return GangCreate{request, process_, spec}; };
   return head().ask(make).then([context](kj::Own<Answer>&& answer) mutable {
     write(context.getResults().initState(), std::get<GangState>(*answer));
@@ -18,6 +21,7 @@ kj::Promise<void> SessionServant::gangAwait(GangAwaitContext context) {
   head().refuse_if_overloaded();
   auto params = context.getParams();
   GangId gang{params.getGang()};
+  require_own_id(gang.value, "the gang");
   std::uint32_t after = params.getAfter();
   bool now = params.getNow();
   allow_cancellation(context);
@@ -29,6 +33,7 @@ kj::Promise<void> SessionServant::gangAwait(GangAwaitContext context) {
 
 kj::Promise<void> SessionServant::gangRemove(GangRemoveContext context) {
   GangId gang{context.getParams().getGang()};
+  require_own_id(gang.value, "the gang");
   auto make = [&](RequestId request) { return GangRemove{request, gang}; };
   return head().ask(make).ignoreResult();
 }

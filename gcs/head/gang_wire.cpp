@@ -12,7 +12,7 @@ constexpr std::size_t kMostBundles = 100'000;  // read of a message: more is ref
 
 }  // namespace
 
-GangPtr read(wire::Gang::Reader from) {
+std::shared_ptr<GangSpec> read(wire::Gang::Reader from) {
   auto spec = std::make_shared<GangSpec>();
   Demand& demand = spec->demand;
   demand.id = {from.getGang()};
@@ -27,6 +27,7 @@ GangPtr read(wire::Gang::Reader from) {
   demand.estimate = from.getEstimateMs();
   demand.preemptible = from.getPreemptible();
   demand.notice = from.getNoticeMs();
+  demand.user = text(from.getUser());
   spec->name = text(from.getName());
   spec->owner = {from.getOwner()};
   spec->detached = from.getDetached();
@@ -56,6 +57,7 @@ void write(wire::Gang::Builder to, const GangSpec& from) {
   to.setEstimateMs(demand.estimate);
   to.setPreemptible(demand.preemptible);
   to.setNoticeMs(demand.notice);
+  if (!demand.user.empty()) to.setUser(text(demand.user));
   to.setName(text(from.name));
   to.setOwner(from.owner.value);
   to.setDetached(from.detached);
@@ -80,6 +82,10 @@ QueueTree read_queues(capnp::List<wire::Queue>::Reader from, Time half_life) {
                            queue.getDefaultTimeLimitMs(),
                            queue.getMaxTimeLimitMs()});
     for (auto name : queue.getForbidden()) tree.queues.back().forbidden.push_back(text(name));
+    tree.queues.back().max_priority = queue.getMaxPriority();
+    if (!queue.hasMembers()) continue;
+    std::vector<std::string>& members = tree.queues.back().members.emplace();
+    for (auto name : queue.getMembers()) members.push_back(text(name));
   }
   return tree;
 }
@@ -95,6 +101,10 @@ void write(wire::Queue::Builder to, const Queue& from) {
   for (unsigned i = 0; i < forbidden.size(); ++i) forbidden.set(i, text(from.forbidden[i]));
   to.setDefaultTimeLimitMs(from.default_time_limit);
   to.setMaxTimeLimitMs(from.max_time_limit);
+  to.setMaxPriority(from.max_priority);
+  if (!from.members) return;
+  auto members = to.initMembers(static_cast<unsigned>(from.members->size()));
+  for (unsigned i = 0; i < members.size(); ++i) members.set(i, text((*from.members)[i]));
 }
 
 void write(wire::GangState::Builder to, const GangState& from) {

@@ -85,6 +85,7 @@ kj::Promise<void> SessionServant::groupJoin(GroupJoinContext context) {
   join.keep_order = from.getKeepOrder();
   join.patience = std::min(from.getPatienceMs(), kMostPatience);
   context.releaseParams();
+  require_own_group(join.group, join.members);
   join.rank.process = process_;
   if (is_program(join.rank.actor) && spawner_of(join.rank.actor) == process_) {
     join.rank.node = node_beside(head().core(), process_);
@@ -116,6 +117,7 @@ kj::Promise<void> SessionServant::groupPost(GroupPostContext context) {
   auto bytes = params.getBytes();
   GroupPost post;
   post.group = params.getGroup();
+  require_own_group(post.group, {});
   post.generation = params.getGeneration();
   post.rank = params.getRank();
   post.process = process_;
@@ -148,13 +150,18 @@ kj::Promise<void> SessionServant::groupPost(GroupPostContext context) {
 
 kj::Promise<void> SessionServant::groupResume(GroupResumeContext context) {
   auto params = context.getParams();
-  head().groups().resume(params.getGroup(), read_members(params.getMembers()),
-                         read_formed(params.getFormed()));
+  std::vector<ActorId> members = read_members(params.getMembers());
+  GroupFormed formed = read_formed(params.getFormed());
+  require_own_group(params.getGroup(), members);
+  for (const GroupRank& rank : formed.ranks)
+    require_own_id(rank.process.value << kActorCounterBits, "a rank of the group");
+  head().groups().resume(params.getGroup(), std::move(members), std::move(formed));
   return kj::READY_NOW;
 }
 
 kj::Promise<void> SessionServant::groupLeave(GroupLeaveContext context) {
   auto params = context.getParams();
+  require_own_group(params.getGroup(), {{params.getActor()}});
   head().groups().leave(params.getGroup(), {params.getActor()}, params.getIncarnation());
   return kj::READY_NOW;
 }

@@ -24,7 +24,13 @@ HeadServer::~HeadServer() noexcept(false) { state_->close(); }
 
 kj::Promise<void> HeadServer::start() { return state_->start(); }
 
-wire::Head::Client HeadServer::bootstrap() { return kj::heap<HeadServant>(state_); }
+wire::Head::Client HeadServer::bootstrap(const PeerIdentity& peer) {
+  return kj::heap<HeadServant>(state_, peer);
+}
+
+bool HeadServer::admits(const std::string& claim) const {
+  return state_->access().identify(claim).has_value();
+}
 
 void HeadServer::begin_fleet() {
   if (Fleet* fleet = state_->fleet()) fleet->begin();

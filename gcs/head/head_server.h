@@ -17,6 +17,7 @@
 #include <memory>
 #include <string>
 
+#include "core/auth/handshake.h"
 #include "core/protocol/cluster.capnp.h"
 #include "gcs/control_store/control_store.h"
 #include "gcs/store/store.h"
@@ -39,9 +40,10 @@ class HeadServer {
     std::size_t most_output = 10'000;      // lines that wait for one driver
     std::string address;                   // shown in status
     std::string version;
-    std::uint16_t dashboard = 0;  // its port on loopback, shown to those who ask; 0: there is none
-    std::function<Time()> now;    // Unix milliseconds; none: the system clock
-    std::uint64_t number = 0;     // another for each start of a head; 0: chosen at random
+    std::uint16_t dashboard = 0;  // its port, shown to those who ask; 0: there is none
+    std::string dashboard_url = {};
+    std::function<Time()> now;                       // Unix milliseconds; none: the system clock
+    std::uint64_t number = 0;                        // another for each start of a head; 0: chosen at random
     std::shared_ptr<const FleetOptions> fleet = {};  // nodes that come and go by themselves (fleet.h)
     std::string events = {};  // the file of its observer (gcs/observer); empty: it has none
     // Tells this cluster's programs apart from others in a shared blob store. If it is empty, the cluster is
@@ -50,6 +52,9 @@ class HeadServer {
     // Reads the job table of release ff7d47d from its actor's journal. Without it, that table is not
     // migrated.
     std::function<Result<std::vector<LegacyJob>>(const std::vector<Entry>&)> read_legacy_jobs = {};
+    std::optional<Token> token = {};  // The cluster token. Without it, the head cannot have users.
+    bool requires_tls = false;        // Nodes must then present a certificate.
+    std::string audit_log = {};       // A path, or empty.
   };
 
   HeadServer(kj::Timer& timer, Store& store, Options options);
@@ -59,8 +64,9 @@ class HeadServer {
   // Reads the store. Serve bootstrap() when it is done. Rejected when the store cannot be read.
   kj::Promise<void> start();
 
-  wire::Head::Client bootstrap();
-  void begin_fleet();  // once nodes can find this head
+  wire::Head::Client bootstrap(const PeerIdentity& peer = {});
+  bool admits(const std::string& claim) const;  // See ClaimCheck.
+  void begin_fleet();                           // once nodes can find this head
 
   // Fulfilled when an Admin asked for the end and everybody was told; rejected when another head took the
   // store over.

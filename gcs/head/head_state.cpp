@@ -48,6 +48,7 @@ void HeadState::restore(Result<Tables> loaded, kj::PromiseFulfiller<void>& done)
   }
   Batch repairs;
   Snapshot snapshot = decode(*loaded, repairs);
+  access_.restore((*loaded)[static_cast<std::size_t>(StoreTable::users)], repairs);
   damage_.unreadable(repairs, (*loaded)[static_cast<std::size_t>(StoreTable::quarantine)]);
   Actions out;
   damage_.dangling(core_.restore(std::move(snapshot), now(), out), *loaded, repairs);
@@ -61,7 +62,9 @@ void HeadState::restore(Result<Tables> loaded, kj::PromiseFulfiller<void>& done)
   take(out);
   store_.on_older([this, alive = weak_from_this()]() -> std::optional<Batch> {
     if (alive.expired() || closed_) return std::nullopt;
-    return encode_all(core_);
+    Batch all = encode_all(core_);
+    access_.append_records(all);
+    return all;
   });
   tasks_.add(peers_.watch_nodes());
   turns_.begin();
@@ -138,13 +141,19 @@ void HeadState::carry_out(Action action) {
   } else if (auto* stop = std::get_if<StopTask>(&action.what)) {
     send_order(*this, *stop);
   } else if (auto* upload = std::get_if<DropUpload>(&action.what)) {
-    wire::BlobStore::Client blobs = kj::heap<BlobServant>();
+    wire::BlobStore::Client blobs = kj::heap<BlobServant>(upload->owner);
     auto request = blobs.dropRequest();
     request.setName(upload->name.c_str());
     background(request.send().ignoreResult().attach(kj::mv(blobs)));
   } else if (auto* reply = std::get_if<Reply>(&action.what)) {
     asks_.answer(reply->request, std::move(reply->answer));
   }
+}
+
+ProgramFiles& HeadState::program_files(JobId job) {
+  const std::string* known = core_.owner_of(job);
+  std::string owner = known != nullptr ? *known : "";
+  return program_files_.try_emplace(owner, *this, owner).first->second;
 }
 
 void HeadState::refuse_if_overloaded() const {

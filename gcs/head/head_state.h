@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "gcs/control_store/control_store.h"
+#include "gcs/head/access_control.h"
 #include "gcs/head/asks.h"
 #include "gcs/head/connections.h"
 #include "gcs/head/damage.h"
@@ -81,7 +82,9 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   const HeadServer::Options& options() const { return options_; }
   kj::Timer& timer() { return timer_; }
   Groups& groups() { return groups_; }
-  ProgramFiles& program_files() { return program_files_; }
+  ProgramFiles& program_files(JobId job);  // Those of the job's owner.
+  AccessControl& access() { return access_; }
+  const AccessControl& access() const { return access_; }
   HeadEnd& end() { return end_; }
   Fleet* fleet() { return fleet_.get(); }           // null: nodes come and go by hand
   Observer* observer() { return observer_.get(); }  // null: none was asked for
@@ -126,7 +129,8 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   Connections peers_;
   Groups groups_;
   HeadEnd end_;
-  ProgramFiles program_files_{*this};
+  AccessControl access_{*this};
+  std::map<std::string, ProgramFiles> program_files_;  // By owner.
   std::unique_ptr<Fleet> fleet_;
   std::shared_ptr<Observer> observer_;
   kj::TaskSet tasks_;  // uses all of the above

@@ -2,6 +2,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <span>
 
 #include "core/control/kj_error.h"
@@ -9,7 +10,9 @@
 #include "gcs/head/job_wire.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/task_orders.h"
+#include "gcs/head/views.h"
 #include "gcs/head/wire.h"
+#include "gcs/jobs/command_text.h"
 
 namespace troupe::gcs {
 namespace {
@@ -48,18 +51,15 @@ kj::Promise<bool> when_finished(const std::weak_ptr<HeadState>& weak, std::vecto
   });
 }
 
-template <class Context>
-kj::Promise<void> change_jobs(HeadState& head, Context context, ChangeJobs::Change change, std::string user) {
-  head.refuse_if_overloaded();
-  JobFilter filter = read(context.getParams().getFilter());
-  auto make = [&](RequestId request) {
-    return ChangeJobs{request, change, std::move(filter), std::move(user)};
-  };
-  return head.ask(make).then([context](kj::Own<Answer>&& answer) mutable {
-    const std::vector<JobId>& ids = std::get<JobsChanged>(*answer).jobs;
-    auto list = context.getResults().initJobs(ids.size());
-    for (unsigned i = 0; i < list.size(); ++i) list.set(i, ids[i].value);
-  });
+// Returns "job 3" or "jobs 5-9" for each run of consecutive IDs.
+std::vector<std::string> describe_job_ranges(const std::vector<JobId>& sorted) {
+  std::vector<std::string> ranges;
+  for (std::size_t first = 0, last = 0; first < sorted.size(); first = ++last) {
+    while (last + 1 < sorted.size() && sorted[last + 1].value == sorted[last].value + 1) ++last;
+    ranges.push_back(first == last ? fmt::format("job {}", sorted[first].value)
+                                   : fmt::format("jobs {}-{}", sorted[first].value, sorted[last].value));
+  }
+  return ranges;
 }
 
 void write_tail(wire::LogChunk::Builder to, const LogTail& tail, std::uint64_t position) {
@@ -74,10 +74,37 @@ void write_tail(wire::LogChunk::Builder to, const LogTail& tail, std::uint64_t p
 
 }  // namespace
 
+template <class Context>
+kj::Promise<void> AdminServant::change_jobs(Context context, ChangeJobs::Change change, std::string user) {
+  head().refuse_if_overloaded();
+  JobFilter filter = read(context.getParams().getFilter());
+  if (!caller().is_administrator()) {
+    for (JobId id : filter.ids) require(Access::own, id);
+    if (!filter.user.empty() && filter.user != caller().user)
+      deny("user " + filter.user, "changing the jobs of another user requires the role administrator");
+    filter.owner = caller().user;
+  }
+  if (!caller().has_cluster_token()) user = caller().user;
+  auto make = [&](RequestId request) {
+    return ChangeJobs{request, change, std::move(filter), std::move(user)};
+  };
+  return head().ask(make).then([this, context, change](kj::Own<Answer>&& answer) mutable {
+    constexpr std::array kActions = {"stop", "hold", "release"};
+    const std::vector<JobId>& ids = std::get<JobsChanged>(*answer).jobs;
+    auto list = context.getResults().initJobs(ids.size());
+    for (unsigned i = 0; i < list.size(); ++i) list.set(i, ids[i].value);
+    for (const std::string& target : describe_job_ranges(ids))
+      audit(kActions.at(static_cast<std::size_t>(change)), target);
+  });
+}
+
 kj::Promise<void> AdminServant::submitJob(SubmitJobContext context) {
   head().refuse_if_overloaded();
   auto params = context.getParams();
   SubmitJob event{0, read(params.getSpec()), {}, params.getHeld()};
+  event.spec.owner = caller().user;
+  if (!caller().has_cluster_token()) event.spec.user = caller().user;
+  event.spec.queue = admit_to_queue(event.spec.queue, event.spec.priority);
   for (std::uint32_t index : params.getArrayIndexes()) event.array_indexes.push_back(index);
   bool is_array = !event.array_indexes.empty();
   context.releaseParams();
@@ -89,6 +116,7 @@ kj::Promise<void> AdminServant::submitJob(SubmitJobContext context) {
     JobId id = std::get<JobsChanged>(*answer).jobs.front();
     context.getResults().setId(id.value);
     const BatchJob* first = head().core().batch().job({id.value + (is_array ? 1 : 0)});
+    audit("submit", "job " + to_string(id), first != nullptr ? describe_job(head().core(), first->id) : "");
     if (first != nullptr && first->state == BatchState::waiting && first->starts == 0)
       context.getResults().setReason(text(head().core().reason_of(*first, head().now())));
   });
@@ -119,9 +147,15 @@ kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
   for (unsigned i = 0; i < count; ++i) {
     write_view(jobs[i], *page[i], params.getDetails(), now);
     jobs[i].setReason(text(core.reason_of(*page[i], now)));
+    if (!may(Access::read, page[i]->id)) hide_details(jobs[i]);
   }
   auto specs = results.initSubmissions(submissions.size());
-  for (unsigned i = 0; i < specs.size(); ++i) write(specs[i], *submissions[i], Secrets::hidden);
+  for (unsigned i = 0; i < specs.size(); ++i) {
+    if (may(Access::read, submissions[i]->id))
+      write(specs[i], *submissions[i], Secrets::hidden);
+    else
+      write_summary(specs[i], *submissions[i]);
+  }
   return kj::READY_NOW;
 }
 
@@ -139,15 +173,15 @@ kj::Promise<void> AdminServant::awaitJobs(AwaitJobsContext context) {
 }
 
 kj::Promise<void> AdminServant::stopJobs(StopJobsContext context) {
-  return change_jobs(head(), context, ChangeJobs::Change::stop, text(context.getParams().getUser()));
+  return change_jobs(context, ChangeJobs::Change::stop, text(context.getParams().getUser()));
 }
 
 kj::Promise<void> AdminServant::holdJobs(HoldJobsContext context) {
-  return change_jobs(head(), context, ChangeJobs::Change::hold, "");
+  return change_jobs(context, ChangeJobs::Change::hold, "");
 }
 
 kj::Promise<void> AdminServant::releaseJobs(ReleaseJobsContext context) {
-  return change_jobs(head(), context, ChangeJobs::Change::release, "");
+  return change_jobs(context, ChangeJobs::Change::release, "");
 }
 
 kj::Promise<void> AdminServant::jobUsage(JobUsageContext context) {
@@ -161,6 +195,7 @@ kj::Promise<void> AdminServant::readJobLog(ReadJobLogContext context) {
   auto params = context.getParams();
   const ControlStore& core = head().core();
   const BatchJob& job = find_batch_job(core.batch(), {params.getJob()});
+  require(Access::read, job.id);
   auto attempt = std::find_if(job.history.begin(), job.history.end(),
                               [&](const Attempt& one) { return one.number == params.getAttempt(); });
   if (attempt == job.history.end() || params.getRank() >= attempt->tasks)
@@ -192,6 +227,7 @@ kj::Promise<void> AdminServant::readJobLog(ReadJobLogContext context) {
 kj::Promise<void> AdminServant::execInJob(ExecInJobContext context) {
   auto params = context.getParams();
   const BatchJob& job = find_batch_job(head().core().batch(), {params.getJob()});
+  require(Access::own, job.id);
   std::uint32_t rank = params.getRank();
   if (!job.is_running() || job.runner)
     refuse_call(ErrorKind::invalid_argument,
@@ -209,7 +245,11 @@ kj::Promise<void> AdminServant::execInJob(ExecInJobContext context) {
                 fmt::format("node {} {}", job.history.back().nodes[rank],
                             node == nullptr ? "is unreachable" : "has finished its part of the job"));
   auto request = node->agent().castAs<wire::TaskAgent>().execInTaskRequest();
-  write_task(request.initTask(), head().core(), job.key(rank));
+  write_task(request.initTask(), head(), job.key(rank));
+  std::vector<std::string> command;
+  for (auto word : params.getRequest().getCommand())
+    command.emplace_back(word.asChars().begin(), word.size());
+  audit("exec", "job " + to_string(job.id), command_text(command));
   request.setRequest(params.getRequest());
   return request.send().then(
       [context](auto&& response) mutable { context.getResults().setProcess(response.getProcess()); });

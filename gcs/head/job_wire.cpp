@@ -138,7 +138,8 @@ JobSpec read(wire::JobSpec::Reader from) {
           .after = ids_of(from.getAfter()),
           .array_limit = from.getArrayLimit(),
           .interactive = from.getInteractive(),
-          .topology = read_topology(from.getTopology())};
+          .topology = read_topology(from.getTopology()),
+          .owner = text(from.getOwner())};
 }
 
 void write(wire::JobSpec::Builder to, const JobSpec& from, Secrets secrets) {
@@ -168,6 +169,7 @@ void write(wire::JobSpec::Builder to, const JobSpec& from, Secrets secrets) {
   to.setArrayLimit(from.array_limit);
   to.setInteractive(from.interactive);
   if (!from.topology.empty()) write_topology(to.initTopology(), from.topology);
+  if (!from.owner.empty()) to.setOwner(text(from.owner));
 }
 
 JobFilter read(wire::JobFilter::Reader from) {
@@ -200,6 +202,32 @@ void write(wire::Submission::Builder to, const Submission& from, Secrets secrets
   to.setId(from.id.value);
   write(to.initSpec(), from.spec, secrets);
   to.setArraySize(from.array_size);
+}
+
+void write_summary(wire::Submission::Builder to, const Submission& from) {
+  const JobSpec& spec = from.spec;
+  JobSpec summary{.name = spec.name,
+                  .user = spec.user,
+                  .resources = spec.resources,
+                  .nodes = spec.nodes,
+                  .launch = spec.launch,
+                  .queue = spec.queue,
+                  .priority = spec.priority,
+                  .estimate = spec.estimate,
+                  .time_limit = spec.time_limit,
+                  .retries = spec.retries,
+                  .preemptible = spec.preemptible,
+                  .owner = spec.owner};
+  summary.command = {kPrivateText};
+  write(to, {from.id, std::move(summary), from.array_size}, Secrets::hidden);
+}
+
+void hide_details(wire::BatchJob::Builder job) {
+  if (job.getStarts() > 0) job.setReason("");
+  for (auto attempt : job.getHistory()) {
+    attempt.disownMessage();
+    attempt.disownLastLines();
+  }
 }
 
 void write_view(wire::BatchJob::Builder to, const BatchJob& from, bool has_details, Time now) {

@@ -11,6 +11,7 @@
 namespace troupe::gcs {
 
 enum class Secrets : std::uint8_t { hidden, included };
+inline constexpr const char* kPrivateText = "(private)";
 
 TaskKey read(wire::TaskKey::Reader from);
 TaskStatus read(wire::TaskStatus::Reader from);
@@ -25,6 +26,9 @@ void write(wire::TaskKey::Builder to, const TaskKey& from);
 void write(wire::JobSpec::Builder to, const JobSpec& from, Secrets secrets);
 void write(wire::JobUsage::Builder to, const JobUsage& from);
 void write(wire::Submission::Builder to, const Submission& from, Secrets secrets);
+// These two leave what others may see of a job that is not shared with them.
+void write_summary(wire::Submission::Builder to, const Submission& from);
+void hide_details(wire::BatchJob::Builder job);
 // Writes the job as users see it, except for its reason.
 void write_view(wire::BatchJob::Builder to, const BatchJob& from, bool has_details, Time now);
 void write(wire::BatchJobRecord::Builder to, const BatchJob& from);

@@ -2,6 +2,7 @@
 #include "core/control/kj_error.h"
 #include "core/telemetry/wire.h"
 #include "gcs/head/job_migration.h"
+#include "gcs/head/job_wire.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/views.h"
 #include "gcs/head/wire.h"
@@ -31,8 +32,9 @@ kj::Promise<void> MembershipServant::observe(ObserveContext context) {
 
 kj::Promise<void> SessionServant::observe(ObserveContext context) {
   auto news = telemetry::read_report(context.getParams().getReport());
-  take_legacy_endings(head(), news);
-  context.getResults().setRecordMs(observer_of(head()).report(process_, std::move(news), head().now()));
+  if (caller().has_cluster_token()) take_legacy_endings(head(), news);
+  context.getResults().setRecordMs(
+      observer_of(head()).report(process_, {caller().user, job_.value}, std::move(news), head().now()));
   return kj::READY_NOW;
 }
 
@@ -44,11 +46,12 @@ kj::Promise<void> AdminServant::changes(ChangesContext context) {
 
 kj::Promise<void> AdminServant::findActors(FindActorsContext context) {
   const Observer& observer = observer_of(head());
-  FoundActors found = find_actors(head().core(), observer, query_of(context.getParams().getSearch()));
+  FoundActors found =
+      find_actors(head().core(), observer, query_of(context.getParams().getSearch()), visibility());
   auto list = context.getResults().initActors(found.page.size());
   for (unsigned i = 0; i < list.size(); ++i) {
     const ActorRecord& actor = *found.page[i];
-    view_actor(head().core(), actor, list[i].initView());
+    view_actor(head().core(), actor, caller().user, list[i].initView());
     list[i].setCpu(observer.use_of(actor).cpu);
     list[i].setMemory(observer.use_of(actor).memory);
     list[i].setSinceUnix((actor.phase == ActorPhase::alive ? actor.alive_since : actor.history.failed_at) /
@@ -65,9 +68,9 @@ kj::Promise<void> AdminServant::findJobs(FindJobsContext context) {
   unsigned i = 0;
   for (JobId id : jobs) {
     auto to = list[i++];
-    view_job(core, id, to.initView(), head().now());
+    view_job_for_caller(id, to.initView());
     to.setUser(text(user_of(core, id)));
-    to.setCommand(text(command_of(core, id)));
+    to.setCommand(text(may(Access::read, id) ? command_of(core, id) : kPrivateText));
     to.setCost(observer_of(head()).cost_of(id));
   }
   return kj::READY_NOW;
@@ -75,18 +78,19 @@ kj::Promise<void> AdminServant::findJobs(FindJobsContext context) {
 
 kj::Promise<void> AdminServant::events(EventsContext context) {
   context.getResults().setJson(
-      text(observer_of(head()).events().find(query_of(context.getParams().getSearch()))));
+      text(observer_of(head()).events().find(query_of(context.getParams().getSearch()), visibility())));
   return kj::READY_NOW;
 }
 
 kj::Promise<void> AdminServant::notes(NotesContext context) {
   auto asked = context.getParams();
-  context.getResults().setJson(text(observer_of(head()).boards().read(asked.getBoard(), asked.getSince())));
+  context.getResults().setJson(
+      text(observer_of(head()).boards().read(asked.getBoard(), asked.getSince(), visibility())));
   return kj::READY_NOW;
 }
 
 kj::Promise<void> AdminServant::alarms(AlarmsContext context) {
-  auto all = observer_of(head()).alarms(head().now());
+  auto all = observer_of(head()).alarms(head().now(), visibility());
   auto list = context.getResults().initAlarms(all.size());
   unsigned i = 0;
   for (const auto& [cause, words] : all) list.set(i++, text(words));
@@ -110,7 +114,9 @@ kj::Promise<void> AdminServant::overview(OverviewContext context) {
 
 kj::Promise<void> AdminServant::timeline(TimelineContext context) {
   auto asked = context.getParams();
-  context.getResults().setJson(text(observer_of(head()).timeline().read(asked.getJob(), asked.getFrom())));
+  auto can_read = [this](std::uint64_t job) { return may(Access::read, JobId{job}); };
+  context.getResults().setJson(
+      text(observer_of(head()).timeline().read(asked.getJob(), asked.getFrom(), can_read)));
   return kj::READY_NOW;
 }
 

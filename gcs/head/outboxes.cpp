@@ -37,6 +37,7 @@ void NodeOutbox::start_job(const JobInfo& info) {
   const JobRecord* job = head_.core().job(info.job);
   request.setStartedUnixMs(job != nullptr ? job->started_at : 0);
   request.setDriverExited(job == nullptr || job->ended);
+  if (!info.owner.empty()) head_.access().write_owner(request.initOwner(), info.job);
   tasks_.add(request.send().ignoreResult());
 }
 
@@ -242,7 +243,10 @@ void ClientOutbox::flush() {
     auto request = client_.changedRequest();
     std::size_t count = std::min(states_.size(), kMostActors);
     auto list = request.initStates(static_cast<unsigned>(count));
-    for (unsigned i = 0; i < list.size(); ++i) write(list[i], states_.take());
+    for (auto to : list) {
+      ActorState state = states_.take();
+      head_.access().write_state(to, state, state.spec ? state.spec->user : "");  // Its spawner is its owner.
+    }
     changing_ = true;
     auto done = [this] {
       changing_ = false;

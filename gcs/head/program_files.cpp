@@ -29,13 +29,13 @@ bool is_copy_of(const std::string& path, const ProgramFile& file) {
 // The blob store and the thread that uses it. All methods but run() require that thread.
 class ProgramFiles::Disk {
  public:
-  explicit Disk(const std::string& cluster)
-      : names_("programs/" + (cluster.empty() ? "temporary" : cluster)) {}
+  Disk(const std::string& cluster, std::string owner)
+      : owner_(std::move(owner)), names_("programs/" + (cluster.empty() ? "temporary" : cluster)) {}
 
   kj::Promise<std::string> run(std::function<Result<std::string>(Disk&)> work) {
     auto done = background_.run<Result<std::string>>([this, work = std::move(work)]() -> Result<std::string> {
       if (!blobs_) {
-        auto path = blobs_path();
+        auto path = blobs_path_of(owner_);
         if (!path) return path;
         auto opened = BlobFolder::open(*path);
         if (!opened) return opened.error();
@@ -55,6 +55,7 @@ class ProgramFiles::Disk {
       return known->second;
     if (auto named = blobs_->find(name_of(file)); named && blobs_->has(*named)) return named;
     for (const std::string& path : {file.path, std::string(kOwnExecutable)}) {
+      if (!owner_.empty() && path != kOwnExecutable) continue;  // The user may have no right to read it.
       if (is_copy_of(path, file)) return remember(file, blobs_->add_file(path));
     }
     return std::string();
@@ -101,6 +102,7 @@ class ProgramFiles::Disk {
     return blob;
   }
 
+  std::string owner_;
   std::string names_;
   std::unique_ptr<BlobFolder> blobs_;
   std::chrono::steady_clock::time_point next_collection_;
@@ -116,11 +118,12 @@ struct ProgramFiles::Upload {
   std::optional<BlobWriter> writer;
 };
 
-ProgramFiles::ProgramFiles(HeadState& head) : head_(head), tasks_(head) {}
+ProgramFiles::ProgramFiles(HeadState& head, std::string owner)
+    : head_(head), owner_(std::move(owner)), tasks_(head) {}
 ProgramFiles::~ProgramFiles() noexcept(false) = default;
 
 ProgramFiles::Disk& ProgramFiles::disk() {
-  if (!disk_) disk_ = std::make_unique<Disk>(head_.options().cluster_key);
+  if (!disk_) disk_ = std::make_unique<Disk>(head_.options().cluster_key, owner_);
   return *disk_;
 }
 
@@ -210,7 +213,7 @@ kj::Promise<void> ProgramFiles::retain_from(JobId job, std::size_t index) {
 kj::Promise<void> ProgramFiles::release_unused() {
   std::set<std::string> builds;
   for (const auto& [id, job] : head_.core().jobs()) {
-    if (job.ended && job.actors.empty() && job.heirs == 0) continue;
+    if (job.info.owner != owner_ || (job.ended && job.actors.empty() && job.heirs == 0)) continue;
     for (const ProgramFile& file : job.info.manifest.files) builds.insert(file.build);
   }
   auto released = disk().run([builds = std::move(builds)](Disk& disk) {

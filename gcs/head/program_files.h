@@ -1,7 +1,8 @@
 // Puts the files of jobs' programs into the head's blob store, from where nodes fetch them. See
 // docs/design/shipping.md.
 //
-// HeadState owns it, on the control thread. The disk is accessed on a background thread.
+// Each owner has their own, because a build ID can be forged. HeadState owns it, on the control thread. The
+// disk is accessed on a background thread.
 #pragma once
 
 #include <kj/async.h>
@@ -19,7 +20,7 @@ class HeadState;
 
 class ProgramFiles {
  public:
-  explicit ProgramFiles(HeadState& head);
+  ProgramFiles(HeadState& head, std::string owner);
   ~ProgramFiles() noexcept(false);
 
   // Resolves to the hash of a file in the job's manifest. Rejects with not_found if neither the head nor a
@@ -41,6 +42,7 @@ class ProgramFiles {
   kj::Promise<void> release_unused();
 
   HeadState& head_;
+  std::string owner_;
   std::unique_ptr<Disk> disk_;
   std::map<std::string, kj::ForkedPromise<std::string>> pending_;  // The key is the file's build.
   std::map<JobId, kj::ForkedPromise<void>> retained_;

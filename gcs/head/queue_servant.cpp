@@ -25,7 +25,8 @@ kj::Promise<void> AdminServant::drain(DrainContext context) {
     event.request = request;
     return event;
   };
-  return head().ask(make).then([context](kj::Own<Answer>&& answer) mutable {
+  return head().ask(make).then([this, context, event](kj::Own<Answer>&& answer) mutable {
+    audit(event.on ? "drain" : "undrain", "node " + event.name);
     context.getResults().setWhat(text(std::get<Done>(*answer).what));
   });
 }
@@ -90,7 +91,9 @@ kj::Promise<void> AdminServant::setQueues(SetQueuesContext context) {
   auto params = context.getParams();
   QueueTree tree = read_queues(params.getQueues(), params.getHalfLifeMs());
   auto make = [&](RequestId request) { return SetQueues{request, tree}; };
-  return head().ask(make).ignoreResult();
+  std::string names;
+  for (const Queue& queue : tree.queues) names += (names.empty() ? "" : ", ") + queue.name;
+  return head().ask(make).then([this, names](kj::Own<Answer>&&) { audit("set queues", "cluster", names); });
 }
 
 }  // namespace troupe::gcs

@@ -1,6 +1,7 @@
 #include "gcs/head/servants.h"
 
 #include <algorithm>
+#include <map>
 
 #include "gcs/head/cancellation.h"
 
@@ -63,10 +64,13 @@ void require_compatible(const char* role, const Release& release) {
 
 }  // namespace
 
-HeadState& Servant::head() const {
-  auto head = head_.lock();
-  if (!head) kj::throwFatalException(kj_exception(Error(ErrorKind::unavailable, "the head has shut down")));
-  return *head;  // its owner is on this thread, so it lives on while this call runs
+void HeadServant::admit_node(const NodeInfo& info) const {
+  if (head().options().requires_tls && !has_certificate_)
+    deny("node " + info.name, "a node must present a TLS certificate of the cluster's certificate authority");
+  if (!info.supports_users && head().access().users().has_users())
+    kj::throwFatalException(kj_exception(
+        Error(ErrorKind::mismatch,
+              "this cluster has users, and this node's release cannot keep them apart; upgrade it")));
 }
 
 kj::Promise<void> HeadServant::join(JoinContext context) {
@@ -76,6 +80,7 @@ kj::Promise<void> HeadServant::join(JoinContext context) {
   // Nodes of f7f83ad and ff7d47d look alike here. A program detects the former when it starts there.
   if (params.getInfo().hasRelease())
     require_compatible("this node", read_release(params.getInfo().getRelease()));
+  admit_node(info);
   std::vector<JobId> jobs;
   for (auto job : params.getJobs()) jobs.push_back({job});
   NodeId was{params.getWas()};
@@ -107,6 +112,10 @@ kj::Promise<void> HeadServant::openJob(OpenJobContext context) {
   auto params = context.getParams();
   JobInfo info = read(params.getInfo());
   if (!info.job) require_compatible("this program", release_of_driver(params.getInfo()));
+  info.owner = caller().user;
+  if (const JobRecord* known = head().core().job(info.job);
+      known != nullptr && known->info.owner != info.owner)
+    deny("job " + to_string(info.job), "only its owner can reconnect to a job");
   auto client = params.getClient();
   context.releaseParams();
   auto generation = std::make_shared<std::uint64_t>(0);
@@ -122,24 +131,28 @@ kj::Promise<void> HeadServant::openJob(OpenJobContext context) {
         const auto& opened = std::get<JobOpened>(*answer);
         auto results = context.getResults();
         results.setJob(opened.job.value);
+        if (!opened.returned)
+          audit("run", "job " + to_string(opened.job), describe_job(head().core(), opened.job));
         write_current_release(results.initRelease());
         results.setProcess(opened.process.value);
-        results.setSession(kj::heap<SessionServant>(head_, opened.process, *generation));
+        results.setSession(kj::heap<SessionServant>(head_, claim(), opened.job, opened.process, *generation));
       });
 }
 
 kj::Promise<void> HeadServant::admin(AdminContext context) {
-  context.getResults().setAdmin(kj::heap<AdminServant>(head_));
+  context.getResults().setAdmin(kj::heap<AdminServant>(head_, claim()));
   return kj::READY_NOW;
 }
 
 kj::Promise<void> HeadServant::blobs(BlobsContext context) {
-  context.getResults().setStore(kj::heap<BlobServant>());
+  context.getResults().setStore(kj::heap<Guarded<BlobServant>>(head_, claim(), caller().user));
   return kj::READY_NOW;
 }
 
 kj::Promise<void> HeadServant::programFile(ProgramFileContext context) {
-  auto blob = head().program_files().blob_of({context.getParams().getJob()}, context.getParams().getIndex());
+  JobId job{context.getParams().getJob()};
+  require(Access::own, job);
+  auto blob = head().program_files(job).blob_of(job, context.getParams().getIndex());
   return blob.then(
       [context](const std::string& hash) mutable { context.getResults().setBlob(hash.c_str()); });
 }
@@ -220,9 +233,14 @@ kj::Promise<void> MembershipServant::workerSession(WorkerSessionContext context)
       .ask([&](RequestId request) {
         return SessionOpen{request, node_, process};
       })
-      .then([this, context, process, client = kj::mv(client)](kj::Own<Answer>&&) mutable {
+      .then([this, context, process, client = kj::mv(client)](kj::Own<Answer>&& answer) mutable {
+        JobId job = std::get<SessionOpened>(*answer).job;
+        // The session would have the rights of the cluster token.
+        if (head().core().owner_of(job) == nullptr)
+          kj::throwFatalException(kj_exception(Error(ErrorKind::not_found, "the worker's job has finished")));
         std::uint64_t generation = head().add_client(process, kj::mv(client));
-        context.getResults().setSession(kj::heap<SessionServant>(head_, process, generation));
+        context.getResults().setSession(
+            kj::heap<SessionServant>(head_, head().access().claim_of(job), job, process, generation));
       });
 }
 
@@ -261,11 +279,18 @@ kj::Promise<void> SessionServant::spawn(SpawnContext context) {
   spawn.session = process_;
   auto actors = context.getParams().getActors();
   spawn.actors.reserve(actors.size());
-  for (auto actor : actors) spawn.actors.push_back(read(actor));
+  std::map<unsigned, SpawnResult> refused;  // By the index in the request.
+  for (unsigned i = 0; i < actors.size(); ++i) {
+    std::shared_ptr<ActorSpec> spec = read(actors[i]);
+    if (Cause refusal = admit_actor(*spec))
+      refused[i] = {spec->actor, std::move(refusal)};
+    else
+      spawn.actors.push_back(std::move(spec));
+  }
   const ProcessRecord* process = head().core().process(process_);
   bool outlives_driver = std::any_of(spawn.actors.begin(), spawn.actors.end(),
                                      [](const SpecPtr& spec) { return spec->detached; });
-  if (process != nullptr && outlives_driver) head().program_files().retain(process->job);
+  if (process != nullptr && outlives_driver) head().program_files(job_).retain(process->job);
   context.releaseParams();
   allow_cancellation(context);
   return head()
@@ -273,8 +298,9 @@ kj::Promise<void> SessionServant::spawn(SpawnContext context) {
         spawn.request = request;
         return std::move(spawn);
       })
-      .then([context](kj::Own<Answer>&& answer) mutable {
-        const auto& results = std::get<std::vector<SpawnResult>>(*answer);
+      .then([context, refused = std::move(refused)](kj::Own<Answer>&& answer) mutable {
+        auto& results = std::get<std::vector<SpawnResult>>(*answer);
+        for (const auto& [index, result] : refused) results.insert(results.begin() + index, result);
         auto list = context.getResults().initSpawned(static_cast<unsigned>(results.size()));
         for (unsigned i = 0; i < list.size(); ++i) {
           list[i].setActor(results[i].actor.value);
@@ -293,26 +319,33 @@ kj::Promise<void> SessionServant::resolve(ResolveContext context) {
       .ask([&](RequestId request) {
         return Resolve{request, process_, actor, after, over};
       })
-      .then([context](kj::Own<Answer>&& answer) mutable {
-        write(context.getResults().initState(), std::get<ActorState>(*answer));
+      .then([this, context](kj::Own<Answer>&& answer) mutable {
+        write_state(context.getResults().initState(), std::get<ActorState>(*answer));
       });
 }
 
 kj::Promise<void> SessionServant::find(FindContext context) {
-  std::string name = text(context.getParams().getName());
+  std::string name = actor_key(text(context.getParams().getName()));
+  if (const ActorRecord* actor = head().core().actor(head().core().named(name)))
+    require(Access::call, *actor);
   allow_cancellation(context);
   return head()
       .ask([&](RequestId request) {
         return Find{request, std::move(name)};
       })
-      .then([context](kj::Own<Answer>&& answer) mutable {
-        write(context.getResults().initState(), std::get<ActorState>(*answer));
+      .then([this, context](kj::Own<Answer>&& answer) mutable {
+        write_state(context.getResults().initState(), std::get<ActorState>(*answer));
       });
 }
 
 kj::Promise<void> SessionServant::kill(KillContext context) {
   head().refuse_if_overloaded();
   auto params = context.getParams();
+  if (const ActorRecord* actor = head().core().actor({params.getActor()})) {
+    require(Access::own, *actor);
+    if (actor->spec->detached || actor->spec->user != caller().user)
+      audit("kill", "actor " + to_string(actor->spec->actor), actor->spec->full_name());
+  }
   allow_cancellation(context);
   return head()
       .ask([&](RequestId request) {
@@ -326,8 +359,11 @@ kj::Promise<void> SessionServant::kill(KillContext context) {
 kj::Promise<void> SessionServant::takeOver(TakeOverContext context) {
   head().refuse_if_overloaded();
   ActorId actor{context.getParams().getActor()};
+  if (const ActorRecord* record = head().core().actor(actor);
+      record != nullptr && record->spec->user != caller().user)
+    deny("actor " + to_string(actor), "only a program of the same user can take over an actor");
   if (const ProcessRecord* process = head().core().process(process_))
-    head().program_files().retain(process->job);
+    head().program_files(job_).retain(process->job);
   allow_cancellation(context);
   return head()
       .ask([&](RequestId request) {
@@ -358,7 +394,7 @@ kj::Promise<void> SessionServant::retainProgram(RetainProgramContext context) {
   allow_cancellation(context);
   const ProcessRecord* process = head().core().process(process_);
   if (process == nullptr) return kj::READY_NOW;
-  return head().program_files().when_retained(process->job);
+  return head().program_files(job_).when_retained(process->job);
 }
 
 kj::Promise<void> SessionServant::limits(LimitsContext context) {
@@ -370,6 +406,7 @@ kj::Promise<void> SessionServant::limits(LimitsContext context) {
 kj::Promise<void> SessionServant::why(WhyContext context) {
   const auto& actors = head().core().actors();
   auto at = actors.find({context.getParams().getActor()});
+  if (at != actors.end()) require(Access::read, at->second);
   if (at != actors.end()) context.getResults().setReason(text(describe_wait(head().core(), at->second)));
   return kj::READY_NOW;
 }

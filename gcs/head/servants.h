@@ -10,35 +10,32 @@
 #include <memory>
 
 #include "core/protocol/blobs.capnp.h"
-#include "core/protocol/jobs.capnp.h"
-#include "gcs/head/head_state.h"
+#include "core/protocol/users.capnp.h"
+#include "gcs/head/servant.h"
 
 namespace troupe::gcs {
 
-class Servant {
- protected:
-  explicit Servant(std::weak_ptr<HeadState> head) : head_(std::move(head)) {}
-  ~Servant() = default;
-  HeadState& head() const;  // throws when it is gone
-
-  std::weak_ptr<HeadState> head_;
-};
-
-class HeadServant final : public wire::Door::Server, private Servant {
+class HeadServant final : public Guarded<wire::Door::Server> {
  public:
-  explicit HeadServant(std::weak_ptr<HeadState> head) : Servant(std::move(head)) {}
+  HeadServant(std::weak_ptr<HeadState> head, const PeerIdentity& peer)
+      : Guarded(std::move(head), peer.claim), has_certificate_(peer.has_certificate) {}
   kj::Promise<void> join(JoinContext context) override;
   kj::Promise<void> openJob(OpenJobContext context) override;
   kj::Promise<void> admin(AdminContext context) override;
   kj::Promise<void> alive(AliveContext context) override;
   kj::Promise<void> blobs(BlobsContext context) override;
   kj::Promise<void> programFile(ProgramFileContext context) override;
+
+ private:
+  void admit_node(const NodeInfo& info) const;
+
+  bool has_certificate_;
 };
 
-class MembershipServant final : public wire::TaskMembership::Server, private Servant {
+class MembershipServant final : public Guarded<wire::TaskMembership::Server> {
  public:
   MembershipServant(std::weak_ptr<HeadState> head, NodeId node, const NodeOutbox* peer)
-      : Servant(std::move(head)), node_(node), peer_(peer) {}
+      : Guarded(std::move(head), ""), node_(node), peer_(peer) {}
   ~MembershipServant();
   kj::Promise<void> report(ReportContext context) override;
   kj::Promise<void> heartbeat(HeartbeatContext context) override;
@@ -52,6 +49,8 @@ class MembershipServant final : public wire::TaskMembership::Server, private Ser
   kj::Promise<void> reportTasks(ReportTasksContext context) override;
   // queue_servant.cpp
   kj::Promise<void> reportFaults(ReportFaultsContext context) override;
+  // user_servant.cpp
+  kj::Promise<void> checkClaim(CheckClaimContext context) override;
 
  private:
   void report_one(wire::NodeEvent::Reader event);
@@ -60,10 +59,11 @@ class MembershipServant final : public wire::TaskMembership::Server, private Ser
   const NodeOutbox* peer_;  // compared only
 };
 
-class SessionServant final : public wire::ObservedSession::Server, private Servant {
+class SessionServant final : public Guarded<wire::ObservedSession::Server> {
  public:
-  SessionServant(std::weak_ptr<HeadState> head, ProcessId process, std::uint64_t generation)
-      : Servant(std::move(head)), process_(process), generation_(generation) {}
+  SessionServant(std::weak_ptr<HeadState> head, std::string claim, JobId job, ProcessId process,
+                 std::uint64_t generation)
+      : Guarded(std::move(head), std::move(claim)), job_(job), process_(process), generation_(generation) {}
   ~SessionServant();
   kj::Promise<void> spawn(SpawnContext context) override;
   kj::Promise<void> resolve(ResolveContext context) override;
@@ -103,13 +103,21 @@ class SessionServant final : public wire::ObservedSession::Server, private Serva
   std::vector<NodeId> nodes_of(JobId id) const;
   // Resolves when the job's driver has shown what its workers on these nodes have written, or at a limit.
   kj::Promise<void> output_told(JobId id, const std::vector<NodeId>& nodes);
+  // session_access.cpp
+  Cause admit_actor(ActorSpec& spec) const;  // Sets the owner and the queue, or returns a refusal.
+  void write_state(wire::ActorState::Builder to, const ActorState& state) const;
+  void require_own_id(std::uint64_t id, const char* kind) const;
+  void require_own_group(std::uint64_t group, const std::vector<ActorId>& members) const;
+
+  JobId job_;
   ProcessId process_;
   std::uint64_t generation_;
 };
 
-class AdminServant final : public wire::JobsAdmin::Server, private Servant {
+class AdminServant final : public Guarded<wire::UsersAdmin::Server> {
  public:
-  explicit AdminServant(std::weak_ptr<HeadState> head) : Servant(std::move(head)) {}
+  AdminServant(std::weak_ptr<HeadState> head, std::string claim)
+      : Guarded(std::move(head), std::move(claim)) {}
   kj::Promise<void> status(StatusContext context) override;
   kj::Promise<void> nodes(NodesContext context) override;
   kj::Promise<void> jobs(JobsContext context) override;
@@ -146,6 +154,24 @@ class AdminServant final : public wire::JobsAdmin::Server, private Servant {
   kj::Promise<void> drain(DrainContext context) override;
   kj::Promise<void> queues(QueuesContext context) override;
   kj::Promise<void> setQueues(SetQueuesContext context) override;
+  // user_servant.cpp
+  kj::Promise<void> whoAmI(WhoAmIContext context) override;
+  kj::Promise<void> listUsers(ListUsersContext context) override;
+  kj::Promise<void> addUser(AddUserContext context) override;
+  kj::Promise<void> updateUser(UpdateUserContext context) override;
+  kj::Promise<void> rotateToken(RotateTokenContext context) override;
+  kj::Promise<void> revokeUser(RevokeUserContext context) override;
+  kj::Promise<void> share(ShareContext context) override;
+  kj::Promise<void> auditLog(AuditLogContext context) override;
+  kj::Promise<void> recordAction(RecordActionContext context) override;
+  kj::Promise<void> actAs(ActAsContext context) override;
+
+ private:
+  const ActorRecord& find_actor(const std::string& target, Access needed, bool may_have_ended = false) const;
+  void view_job_for_caller(JobId id, wire::JobView::Builder to) const;
+  template <class Context>
+  kj::Promise<void> change_jobs(Context context, ChangeJobs::Change change, std::string user);
+  User find_user(const std::string& name) const;
 };
 
 }  // namespace troupe::gcs

@@ -6,7 +6,8 @@
 
 namespace troupe::gcs {
 
-void write_task(wire::Task::Builder to, const ControlStore& core, const TaskKey& task) {
+void write_task(wire::Task::Builder to, const HeadState& head, const TaskKey& task) {
+  const ControlStore& core = head.core();
   const BatchJob& job = *core.batch().job(task.job);
   write(to.initKey(), task);
   write(to.initSpec(), core.batch().spec(job), Secrets::included);
@@ -22,13 +23,14 @@ void write_task(wire::Task::Builder to, const ControlStore& core, const TaskKey&
   to.setMasterPort(job.port);
   to.setAgentTimeoutMs(core.batch().options().node_timeout);
   to.setAppendsOutput(job.has_started_before(task.rank));
+  if (!core.batch().spec(job).owner.empty()) head.access().write_owner(to.initOwner(), job.id);
 }
 
 void send_order(HeadState& head, const RunTask& order) {
   NodeOutbox* node = head.node(order.node);
   if (node == nullptr || !head.core().batch().expects(order.task)) return;
   auto request = node->agent().castAs<wire::TaskAgent>().runTaskRequest();
-  write_task(request.initTask(), head.core(), order.task);
+  write_task(request.initTask(), head, order.task);
   head.background(request.send().ignoreResult().catch_([&head, order](kj::Exception&& failure) {
     Error error = error_of(failure);
     if (connection_lost(failure) || error.kind == ErrorKind::unavailable) return;

@@ -8,6 +8,7 @@
 #include "core/base/labels.h"
 #include "core/control/kj_error.h"
 #include "gcs/head/wire.h"
+#include "gcs/observer/observer.h"
 
 namespace troupe::gcs {
 namespace {
@@ -29,8 +30,26 @@ std::string clock_text(std::int64_t unix_seconds) {
   return text;
 }
 
-std::vector<std::string> warnings_of(const HeadState& head) {
-  std::vector<std::string> all;
+// Nodes with the same problem share a line.
+std::vector<std::string> isolation_problems(const HeadState& head) {
+  if (head.access().users().count_active() == 0) return {};
+  std::map<std::string, std::vector<std::string>> nodes;
+  for (const auto& [id, node] : head.core().nodes()) {
+    if (node.phase != NodePhase::dead && !node.info.isolation_problem.empty())
+      nodes[node.info.isolation_problem].push_back(node.info.name);
+  }
+  std::vector<std::string> lines;
+  for (const auto& [problem, names] : nodes) {
+    std::string others = names.size() > 1 ? fmt::format(" and {} more", names.size() - 1) : "";
+    lines.push_back(fmt::format("node {}{}: {}", names.front(), others, problem));
+  }
+  return lines;
+}
+
+std::vector<std::string> warnings_of(const HeadState& head, const Visibility& visibility) {
+  std::vector<std::string> all = isolation_problems(head);
+  if (const std::string& problem = head.access().audit_log().problem(); !problem.empty())
+    all.push_back(problem);
   if (std::int64_t since = away_since(head); since != 0) {
     all.push_back(
         fmt::format("the store has been unavailable since {}; calls and listings still work, but spawns and "
@@ -40,7 +59,7 @@ std::vector<std::string> warnings_of(const HeadState& head) {
   for (std::string& line : head.damage().warnings()) all.push_back(std::move(line));
   std::size_t infeasible = 0;
   for (const auto& [id, record] : head.core().actors()) {
-    if (!record.infeasible) continue;
+    if (!record.infeasible || !visibility.shows({record.spec->user, record.job.value})) continue;
     if (++infeasible <= kMostWarnings) {
       all.push_back("actor " + to_string(id) + " (" + record.spec->class_name +
                     "): " + head.core().waiting_reason(record));
@@ -65,6 +84,7 @@ void view_node(const ControlStore& core, NodeId id, wire::NodeView::Builder to) 
   to.setPid(node.info.pid);
   if (!node.info.objects_path.empty()) to.setObjectsPath(text(node.info.objects_path));
   to.setObjectsPort(node.info.objects_port);
+  if (!node.info.users_objects_path.empty()) to.setUsersObjectsPath(text(node.info.users_objects_path));
   to.setActors(core.placement().live(id));
   to.setJoinedUnix(node.joined / 1000);
   std::string reason = node.reason;
@@ -135,10 +155,12 @@ void view_job(const ControlStore& core, JobId id, wire::JobView::Builder to, Tim
                                 : job.reason));
 }
 
-void view_actor(const ControlStore& core, const ActorRecord& record, wire::ActorView::Builder to) {
+void view_actor(const ControlStore& core, const ActorRecord& record, const std::string& reader,
+                wire::ActorView::Builder to) {
   write(to.initState(), core.state_of(record));
   to.setJob(record.job.value);
-  to.setName(text(record.spec->name));
+  const ActorSpec& spec = *record.spec;
+  to.setName(text(spec.user == reader ? spec.name : qualified_name(name_of_owner(spec.user), spec.name)));
   if (const NodeRecord* node = core.node(record.node)) to.setNode(text(node->info.name));
   if (record.endpoint) to.setPid(record.endpoint->pid);
   to.setRestarts(record.restarts);
@@ -172,7 +194,13 @@ std::string describe_wait(const ControlStore& core, const ActorRecord& record) {
   return why;
 }
 
-void view_cluster(const HeadState& head, wire::ClusterView::Builder to) {
+std::string describe_job(const ControlStore& core, JobId id) {
+  const std::string* owner = core.owner_of(id);
+  bool is_unverified = owner != nullptr && owner->empty();
+  return command_of(core, id) + (is_unverified ? fmt::format(" (as {})", user_of(core, id)) : "");
+}
+
+void view_cluster(const HeadState& head, const Visibility& visibility, wire::ClusterView::Builder to) {
   const ControlStore& core = head.core();
   to.setHeadPid(getpid());
   to.setAddress(text(head.options().address));
@@ -190,7 +218,12 @@ void view_cluster(const HeadState& head, wire::ClusterView::Builder to) {
   to.setAlive(count(ActorPhase::alive));
   to.setRestarting(count(ActorPhase::restarting));
   to.setDead(count(ActorPhase::dead));
-  std::vector<std::string> warnings = warnings_of(head);
+  to.setEncrypted(head.options().requires_tls);
+  to.setUsers(static_cast<std::uint32_t>(head.access().users().count_active()));
+  std::vector<std::string> problems = isolation_problems(head);
+  auto lines = to.initIsolationProblems(static_cast<unsigned>(problems.size()));
+  for (unsigned i = 0; i < lines.size(); ++i) lines.set(i, text(problems[i]));
+  std::vector<std::string> warnings = warnings_of(head, visibility);
   auto list = to.initWarnings(static_cast<unsigned>(warnings.size()));
   for (unsigned i = 0; i < list.size(); ++i) list.set(i, text(warnings[i]));
 }

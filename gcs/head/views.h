@@ -8,12 +8,15 @@ namespace troupe::gcs {
 
 // "(Class) waits for …", and what some nodes have of what it needs; empty: it does not wait.
 std::string describe_wait(const ControlStore& core, const ActorRecord& record);
-void view_cluster(const HeadState& head, wire::ClusterView::Builder to);
+// Returns the command of a job, and the name that a holder of the cluster token has given.
+std::string describe_job(const ControlStore& core, JobId id);
+void view_cluster(const HeadState& head, const Visibility& visibility, wire::ClusterView::Builder to);
 void view_node(const ControlStore& core, NodeId id, wire::NodeView::Builder to);
 // Returns the jobs of drivers, the running batch jobs, and a bounded number of waiting and finished ones.
 std::vector<JobId> listed_jobs(const ControlStore& core);
 void view_job(const ControlStore& core, JobId id, wire::JobView::Builder to, Time now);
-void view_actor(const ControlStore& core, const ActorRecord& record, wire::ActorView::Builder to);
+void view_actor(const ControlStore& core, const ActorRecord& record, const std::string& reader,
+                wire::ActorView::Builder to);
 
 // All nodes, living ones first in the order they joined.
 template <class Init>

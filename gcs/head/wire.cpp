@@ -40,7 +40,10 @@ NodeInfo read(wire::NodeInfo::Reader from) {
           from.getObjectsPort(),
           from.getRunsJobs(),
           from.getExpiresUnixMs(),
-          {from.getGpuDistances().begin(), from.getGpuDistances().end()}};
+          {from.getGpuDistances().begin(), from.getGpuDistances().end()},
+          from.getSupportsUsers(),
+          text(from.getUsersObjectsPath()),
+          text(from.getIsolationProblem())};
 }
 
 std::vector<NodeFault> read(capnp::List<wire::NodeFault>::Reader from) {
@@ -73,10 +76,11 @@ JobInfo read(wire::JobInfo::Reader from) {
   info.host_id = text(from.getHostId());
   info.pid = from.getPid();
   info.manifest = read_manifest(from.getManifest());
+  info.owner = text(from.getOwner());
   return info;
 }
 
-SpecPtr read(wire::ActorSpec::Reader from) {
+std::shared_ptr<ActorSpec> read(wire::ActorSpec::Reader from) {
   auto spec = std::make_shared<ActorSpec>();
   auto args = from.getArgs();
   auto options = from.getOptions();
@@ -96,6 +100,8 @@ SpecPtr read(wire::ActorSpec::Reader from) {
   spec->shared = options.getShared();
   spec->pinned = options.getPinned();
   spec->threads = options.getThreads();
+  spec->user = text(from.getUser());
+  spec->queue = text(from.getQueue());
   // 0 is any: one below it in unsigned numbers.
   spec->seat = {{options.getGang()}, options.getBundle() - 1, options.getElsewhere()};
   return spec;
@@ -111,6 +117,9 @@ void write(wire::NodeInfo::Builder to, const NodeInfo& from) {
   to.setObjectsPort(from.objects_port);
   to.setRunsJobs(from.runs_jobs);
   to.setExpiresUnixMs(from.expires);
+  to.setSupportsUsers(from.supports_users);
+  if (!from.users_objects_path.empty()) to.setUsersObjectsPath(text(from.users_objects_path));
+  if (!from.isolation_problem.empty()) to.setIsolationProblem(text(from.isolation_problem));
   if (!from.gpu_distances.empty()) to.setGpuDistances({from.gpu_distances.data(), from.gpu_distances.size()});
 }
 
@@ -123,6 +132,7 @@ void write(wire::JobInfo::Builder to, const JobInfo& from) {
   write_texts([&](unsigned n) { return to.initEnvironment(n); }, from.environment);
   to.setDirectory(text(from.directory));
   if (!from.manifest.files.empty()) write_manifest(to.initManifest(), from.manifest);
+  if (!from.owner.empty()) to.setOwner(text(from.owner));
   to.setHostId(text(from.host_id));
   to.setPid(from.pid);
 }
@@ -132,6 +142,8 @@ void write(wire::ActorSpec::Builder to, const ActorSpec& from) {
   to.setClassName(text(from.class_name));
   to.setArgs(capnp::Data::Reader(reinterpret_cast<const capnp::byte*>(from.args.data()), from.args.size()));
   to.setOwner(from.owner.value);
+  if (!from.user.empty()) to.setUser(text(from.user));
+  if (!from.queue.empty()) to.setQueue(text(from.queue));
   auto options = to.initOptions();
   if (!from.name.empty()) options.setName(text(from.name));
   options.setDetached(from.detached);

@@ -11,8 +11,8 @@ namespace troupe::gcs {
 Resources read(capnp::List<wire::Amount>::Reader from);
 NodeInfo read(wire::NodeInfo::Reader from);
 JobInfo read(wire::JobInfo::Reader from);
-SpecPtr read(wire::ActorSpec::Reader from);
-GangPtr read(wire::Gang::Reader from);
+std::shared_ptr<ActorSpec> read(wire::ActorSpec::Reader from);
+std::shared_ptr<GangSpec> read(wire::Gang::Reader from);
 std::vector<NodeFault> read(capnp::List<wire::NodeFault>::Reader from);
 
 // `init` is the builder's init function for the list, bound to its struct.

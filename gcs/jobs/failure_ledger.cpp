@@ -9,7 +9,7 @@ constexpr std::size_t kMinSuspectStreak = 2, kMaxRemembered = 1000, kMaxJobsOfAr
 
 }  // namespace
 
-void FailureLedger::failed(JobId submission, JobId job, const std::string& node) {
+void FailureLedger::failed(JobId submission, JobId job, const std::string& node, const std::string& user) {
   if (max_failures_ == 0 || fails_everywhere_.contains(submission)) return;
   for (auto& [other, streak] : streaks_) {
     if (other == node || !streak.contains(submission)) continue;
@@ -23,6 +23,7 @@ void FailureLedger::failed(JobId submission, JobId job, const std::string& node)
     std::erase_if(streaks_, [](const auto& entry) { return entry.second.size() < kMinSuspectStreak; });
   Streak& streak = streaks_[node];
   if (streak.size() >= kMaxRemembered) streak.erase(streak.begin());
+  streak[submission].user = user;
   if (std::set<JobId>& jobs = streak[submission].jobs; jobs.size() < kMaxJobsOfArray) jobs.insert(job);
 }
 
@@ -37,9 +38,12 @@ std::vector<std::string> FailureLedger::succeeded(JobId submission, JobId job,
     auto entry = streak.find(submission);
     if (entry == streak.end() || !entry->second.jobs.contains(job)) continue;
     entry->second.has_succeeded_elsewhere = true;
-    if (std::count_if(streak.begin(), streak.end(),
-                      [](const auto& one) { return one.second.has_succeeded_elsewhere; }) >= max_failures_)
-      at_fault.push_back(node);
+    std::set<std::pair<std::string, JobId>> witnesses;
+    for (const auto& [id, failures] : streak) {
+      if (failures.has_succeeded_elsewhere)
+        witnesses.emplace(failures.user, failures.user.empty() ? id : JobId());
+    }
+    if (witnesses.size() >= max_failures_) at_fault.push_back(node);
   }
   for (const std::string& node : at_fault) streaks_.erase(node);
   version_ += at_fault.size();

@@ -19,8 +19,9 @@ class FailureLedger {
   // With 0 failures, no node is ever at fault.
   explicit FailureLedger(std::uint32_t max_failures) : max_failures_(max_failures) {}
 
-  // A submission is a job with its retries, or an array.
-  void failed(JobId submission, JobId job, const std::string& node);
+  // A submission is a job with its retries, or an array. All submissions of a user count as one, so that a
+  // user cannot take a node out of service.
+  void failed(JobId submission, JobId job, const std::string& node, const std::string& user = "");
   // Returns the nodes that this success shows to be at fault.
   std::vector<std::string> succeeded(JobId submission, JobId job, const std::vector<std::string>& nodes);
 
@@ -32,6 +33,7 @@ class FailureLedger {
  private:
   struct Failures {
     std::set<JobId> jobs;
+    std::string user;
     bool has_succeeded_elsewhere = false;  // One of these jobs has.
   };
   using Streak = std::map<JobId, Failures>;  // By submission.

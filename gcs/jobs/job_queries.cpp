@@ -23,6 +23,7 @@ bool matches_filter(const BatchJob& job, const JobSpec& spec, const JobFilter& f
   if (!filter.user.empty() && filter.user != spec.user &&
       filter.user != spec.user.substr(0, spec.user.find('@')))
     return false;
+  if (filter.owner && *filter.owner != spec.owner) return false;
   if (!filter.queue.empty() && filter.queue != spec.queue) return false;
   if (!filter.name.empty() && filter.name != spec.name) return false;
   if (!filter.node.empty() && (job.state == BatchState::waiting || job.history.empty() ||

@@ -181,7 +181,7 @@ bool JobTable::stop(JobId id, const std::string& user, Time now) {
   return cancel(id, user.empty() ? "on request" : "by " + user, false, now);
 }
 
-bool JobTable::kill(JobId id, Time now) { return cancel(id, "it was killed", true, now); }
+bool JobTable::kill(JobId id, const std::string& reason, Time now) { return cancel(id, reason, true, now); }
 
 bool JobTable::cancel(JobId id, const std::string& note, bool kills, Time now) {
   auto found = jobs_.find(id);
@@ -224,7 +224,7 @@ void JobTable::finish(BatchJob& job, BatchState state, std::string note, Time no
   JobSpec& spec = group.record.spec;
   spec.environment = {};
   save(JobRecordKind::submission, job.submission);
-  if (!spec.upload_name.empty()) effects_.emplace_back(DropUpload{spec.upload_name});
+  if (!spec.upload_name.empty()) effects_.emplace_back(DropUpload{spec.upload_name, spec.owner});
   if (job.submission != job.id) unresolved_.push_back(job.submission);
 }
 
@@ -285,7 +285,8 @@ void JobTable::clear() {
   for (const auto& [id, group] : submissions_) {
     save(JobRecordKind::submission, id);
     const std::string& upload = group.record.spec.upload_name;
-    if (group.unfinished > 0 && !upload.empty()) effects_.emplace_back(DropUpload{upload});
+    if (group.unfinished > 0 && !upload.empty())
+      effects_.emplace_back(DropUpload{upload, group.record.spec.owner});
   }
   for (const auto& [id, usage] : usage_) save(JobRecordKind::usage, {id});
   std::vector<JobEffect> effects = take_effects();

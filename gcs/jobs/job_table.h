@@ -46,6 +46,7 @@ struct StopTask {
 };
 struct DropUpload {
   std::string name;
+  std::string owner;
 };
 // A job has finished, or an attempt has ended and another will follow.
 struct JobNews {
@@ -87,7 +88,7 @@ class JobTable {
   void import(std::vector<LegacyJob> jobs, Time now);
   // These return whether the job was in a state that allows the change.
   bool stop(JobId id, const std::string& user, Time now);
-  bool kill(JobId id, Time now);
+  bool kill(JobId id, const std::string& reason, Time now);
   bool set_held(JobId id, bool held, Time now);
   void clear();  // Forgets every job.
   void tick(Time now);

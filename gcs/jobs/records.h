@@ -7,6 +7,7 @@
 #include <compare>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -54,6 +55,7 @@ struct JobSpec {
   std::uint32_t array_limit = 0;
   bool interactive = false;
   TopologyRequest topology = {};
+  std::string owner = {};
 
   // Returns how long an attempt is expected to run, or 0 if that is unknown.
   Time duration() const {
@@ -168,6 +170,7 @@ struct JobFilter {
   std::vector<JobId> ids = {};
   std::vector<BatchState> states = {};
   std::string user = {}, queue = {}, name = {}, node = {}, words = {};
+  std::optional<std::string> owner = {};  // Only the head sets it.
 };
 
 // Each attempt reserves a gang whose ID has the top bit set, which no process's gangs have.

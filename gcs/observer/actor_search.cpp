@@ -45,12 +45,14 @@ bool is_wanted(const ControlStore& core, const ActorRecord& actor, const Query& 
 
 }  // namespace
 
-FoundActors find_actors(const ControlStore& core, const Observer& observer, const Query& wanted) {
+FoundActors find_actors(const ControlStore& core, const Observer& observer, const Query& wanted,
+                        const Visibility& visibility) {
   bool falls = wanted.sort.starts_with('-');
   auto rank = ranking(core, observer, std::string_view(wanted.sort).substr(falls ? 1 : 0));
   std::vector<std::tuple<Rank, std::uint64_t, const ActorRecord*>> all;
   for (const auto& [id, actor] : core.actors())
-    if (is_wanted(core, actor, wanted)) all.emplace_back(rank(actor), id.value, &actor);
+    if (is_wanted(core, actor, wanted) && visibility.shows({actor.spec->user, actor.job.value}))
+      all.emplace_back(rank(actor), id.value, &actor);
   std::size_t end = wanted.limit == 0 ? all.size() : std::min(all.size(), wanted.skip + wanted.limit);
   auto before = [falls](const auto& a, const auto& b) { return falls ? b < a : a < b; };
   auto last = all.begin() + static_cast<std::ptrdiff_t>(end);

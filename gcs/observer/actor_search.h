@@ -12,6 +12,7 @@ struct FoundActors {
 
 // Keys: name, class, phase, job, node, pid, restarts, cpu, memory, actor. Without one: those that wait, those
 // that live, the dead.
-FoundActors find_actors(const ControlStore& core, const Observer& observer, const Query& wanted);
+FoundActors find_actors(const ControlStore& core, const Observer& observer, const Query& wanted,
+                        const Visibility& visibility = {});
 
 }  // namespace troupe::gcs

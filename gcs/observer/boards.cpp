@@ -32,16 +32,16 @@ void Boards::remove(const Key& key) {
   if (board.notes.empty()) boards_.erase(key.first);
 }
 
-void Boards::put(const telemetry::Note& note, std::uint64_t source) {
-  Key key(note.board, note.key);
+void Boards::put(const telemetry::Note& note, std::uint64_t source, const Author& author) {
+  Key key(note.board, author.owner.empty() ? note.key : note.key + '\0' + author.owner);
   std::size_t room = room_for(key, note.text);
   while (bytes_ + room > most_bytes_ && !orphans_.empty()) remove(Key(orphans_.begin()->second));
   if (bytes_ + room > most_bytes_ || !nlohmann::json::accept(note.text)) return remove(key);
   unlink(key);
   bytes_ += room;
   ++version_;
-  boards_.try_emplace(note.board, Board{version_, {}}).first->second.notes[note.key] = {note.text, source,
-                                                                                        version_, note.lasts};
+  boards_.try_emplace(note.board, Board{version_, {}}).first->second.notes[key.second] = {
+      note.text, source, version_, note.lasts, author};
   by_source_[source].insert(std::move(key));
 }
 
@@ -58,7 +58,7 @@ void Boards::forget(std::uint64_t source) {
   }
 }
 
-std::string Boards::read(const std::string& board, std::uint64_t since) const {
+std::string Boards::read(const std::string& board, std::uint64_t since, const Visibility& visibility) const {
   auto found = boards_.find(board);
   bool is_whole = found == boards_.end() || since < found->second.shrunk || since > version_;
   std::string out = "{\"version\":" + std::to_string(version_) +
@@ -66,8 +66,12 @@ std::string Boards::read(const std::string& board, std::uint64_t since) const {
   if (found == boards_.end()) return out + "]}";
   for (const auto& [key, entry] : found->second.notes) {
     if (!is_whole && entry.version <= since) continue;
+    if (!visibility.shows(entry.author)) continue;
+    const std::string& owner = entry.author.owner;
+    std::string shown = owner.empty() ? key : key.substr(0, key.rfind('\0'));
+    if (!owner.empty() && owner != visibility.reader) shown.insert(0, "~" + owner + "/");
     out.append(out.back() == '[' ? "[" : ",[")
-        .append(telemetry::quote(key))
+        .append(telemetry::quote(shown))
         .append(entry.source != 0 ? ",true," : ",false,")
         .append(entry.text)
         .append("]");
@@ -75,11 +79,13 @@ std::string Boards::read(const std::string& board, std::uint64_t since) const {
   return out + "]}";
 }
 
-std::map<std::string, std::string> Boards::texts(const std::string& board) const {
+std::map<std::string, std::string> Boards::texts(const std::string& board,
+                                                 const Visibility& visibility) const {
   std::map<std::string, std::string> out;
   if (auto found = boards_.find(board); found != boards_.end())
     for (const auto& [key, entry] : found->second.notes)
-      if (auto note = nlohmann::json::parse(entry.text); note.is_string()) out[key] = note.get<std::string>();
+      if (auto note = nlohmann::json::parse(entry.text); note.is_string() && visibility.shows(entry.author))
+        out[key] = note.get<std::string>();
   return out;
 }
 

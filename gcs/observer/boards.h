@@ -7,6 +7,7 @@
 #include <string>
 
 #include "core/telemetry/report.h"
+#include "gcs/observer/visibility.h"
 
 namespace troupe::gcs {
 
@@ -16,13 +17,15 @@ class Boards {
   explicit Boards(std::uint64_t first, std::size_t most_bytes = std::size_t{64} << 20)
       : version_(first), most_bytes_(most_bytes) {}
 
-  void put(const telemetry::Note& note, std::uint64_t source);  // source > 0; what is no JSON is dropped
+  // `source` is above 0. A note that is not JSON is dropped. Each owner has their own keys.
+  void put(const telemetry::Note& note, std::uint64_t source, const Author& author = {});
   void forget(std::uint64_t source);
 
   // {"version": 7, "whole": false, "notes": [[key, whether its process lives, note], …]}: what has changed
   // since a version, or all.
-  std::string read(const std::string& board, std::uint64_t since) const;
-  std::map<std::string, std::string> texts(const std::string& board) const;  // the notes that are strings
+  std::string read(const std::string& board, std::uint64_t since, const Visibility& visibility = {}) const;
+  std::map<std::string, std::string> texts(
+      const std::string& board, const Visibility& visibility = {}) const;  // the notes that are strings
   std::uint64_t version() const { return version_; }
 
  private:
@@ -31,6 +34,7 @@ class Boards {
     std::string text;
     std::uint64_t source, version;  // source 0: it has ended
     bool lasts;
+    Author author;
   };
   struct Board {
     std::uint64_t shrunk;  // the version in which it began, or lost a note

@@ -33,15 +33,19 @@ std::vector<std::string> EventLog::end_second() {
 std::string EventLog::keep(const Happening& event) {
   nlohmann::json all = event;
   all["format"] = 1;
+  if (!event.owner.empty()) all["owner"] = event.owner;
   auto& kept = kept_[event.failed];
   if (kept.size() == kKept) kept.pop_front();
   kept.push_back({++number_, event.job, event.time, event.failed, event.node,
-                  all.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)});
+                  all.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace), event.owner});
   return kept.back().line;
 }
 
 void EventLog::restore(const std::string& line) try {
-  keep(nlohmann::json::parse(line).get<Happening>());
+  nlohmann::json all = nlohmann::json::parse(line);
+  auto event = all.get<Happening>();
+  event.owner = all.value("owner", "");
+  keep(event);
 } catch (const nlohmann::json::exception&) {
   return;  // its head was killed while it wrote
 }
@@ -61,15 +65,16 @@ std::vector<std::string> EventLog::lines() const {
   return out;
 }
 
-std::string EventLog::find(const Query& wanted) const {
+std::string EventLog::find(const Query& wanted, const Visibility& visibility) const {
   std::string rows;
   std::size_t total = 0;
   std::vector<const Entry*> all = in_order();
   std::reverse(all.begin(), all.end());
   for (const Entry* entry : all) {
-    bool fits = entry->time >= wanted.since * 1000 && (wanted.job == 0 || wanted.job == entry->job) &&
-                (wanted.node.empty() || wanted.node == entry->node) &&
-                (wanted.state != "failed" || entry->failed) && telemetry::mentions(entry->line, wanted.words);
+    bool fits =
+        entry->time >= wanted.since * 1000 && (wanted.job == 0 || wanted.job == entry->job) &&
+        (wanted.node.empty() || wanted.node == entry->node) && (wanted.state != "failed" || entry->failed) &&
+        telemetry::mentions(entry->line, wanted.words) && visibility.shows({entry->owner, entry->job});
     if (!fits || ++total <= wanted.skip || (wanted.limit > 0 && total > wanted.skip + wanted.limit)) continue;
     rows.append(rows.empty() ? "" : ",").append(entry->line);
   }

@@ -10,6 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "gcs/observer/visibility.h"
+
 namespace troupe::gcs {
 
 struct Happening {
@@ -22,6 +24,7 @@ struct Happening {
   std::uint64_t job = 0;
   std::string user, command;
   std::uint64_t others = 0;  // of the same job in the same second, which have no line
+  std::string owner = {};    // The JSON omits it if it is empty.
 };
 
 // As wire::Search.
@@ -43,7 +46,7 @@ class EventLog {
   void restore(const std::string& line);    // one that cannot be read is passed over
 
   // {"total": 12, "rows": […]}, the newest first. States: "failed".
-  std::string find(const Query& wanted) const;
+  std::string find(const Query& wanted, const Visibility& visibility = {}) const;
   std::vector<std::string> lines() const;  // all
 
  private:
@@ -52,6 +55,7 @@ class EventLog {
     std::int64_t time;
     bool failed;
     std::string node, line;
+    std::string owner;
   };
   std::string keep(const Happening& event);
   std::vector<const Entry*> in_order() const;

@@ -27,7 +27,7 @@ std::string title_of(const ActorRecord& actor) {
 }
 
 bool is_on_purpose(const std::string& reason) {
-  return reason == kDriverEnded || reason == "it was killed" || reason == "it was removed" ||
+  return reason == kDriverEnded || reason.starts_with("it was killed") || reason == "it was removed" ||
          reason == "the cluster was shut down";
 }
 
@@ -37,6 +37,7 @@ std::string user_of(const ControlStore& core, JobId id) {
   if (const BatchJob* job = core.batch().job(id)) return core.batch().spec(*job).user;
   const JobRecord* job = core.job(id);
   if (job == nullptr) return {};
+  if (!job->info.owner.empty()) return job->info.owner;
   std::string user = variable_of(job->info, "TROUPE_USER");
   return user.empty() ? variable_of(job->info, "USER") : user;
 }
@@ -53,6 +54,7 @@ std::string command_of(const ControlStore& core, JobId id) {
 
 void Observer::tell(Happening event) {
   event.user = user_of(core_, {event.job});
+  if (const std::string* owner = core_.owner_of({event.job})) event.owner = *owner;
   event.command = command_of(core_, {event.job});
   for (std::string& cause : event.causes) cause.resize(std::min(cause.size(), kLongestWords));
   std::string line = events_.add(event),

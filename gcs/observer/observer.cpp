@@ -28,20 +28,20 @@ void Observer::count(const char* name, const char* help, const telemetry::Labels
   metrics_.add({telemetry::Kind::counter, name, telemetry::write_labels(labels), help, 1});
 }
 
-Time Observer::take(std::uint64_t source, const telemetry::Report& news, Time now) {
+Time Observer::take(std::uint64_t source, const Author& author, const telemetry::Report& news, Time now) {
   for (const auto& sample : news.samples)
     if (!metrics_.add(sample, source))
       count("troupe_series_refused_total",
             "Uses of metric series that were rejected because of the series limits.");
-  for (const auto& note : news.notes) boards_.put(note, source);
+  for (const auto& note : news.notes) boards_.put(note, source, author);
   return std::max<Time>(record_until_ - now, 0);
 }
 
-Time Observer::report(ProcessId from, telemetry::Report news, Time now) {
+Time Observer::report(ProcessId from, const Author& author, telemetry::Report news, Time now) {
   if (news.last) leaving_.insert(from);
   const ProcessRecord* process = core_.process(from);
   const JobRecord* job = process != nullptr ? core_.job(process->job) : nullptr;
-  if (job == nullptr) return take(from.value, news, now);
+  if (job == nullptr) return take(from.value, author, news, now);
   const NodeRecord* node = core_.node(process->node);
   std::string where = node != nullptr ? node->info.name : "";
   for (const auto& ending : news.endings)
@@ -61,7 +61,7 @@ Time Observer::report(ProcessId from, telemetry::Report news, Time now) {
                   (node != nullptr ? what + " on " + where : job->info.name) + ", process " + to_string(from),
                   std::move(news.slices));
   }
-  return take(from.value, news, now);
+  return take(from.value, author, news, now);
 }
 
 Time Observer::report(NodeId from, telemetry::Report news, Time now) {
@@ -78,7 +78,7 @@ Time Observer::report(NodeId from, telemetry::Report news, Time now) {
   for (const auto& use : news.uses) seen->second.uses[use.process] = use;
   if (!news.slices.empty() && (!recorded_.empty() || now < record_until_ + kLastSlices))
     timeline_.add(0, "node " + node->info.name, std::move(news.slices));
-  return take(source_of(from), news, now);
+  return take(source_of(from), {}, news, now);
 }
 
 bool Observer::session_gone(ProcessId process) {
@@ -108,10 +108,10 @@ void Observer::tick(Time now) {
   record_utilization(now);
 }
 
-std::multimap<std::string, std::string> Observer::alarms(Time now) const {
+std::multimap<std::string, std::string> Observer::alarms(Time now, const Visibility& visibility) const {
   std::multimap<std::string, std::string> out;
-  for (const auto& [key, words] : boards_.texts(telemetry::kAlarmBoard))
-    out.emplace(key.substr(0, key.find(':')), words);
+  for (const auto& [key, words] : boards_.texts(telemetry::kAlarmBoard, visibility))
+    out.emplace(key.substr(0, key.find_first_of(std::string_view(":\0", 2))), words);
   for (const auto& [id, seen] : nodes_) {
     const NodeRecord* node = seen.faults.empty() ? nullptr : core_.node(id);
     if (node == nullptr) continue;
@@ -119,7 +119,11 @@ std::multimap<std::string, std::string> Observer::alarms(Time now) const {
       out.emplace("out_of_service", fault.describe(node->info.name) + "; `troupe drain " + node->info.name +
                                         " --undo` returns it");
   }
-  for (const auto& [actor, loop] : looping_) out.emplace("restart_loop", loop.second);
+  for (const auto& [id, loop] : looping_) {
+    const ActorRecord* actor = core_.actor(id);
+    if (actor != nullptr && visibility.shows({actor->spec->user, actor->job.value}))
+      out.emplace("restart_loop", loop.second);
+  }
   if (slow_writes_.size() == kSlowWrites && now - slow_writes_.front() < kWritesCount)
     out.emplace("slow_store",
                 "the head's store is slow: writes take 500ms or more, which delays spawns and kills; check "

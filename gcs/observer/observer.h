@@ -35,15 +35,16 @@ class Observer {
   void alive(ActorId actor, Time now);
 
   // observer.cpp. Both say for how long a timeline is wanted.
-  Time report(ProcessId from, telemetry::Report news, Time now);
+  Time report(ProcessId from, const Author& author, telemetry::Report news, Time now);
   Time report(NodeId from, telemetry::Report news, Time now);
   bool session_gone(ProcessId process);  // true: it had said that it ends
   void store_took(Time time, Time now);
   void tick(Time now);  // each second
   void record_until(Time end) { record_until_ = end; }
 
-  std::multimap<std::string, std::string> alarms(Time now) const;  // words by cause
-  telemetry::Use use_of(const ActorRecord& actor) const;           // its process's
+  std::multimap<std::string, std::string> alarms(Time now,
+                                                 const Visibility& visibility = {}) const;  // words by cause
+  telemetry::Use use_of(const ActorRecord& actor) const;                                    // its process's
   double cost_of(JobId job) const;
   std::string metrics(Time now, bool is_store_ready) const;  // cluster_metrics.cpp
   std::string overview(Time now) const;                      // Returns the JSON that overview.cpp describes.
@@ -67,7 +68,7 @@ class Observer {
   void record_utilization(Time now);
   void look_at_faults(const NodeRecord& node, SeenNode& seen, Time now);
   static std::uint64_t source_of(NodeId node) { return ~node.value; }  // no process has that number
-  Time take(std::uint64_t source, const telemetry::Report& news, Time now);
+  Time take(std::uint64_t source, const Author& author, const telemetry::Report& news, Time now);
   void count(const char* name, const char* help, const telemetry::Labels& labels = {});
   void look_at(NodeId id, Time now);
   void look_at(JobId id, Time now);

@@ -10,7 +10,8 @@ void Timeline::add(std::uint64_t job, std::string track, std::vector<telemetry::
   for (; slices_ > kKept; pieces_.pop_front(), ++first_) slices_ -= pieces_.front().slices.size();
 }
 
-std::string Timeline::read(std::uint64_t job, std::uint64_t from) const {
+std::string Timeline::read(std::uint64_t job, std::uint64_t from,
+                           const std::function<bool(std::uint64_t)>& can_read) const {
   using telemetry::quote;
   std::string out = "{\"parts\":[";
   auto begin_list = [&] { out += out.back() == '[' ? "[" : ",["; };
@@ -18,6 +19,7 @@ std::string Timeline::read(std::uint64_t job, std::uint64_t from) const {
   for (std::size_t count = 0; next < end && count < kAtOnce; ++next) {
     const Piece& piece = pieces_[next - first_];
     if (job != 0 && piece.job != 0 && piece.job != job) continue;
+    if (piece.job != 0 && can_read && !can_read(piece.job)) continue;
     count += piece.slices.size();
     begin_list();
     out += std::to_string(piece.job) + "," + quote(piece.track) + ",[";

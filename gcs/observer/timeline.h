@@ -2,6 +2,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <string>
 
 #include "core/telemetry/report.h"
@@ -17,7 +18,8 @@ class Timeline {
 
   // {"next": 12, "end": 40, "dropped": false, "parts": [[job, track, [[name, kind, detail, begin, length,
   // thread, from, to], …]], …]}; to be asked again from `next` until the first answer's `end`. Job 0: all.
-  std::string read(std::uint64_t job, std::uint64_t from) const;
+  std::string read(std::uint64_t job, std::uint64_t from,
+                   const std::function<bool(std::uint64_t job)>& can_read = nullptr) const;
 
  private:
   struct Piece {

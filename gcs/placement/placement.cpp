@@ -213,7 +213,7 @@ NodeId Placement::choose_in_fullest_rack(const Shape& shape) const {
 }
 
 NodeId Placement::choose(const Shape& shape) const {
-  if (shape.seat.gang && (!shape.seat.elsewhere || shape.seat.queued)) return {};
+  if (shape.seat.queued || (shape.seat.gang && !shape.seat.elsewhere)) return {};
   if (!shape.affinity.empty()) {
     auto named = by_name_.find(shape.affinity);
     bool ok = named != by_name_.end() && nodes_.at(named->second).open && is_usable(named->second, shape);

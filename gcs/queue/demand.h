@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -33,6 +34,7 @@ struct Demand {
   // If it is backfilled and exceeds its estimate, the work that it overtook may preempt it.
   bool gives_way = false;
   TopologyRequest topology = {};
+  std::string user = {};  // Its owner. The users of a queue share it fairly.
 };
 
 struct Queue {
@@ -46,6 +48,9 @@ struct Queue {
   // These apply to batch jobs. With 0, the parent's value applies.
   Time default_time_limit = 0;
   Time max_time_limit = 0;
+  // These apply to users who are not administrators (gcs/access/queue_access.h).
+  std::optional<std::vector<std::string>> members = {};
+  std::int32_t max_priority = 0;
 };
 
 struct QueueTree {

@@ -75,6 +75,7 @@ struct Gang {
   Demand demand;  // its bundles are those of the shape
   std::shared_ptr<Shape> shape;
   std::size_t queue = 0;
+  std::size_t user = 0;  // Shares::number_of()
   Rank rank;
   int length = 0;  // what it has left takes from 2^(length - 1) to 2^length ms; 0: not known
   State state = State::waiting;

@@ -32,7 +32,7 @@ class InOrder {
       look_at(*state_.lines.first(queue));
       candidates[queue] = next_of(queue);
     }
-    for (const Gang* gang : started_) state_.shares.remove(gang->queue, gang->shape->need);
+    for (const Gang* gang : started_) state_.shares.remove(*gang);
     if (reservation_) {
       const auto& more = reservation_->held();
       state_.held.insert(state_.held.end(), more.begin(), more.end());
@@ -42,7 +42,7 @@ class InOrder {
  private:
   // The first that may still find a place in this round.
   Gang* next_of(std::size_t queue) {
-    while (Gang* gang = state_.lines.first(queue)) {
+    while (Gang* gang = state_.lines.choose(queue, state_.shares)) {
       bool too_long = gang->shape->too_long == state_.round;
       if (gang->shape->full == state_.round || (too_long && all_outlast(*gang)))
         state_.lines.drop_line(queue);
@@ -106,7 +106,7 @@ class InOrder {
     places_.push_back(room_.take(*gang.shape, nodes));
     endings_.push_back({gang.ends(now_), gang.shape.get(), &places_.back()});
     started_.push_back(&gang);
-    state_.shares.add(gang.queue, gang.shape->need);
+    state_.shares.add(gang);
     queue::add_to(free_, gang.shape->need, -1);
     if (reservation_) reservation_->took(*gang.shape, nodes, beyond);
     out_.start.push_back({gang.demand.id, nodes, reservation_.has_value() && !beyond});

@@ -71,7 +71,7 @@ void Scheduler::State::enter(Gang& gang) {
     lines.add(gang);
     if (gang.topology_deadline != 0) topology_deadlines.emplace(gang.topology_deadline, gang.demand.id);
   } else {
-    shares.add(gang.queue, gang.shape->need);
+    shares.add(gang);
     running.emplace(end_of(gang), &gang);
     if (gang.demand.preemptible && gang.state == Gang::State::running)
       victims.insert({gang.demand.priority, gang.since, &gang});
@@ -84,7 +84,7 @@ void Scheduler::State::leave(Gang& gang) {
     lines.remove(gang);
     topology_deadlines.erase({gang.topology_deadline, gang.demand.id});
   } else {
-    shares.remove(gang.queue, gang.shape->need);
+    shares.remove(gang);
     running.erase(end_of(gang));
     estimates.erase({gang.ends(gang.since), gang.demand.id});
     victims.erase({gang.demand.priority, gang.since, &gang});
@@ -140,6 +140,7 @@ void Scheduler::submit(Demand demand, Time now) {
   Gang& gang = state_->gangs[demand.id];
   gang.shape = state_->share_shape(std::move(demand.bundles), demand.strategy, demand.topology);
   gang.queue = state_->shares.find(demand.queue);
+  gang.user = state_->shares.number_of(demand.user);
   std::int64_t turn = state_->policy == Policy::fair ? -std::int64_t{demand.priority} : 0;
   gang.rank = {turn, demand.submitted, demand.id};
   gang.demand = std::move(demand);

@@ -74,10 +74,14 @@ void Shares::begin(const std::vector<Host>& hosts, Time now) {
                                       : std::exp2(-static_cast<double>(std::max<Time>(0, now - faded_)) /
                                                   static_cast<double>(tree_.half_life));
   faded_ = std::max(now, faded_);
+  auto fade = [&](Amounts& past, const Amounts& used) {
+    past.resize(std::max(past.size(), used.size()));
+    for (std::size_t i = 0; i < past.size(); ++i)
+      past[i] = tree_.half_life <= 0 ? 0 : past[i] * keeps + at(used, i) * (1 - keeps);
+  };
   for (Node& node : nodes_) {
-    node.past.resize(std::max(node.past.size(), node.used.size()));
-    for (std::size_t i = 0; i < node.past.size(); ++i)
-      node.past[i] = tree_.half_life <= 0 ? 0 : node.past[i] * keeps + at(node.used, i) * (1 - keeps);
+    fade(node.past, node.used);
+    for (UserUse& user : node.users) fade(user.past, user.used);
     weigh(node);
   }
 }
@@ -90,26 +94,35 @@ double Shares::dominant(const Amounts& used) const {
   return most;
 }
 
-void Shares::weigh(Node& node) {
+double Shares::dominant_with_past(const Amounts& used, const Amounts& past) const {
   double most = 0;
-  for (std::size_t i = 0; i < std::min(node.used.size(), cluster_.size()); ++i) {
-    if (cluster_[i] > 0) most = std::max(most, (node.used[i] + at(node.past, i)) / cluster_[i]);
+  for (std::size_t i = 0; i < std::min(used.size(), cluster_.size()); ++i) {
+    if (cluster_[i] > 0) most = std::max(most, (used[i] + at(past, i)) / cluster_[i]);
   }
-  node.weighed = most / node.settings.weight;
+  return most;
 }
 
-void Shares::add(std::size_t queue, const Amounts& need) {
-  for (; queue != 0; queue = nodes_[queue].parent) {
-    queue::add_to(nodes_[queue].used, need);
+void Shares::weigh(Node& node) {
+  node.weighed = dominant_with_past(node.used, node.past) / node.settings.weight;
+}
+
+void Shares::change_use(const Gang& gang, double sign) {
+  std::vector<UserUse>& users = nodes_[gang.queue].users;
+  if (users.size() <= gang.user) users.resize(gang.user + 1);
+  queue::add_to(users[gang.user].used, gang.shape->need, sign);
+  for (std::size_t queue = gang.queue; queue != 0; queue = nodes_[queue].parent) {
+    queue::add_to(nodes_[queue].used, gang.shape->need, sign);
     weigh(nodes_[queue]);
   }
 }
 
-void Shares::remove(std::size_t queue, const Amounts& need) {
-  for (; queue != 0; queue = nodes_[queue].parent) {
-    queue::add_to(nodes_[queue].used, need, -1);
-    weigh(nodes_[queue]);
-  }
+std::size_t Shares::number_of(const std::string& user) {
+  return users_.try_emplace(user, users_.size()).first->second;
+}
+
+double Shares::share_of_user(std::size_t queue, std::size_t user) const {
+  const std::vector<UserUse>& users = nodes_[queue].users;
+  return user < users.size() ? dominant_with_past(users[user].used, users[user].past) : 0;
 }
 
 bool Shares::beyond_limit(std::size_t queue, const Amounts& need, bool alone) const {

@@ -35,8 +35,12 @@ class Shares {
 
   Amounts amounts(const Resources& resources);
   void begin(const std::vector<Host>& hosts, Time now);  // of a round
-  void add(std::size_t queue, const Amounts& need);
-  void remove(std::size_t queue, const Amounts& need);
+  void add(const Gang& gang) { change_use(gang, 1); }
+  void remove(const Gang& gang) { change_use(gang, -1); }
+
+  std::size_t number_of(const std::string& user);
+  // Returns the user's dominant share of the cluster in this queue, including the past.
+  double share_of_user(std::size_t queue, std::size_t user) const;
 
   // Its own limit, or that of one above it; `alone`: even if nothing else ran.
   bool beyond_limit(std::size_t queue, const Amounts& need, bool alone = false) const;
@@ -50,6 +54,10 @@ class Shares {
   const Amounts& free() const { return free_; }  // when the round began
 
  private:
+  struct UserUse {
+    Amounts used;
+    Amounts past;
+  };
   struct Node {
     Queue settings;
     std::size_t parent = 0;
@@ -57,6 +65,7 @@ class Shares {
     Amounts quota, limit, used, past;
     Amounts forbidden = {};  // It is 1 for each resource whose limit is 0.
     double weighed = 0;      // share with the past, over weight
+    std::vector<UserUse> users = {};
   };
   struct Choice {
     std::size_t queue;
@@ -65,12 +74,15 @@ class Shares {
   void add_to(Amounts& sum, const Resources& more);
   double dominant(const Amounts& used) const;
   void weigh(Node& node);
+  double dominant_with_past(const Amounts& used, const Amounts& past) const;
+  void change_use(const Gang& gang, double sign);
   Choice choose(std::size_t top, const std::vector<const Gang*>& candidates) const;
 
   QueueTree tree_;
   std::vector<Node> nodes_;  // the first one holds the whole tree
   std::unordered_map<std::string, std::size_t> by_name_;
   std::vector<std::string> resources_;
+  std::unordered_map<std::string, std::size_t> users_;
   Amounts cluster_, free_;
   Time faded_ = 0;
 };

@@ -3,9 +3,9 @@
 namespace troupe::gcs {
 
 const char* to_string(StoreTable table) {
-  constexpr const char* kNames[] = {"nodes",       "jobs",      "actors",      "counters",
-                                    "gangs",       "instances", "submissions", "batch_jobs",
-                                    "job_outputs", "job_usage", "quarantine",  "journals"};
+  constexpr const char* kNames[] = {"nodes",     "jobs",        "actors",     "counters",    "gangs",
+                                    "instances", "submissions", "batch_jobs", "job_outputs", "job_usage",
+                                    "users",     "quarantine",  "journals"};
   return kNames[static_cast<std::size_t>(table)];
 }
 

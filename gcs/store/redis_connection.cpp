@@ -10,6 +10,8 @@
 #include <asio/post.hpp>
 #include <utility>
 
+#include "gcs/store/tls_tunnel.h"
+
 namespace troupe::gcs {
 
 struct RedisConnection::State : std::enable_shared_from_this<State> {
@@ -26,6 +28,9 @@ struct RedisConnection::State : std::enable_shared_from_this<State> {
   bool dropped = false;  // by the owner: nobody is to be told of anything
   bool resolving = false;
   std::vector<std::pair<std::vector<std::string>, Reply>> early;  // commands until then
+
+  std::string host_name;  // The certificate names the host as the URL does.
+  std::unique_ptr<TlsTunnel> tunnel;
 
   void connect(const RedisAddress& address);
   void command(const std::vector<std::string>& words, Reply reply);
@@ -82,6 +87,7 @@ std::string reason(const redisAsyncContext* context) {
 // hiredis would wait for the name server, and the whole head with it.
 RedisConnection::RedisConnection(asio::io_context& io, const RedisAddress& address, End on_end)
     : state_(std::make_shared<State>(io, std::move(on_end))) {
+  state_->host_name = address.host;
   asio::error_code is_name;
   if (address.unix_path.empty()) asio::ip::make_address(address.host, is_name);
   if (!is_name) {
@@ -114,6 +120,16 @@ void RedisConnection::State::connect(const RedisAddress& address) {
     redisAsyncFree(std::exchange(context, nullptr));
     return ended(why);
   }
+  if (address.tls) {
+    auto started = TlsTunnel::start(io, context->c.fd, *address.tls, host_name,
+                                    [this](const std::string& why) { ended(why); });
+    if (!started) {
+      redisAsyncFree(std::exchange(context, nullptr));
+      return ended(started.error().message);
+    }
+    tunnel = std::move(*started);
+    context->c.flags |= REDIS_CONNECTED;
+  }
   fd.assign(context->c.fd);
   fd.native_non_blocking(true);
   context->data = this;
@@ -143,6 +159,7 @@ void RedisConnection::State::connect(const RedisAddress& address) {
 
 RedisConnection::~RedisConnection() {
   state_->dropped = true;
+  state_->tunnel = nullptr;
   if (!state_->inside && state_->context != nullptr) redisAsyncFree(state_->context);
 }
 

@@ -10,7 +10,8 @@ namespace {
 
 constexpr const char* kForms =
     "; expected redis://[:password@]host[:port][/db], unix:///path/to/redis.sock, or "
-    "redis+sentinel://[:password@]host[:port][,host[:port]...]/master-name";
+    "redis+sentinel://[:password@]host[:port][,host[:port]...]/master-name, with rediss instead of redis for "
+    "TLS";
 constexpr std::size_t kMostSentinels = 32;
 
 Error wrong(const std::string& what) {
@@ -87,6 +88,12 @@ Result<void> read_options(const std::string& query, RedisAddress& address) {
       address.sentinel_password = percent_decoded(value);
     } else if (name == "sentinel_user" && !address.sentinels.empty()) {
       address.sentinel_user = percent_decoded(value);
+    } else if (name == "ssl_ca_certs" && address.tls) {
+      address.tls->authority = percent_decoded(value);
+    } else if (name == "ssl_certfile" && address.tls) {
+      address.tls->certificate = percent_decoded(value);
+    } else if (name == "ssl_keyfile" && address.tls) {
+      address.tls->key = percent_decoded(value);
     } else {
       return wrong("has an unknown option " + name);
     }
@@ -123,11 +130,11 @@ Result<void> read_sentinels(const std::string& hosts, std::string path, RedisAdd
 
 std::string RedisAddress::shown() const {
   if (!unix_path.empty()) return "unix://" + unix_path;
-  std::string text;
+  std::string text = tls ? "rediss" : "redis";
   if (sentinels.empty()) {
-    text = "redis://" + host_and_port(host, port);
+    text += "://" + host_and_port(host, port);
   } else {
-    text = "redis+sentinel://";
+    text += "+sentinel://";
     for (const Sentinel& one : sentinels)
       text += (&one == &sentinels.front() ? "" : ",") + host_and_port(one.host, one.port);
     text += "/" + master;
@@ -143,12 +150,12 @@ std::vector<std::string> RedisAddress::greeting() const {
 
 Result<RedisAddress> parse_redis_url(const std::string& url) {
   RedisAddress address;
-  if (url.rfind("rediss://", 0) == 0) {
-    return Error(ErrorKind::invalid_argument,
-                 "rediss:// (TLS) is not supported; use redis:// through a local TLS proxy such as stunnel");
-  }
-  bool local = url.rfind("unix://", 0) == 0, sentinel = url.rfind("redis+sentinel://", 0) == 0;
-  if (!local && !sentinel && url.rfind("redis://", 0) != 0) return wrong("has an unknown scheme");
+  bool is_encrypted = url.starts_with("rediss://") || url.starts_with("rediss+sentinel://");
+  bool local = url.starts_with("unix://");
+  bool sentinel = url.starts_with("redis+sentinel://") || url.starts_with("rediss+sentinel://");
+  if (!local && !sentinel && !is_encrypted && !url.starts_with("redis://"))
+    return wrong("has an unknown scheme");
+  if (is_encrypted) address.tls.emplace();
   std::string rest = url.substr(url.find("//") + 2), options;
   if (std::size_t at = rest.rfind('@'); !local && at != std::string::npos) {
     std::string who = rest.substr(0, at);

@@ -53,6 +53,7 @@ void Sentinels::ask(std::size_t index) {
   at.port = address_.sentinels[index].port;
   at.user = address_.sentinel_user;
   at.password = address_.sentinel_password;
+  at.tls = address_.tls;
   auto& connection = asked_[index].connection;
   connection = std::make_unique<RedisConnection>(
       io_, at, [this, index](const std::string& why) { heard(index, {}, ": " + why); });

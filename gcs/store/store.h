@@ -29,10 +29,11 @@ enum class StoreTable : std::uint8_t {
   batch_jobs,
   job_outputs,
   job_usage,
+  users,
   quarantine,
   journals
 };
-inline constexpr std::size_t kStoreTables = 11;
+inline constexpr std::size_t kStoreTables = 12;
 const char* to_string(StoreTable table);
 
 struct Write {

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <set>
 
 #include "core/base/fault_point.h"
 #include "core/base/log.h"
@@ -66,6 +67,9 @@ Result<void> AgentState::prepare() {
     std::filesystem::remove_all(sockets, ignored);
     if (auto made = make_private_directory(sockets); !made) return made.error();
   }
+  auto random = Token::random();
+  if (!random) return random.error();
+  users_sockets_ = "@troupe-" + random->hex().substr(0, 16);
   sockets_ = std::move(sockets);
   if (name_.empty()) {
     name_ = journal_home_.reclaim();
@@ -93,6 +97,7 @@ void AgentState::joined(wire::Membership::Client membership) {
   if (tasks_) tasks_->reporter().connect(membership);
   membership_ = membership;
   journals_.watch(membership);
+  for (auto& [directory, keeper] : user_journals_) keeper.watch(membership);
   events_.connect(kj::mv(membership));
   for (auto& [id, worker] : workers_) open_session(*worker);
   end_unknown_actors();
@@ -163,7 +168,13 @@ void AgentState::start_job(JobDescription description) {
   if (stopping_ || jobs_.count(description.id) > 0) return;
   auto weak = weak_from_this();
   Job::Hooks hooks;
-  hooks.parameters = [this](const WorkerProcess& worker) { return parameters_of(worker); };
+  const std::optional<JobOwner> owner = description.owner;
+  if (owner) keep_journals_of(*owner);
+  hooks.parameters = [this, owner](const WorkerProcess& worker) {
+    WorkerStart start = parameters_of(worker);
+    if (owner) start_as_owner(*owner, start);
+    return start;
+  };
   hooks.host = [weak](const WorkerProcess& worker) -> wire::WorkersAgent::Client {
     return kj::heap<WorkersAgentServant>(weak, worker.process);
   };
@@ -171,17 +182,17 @@ void AgentState::start_job(JobDescription description) {
   hooks.start = options_.starter;
   hooks.patience = options_.patience;
   hooks.launcher = options_.launcher;
-  hooks.cluster = [this] {
+  hooks.cluster = [this, token = owner ? owner->token : options_.token.text()] {
     std::string head = options_.head ? options_.head() : "";
     return head.empty() ? std::vector<std::string>()
-                        : std::vector{"TROUPE_HEAD=" + head, "TROUPE_TOKEN=" + options_.token.hex()};
+                        : std::vector{"TROUPE_HEAD=" + head, "TROUPE_TOKEN=" + token};
   };
   auto id = description.id;
-  hooks.stage = [this, id](StageRequest request) {
+  hooks.stage = [this, id, owner](StageRequest request) {
     request.host_id = host_id_;
-    return stager_.stage(id, std::move(request), options_.head ? options_.head() : "");
+    return stager_.stage(id, std::move(request), options_.head ? options_.head() : "", owner);
   };
-  hooks.scratch_directory = scratch_directory(options_.state, id);
+  hooks.scratch_directory = scratch_directory(owner ? owner->directory : options_.state, id);
   jobs_[id] = std::make_unique<Job>(loop_, std::move(description),
                                     logs_ + "/job-" + std::to_string(id) + ".log", std::move(hooks));
 }
@@ -217,8 +228,13 @@ void AgentState::place(capnp::List<wire::Placement>::Reader placements) {
     groups[at->second].second.push_back(one);
     actors_[actor] = {incarnation, one.getProcess()};
   }
+  std::set<std::uint64_t> changed_jobs;
   for (auto& [worker, list] : groups) {
     worker->place(list);
+    changed_jobs.insert(worker->job);
+  }
+  for (std::uint64_t job : changed_jobs) confine_job(job);
+  for (auto& [worker, list] : groups) {
     if (std::exchange(worker->wanted, true)) continue;
     expect_registration(*worker);
     jobs_[worker->job]->start(worker->shared_from_this());
@@ -256,7 +272,6 @@ kj::Promise<void> AgentState::end_job(std::uint64_t id) {
     auto job = self->jobs_.find(id);
     if (job == self->jobs_.end()) return;
     job->second->log_file().flush();
-    ::rmdir(scratch_directory(self->options_.state, id).c_str());  // Only an empty one is removed.
     self->old_logs_.push_back(job->second->log_file().path());
     self->forget_logs_of_old_jobs();
     // It may be in the middle of telling of its end.
@@ -295,6 +310,7 @@ kj::Promise<void> AgentState::end_all(const std::string& reason) {
     self->loop_.post([self] {
       self->jobs_.clear();
       self->workers_.clear();
+      self->user_journals_.clear();
     });
     if (self->options_.reaps_orphans) kill_children_except(self->surviving_processes());
   });

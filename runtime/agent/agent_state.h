@@ -7,6 +7,7 @@
 #include <kj/function.h>
 
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -54,6 +55,10 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   kj::Promise<void> finish_endings();
 
   void start_job(JobDescription job);
+  // These three are in agent_users.cpp.
+  void set_owner(JobDescription& job, wire::Owner::Reader owner) const;
+  bool runs_job_with(const std::string& claim) const;
+  std::string users_directory() const;
   void place(capnp::List<wire::Placement>::Reader placements);
   kj::Promise<void> destroy(const std::vector<WorkerProcess::Placed>& actors);
   kj::Promise<void> end_job(std::uint64_t job);
@@ -73,7 +78,8 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
 
   void tell_of_dropped_lines();
   const NodeAgent::Options& options() const { return options_; }
-  const std::string& sockets() const { return sockets_; }  // a folder; once prepared
+  const std::string& sockets() const { return sockets_; }              // a folder; once prepared
+  const std::string& users_sockets() const { return users_sockets_; }  // The same as an abstract prefix.
   std::uint64_t node() const { return node_; }
   const std::string& name() const { return name_; }
   const auto& workers() const { return workers_; }  // by process
@@ -110,10 +116,16 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   void expect_registration(WorkerProcess& worker);
   void forget_logs_of_old_jobs();
   void flush_logs_later();
+  // agent_users.cpp
+  void start_as_owner(const JobOwner& owner, WorkerStart& start) const;
+  std::string journals_of(const JobOwner& owner) const;
+  void keep_journals_of(const JobOwner& owner);
+  void confine_job(std::uint64_t job);
+  bool may_report(const WorkerProcess& worker, wire::NodeEvent::Reader event) const;
 
   Executor& loop_;
   NodeAgent::Options options_;
-  std::string host_id_, sockets_, logs_;
+  std::string host_id_, sockets_, users_sockets_, logs_;
   std::uint64_t node_ = 0;
   std::string name_;
   bool chose_name_ = false;  // for journals that an earlier node has left
@@ -131,6 +143,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   std::deque<std::string> old_logs_;
   JournalHome journal_home_;
   JournalKeeper journals_;
+  std::map<std::string, JournalKeeper> user_journals_;  // By directory.
   CpuSlots cpus_{own_cpus()};
   EventQueue events_;
   MemoryMonitor memory_;

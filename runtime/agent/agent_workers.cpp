@@ -243,8 +243,11 @@ void AgentState::worker_report(std::uint64_t process, capnp::List<wire::NodeEven
   auto at = workers_.find(process);
   if (at == workers_.end()) return;
   auto worker = at->second;
-  events_.forward(events);
+  auto job = jobs_.find(worker->job);
+  bool is_trusted = job != jobs_.end() && !job->second->description().owner;
   for (auto event : events) {
+    if (!is_trusted && !may_report(*worker, event)) continue;
+    events_.forward(event);
     bool failed = event.which() == wire::NodeEvent::ACTOR_FAILED;
     if (!failed && event.which() != wire::NodeEvent::ACTOR_ALIVE) continue;
     auto of = failed ? event.getActorFailed().getOf() : event.getActorAlive().getOf();
@@ -278,6 +281,7 @@ void AgentState::worker_ended(WorkerProcess& worker, const Error& how) {
   }
   cpus_.give_back(worker.cpus);
   workers_.erase(worker.process);
+  confine_job(worker.job);
   // A worker that was killed could not remove it itself.
   std::error_code ignored;
   std::filesystem::remove(sockets_ + "/w" + std::to_string(worker.process), ignored);

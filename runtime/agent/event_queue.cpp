@@ -40,9 +40,9 @@ wire::NodeEvent::Builder EventQueue::add() {
   return events_.back().get();
 }
 
-void EventQueue::forward(capnp::List<wire::NodeEvent>::Reader events) {
+void EventQueue::forward(wire::NodeEvent::Reader event) {
   if (!arena_) arena_ = std::make_unique<capnp::MallocMessageBuilder>();
-  for (auto event : events) events_.push_back(arena_->getOrphanage().newOrphanCopy(event));
+  events_.push_back(arena_->getOrphanage().newOrphanCopy(event));
   flush_later();
 }
 

@@ -36,7 +36,7 @@ class EventQueue {
   // it.
   std::uint64_t next_report() const { return next_report_; }
 
-  void forward(capnp::List<wire::NodeEvent>::Reader events);
+  void forward(wire::NodeEvent::Reader event);
   void actor_alive(std::uint64_t actor, std::uint32_t incarnation, wire::Endpoint::Reader where,
                    std::uint16_t lane);
   void actor_failed(std::uint64_t actor, std::uint32_t incarnation, const Error& why);

@@ -4,6 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <utility>
 
 #include "core/base/fault_point.h"
@@ -23,6 +24,22 @@ constexpr auto kParting = 8 * kj::SECONDS;  // more than a worker takes to end i
 
 Job::Job(Executor& loop, JobDescription description, std::string log, Hooks hooks)
     : loop_(loop), description_(std::move(description)), log_(std::move(log)), hooks_(std::move(hooks)) {}
+
+Job::~Job() noexcept(false) {
+  if (cgroup_) cgroup_->remove();
+  FileAccessAs as_owner(account());
+  if (uses_scratch_directory_) ::rmdir(hooks_.scratch_directory.c_str());  // Only an empty one is removed.
+}
+
+void Job::confine(const CgroupLimits& limits) {
+  // The job may start again on this node before this object has removed its groups.
+  static std::atomic<unsigned> count = 0;
+  bool is_first = !cgroup_;
+  if (is_first) cgroup_.emplace(fmt::format("job-{}-{}-{}", description_.id, ::getpid(), ++count));
+  auto applied = cgroup_->apply(limits);
+  if (!applied && is_first) description_.refusal = applied.error();
+  if (!applied && !is_first) hooks_.output(*this, applied.error().message, true);
+}
 
 void Job::start(std::shared_ptr<WorkerProcess> worker) {
   waiting_.push_back(std::move(worker));
@@ -59,6 +76,11 @@ void Job::start_launcher() {
   }
   if (executes_) options.environment.push_back(std::string(kLauncherVariable) + "=" + program_.executable);
   options.directory = working_directory();
+  options.account = account();
+  options.new_session = options.account.has_value();
+  if (cgroup_) options.cgroups = cgroup_->process_files();
+  if (executes_ && options.account)
+    options.executable = "/proc/self/exe";  // Its path may be closed to users.
   Starter::Callbacks callbacks;
   callbacks.ready = [this] {
     launching_ = Launching::ready;

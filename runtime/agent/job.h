@@ -13,6 +13,8 @@
 #include <vector>
 
 #include "core/control/executor.h"
+#include "core/os/job_cgroup.h"
+#include "runtime/agent/job_owner.h"
 #include "runtime/agent/line_limit.h"
 #include "runtime/agent/log_file.h"
 #include "runtime/agent/stage_program.h"
@@ -30,6 +32,8 @@ struct JobDescription {
   ProgramManifest manifest;  // It has no files if the driver or the head is of an older release.
   std::int64_t started_unix_ms = 0;
   bool driver_exited = false;
+  std::optional<JobOwner> owner;  // There is none for a job of the cluster token.
+  std::optional<Error> refusal;   // If it is set, this node cannot run the job.
 };
 
 class Job {
@@ -47,7 +51,7 @@ class Job {
   };
 
   Job(Executor& loop, JobDescription description, std::string log, Hooks hooks);
-  ~Job() noexcept(false) = default;
+  ~Job() noexcept(false);
 
   const JobDescription& description() const { return description_; }
   LogFile& log_file() { return log_; }
@@ -56,6 +60,8 @@ class Job {
   // Returns how long ago the program became available on this node; zero while it is being staged.
   kj::Duration time_since_staging() const;
 
+  // Limits the processes of a job that runs as its owner's account. Call it before starting their workers.
+  void confine(const CgroupLimits& limits);
   void start(std::shared_ptr<WorkerProcess> worker);
   // Ends every process of the job, its actors in order; resolves when all are reaped.
   kj::Promise<void> end();
@@ -69,6 +75,9 @@ class Job {
   void prepare_program();
   void on_staged(Result<StagedProgram> staged);
   void refuse_waiting(const Error& why);
+  std::optional<Account> account() const {
+    return description_.owner ? description_.owner->account : std::nullopt;
+  }
   std::string working_directory();
   std::vector<std::string> environment() const;
   Error too_old_program(const WorkerProcess& worker) const;
@@ -90,6 +99,7 @@ class Job {
   Hooks hooks_;
   LineLimit limit_{200};
   StagedProgram program_;
+  std::optional<JobCgroup> cgroup_;
   kj::TimePoint staged_at_ = kj::origin<kj::TimePoint>();
   std::string last_refusal_;
   bool uses_scratch_directory_ = false;

@@ -1,4 +1,5 @@
 // The part of Job that makes its program and its working directory available on this node.
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -8,6 +9,7 @@
 
 #include "core/cluster/release.h"
 #include "runtime/agent/job.h"
+#include "runtime/agent/tasks/task_environment.h"
 #include "runtime/worker/other_folder.h"
 
 namespace troupe {
@@ -18,12 +20,27 @@ constexpr auto kReportStagingAfter = 5 * kj::SECONDS;
 }  // namespace
 
 std::vector<std::string> Job::environment() const {
-  return overlay_environment(description_.environment, {kRoleVariable, kWorkerVariable, kZygoteVariable,
-                                                        kLauncherVariable, "TROUPE_TOKEN", "TROUPE_HEAD"});
+  std::vector<std::string> own = {kRoleVariable,     kWorkerVariable, kZygoteVariable,
+                                  kLauncherVariable, "TROUPE_TOKEN",  "TROUPE_HEAD"};
+  std::vector<std::string> environment;
+  if (description_.owner) {
+    // The agent's environment may hold the operator's secrets.
+    environment = description_.environment;
+    for (const std::string& name : own) node_tasks::erase_variable(environment, name);
+    inherit_machine_variables(environment);
+    set_owner_variables(environment, *description_.owner);
+  } else {
+    environment = overlay_environment(description_.environment, own);
+  }
+  set_tls_variables(environment);
+  return environment;
 }
 
 std::string Job::working_directory() {
-  auto exists = [](const std::string& directory) { return ::access(directory.c_str(), X_OK) == 0; };
+  auto exists = [this](const std::string& directory) {
+    FileAccessAs as_owner(account());
+    return ::faccessat(AT_FDCWD, directory.c_str(), X_OK, AT_EACCESS) == 0;
+  };
   if (description_.directory.empty() || exists(description_.directory)) return description_.directory;
   for (const std::string& entry : description_.environment) {
     std::string later = entry.substr(entry.find('=') + 1);
@@ -31,7 +48,10 @@ std::string Job::working_directory() {
   }
   if (description_.manifest.files.empty()) return description_.directory;
   std::error_code ignored;  // Starting the process reports the problem.
-  std::filesystem::create_directories(hooks_.scratch_directory, ignored);
+  {
+    FileAccessAs as_owner(account());
+    std::filesystem::create_directories(hooks_.scratch_directory, ignored);
+  }
   if (!std::exchange(uses_scratch_directory_, true)) {
     hooks_.output(*this,
                   fmt::format("this node lacks the working directory {}, so relative paths refer to {}",
@@ -43,6 +63,7 @@ std::string Job::working_directory() {
 
 // This runs before each zygote starts, because the installed files may have changed since the last one.
 void Job::prepare_program() {
+  if (description_.refusal) return refuse_waiting(*description_.refusal);
   if (description_.manifest.files.empty()) {
     program_.executable = description_.executable;
     return start_launcher();

@@ -23,7 +23,9 @@ constexpr std::size_t kMostAsked = 10'000, kMostRemoved = 2000;
 
 bool remove(const std::string& path) {
   if (path.ends_with(kSharedNote)) {
-    std::ifstream note(path);
+    std::ifstream note;
+    std::error_code ignored;
+    if (fs::is_regular_file(fs::symlink_status(path, ignored))) note.open(path);
     std::string folder;
     std::getline(note, folder);
     if (!folder.empty()) JournalFile::remove(folder);
@@ -48,6 +50,7 @@ bool is_old(const std::string& path) {
 std::vector<JournalKeeper::Entry> JournalKeeper::idle() const {
   std::vector<Entry> out;
   std::error_code bad;
+  FileAccessAs as_owner(account_);
   for (fs::directory_iterator at(folder_, bad), end; !bad && at != end && out.size() < kMostAsked;
        at.increment(bad)) {
     std::string name = at->path().filename().string();
@@ -97,6 +100,7 @@ kj::Promise<void> JournalKeeper::ask() {
             for (auto at = begin; at != end; ++at) paths.push_back(at->second);
             return paths;
           };
+          FileAccessAs as_owner(account_);
           std::size_t removed = 0;  // the rest in the next look
           for (auto actor : answer.getDead()) {
             for (const auto& path : of(actor)) removed += remove(path);

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "core/control/executor.h"
+#include "core/os/account.h"
 #include "core/protocol/cluster.capnp.h"
 
 namespace troupe {
@@ -19,8 +20,11 @@ namespace troupe {
 class JournalKeeper {
  public:
   using RunsHere = std::function<bool(std::uint64_t actor)>;
-  JournalKeeper(Executor& loop, std::string folder, RunsHere runs_here)
-      : loop_(loop), folder_(std::move(folder)), runs_here_(std::move(runs_here)) {}
+  JournalKeeper(Executor& loop, std::string folder, RunsHere runs_here, std::optional<Account> account = {})
+      : loop_(loop),
+        folder_(std::move(folder)),
+        runs_here_(std::move(runs_here)),
+        account_(std::move(account)) {}
 
   const std::string& folder() const { return folder_; }
   void move_to(const std::string& folder) { folder_ = folder; }
@@ -40,6 +44,7 @@ class JournalKeeper {
   Executor& loop_;
   std::string folder_;
   RunsHere runs_here_;
+  std::optional<Account> account_;  // It owns the files.
   kj::Maybe<wire::Membership::Client> membership_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for tasks on the loop
 };

@@ -40,6 +40,8 @@ void write_info(wire::NodeInfo::Builder to, const NodeAgent::Options& options, c
   write_current_release(to.initRelease());
   to.setAddress(options.tcp_host.c_str());
   to.setExpiresUnixMs(options.expires_unix_ms);
+  to.setSupportsUsers(true);
+  to.setIsolationProblem(options.isolation_problem.c_str());
   if (!options.gpus.distances.empty())
     to.setGpuDistances({options.gpus.distances.data(), options.gpus.distances.size()});
   const auto& amounts = options.resources.all();
@@ -112,6 +114,9 @@ Result<void> NodeAgent::start_objects() {
   store.socket = state_->sockets() + "/objects";
   store.host = options.tcp_host;
   store.name = options.name;
+  store.users_socket = state_->users_sockets() + "/objects";
+  store.users_folder = options.state + "/user-objects";
+  store.runs_job = [this](const std::string& claim) { return state_->runs_job_with(claim); };
   if (!store.host.empty()) {
     store.puller = [loop = control_, token = options.token, host = store.host](ObjectHost& of) {
       return Transfer::create(*loop, of, token, host);
@@ -131,9 +136,9 @@ Result<void> NodeAgent::start_tasks() {
   auto store = node_tasks::TaskStore::open(options.tasks,
                                            options.tasks_have_siblings ? shared : DirectoryUse::exclusive);
   if (!store) return store.error();
-  node_tasks::TaskHost::Options host{options.tcp_host, options.token.hex(),
-                                     options.resources.units("gpu") > 0, [this] { return name(); },
-                                     options.head};
+  node_tasks::TaskHost::Options host{
+      options.tcp_host,          options.token, options.resources.units("gpu") > 0,
+      [this] { return name(); }, options.head,  state_->users_directory()};
   state_->set_tasks(std::make_unique<node_tasks::TaskHost>(*control_, std::move(*store), std::move(host)));
   return {};
 }
@@ -179,6 +184,7 @@ kj::Promise<void> NodeAgent::enter(kj::Own<RpcConnection> connection) {
   if (objects_) {
     request.getInfo().setObjectsPath(objects_->path().c_str());
     request.getInfo().setObjectsPort(objects_->port());
+    request.getInfo().setUsersObjectsPath((state_->users_sockets() + "/objects").c_str());
   }
   request.setWas(state_->node());
   auto jobs = state_->job_ids();

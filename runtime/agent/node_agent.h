@@ -75,6 +75,8 @@ class NodeAgent {
     std::string health_check;  // A shell command, or empty. Like all health checks, it requires `reports`.
     std::chrono::milliseconds health_check_interval = std::chrono::minutes(1);
     std::chrono::seconds health_check_timeout{60};
+    std::string users_directory;    // For the files of users' jobs. If it is empty, they are in `state`.
+    std::string isolation_problem;  // See describe_isolation_problem().
   };
   static constexpr auto kHeartbeat = 150 * kj::MILLISECONDS;
   static constexpr auto kRetry = 100 * kj::MILLISECONDS;

@@ -11,6 +11,7 @@
 #include "core/control/kj_error.h"
 #include "core/control/loop.h"
 #include "core/os/signals.h"
+#include "runtime/agent/stage_process.h"
 
 namespace troupe {
 namespace {
@@ -93,20 +94,29 @@ Result<StagedProgram> stage_from_cluster(const StageRequest& request, const Down
 
 }  // namespace
 
+Result<StagedProgram> stage_from_head(std::uint64_t job, const StageRequest& request,
+                                      const std::string& head) {
+  std::atomic<bool> never_stops = false;
+  return stage_from_cluster(request, Downloader(job, head, never_stops));
+}
+
 ProgramStager::~ProgramStager() {
   is_stopping_ = true;
   for (Task& task : tasks_) task.thread.join();
 }
 
 kj::Promise<Result<StagedProgram>> ProgramStager::stage(std::uint64_t job, StageRequest request,
-                                                        std::string head) {
+                                                        std::string head, std::optional<JobOwner> owner) {
   tasks_.remove_if([](Task& task) {
     if (!task.is_done) return false;
     task.thread.join();
     return true;
   });
   auto [promise, work] = cross_thread_task<Result<StagedProgram>>(
-      [request = std::move(request), downloader = Downloader(job, std::move(head), is_stopping_)] {
+      [request = std::move(request), job, head = std::move(head), owner = std::move(owner), this] {
+        Downloader downloader(job, head, is_stopping_);
+        if (owner)
+          return stage_as_owner(*owner, job, request, head, [&] { return downloader.is_canceled(); });
         return stage_from_cluster(request, downloader);
       });
   Task& task = tasks_.emplace_back();

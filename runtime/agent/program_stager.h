@@ -11,9 +11,14 @@
 #include <string>
 #include <thread>
 
+#include "runtime/agent/job_owner.h"
 #include "runtime/agent/stage_program.h"
 
 namespace troupe {
+
+// Stages a program on the calling thread.
+Result<StagedProgram> stage_from_head(std::uint64_t job, const StageRequest& request,
+                                      const std::string& head);
 
 class ProgramStager {
  public:
@@ -22,7 +27,8 @@ class ProgramStager {
   ProgramStager(const ProgramStager&) = delete;
 
   // `head` is the address of the head, or empty for the default cluster.
-  kj::Promise<Result<StagedProgram>> stage(std::uint64_t job, StageRequest request, std::string head);
+  kj::Promise<Result<StagedProgram>> stage(std::uint64_t job, StageRequest request, std::string head,
+                                           std::optional<JobOwner> owner);
 
  private:
   struct Task {

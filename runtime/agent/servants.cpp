@@ -54,6 +54,7 @@ kj::Promise<void> AgentServant::startJob(StartJobContext context) {
   job.driver_exited = context.getParams().getDriverExited();
   for (auto argument : info.getArguments()) job.arguments.push_back(string_of(argument));
   for (auto variable : info.getEnvironment()) job.environment.push_back(string_of(variable));
+  if (info.getOwner().size() > 0) locked(state_)->set_owner(job, context.getParams().getOwner());
   return locked(state_)->in_order(head_, [this, job = std::move(job)]() mutable {
     locked(state_)->start_job(std::move(job));
     return kj::Promise<void>(kj::READY_NOW);

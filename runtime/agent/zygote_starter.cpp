@@ -47,8 +47,9 @@ class ZygoteStarter final : public Starter {
   explicit ZygoteStarter(ControlLoop& loop) : loop_(loop) {}
 
   Result<void> begin(SpawnOptions program, Callbacks to_call) {
-    auto out = make_pipe();
-    auto err = make_pipe();
+    account_ = program.account;
+    auto out = make_output_pipe();
+    auto err = make_output_pipe();
     UniqueFd null(::open("/dev/null", O_RDONLY | O_CLOEXEC));
     if (!out) return out.error();
     if (!err) return err.error();
@@ -73,8 +74,8 @@ class ZygoteStarter final : public Starter {
   }
 
   Result<Ends> launch(std::uint64_t token, const WorkerStart& start) override {
-    auto out = make_pipe();
-    auto err = make_pipe();
+    auto out = make_output_pipe();
+    auto err = make_output_pipe();
     int pair[2] = {-1, -1};
     bool paired = ::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0;
     int number = errno;
@@ -98,11 +99,18 @@ class ZygoteStarter final : public Starter {
   }
   // The parent is gone, so its children were killed with it; this process may have inherited them.
   kj::Promise<int> kill_orphan(pid_t worker) override {
+    if (account_ && !is_process_of(*account_, worker)) return SIGKILL;  // A user's zygote can report any PID.
     ::kill(-worker, SIGKILL);
     return reap(worker);
   }
 
  private:
+  Result<Pipe> make_output_pipe() const {
+    auto pipe = make_pipe();
+    if (pipe && account_) give_stream_to(*account_, pipe->writes.get());
+    return pipe;
+  }
+
   kj::Promise<int> reap(pid_t worker) {
     int status = SIGKILL;
     if (::waitpid(worker, &status, WNOHANG) != 0) return status;  // or it is not this process's
@@ -110,6 +118,7 @@ class ZygoteStarter final : public Starter {
   }
 
   ControlLoop& loop_;
+  std::optional<Account> account_;
   std::unique_ptr<Launcher> launcher_;
   std::unique_ptr<LineReader> out_, err_;
 };

@@ -61,7 +61,9 @@ void Peer::note_size(std::size_t bytes) const {
   if (bytes >= kInlineResult && cheap_ && !ObjectClient::get().node()) ObjectClient::get().want();
 }
 
-bool Peer::shares() const { return place_.node && place_.node == ObjectClient::get().node(); }
+bool Peer::shares() const {
+  return place_.node && !place_.is_foreign && place_.node == ObjectClient::get().node();
+}
 
 bool Peer::take_references(FrameView& view) {
   attachments_ = std::make_unique<Attachments>();

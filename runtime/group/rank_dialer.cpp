@@ -13,7 +13,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "core/auth/proof.h"
+#include "core/auth/handshake.h"
 #include "core/auth/random.h"
 #include "core/base/clock.h"
 #include "core/codec/archive.h"
@@ -54,20 +54,20 @@ void tune_unix(int fd) {
 
 // A connection on its way. Reads no byte that belongs to what follows.
 struct RankDialer::Attempt {
-  UniqueFd socket;
+  Socket socket;
   int rank = -1;  // whom it was dialled to; of those accepted: who they say they are
   bool connecting = false;
+  bool accepted = false;
   Address address;
-  std::string key, hello;
-  std::optional<ClientProof> client;
-  std::optional<ServerProof> server;
-  bool proven = false;
-  std::string out;       // not sent yet
-  std::size_t need = 0;  // bytes until the next step
+  std::string key;
+  std::optional<Token> token;            // It opens the dialed rank's listener.
+  std::unique_ptr<Handshake> handshake;  // It is null once the peer is proven.
+  bool writes = false;                   // It waits for the socket to become writable.
+  std::string hello;                     // What is left to send, or what has been received.
   std::int64_t until = INT64_MAX, again = 0;
   std::string problem;
 
-  bool dialled() const { return !server; }
+  bool dialled() const { return !accepted; }
 };
 
 RankDialer::RankDialer(int rank, int size, std::string host, std::optional<Token> token)
@@ -105,15 +105,16 @@ Result<std::string> RankDialer::listen() {
                                "close files, or raise the limit (ulimit -n)",
                                rank_, size_ - 1, std::strerror(errno)));
   }
+  Result<Token> token = token_->claim().empty() ? *token_ : Token::random();
+  if (!token) return token.error();
+  listener_token_ = *token;
   Writer to;
-  encode(to, std::pair(key_, bound.text()));
+  encode(to, std::pair(key_ + (token_->claim().empty() ? "" : token->text()), bound.text()));
   return std::string(reinterpret_cast<const char*>(to.bytes().data()), to.size());
 }
 
 // Empty, or why it cannot be.
 std::string RankDialer::dial(Attempt& attempt) {
-  auto proof = ClientProof::create(*token_);
-  if (!proof) return proof.error().message;
   sockaddr_un name;
   socklen_t size = unix_name(attempt.key, name);
   UniqueFd near = unix_socket();
@@ -128,10 +129,12 @@ std::string RankDialer::dial(Attempt& attempt) {
     attempt.socket = std::move(*socket);
     attempt.connecting = true;
   }
-  attempt.client = std::move(*proof);
-  attempt.proven = false;
-  attempt.need = kProofGreetingBytes;
-  attempt.out.clear();
+  auto handshake = Handshake::as_client(attempt.socket.get(), *attempt.token, ServerKind::worker);
+  if (!handshake) return handshake.error().message;
+  attempt.handshake = std::move(*handshake);
+  auto rank = static_cast<std::uint32_t>(rank_);
+  attempt.hello = attempt.key + std::string(reinterpret_cast<const char*>(&rank), sizeof rank);
+  attempt.writes = false;
   return "";
 }
 
@@ -153,15 +156,14 @@ std::string RankDialer::accept_all(int listening) {
       attempts_.erase(oldest);
       continue;
     }
-    auto proof = ServerProof::create(*token_);
-    if (!proof) return proof.error().message;
+    auto handshake = Handshake::as_server(socket.get(), *listener_token_, nullptr);
+    if (!handshake) return handshake.error().message;
     listening == tcp_.get() ? tune_connection(socket.get()) : tune_unix(socket.get());
     if (guests >= size_ + kMostSilent) attempts_.erase(oldest);
     Attempt& attempt = attempts_.emplace_back();
     attempt.socket = std::move(socket);
-    attempt.server = std::move(*proof);
-    attempt.out = attempt.server->greeting();
-    attempt.need = kProofAnswerBytes;
+    attempt.accepted = true;
+    attempt.handshake = std::move(*handshake);
     attempt.until = steady_ns() + kProofTime;
   }
   return "";
@@ -178,54 +180,38 @@ RankDialer::Step RankDialer::advance(Attempt& attempt) {
     }
     attempt.connecting = false;
   }
-  for (;;) {
-    while (!attempt.out.empty()) {
-      ssize_t n = ::send(attempt.socket.get(), attempt.out.data(), attempt.out.size(), MSG_NOSIGNAL);
-      if (n < 0 && errno == EINTR) continue;
-      if (n < 0) return errno == EAGAIN ? Step::wait : Step::ended;
-      attempt.out.erase(0, static_cast<std::size_t>(n));
-    }
-    if (attempt.need == 0) return Step::done;
-    Step step = read(attempt);
-    if (step != Step::done) return step;
-  }
+  Step step = attempt.handshake ? authenticate(attempt) : Step::done;
+  return step == Step::done ? exchange_hello(attempt) : step;
 }
 
-// Done: there is something to send, or nothing left to do.
-RankDialer::Step RankDialer::read(Attempt& attempt) {
-  char bytes[std::max({kProofGreetingBytes, kProofAnswerBytes, kProofVerdictBytes, kHelloBytes})];
-  ssize_t n = ::recv(attempt.socket.get(), bytes, std::min(attempt.need, sizeof bytes), 0);
-  if (n < 0 && (errno == EAGAIN || errno == EINTR)) return Step::wait;
-  if (n <= 0) return Step::ended;
-  attempt.need -= static_cast<std::size_t>(n);
-  if (attempt.proven) {
-    attempt.hello.append(bytes, static_cast<std::size_t>(n));
-    if (attempt.need != 0) return Step::wait;
-    return admit(attempt) ? Step::done : Step::ended;
-  }
-  auto fed = std::as_bytes(std::span(bytes, static_cast<std::size_t>(n)));
-  ProofStep step = attempt.client ? attempt.client->feed(fed) : attempt.server->feed(fed);
-  attempt.out += step.send;
-  if (step.error) {
-    attempt.problem = step.error->message;
-    // Who is refused is told.
-    if (!attempt.dialled())
-      static_cast<void>(::send(attempt.socket.get(), attempt.out.data(), attempt.out.size(), MSG_NOSIGNAL));
+RankDialer::Step RankDialer::authenticate(Attempt& attempt) {
+  auto wait = attempt.handshake->advance();
+  if (!wait) {
+    if (wait.error().kind != ErrorKind::unavailable) attempt.problem = wait.error().message;
     return Step::ended;
   }
-  if (attempt.need == 0) {
-    if (!step.done) {
-      attempt.need = kProofVerdictBytes;
-    } else if (attempt.dialled()) {
-      std::uint32_t rank = static_cast<std::uint32_t>(rank_);
-      attempt.proven = true;
-      attempt.out = attempt.key + std::string(reinterpret_cast<const char*>(&rank), sizeof rank);
-    } else {
-      attempt.proven = true;
-      attempt.need = kHelloBytes;
-    }
-  }
+  attempt.writes = *wait == IoWait::writable;
+  if (*wait != IoWait::none) return Step::wait;
+  attempt.socket.start_tls(attempt.handshake->take_tls());
+  attempt.handshake = nullptr;
   return Step::done;
+}
+
+RankDialer::Step RankDialer::exchange_hello(Attempt& attempt) {
+  attempt.writes = attempt.dialled();
+  while (attempt.dialled() ? !attempt.hello.empty() : attempt.hello.size() < kHelloBytes) {
+    char bytes[kHelloBytes];
+    ssize_t n = attempt.dialled()
+                    ? attempt.socket.view().send(attempt.hello.data(), attempt.hello.size(), MSG_DONTWAIT)
+                    : attempt.socket.view().receive(bytes, kHelloBytes - attempt.hello.size(), MSG_DONTWAIT);
+    if (n < 0 && errno == EAGAIN) return Step::wait;
+    if (n <= 0) return Step::ended;
+    if (attempt.dialled())
+      attempt.hello.erase(0, static_cast<std::size_t>(n));
+    else
+      attempt.hello.append(bytes, static_cast<std::size_t>(n));
+  }
+  return attempt.dialled() || admit(attempt) ? Step::done : Step::ended;
 }
 
 // Whether it is one of those who should come.
@@ -256,8 +242,12 @@ RankDialer::Connected RankDialer::connect(const std::vector<std::string>& addres
       Reader from(std::as_bytes(std::span(blob.data(), blob.size())));
       decode(from, theirs);
       auto address = parse_address(theirs.second);
-      if (theirs.first.size() != kKeyBytes || !address) throw DecodeError("it is not a valid rank address");
-      attempt.key = theirs.first;
+      Result<Token> token =
+          theirs.first.size() > kKeyBytes ? Token::parse(theirs.first.substr(kKeyBytes)) : *token_;
+      if (theirs.first.size() < kKeyBytes || !address || !token)
+        throw DecodeError("it is not a valid rank address");
+      attempt.key = theirs.first.substr(0, kKeyBytes);
+      attempt.token = *token;
       attempt.address = *address;
       result.problem = dial(attempt);
     } catch (const std::exception& error) {
@@ -272,7 +262,7 @@ RankDialer::Connected RankDialer::connect(const std::vector<std::string>& addres
     ready.assign({{wake, POLLIN, 0}, {tcp_.get(), POLLIN, 0}, {unix_.get(), POLLIN, 0}});
     for (Attempt& attempt : attempts_) {
       until = std::min(until, attempt.socket ? attempt.until : attempt.again);
-      bool writes = attempt.connecting || !attempt.out.empty();
+      bool writes = attempt.connecting || attempt.writes;
       if (attempt.socket)
         ready.push_back({attempt.socket.get(), static_cast<short>(writes ? POLLOUT : POLLIN), 0});
     }

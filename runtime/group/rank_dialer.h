@@ -6,6 +6,9 @@
 // connection of which group it means, by a random key that came with the address. Who does not prove itself,
 // or means another group, is dropped and disturbs nobody; so is the oldest of too many that say nothing.
 //
+// The processes of a user have different tokens, so their ranks prove a random token that comes with the
+// address.
+//
 // Owner and thread: the mesh's. Nothing listens any more when connect() has returned. Errors: see Connected.
 #pragma once
 
@@ -16,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "core/auth/socket.h"
 #include "core/auth/token.h"
 #include "core/base/error.h"
 #include "core/os/fd.h"
@@ -33,7 +37,7 @@ class RankDialer {
   Result<std::string> listen();
 
   struct Connected {
-    std::vector<UniqueFd> sockets;  // by rank, non-blocking; none for this rank
+    std::vector<Socket> sockets;  // by rank, non-blocking; none for this rank
     // When something failed: which ranks are not connected, and why, if it is not deadline or stop.
     std::vector<int> missing;
     std::string problem;
@@ -50,16 +54,18 @@ class RankDialer {
   std::string accept_all(int listening);
   enum class Step { wait, done, ended };
   Step advance(Attempt& attempt);
-  Step read(Attempt& attempt);
+  Step authenticate(Attempt& attempt);
+  Step exchange_hello(Attempt& attempt);
   bool admit(Attempt& attempt);
 
   const int rank_, size_;
   const std::string host_;
   const std::optional<Token> token_;
+  std::optional<Token> listener_token_;
   std::string key_;  // of this listener
   UniqueFd tcp_, unix_;
   std::vector<UniqueFd> reserved_;  // until they are needed
-  std::vector<UniqueFd> sockets_;
+  std::vector<Socket> sockets_;
   std::list<Attempt> attempts_;  // connections that are not proven yet
 };
 

@@ -32,10 +32,7 @@ bool RankSocket::write() {
         parts[count++] = {const_cast<std::byte*>(message.from) + body, message.header.bytes - body};
       asked += head + message.header.bytes - body;
     }
-    msghdr call{};
-    call.msg_iov = parts;
-    call.msg_iovlen = count;
-    ssize_t n = ::sendmsg(socket.get(), &call, MSG_NOSIGNAL | MSG_DONTWAIT);
+    ssize_t n = socket.view().send({parts, count}, MSG_DONTWAIT);
     if (n < 0) {
       if (errno == EINTR) continue;
       if (errno == EAGAIN)
@@ -95,7 +92,7 @@ std::size_t RankSocket::receive(std::byte* to, std::size_t room) {
   if (!readable) return 0;
   ssize_t n = 0;
   do {
-    n = ::recv(socket.get(), to, room, MSG_DONTWAIT);
+    n = socket.view().receive(to, room, MSG_DONTWAIT);
   } while (n < 0 && errno == EINTR);
   if (n > 0) return static_cast<std::size_t>(n);
   if (n < 0 && errno == EAGAIN)

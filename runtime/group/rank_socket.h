@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "core/os/fd.h"
+#include "core/auth/socket.h"
 #include "runtime/group/mesh.h"
 
 namespace troupe {
@@ -45,7 +45,7 @@ class RankSocket {
   bool read(std::deque<OpenMesh::Note>& notes);  // one message at most; notes are put there
 
   int rank = -1;
-  UniqueFd socket;
+  Socket socket;
   std::vector<Outgoing> out;  // in their order
   std::vector<Incoming> in;
   bool listened = false;  // notes are waited for

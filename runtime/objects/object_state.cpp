@@ -1,5 +1,6 @@
 #include "runtime/objects/object_state.h"
 
+#include <fcntl.h>
 #include <fmt/core.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -12,6 +13,7 @@
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "runtime/objects/process_servant.h"
+#include "runtime/objects/user_stores.h"
 #include "runtime/objects/wire_objects.h"
 
 #define XXH_INLINE_ALL
@@ -63,6 +65,14 @@ Result<void> ObjectState::start() {
   if (table_->writable(&error) == nullptr) return error;
   if (auto made = disk_.start(); !made) return made.error();
   reset();
+  if (!options_.socket.empty()) {
+    if (auto listening = listen(); !listening) return listening;
+  }
+  if (options_.puller) puller_ = options_.puller(*this);
+  return {};
+}
+
+Result<void> ObjectState::listen() {
   std::weak_ptr<ObjectState> weak = weak_from_this();
   Address address, bound;
   address.path = options_.socket;
@@ -78,17 +88,40 @@ Result<void> ObjectState::start() {
     auto listening = listen_on(tcp, bound);
     if (!listening) return listening.error();
     port_ = bound.port;
-    others_ = std::make_unique<Acceptor>(
-        loop_, std::move(*listening), options_.token, [this, weak](kj::Own<SocketStream> stream) {
-          if (weak.expired()) return;
-          auto connection = kj::heap<RpcConnection>(kj::mv(stream), kj::heap<OtherStoreServant>(weak), true);
-          auto ended = connection->on_disconnect();
-          loop_.spawn("serving another node",
-                      ended.attach(kj::mv(connection)).catch_([](kj::Exception&&) {}));
-        });
+    auto on_peer = [this, weak](kj::Own<SocketStream> stream) {
+      if (weak.expired()) return;
+      if (stream->peer().claim.empty()) return accept_peer(kj::mv(stream), StorePeer::cluster);
+      if (auto users = users_.lock()) users->accept_peer(kj::mv(stream));
+    };
+    others_ = std::make_unique<Acceptor>(loop_, std::move(*listening), options_.token, on_peer,
+                                         UserStores::admits_peer);
   }
-  if (options_.puller) puller_ = options_.puller(*this);
   return {};
+}
+
+void ObjectState::accept_peer(kj::Own<SocketStream> stream, StorePeer peer) {
+  auto connection =
+      kj::heap<RpcConnection>(kj::mv(stream), kj::heap<OtherStoreServant>(weak_from_this(), peer), true);
+  auto ended = connection->on_disconnect();
+  loop_.spawn("serving another node", ended.attach(kj::mv(connection)).catch_([](kj::Exception&&) {}));
+}
+
+kj::Promise<std::uint64_t> ObjectState::vacate() {
+  auto users = users_.lock();
+  kj::Promise<std::uint64_t> of_users =
+      users ? users->vacate() : kj::Promise<std::uint64_t>(std::uint64_t{0});
+  return succession_->vacate().then([of_users = kj::mv(of_users)](std::uint64_t own) mutable {
+    return of_users.then([own](std::uint64_t others) { return own + others; });
+  });
+}
+
+void ObjectState::release_memory_if_unused() {
+  look_at_left_pages(false);
+  if (core_->objects() > 0 || !clients_.empty() || !leaving_.empty() || !coming_.empty() ||
+      !own_pins_.empty())
+    return;
+  ::fallocate(table_->fds().arena.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0,
+              static_cast<off_t>(table_->capacity()));
 }
 
 // Another node, or the first: nothing of before is left.
@@ -552,6 +585,7 @@ void ObjectState::fill(wire::ObjectMemory::Builder to) const {
   to.setDiskLimit(usage.disk);
   to.setSpills(usage.spills);
   to.setRestores(usage.restores);
+  if (auto users = users_.lock()) users->add_usage(to);
 }
 
 }  // namespace troupe

@@ -25,6 +25,13 @@
 
 namespace troupe {
 
+// Who is at the other end of a TCP connection.
+enum class StorePeer : std::uint8_t {
+  cluster,     // It has the cluster token.
+  user_store,  // The same user's store on another node.
+  observer     // A command of the store's user, which may only list the objects.
+};
+
 class ObjectState final : public ObjectHost, public std::enable_shared_from_this<ObjectState> {
  public:
   static constexpr auto kTick = 50 * kj::MILLISECONDS;
@@ -39,6 +46,14 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   void joined(wire::Membership::Client membership);
   void head_lost() { membership_ = nullptr; }
   void lost_node(NodeId node);  // for good
+
+  // The streams are authenticated.
+  void accept(kj::Own<SocketStream> stream);
+  void accept_peer(kj::Own<SocketStream> stream, StorePeer peer);
+  // The store of the cluster token passes the peers of users on, and includes their stores in its answers.
+  void serve_users(std::weak_ptr<UserStores> users) { users_ = std::move(users); }
+  kj::Promise<std::uint64_t> vacate();  // As in wire::OtherStore.
+  void release_memory_if_unused();
 
   // ---- what happens ----
   template <class F>  // f(core, now, actions), then what follows from it
@@ -102,7 +117,7 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
     UniqueFd process;
   };
 
-  void accept(kj::Own<SocketStream> stream);
+  Result<void> listen();
   void connection_ended(std::uint64_t connection);
   void end_process(StoreCore::Process process);
   void leave_page(std::uint32_t page, std::int32_t pid, UniqueFd process);
@@ -119,6 +134,7 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   ObjectServiceOptions options_;
   std::string name_;
   std::uint16_t port_ = 0;
+  std::weak_ptr<UserStores> users_;
   std::shared_ptr<ObjectTable> table_;  // with whoever uses its memory
   std::unique_ptr<StoreCore> core_;
   SpillDisk disk_;

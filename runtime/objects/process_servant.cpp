@@ -1,5 +1,7 @@
 #include "runtime/objects/process_servant.h"
 
+#include <capnp/schema.h>
+
 #include "core/blobs/blob_servant.h"
 #include "core/control/kj_error.h"
 #include "runtime/objects/wire_objects.h"
@@ -158,6 +160,21 @@ OtherStoreServant::~OtherStoreServant() noexcept(false) {
   if (auto state = state_.lock(); state && from_) state->peers().went(from_);
 }
 
+capnp::Capability::Server::DispatchCallResult OtherStoreServant::dispatchCall(
+    std::uint64_t interface, std::uint16_t method,
+    capnp::CallContext<capnp::AnyPointer, capnp::AnyPointer> context) {
+  auto is = [&](const char* name) {
+    return method == capnp::Schema::from<wire::OtherStore>().getMethodByName(name).getOrdinal();
+  };
+  bool is_allowed =
+      peer_ == StorePeer::cluster || (interface == capnp::typeId<wire::OtherStore>() &&
+                                      (peer_ == StorePeer::user_store || is("memory") || is("list")));
+  if (!is_allowed)
+    kj::throwFatalException(kj_exception(
+        Error(ErrorKind::unauthenticated, "permission denied: only nodes may make this request")));
+  return wire::NodeDoor::Server::dispatchCall(interface, method, context);
+}
+
 kj::Promise<void> OtherStoreServant::blobs(BlobsContext context) {
   context.getResults().setStore(kj::heap<BlobServant>());
   return kj::READY_NOW;
@@ -247,7 +264,7 @@ kj::Promise<void> OtherStoreServant::fetched(FetchedContext context) {
 }
 
 kj::Promise<void> OtherStoreServant::vacate(VacateContext context) {
-  return locked(state_)->succession().vacate().then(
+  return locked(state_)->vacate().then(
       [context](std::uint64_t left) mutable { context.getResults().setLeft(left); });
 }
 

@@ -31,8 +31,12 @@ class ProcessServant final : public wire::ObjectStore::Server {
 
 class OtherStoreServant final : public wire::NodeDoor::Server {
  public:
-  explicit OtherStoreServant(std::weak_ptr<ObjectState> state) : state_(std::move(state)) {}
+  OtherStoreServant(std::weak_ptr<ObjectState> state, StorePeer peer)
+      : state_(std::move(state)), peer_(peer) {}
   ~OtherStoreServant() noexcept(false);
+  // Refuses every request that the peer is not explicitly allowed to make.
+  DispatchCallResult dispatchCall(std::uint64_t interface, std::uint16_t method,
+                                  capnp::CallContext<capnp::AnyPointer, capnp::AnyPointer> context) override;
   kj::Promise<void> blobs(BlobsContext context) override;
   kj::Promise<void> hello(HelloContext context) override;
   kj::Promise<void> borrow(BorrowContext context) override;
@@ -50,6 +54,7 @@ class OtherStoreServant final : public wire::NodeDoor::Server {
   kj::Promise<void> lend(BorrowContext context, int tries);
   kj::Promise<void> source(SourceContext context, int tries);
   std::weak_ptr<ObjectState> state_;
+  StorePeer peer_;
   NodeId from_;
 };
 

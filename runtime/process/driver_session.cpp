@@ -122,7 +122,8 @@ void DriverSession::look_for_head() {
 void DriverSession::failed(const kj::Exception& failure, bool reached) {
   Error why = error_of(failure);
   // "No cluster" may pass; a head that does not know the job will not learn of it.
-  if (reached && why.kind == ErrorKind::not_found) {
+  bool is_revoked = hooks_.has_revocable_token && why.kind == ErrorKind::unauthenticated;
+  if (is_revoked || (reached && why.kind == ErrorKind::not_found)) {
     why.message = fmt::format("the cluster has dropped this program: {}", why.message);
     return plane_.end_session(why);
   }

@@ -27,6 +27,7 @@ class DriverSession {
     std::function<void(wire::JobInfo::Builder)> describe;
     std::function<wire::JobClient::Client()> client;  // what the head tells news through: the plane's
     std::function<void(JobId, ProcessId)> opened;     // the first time and after each return
+    bool has_revocable_token = false;
   };
   DriverSession(Executor& loop, ControlPlane& plane, Hooks hooks);
   DriverSession(const DriverSession&) = delete;

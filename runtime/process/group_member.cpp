@@ -7,6 +7,7 @@
 #include <map>
 #include <thread>
 
+#include "core/auth/tls_settings.h"
 #include "core/base/program_id.h"
 #include "core/os/signals.h"
 #include "runtime/process/head_exchange.h"
@@ -185,6 +186,12 @@ void GroupMember::formed(GroupFormed formed, const Done& done) {
   if (at == formed.ranks.end()) {
     finish_join();
     return done(Error(ErrorKind::internal, "the head formed the group without this rank"));
+  }
+  if (transport() == Transport::gloo && (is_tls_required() || !Process::get().token().claim().empty())) {
+    finish_join();
+    return done(Error(ErrorKind::invalid_argument,
+                      "TROUPE_GROUP_TRANSPORT=gloo neither authenticates nor encrypts its connections, so it "
+                      "cannot be used with TLS or with a user's token; unset it"));
   }
   CommunicatorOptions options;
   options.rank = static_cast<int>(at - formed.ranks.begin());

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include "core/auth/claim.h"
 #include "core/control/address.h"
 
 namespace troupe {
@@ -23,13 +24,23 @@ Result<Endpoint> LinkListener::listen(const WorkerStart& start) {
   };
   Address address, bound;
   address.path = start.socket_dir + "/w" + std::to_string(start.process);
+  if (address.is_abstract()) {
+    // Any account could take a predictable name first.
+    auto random = Token::random();
+    if (!random) return random.error();
+    address.path += "-" + random->hex().substr(0, 16);
+  }
+  // The head gives this process's key to the callers who may use it.
+  auto admits = [own = Claim::of_link(start.process).text()](const std::string& claim) {
+    return claim == own;
+  };
   auto socket = listen_on(address, bound);
   if (!socket) {
     return Error(socket.error().kind,
                  fmt::format("this worker cannot accept links: {}", socket.error().message));
   }
   place.unix_path = bound.path;
-  unix_ = std::make_unique<Acceptor>(loop_, std::move(*socket), token_, on_peer);
+  unix_ = std::make_unique<Acceptor>(loop_, std::move(*socket), token_, on_peer, admits);
   if (start.tcp_host.empty()) return place;
   Address tcp;
   tcp.host = start.tcp_host;
@@ -40,7 +51,7 @@ Result<Endpoint> LinkListener::listen(const WorkerStart& start) {
   }
   place.tcp_host = bound.host;
   place.tcp_port = bound.port;
-  tcp_ = std::make_unique<Acceptor>(loop_, std::move(*listening), token_, on_peer);
+  tcp_ = std::make_unique<Acceptor>(loop_, std::move(*listening), token_, on_peer, admits);
   return place;
 }
 

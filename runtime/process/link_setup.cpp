@@ -53,7 +53,7 @@ std::unique_ptr<Link> take(Result<std::unique_ptr<L>> link) {
 }
 
 std::unique_ptr<Link> finish(SocketStream& stream, bool shared, UniqueFd memory, RingSide side) {
-  if (!shared) return take(TcpLink::open(stream.release()));
+  if (!shared) return take(TcpLink::open(stream.release_socket()));
   auto fds = stream.take_fds();
   RingParts parts;
   parts.side = side;
@@ -105,7 +105,9 @@ kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Endpoint& pl
                 "the actor's process does not accept links from other hosts; start its node with --host"));
     }
   }
-  return connect_authenticated(loop, address, token)
+  Result<Token> key = place.key.empty() ? token : Token::parse(place.key);
+  if (!key) return kj_exception(key.error());
+  return connect_authenticated(loop, address, *key, ServerKind::worker)
       .then([&loop, place, self, shared, doorbell](kj::Own<SocketStream> stream) {
         capnp::MallocMessageBuilder message;
         auto hello = message.initRoot<wire::LinkHello>();

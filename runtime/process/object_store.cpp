@@ -19,21 +19,22 @@ void use_driver_store(ControlLoop& loop, const Token& token, Participant& partic
   ObjectClient::Outside outside;
   outside.loop = &loop;
   outside.token = token;
-  outside.find_store = [&participant]() -> kj::Promise<std::string> {
+  outside.find_store = [&participant, is_user = !token.claim().empty()]() -> kj::Promise<std::string> {
     KJ_IF_MAYBE (session, participant.plane().session()) {
-      return session->nodesRequest().send().then([](capnp::Response<wire::Session::NodesResults> answer) {
-        std::string here = host_id(), anothers;
-        for (auto node : answer.getNodes()) {
-          if (!node.getAlive() || node.getHostId() != here || node.getObjectsPath().size() == 0) continue;
-          std::string path = node.getObjectsPath().cStr();
-          if (!is_denied(path)) return path;
-          anothers = node.getName().cStr();
-        }
-        std::string why = "this machine has no cluster node with an object store";
-        if (!anothers.empty()) why = "node " + anothers + " on this machine belongs to another user";
-        kj::throwFatalException(
-            kj_exception(Error(ErrorKind::unavailable, why + "; start one with `troupe node`")));
-      });
+      return session->nodesRequest().send().then(
+          [is_user](capnp::Response<wire::Session::NodesResults> answer) {
+            std::string here = host_id(), anothers;
+            for (auto node : answer.getNodes()) {
+              if (!node.getAlive() || node.getHostId() != here || node.getObjectsPath().size() == 0) continue;
+              std::string path = (is_user ? node.getUsersObjectsPath() : node.getObjectsPath()).cStr();
+              if (!is_denied(path)) return path;
+              anothers = node.getName().cStr();
+            }
+            std::string why = "this machine has no cluster node with an object store";
+            if (!anothers.empty()) why = "node " + anothers + " on this machine belongs to another user";
+            kj::throwFatalException(
+                kj_exception(Error(ErrorKind::unavailable, why + "; start one with `troupe node`")));
+          });
     }
     return kj_exception(Error(ErrorKind::unavailable, "the head is unavailable"));
   };

@@ -243,6 +243,7 @@ void Process::Impl::leave() {
 
 DriverSession::Hooks Process::Impl::way_to_head() {
   DriverSession::Hooks hooks;
+  hooks.has_revocable_token = token && !token->claim().empty();
   hooks.connect = [this] { return find_head(*loop, head_option); };
   hooks.describe = [this](wire::JobInfo::Builder to) {
     write_job_info(to, program, arguments, participant.identity());

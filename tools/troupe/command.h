@@ -68,6 +68,8 @@ Run add_model(CLI::App& app);
 Run add_serve(CLI::App& app);
 Run add_job(CLI::App& app);
 Run add_queue(CLI::App& app);
+Run add_user(CLI::App& app);
+Run add_audit(CLI::App& app);
 Run add_drain(CLI::App& app);
 Run add_doctor(CLI::App& app);
 Run add_simulate(CLI::App& app);

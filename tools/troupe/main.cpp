@@ -13,6 +13,7 @@
 #include "actors/support/settings/section.h"
 #include "core/base/version.h"
 #include "core/os/open_files.h"
+#include "runtime/agent/stage_process.h"
 #include "runtime/agent/tasks/launch.h"
 #include "runtime/process/workers_folder.h"
 #include "runtime/worker/worker_start.h"
@@ -35,6 +36,8 @@ const Command kCommands[] = {
     {"local", "run a temporary cluster for the calling process", add_local},
     {"job", "submit and manage batch jobs", add_job},
     {"queue", "list and configure scheduling queues", add_queue},
+    {"user", "manage users and their tokens, and share jobs", add_user},
+    {"audit", "show who submitted, stopped, deployed or changed what", add_audit},
     {"sweep", "run and inspect hyperparameter sweeps", add_sweep},
     {"data", "prepare, inspect and export datasets", add_data},
     {"train", "fine-tune or pretrain a language model", add_train},
@@ -240,6 +243,7 @@ int main(int argc, char** argv) {
   std::string_view command = argc > 1 ? argv[1] : "";
   if (command == troupe::node_tasks::kSuperviseArgument)
     return troupe::node_tasks::serve_supervisor_requests();
+  if (command == troupe::kStageArgument) return troupe::serve_stage_request();
   if (command == troupe::serve::kKeeperArgument) return troupe::tools::keep_replica({argv + 2, argv + argc});
   if (command == troupe::tools::kControllerArgument)
     return troupe::tools::control_workflow({argv + 2, argv + argc});

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include <cerrno>
+#include <concepts>
 #include <string_view>
 
 #include "runtime/agent/tasks/task_files.h"
@@ -24,6 +25,13 @@ struct LaunchEncoder {
     field(std::ssize(values));
     for (const T& value : values) field(value);
   }
+  void field(const std::optional<Account>& account) {
+    field(account.has_value());
+    if (!account) return;
+    field(account->uid);
+    field(account->gid);
+    field(account->groups);
+  }
 };
 
 struct LaunchDecoder {
@@ -34,8 +42,10 @@ struct LaunchDecoder {
     rest.remove_prefix(rest.copy(reinterpret_cast<char*>(&value), sizeof value));
     return value;
   }
-  void field(std::int64_t& value) { value = number(); }
-  void field(bool& value) { value = number() != 0; }
+  template <std::integral T>
+  void field(T& value) {
+    value = static_cast<T>(number());
+  }
   void field(std::string& value) {
     auto size = static_cast<std::size_t>(number());
     value = rest.substr(0, size);
@@ -46,14 +56,22 @@ struct LaunchDecoder {
     values.resize(static_cast<std::size_t>(number()));
     for (T& value : values) field(value);
   }
+  void field(std::optional<Account>& account) {
+    if (number() == 0) return;
+    field(account.emplace().uid);
+    field(account->gid);
+    field(account->groups);
+  }
 };
 
 template <class Coder, class L>
 void code_launch(Coder& coder, L& launch) {
   auto fields = [&coder](auto&... values) { (coder.field(values), ...); };
   fields(launch.directory, launch.node_name, launch.head, launch.token);
+  fields(launch.owner_directory, launch.account, launch.cgroup, launch.cpu_units, launch.denied_devices);
   fields(launch.command, launch.environment, launch.processes, launch.first_rank, launch.keeps_last_lines);
-  fields(launch.workdir, launch.tree, launch.output_file, launch.error_file, launch.appends);
+  fields(launch.workdir, launch.tree, launch.tree_parent, launch.output_file, launch.error_file,
+         launch.appends);
   fields(launch.grace_ms, launch.time_limit_ms, launch.agent_timeout_ms, launch.memory_limit);
   fields(launch.is_interactive, launch.is_attached, launch.has_terminal);
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/base/error.h"
+#include "core/os/account.h"
 #include "core/os/fd.h"
 
 namespace troupe::node_tasks {
@@ -26,6 +27,13 @@ struct Launch {
   std::string head;  // The node's values of TROUPE_HEAD and TROUPE_TOKEN.
   std::string token;
 
+  // These are set for the job of a user.
+  std::string owner_directory;
+  std::optional<Account> account;  // The supervisor remains root, and the command runs as this account.
+  std::string cgroup;              // It is set with `account`.
+  std::int64_t cpu_units = 0;
+  std::vector<dev_t> denied_devices;
+
   std::vector<std::string> command;
   std::vector<std::string> environment;
   std::vector<std::vector<std::string>> processes;  // The additional variables of each process.
@@ -33,6 +41,7 @@ struct Launch {
   bool keeps_last_lines = false;
   std::string workdir;
   std::string tree;
+  std::string tree_parent;  // It gets kWorkDirectory, the copy of the tree.
 
   std::string output_file;
   std::string error_file;

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "runtime/agent/tasks/task_id.h"
+
 namespace troupe::node_tasks {
 
 std::string output_file_name(std::string_view pattern, const OutputNameFields& fields) {
@@ -69,6 +71,15 @@ Launch plan_task(wire::Task::Reader task, const NodeSettings& node, const std::s
   launch.agent_timeout_ms = task.getAgentTimeoutMs();
   launch.memory_limit = bundle_resources(spec).units("memory") / Resources::kOne;
   launch.is_interactive = spec.getInteractive();
+  launch.tree_parent = directory;
+  if (!node.owner) return launch;
+  TaskId id = TaskId::read(key);
+  launch.owner_directory = node.owner->directory;
+  launch.tree_parent = fmt::format("{}/task-{}", node.owner->directory, id.name());
+  launch.account = node.owner->account;
+  if (launch.account) launch.cgroup = id.cgroup();
+  launch.cpu_units = bundle_resources(spec).units("cpu");
+  launch.denied_devices = node.denied_devices;
   return launch;
 }
 

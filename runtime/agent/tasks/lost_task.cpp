@@ -2,12 +2,15 @@
 
 #include <fmt/core.h>
 #include <signal.h>
+#include <sys/stat.h>
 
 #include <chrono>
 #include <cstdlib>
 #include <filesystem>
 #include <thread>
 
+#include "core/os/account.h"
+#include "core/os/job_cgroup.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/worker/worker_start.h"
 
@@ -37,13 +40,31 @@ bool kill_marked_processes(const TaskId& id) {
   return found;
 }
 
+// The task's owner is not recorded, so this looks in the directory of each user.
+void remove_upload_of_user(const TaskId& id, const std::string& users_directory) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(users_directory, error), end; !error && at != end;
+       at.increment(error)) {
+    struct stat info {};
+    if (::lstat(at->path().c_str(), &info) != 0) continue;
+    std::optional<Account> account;
+    if (info.st_uid != ::geteuid()) account = Account{info.st_uid, info.st_gid, {}};
+    if (account && ::geteuid() != 0) continue;
+    FileAccessAs as_owner(account);
+    remove_tree(at->path() / ("task-" + id.name()));
+  }
+}
+
 }  // namespace
 
-void clean_up_lost_task(const TaskId& id, const std::string& directory, const TaskResult& result) {
+void clean_up_lost_task(const TaskId& id, const std::string& directory, const std::string& users_directory,
+                        const TaskResult& result) {
   for (int round = 0; round < kMaxKillRounds && kill_marked_processes(id); ++round)
     std::this_thread::sleep_for(kKillRoundDelay);
+  if (::geteuid() == 0) JobCgroup(id.cgroup()).remove();
   remove_tree(directory + kWorkDirectory);
   remove_tree(directory + kPartialWorkDirectory);
+  remove_upload_of_user(id, users_directory);
   (void)write_result(directory, result);  // Without it, the next agent comes to the same conclusion.
 }
 

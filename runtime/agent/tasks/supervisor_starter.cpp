@@ -61,7 +61,7 @@ Result<void> SupervisorStarter::start_parent() {
   SpawnOptions options;
   options.executable = "/proc/self/exe";  // This is the same program even after an upgrade has replaced it.
   options.arguments = {"troupe", kSuperviseArgument};
-  options.environment = overlay_environment({}, {});
+  options.environment = overlay_environment({}, {"TROUPE_TOKEN"});  // Each request has its own.
   options.fds = {{null.get(), 0}, {null.get(), 1}, {null.get(), 2}, {theirs.get(), kRequestSocket}};
   auto pid = spawn_process(options);
   if (!pid) return pid.error();

@@ -9,6 +9,7 @@
 
 #include "core/base/resources.h"
 #include "core/protocol/jobs.capnp.h"
+#include "runtime/agent/job_owner.h"
 
 namespace troupe::node_tasks {
 
@@ -23,6 +24,8 @@ struct NodeSettings {
   std::string network_interface;       // The one that has the node's address, or empty.
   std::optional<std::string> devices;  // CUDA_VISIBLE_DEVICES, on a node that has GPUs.
   std::uint16_t master_port = 0;
+  std::optional<JobOwner> owner = {};
+  std::vector<dev_t> denied_devices = {};
 };
 
 // All entries have the form NAME=value. No name is both in `shared` and in a process's list.

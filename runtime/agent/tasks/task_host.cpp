@@ -13,6 +13,7 @@
 #include "core/base/log.h"
 #include "core/os/network_interface.h"
 #include "core/os/port.h"
+#include "runtime/agent/gpu_devices.h"
 #include "runtime/agent/machine.h"
 #include "runtime/agent/tasks/attached_process.h"
 #include "runtime/agent/tasks/launch_plan.h"
@@ -28,6 +29,11 @@ std::vector<unsigned> gpu_slots(wire::Task::Reader task) {
   std::vector<unsigned> slots;
   for (unsigned slot : task.getGpus()) slots.push_back(slot);
   return slots;
+}
+
+void adapt_to_node(Launch& launch, const NodeSettings& node) {
+  set_tls_variables(launch.environment);
+  if (node.owner) set_owner_variables(launch.environment, *node.owner);
 }
 
 }  // namespace
@@ -53,11 +59,21 @@ kj::Promise<void> TaskHost::tick() {
   });
 }
 
-NodeSettings TaskHost::settings_for(wire::Task::Reader task, std::uint16_t reserved_port) const {
-  NodeSettings node{options_.node_name(), options_.head ? options_.head() : "", options_.token,
+Result<NodeSettings> TaskHost::settings_for(wire::Task::Reader task, std::uint16_t reserved_port) const {
+  NodeSettings node{options_.node_name(), options_.head ? options_.head() : "", options_.token.text(),
                     network_interface_};
   if (options_.has_gpus) node.devices = devices_of(gpu_slots(task), std::getenv("CUDA_VISIBLE_DEVICES"));
   node.master_port = reserved_port != 0 ? reserved_port : task.getMasterPort();
+  if (task.getSpec().getOwner().size() == 0) return node;
+  auto owner = prepare_job_owner(task.getOwner(), options_.token, options_.users_directory);
+  if (!owner) return owner.error();
+  node.token = owner->token;
+  if (owner->account) {
+    GpuAccess gpus = plan_gpu_access(node.devices.value_or(""));
+    if (node.devices) node.devices = gpus.visible;
+    node.denied_devices = gpus.denied;
+  }
+  node.owner = std::move(*owner);
   return node;
 }
 
@@ -102,13 +118,15 @@ Result<void> TaskHost::start(wire::Task::Reader task, TaskDescription& descripti
   UniqueFd control = open_control(directory);
   if (!control) return system_error(errno, "cannot open " + fifo);
   if (port_lock) descriptors.push_back(std::move(port_lock));
-  NodeSettings node = settings_for(task, description.port);
-  if (description.gpus.size() > 1 && node.devices.value_or("").find("MIG-") != std::string::npos)
+  auto node = settings_for(task, description.port);
+  if (!node) return node.error();
+  if (description.gpus.size() > 1 && node->devices.value_or("").find("MIG-") != std::string::npos)
     log(Level::warning,
         fmt::format("job {} holds several GPUs including a MIG instance, and CUDA may expose only "
                     "that instance to each process; request one GPU per job",
                     description.id.job));
-  Launch launch = plan_task(task, node, directory);
+  Launch launch = plan_task(task, *node, directory);
+  adapt_to_node(launch, *node);
   if (auto started = starter_.start(launch, std::move(descriptors)); !started) return started;
   watch(std::move(description), std::move(control));
   return {};
@@ -162,8 +180,8 @@ void TaskHost::supervisor_exited(const TaskId& id) {
             "the disk is full"
           : stored.error().message};
   log(Level::warning, fmt::format("job {} was lost: {}", id.job, result.message));
-  auto cleaned = background_.run<TaskResult>([id, directory, result] {
-    clean_up_lost_task(id, directory, result);
+  auto cleaned = background_.run<TaskResult>([id, directory, users = options_.users_directory, result] {
+    clean_up_lost_task(id, directory, users, result);
     return result;
   });
   loop_.spawn("cleaning up a lost job",
@@ -198,8 +216,10 @@ Result<wire::AttachedProcess::Client> TaskHost::exec(wire::Task::Reader task,
   if (found == running_.end() || !found->second.control.is_open())
     return Error(ErrorKind::not_found,
                  fmt::format("job {} is not running on node {}", id.job, options_.node_name()));
-  NodeSettings node = settings_for(task, found->second.description.port);
-  Launch launch = plan_attached_command(task, request, node, store_->directory_of(id));
+  auto node = settings_for(task, found->second.description.port);
+  if (!node) return node.error();
+  Launch launch = plan_attached_command(task, request, *node, store_->directory_of(id));
+  adapt_to_node(launch, *node);
   return start_attached_process(loop_.io(), starter_, launch, request);
 }
 

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "core/auth/token.h"
 #include "core/control/loop.h"
 #include "runtime/agent/tasks/supervisor_starter.h"
 #include "runtime/agent/tasks/task_environment.h"
@@ -25,10 +26,11 @@ class TaskHost {
  public:
   struct Options {
     std::string host;  // The node's address.
-    std::string token;
+    Token token;
     bool has_gpus = false;
     std::function<std::string()> node_name;
     std::function<std::string()> head;  // Returns the head's current address. It may be null.
+    std::string users_directory;
   };
 
   // Adopts the tasks in the store. The process ignores SIGPIPE from now on.
@@ -62,7 +64,7 @@ class TaskHost {
     asio::posix::stream_descriptor control;  // It is closed when the supervisor has exited.
   };
 
-  NodeSettings settings_for(wire::Task::Reader task, std::uint16_t reserved_port) const;
+  Result<NodeSettings> settings_for(wire::Task::Reader task, std::uint16_t reserved_port) const;
   Result<void> start(wire::Task::Reader task, TaskDescription& description);
   void adopt(const TaskId& id);
   void watch(TaskDescription description, UniqueFd control);

@@ -21,6 +21,7 @@ struct TaskId {
 
   // "JOB.ATTEMPT.RANK.STARTED" is the name of the task's directory and the value of TROUPE_TASK.
   std::string name() const;
+  std::string cgroup() const { return "task-" + name(); }  // See JobCgroup.
   static std::optional<TaskId> parse(const std::string& name);
 
   auto operator<=>(const TaskId&) const = default;  // NOLINT(modernize-use-nullptr): a false positive

@@ -26,10 +26,10 @@ Error ended(const char* what, int error) {
       std::string(what) + ": " + (error == 0 ? "the peer closed the connection" : std::strerror(error)));
 }
 
-Result<void> send_all(int socket, const void* data, std::size_t size, int flags) {
+Result<void> send_all(SocketView socket, const void* data, std::size_t size, int flags) {
   auto* at = static_cast<const char*>(data);
   while (size > 0) {
-    ssize_t n = ::send(socket, at, size, flags | MSG_NOSIGNAL);
+    ssize_t n = socket.send(at, size, flags);
     if (n < 0 && errno == EINTR) continue;
     if (n <= 0) return ended("sending an object", errno);
     at += n;
@@ -38,10 +38,10 @@ Result<void> send_all(int socket, const void* data, std::size_t size, int flags)
   return {};
 }
 
-Result<void> receive_all(int socket, void* data, std::size_t size) {
+Result<void> receive_all(SocketView socket, void* data, std::size_t size) {
   auto* at = static_cast<char*>(data);
   while (size > 0) {
-    ssize_t n = ::recv(socket, at, size, 0);
+    ssize_t n = socket.receive(at, size, 0);
     if (n < 0 && errno == EINTR) continue;
     if (n <= 0) return ended("receiving an object", n == 0 ? 0 : errno);
     at += n;
@@ -50,16 +50,17 @@ Result<void> receive_all(int socket, void* data, std::size_t size) {
   return {};
 }
 
-Result<void> send_head(int socket, PullHead::Kind kind, std::uint64_t bytes, std::uint64_t confirmed,
+Result<void> send_head(SocketView socket, PullHead::Kind kind, std::uint64_t bytes, std::uint64_t confirmed,
                        bool more) {
   PullHead head{kind, 0, bytes, confirmed};
   return send_all(socket, &head, sizeof head, more ? MSG_MORE : 0);
 }
 
-Result<void> send_from(int socket, int file, std::uint64_t offset, std::uint64_t size) {
-  auto at = static_cast<off_t>(offset);
+Result<void> send_from(SocketView socket, const PullSource& source, std::uint64_t from, std::uint64_t size) {
+  if (socket.is_encrypted()) return send_all(socket, source.bytes + from, size, 0);
+  auto at = static_cast<off_t>(source.offset + from);
   while (size > 0) {
-    ssize_t n = ::sendfile(socket, file, &at, size);
+    ssize_t n = ::sendfile(socket.descriptor(), source.file, &at, size);
     if (n < 0 && errno == EINTR) continue;
     if (n <= 0) return ended("sending an object", n == 0 ? 0 : errno);
     size -= static_cast<std::uint64_t>(n);
@@ -68,18 +69,17 @@ Result<void> send_from(int socket, int file, std::uint64_t offset, std::uint64_t
 }
 
 // Reads acknowledgements: those that are there, or at least one more.
-Result<void> take_acknowledgements(int socket, bool wait, std::uint64_t sent, std::uint64_t& confirmed) {
+Result<void> take_acknowledgements(SocketView socket, bool wait, std::uint64_t sent,
+                                   std::uint64_t& confirmed) {
   for (;;) {
     std::uint64_t up_to = 0;
-    ssize_t n = ::recv(socket, &up_to, sizeof up_to, MSG_PEEK | (wait ? MSG_WAITALL : MSG_DONTWAIT));
+    ssize_t n = socket.receive(&up_to, sizeof up_to, wait ? 0 : MSG_DONTWAIT);
     if (n < 0 && errno == EINTR) continue;
     if (n < 0 && !wait && (errno == EAGAIN || errno == EWOULDBLOCK)) return {};
     if (n <= 0) return ended("waiting for an acknowledgement", n == 0 ? 0 : errno);
-    if (n < static_cast<ssize_t>(sizeof up_to)) {
-      if (!wait) return {};
-      continue;
-    }
-    if (auto taken = receive_all(socket, &up_to, sizeof up_to); !taken) return taken.error();
+    auto taken =
+        receive_all(socket, reinterpret_cast<char*>(&up_to) + n, sizeof up_to - static_cast<std::size_t>(n));
+    if (!taken) return taken;
     if (up_to < confirmed || up_to > sent)
       return Error(ErrorKind::unavailable, "the receiver acknowledged bytes that were not sent");
     confirmed = up_to;
@@ -101,13 +101,13 @@ Result<void> prepare_pull_socket(int socket) {
   return {};
 }
 
-void refuse_pull(int socket, const Error& why) {
+void refuse_pull(SocketView socket, const Error& why) {
   std::string text = why.message.substr(0, kLongestPullText);
   if (send_head(socket, PullHead::failed, text.size(), 0, true))
     (void)send_all(socket, text.data(), text.size(), 0);
 }
 
-Result<void> send_object(int socket, const PullSource& source, std::uint64_t from) {
+Result<void> send_object(SocketView socket, const PullSource& source, std::uint64_t from) {
   if (from > source.size) {
     Error why(ErrorKind::unavailable, fmt::format("offset {} is beyond the end of the object", from));
     refuse_pull(socket, why);
@@ -143,13 +143,14 @@ Result<void> send_object(int socket, const PullSource& source, std::uint64_t fro
     if (auto taken = take(false); !taken) return taken;
     std::uint64_t piece = std::min(there > sent ? there - sent : 0, kPullChunk);
     if (auto done = send_head(socket, PullHead::data, piece, confirmed, piece > 0); !done) return done;
-    if (auto done = send_from(socket, source.file, source.offset + sent, piece); !done) return done;
+    if (auto done = send_from(socket, source, sent, piece); !done) return done;
     sent += piece;
   }
   return send_head(socket, PullHead::end, 0, confirmed, false);
 }
 
-Result<void> receive_object(int socket, const ObjectId& id, const PullTarget& target, Filling& filling) {
+Result<void> receive_object(SocketView socket, const ObjectId& id, const PullTarget& target,
+                            Filling& filling) {
   std::uint64_t kept = filling.state().bytes, there = kept;
   PullRequest request;
   request.cluster = id.cluster;

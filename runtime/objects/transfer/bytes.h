@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "core/auth/socket.h"
 #include "core/base/error.h"
 #include "runtime/objects/transfer/filling.h"
 #include "runtime/objects/transfer/wire.h"
@@ -24,17 +25,19 @@ struct PullSource {
   std::uint64_t offset = 0;  // of the object in it
   std::uint64_t size = 0;
   std::shared_ptr<Filling> filling;  // null: all of it is there
+  const std::byte* bytes = nullptr;  // The object in memory, for an encrypted socket.
 };
 // Returns when the puller has all of it, or with the reason why not.
-Result<void> send_object(int socket, const PullSource& source, std::uint64_t from);
+Result<void> send_object(SocketView socket, const PullSource& source, std::uint64_t from);
 // Tells the puller why it gets nothing.
-void refuse_pull(int socket, const Error& why);
+void refuse_pull(SocketView socket, const Error& why);
 
 struct PullTarget {
   std::byte* bytes = nullptr;
   std::uint64_t size = 0;
 };
 // `filling` says how far the copy has come, and where to go on after an error.
-Result<void> receive_object(int socket, const ObjectId& id, const PullTarget& target, Filling& filling);
+Result<void> receive_object(SocketView socket, const ObjectId& id, const PullTarget& target,
+                            Filling& filling);
 
 }  // namespace troupe

@@ -13,7 +13,7 @@ PullThreads::~PullThreads() {
   for (auto& [number, job] : jobs_) job.thread.join();
 }
 
-std::uint64_t PullThreads::start(UniqueFd socket, Work work, Done done) {
+std::uint64_t PullThreads::start(Socket socket, Work work, Done done) {
   if (full()) return 0;
   std::uint64_t number = ++last_;
   Job& job = jobs_[number];
@@ -27,8 +27,8 @@ std::uint64_t PullThreads::start(UniqueFd socket, Work work, Done done) {
   bool started = true;
   try {
     job.thread =
-        std::thread([this, alive, number, fd = job.socket.get(), work = std::move(work), &loop = loop_] {
-          auto result = std::make_shared<Result<void>>(work(fd));
+        std::thread([this, alive, number, socket = job.socket.view(), work = std::move(work), &loop = loop_] {
+          auto result = std::make_shared<Result<void>>(work(socket));
           loop.post([this, alive, number, result] {
             if (!alive.expired()) ended(number, std::move(*result));
           });

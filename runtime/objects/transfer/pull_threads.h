@@ -10,16 +10,16 @@
 #include <memory>
 #include <thread>
 
+#include "core/auth/socket.h"
 #include "core/base/error.h"
 #include "core/control/executor.h"
-#include "core/os/fd.h"
 
 namespace troupe {
 
 class PullThreads {
  public:
   static constexpr std::size_t kMost = 32;
-  using Work = std::function<Result<void>(int socket)>;
+  using Work = std::function<Result<void>(SocketView socket)>;
   using Done = std::function<void(Result<void>)>;
 
   explicit PullThreads(Executor& loop) : loop_(loop) {}
@@ -27,12 +27,12 @@ class PullThreads {
 
   bool full() const { return jobs_.size() >= kMost; }
   // 0: there cannot be one more; the socket is closed then.
-  std::uint64_t start(UniqueFd socket, Work work, Done done);
+  std::uint64_t start(Socket socket, Work work, Done done);
   void stop(std::uint64_t job);
 
  private:
   struct Job {
-    UniqueFd socket;
+    Socket socket;
     Done done;
     std::thread thread;
   };

@@ -105,13 +105,15 @@ void Transfer::receive(const ObjectId& id, std::uint64_t number, kj::Own<SocketS
   Pull* pull = find(id, number);
   if (pull == nullptr) return;
   if (pull->stopping) return give_up(id, Error(ErrorKind::cancelled, "the object is no longer needed"));
-  UniqueFd socket = stream->release();
+  Socket socket = stream->release_socket();
   if (auto prepared = prepare_pull_socket(socket.get()); !prepared)
     return failed(id, number, prepared.error());
   PullTarget target{pull->place->bytes, pull->place->size};
   pull->job = threads_.start(
       std::move(socket),
-      [id, target, filling = pull->filling](int fd) { return receive_object(fd, id, target, *filling); },
+      [id, target, filling = pull->filling](SocketView from) {
+        return receive_object(from, id, target, *filling);
+      },
       [this, id, number, size = pull->place->size, began = telemetry::unix_ns()](Result<void> result) {
         // A node does not know whose object it is, nor who records: the head drops what nobody wants.
         thread_local telemetry::Sampler sampler;

@@ -56,7 +56,7 @@ class Transfer final : public ObjectPuller {
     std::optional<ObjectHost::Region> place;
     std::shared_ptr<Filling> filling = std::make_shared<Filling>();
     std::uint64_t job = 0;
-    std::vector<std::pair<UniqueFd, PullRequest>> early;  // who receive it from here, once it has a place
+    std::vector<std::pair<Socket, PullRequest>> early;  // who receive it from here, once it has a place
   };
   struct Address {
     std::string host;
@@ -72,9 +72,9 @@ class Transfer final : public ObjectPuller {
   void give_up(const ObjectId& id, const Error& why);
 
   void serve(kj::Own<SocketStream> stream);
-  void serve(UniqueFd socket, const PullRequest& request);
+  void serve(Socket socket, const PullRequest& request);
   void serve_early(Pull& pull);
-  void serve(UniqueFd socket, std::uint64_t from, ObjectHost::Region place, std::shared_ptr<Filling> filling);
+  void serve(Socket socket, std::uint64_t from, ObjectHost::Region place, std::shared_ptr<Filling> filling);
   PullPlan& plan();
   void carry_out(PullPlan::Assignments assignments);
   void sweep();

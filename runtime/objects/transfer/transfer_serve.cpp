@@ -80,30 +80,30 @@ void Transfer::serve(kj::Own<SocketStream> stream) {
   auto asked = coming->stream->tryRead(&coming->request, sizeof(PullRequest), sizeof(PullRequest))
                    .then([this, alive, coming](std::size_t size) {
                      if (alive.expired() || size < sizeof(PullRequest)) return;
-                     UniqueFd socket = coming->stream->release();
+                     Socket socket = coming->stream->release_socket();
                      if (prepare_pull_socket(socket.get())) serve(std::move(socket), coming->request);
                    });
   loop_.spawn("serving an object request",
               asked.exclusiveJoin(loop_.timer().afterDelay(kRequestTime)).catch_([](kj::Exception&&) {}));
 }
 
-void Transfer::serve(UniqueFd socket, const PullRequest& request) {
+void Transfer::serve(Socket socket, const PullRequest& request) {
   if (request.version != PullRequest::kVersion)
-    return refuse_pull(socket.get(),
+    return refuse_pull(socket.view(),
                        Error(ErrorKind::mismatch, "this node uses a different protocol version"));
   ObjectId id = request.id();
   if (auto at = pulls_.find(id); at != pulls_.end()) {
     Pull& pull = at->second;
     if (pull.stopping || (!pull.place && pull.early.size() >= PullPlan::kMostServed))
-      return refuse_pull(socket.get(), Error(ErrorKind::unavailable,
-                                             "the source node has not received any of the object yet"));
+      return refuse_pull(socket.view(), Error(ErrorKind::unavailable,
+                                              "the source node has not received any of the object yet"));
     if (!pull.place) {
       pull.early.emplace_back(std::move(socket), request);
       return;
     }
     return serve(std::move(socket), request.from, *at->second.place, at->second.filling);
   }
-  auto held = std::make_shared<UniqueFd>(std::move(socket));
+  auto held = std::make_shared<Socket>(std::move(socket));
   std::weak_ptr<int> alive = alive_;
   loop_.spawn(
       "looking for an object",
@@ -111,13 +111,13 @@ void Transfer::serve(UniqueFd socket, const PullRequest& request) {
           .then([this, alive, held, id, from = request.from](std::optional<ObjectHost::Region> place) {
             if (alive.expired()) return;
             if (!place) {
-              refuse_pull(held->get(),
+              refuse_pull(held->view(),
                           Error(ErrorKind::unavailable, "the source node has no copy of the object"));
             } else {
               serve(std::move(*held), from, std::move(*place), nullptr);
             }
           })
-          .catch_([held](kj::Exception&& failure) { refuse_pull(held->get(), error_of(failure)); }));
+          .catch_([held](kj::Exception&& failure) { refuse_pull(held->view(), error_of(failure)); }));
 }
 
 void Transfer::serve_early(Pull& pull) {
@@ -125,15 +125,15 @@ void Transfer::serve_early(Pull& pull) {
     serve(std::move(socket), request.from, *pull.place, pull.filling);
 }
 
-void Transfer::serve(UniqueFd socket, std::uint64_t from, ObjectHost::Region place,
+void Transfer::serve(Socket socket, std::uint64_t from, ObjectHost::Region place,
                      std::shared_ptr<Filling> filling) {
   if (threads_.full())
-    return refuse_pull(socket.get(), Error(ErrorKind::unavailable,
-                                           "too many object transfers are in progress on the source node"));
-  PullSource source{place.arena, place.offset, place.size, filling};
+    return refuse_pull(socket.view(), Error(ErrorKind::unavailable,
+                                            "too many object transfers are in progress on the source node"));
+  PullSource source{place.arena, place.offset, place.size, filling, place.bytes};
   if (filling) ++passing_[filling.get()].users;
   threads_.start(
-      std::move(socket), [source, from](int fd) { return send_object(fd, source, from); },
+      std::move(socket), [source, from](SocketView to) { return send_object(to, source, from); },
       [this, place, filling](const Result<void>& result) {  // `place` was pinned until now
         if (!result)
           log(Level::info, fmt::format("an object transfer was interrupted: {}", result.error().message));

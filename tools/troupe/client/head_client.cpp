@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "core/protocol/users.capnp.h"
 #include "tools/troupe/cli/options.h"
 
 namespace troupe::tools {
@@ -22,6 +23,15 @@ HeadClient::HeadClient(const std::optional<std::string>& head) {
     throw HeadFailed(error);
   }
   admin_ = connection_->bootstrap().castAs<wire::Head>().adminRequest().send().getAdmin();
+  own_admin_ = admin_;
+}
+
+void HeadClient::act_as(const std::string& claim) {
+  admin_ = own_admin_;
+  if (claim.empty()) return;
+  auto request = own_admin_.castAs<wire::UsersAdmin>().actAsRequest();
+  request.setClaim(claim);
+  admin_ = request.send().getAdmin();
 }
 
 kj::Own<RpcConnection> HeadClient::connect(const Address& address) {

@@ -35,6 +35,9 @@ class HeadClient {
   explicit HeadClient(const std::optional<std::string>& head);
 
   wire::Admin::Client admin() { return admin_; }
+  // From now on, admin() has the rights of the claim's holder. This requires the cluster token. An empty
+  // claim restores the client's own rights.
+  void act_as(const std::string& claim);
   ControlLoop& loop() { return loop_; }
   // Waits for a call's answer, 30 s at most.
   template <class T>
@@ -61,6 +64,7 @@ class HeadClient {
   std::optional<Token> token_;
   kj::Own<RpcConnection> connection_;
   wire::Admin::Client admin_{nullptr};
+  wire::Admin::Client own_admin_{nullptr};
 };
 
 // Adds --head to a command.

@@ -34,7 +34,11 @@ json to_json(capnp::List<wire::Amount>::Reader list) {
 json queue_bounds(wire::Queue::Reader queue) {
   json limit = to_json(queue.getLimit());
   for (auto name : queue.getForbidden()) limit[name.cStr()] = 0;
+  json members = queue.hasMembers() ? json::array() : json();
+  for (auto name : queue.getMembers()) members.push_back(name.cStr());
   return {{"quota", to_json(queue.getQuota())},
+          {"members", std::move(members)},
+          {"max_priority", queue.getMaxPriority()},
           {"limit", std::move(limit)},
           {"default_time_limit", seconds_or_null(queue.getDefaultTimeLimitMs())},
           {"max_time_limit", seconds_or_null(queue.getMaxTimeLimitMs())}};

@@ -13,6 +13,7 @@
 #include <optional>
 #include <thread>
 
+#include "core/auth/tls_settings.h"
 #include "core/base/labels.h"
 #include "core/base/log.h"
 #include "core/base/version.h"
@@ -30,6 +31,7 @@
 #include "gcs/store/redis_store.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
+#include "tools/troupe/cluster/credentials.h"
 #include "tools/troupe/cluster/lifeline.h"
 #include "tools/troupe/cluster/standby.h"
 #include "tools/troupe/command.h"
@@ -59,6 +61,9 @@ struct Options {
   bool standby = false;
   int lifeline = -1;
   int dashboard_port = 0;
+  std::string dashboard_host = "127.0.0.1";
+  bool tls = false;
+  CertificateFiles certificates;
   std::string topology_levels = "zone,block,rack";
   std::uint32_t max_job_failures = 3;
 };
@@ -134,12 +139,31 @@ kj::Promise<void> look_after(kj::Timer& timer, gcs::RedisProcess& redis) {
 }
 
 // A cluster goes on without one.
-std::unique_ptr<Dashboard> show_dashboard(int port, const Token& token, const std::string& head) {
-  if (port < 0) return nullptr;
-  auto dashboard = Dashboard::start(static_cast<std::uint16_t>(port), token, head);
+std::unique_ptr<Dashboard> show_dashboard(const Options& options, const Token& token,
+                                          const std::string& head) {
+  if (options.dashboard_port < 0) return nullptr;
+  HttpOptions http{.host = options.dashboard_host,
+                   .port = static_cast<std::uint16_t>(options.dashboard_port)};
+  secure_if_required(http);
+  auto dashboard = Dashboard::start(http, token, head);
   if (dashboard) return std::move(*dashboard);
   log(Level::warning, "cannot start the dashboard: " + dashboard.error().message);
   return nullptr;
+}
+
+std::string dashboard_url(const Options& options, std::uint16_t port) {
+  auto is_wildcard = [](const std::string& host) { return host == "0.0.0.0" || host == "::"; };
+  std::string host = is_wildcard(options.dashboard_host) ? options.host : options.dashboard_host;
+  return (is_tls_required() ? "https://" : "http://") +
+         Address{is_wildcard(host) ? own_host_name() : host, port, ""}.text();
+}
+
+void choose_tls(Options& options) {
+  if (complete_certificate_options(options.certificates) || options.tls) require_tls();
+  const std::string& host = options.dashboard_host;
+  if (!is_tls_required() && !host.starts_with("127.") && host != "localhost" && host != "::1")
+    throw UsageError(
+        fmt::format("--dashboard-host must be a loopback address unless --tls is given, got {}", host));
 }
 
 gcs::TopologyLevels parse_topology_levels(const std::string& text) {
@@ -154,14 +178,20 @@ gcs::TopologyLevels parse_topology_levels(const std::string& text) {
   return levels;
 }
 
-int head(const Options& options) {
+int head(Options options) {
+  choose_tls(options);
   gcs::TopologyLevels topology_levels = parse_topology_levels(options.topology_levels);
   log_to("head");
   std::string folder = value(home());
   Token token = value(cluster_token(true));
+  require_cluster_token(token, "head");
   FleetFile fleet;
   if (!options.autoscale.empty())
     fleet = read_fleet(options.autoscale);  // its faults are told before all else
+  if (!options.autoscale.empty() && !options.certificates.certificate.empty())
+    log(Level::warning,
+        "with --tls-cert, autoscaled nodes can join only if their environment sets TROUPE_TLS_CERT, "
+        "TROUPE_TLS_KEY and TROUPE_TLS_CA");
   std::string state = options.state.empty() ? folder + "/head" : options.state;
   if (auto made = make_private_directory(state); !made) throw Failed(made.error());
   gcs::RedisAddress address;
@@ -180,6 +210,7 @@ int head(const Options& options) {
   } else {
     lock = lock_state(state);
   }
+  use_certificates(options.certificates, token, state, {options.host, options.dashboard_host});
   Address bound;
   // Before all else, so that a port in use leaves nothing to undo.
   UniqueFd listening = value(listen_on(Address{options.host, options.port, ""}, bound));
@@ -202,9 +233,15 @@ int head(const Options& options) {
   if (options.lifeline < 0)
     server_options.cluster_key = hash_of(std::filesystem::absolute(state).string()).substr(0, 16);
   server_options.events = state + "/events.jsonl";
+  server_options.audit_log = state + "/audit.jsonl";
+  server_options.token = token;
+  server_options.requires_tls = is_tls_required();
+  if (is_tls_required()) value(current_tls_context());
+  loop.spawn("renewing the certificate", keep_certificate_fresh(loop.timer()));
   // It outlives the listener: its thread may wait for an answer.
-  auto dashboard = show_dashboard(options.dashboard_port, token, bound.text());
+  auto dashboard = show_dashboard(options, token, bound.text());
   if (dashboard) server_options.dashboard = dashboard->port();
+  if (dashboard) server_options.dashboard_url = dashboard_url(options, dashboard->port());
   // On a store of its own nobody can take its place.
   if (!options.redis.empty()) server_options.ownership_check = kOwnershipCheck;
   server_options.heartbeat_timeout = options.heartbeat_timeout.value_or(1s).count() * kj::MILLISECONDS;
@@ -232,11 +269,13 @@ int head(const Options& options) {
     auto started = server.start().then([] { return true; });
     auto ended = force.promise.then([] { return false; }).fork();
     if (!started.exclusiveJoin(ended.addBranch()).wait(loop.scope())) return kFailed;
-    RpcListener listener(loop, std::move(listening), token, server.bootstrap());
+    RpcListener listener(
+        loop, std::move(listening), token, [&](const PeerIdentity& peer) { return server.bootstrap(peer); },
+        [&](const std::string& claim) { return server.admits(claim); });
     publish(folder, {bound.text(), ::getpid(), host_id(), state}, options.standby);
     server.begin_fleet();
     std::printf("head: listening on %s\n", bound.text().c_str());
-    if (dashboard) std::printf("head: `troupe dashboard` opens http://127.0.0.1:%d\n", dashboard->port());
+    if (dashboard) std::printf("head: `troupe dashboard` opens %s\n", server_options.dashboard_url.c_str());
     std::fflush(stdout);
     auto until = server.shutdown_requested().exclusiveJoin(ended.addBranch().ignoreResult());
     if (redis) until = until.exclusiveJoin(look_after(loop.timer(), *redis));
@@ -289,13 +328,19 @@ Run add_head(CLI::App& app) {
               0, 1000);
   add_integer(app, options->dashboard_port,
               {"--dashboard-port", "PORT",
-               "loopback port of the dashboard and /metrics; 0 selects a free port, and -1 disables both"},
+               "port of the dashboard and /metrics; 0 selects a free port, and -1 disables both"},
               -1, 65535);
+  add_value(app, options->dashboard_host,
+            {"--dashboard-host", "HOST", "address of the dashboard; any other than loopback requires --tls"});
+  app.add_flag("--tls", options->tls,
+               "encrypt all connections of the cluster; --tls-cert and TROUPE_TLS=1 imply it");
+  add_certificate_options(app, options->certificates);
   app.add_option("--lifeline", options->lifeline, "descriptor of a pipe; the head exits when it closes")
       ->group("");
   set_help(app,
            {.notes = {"A Redis URL has one of these forms:", "redis://[:password@]host[:port][/db]",
-                      "redis+sentinel://host[:port][,host[:port]...]/master"},
+                      "redis+sentinel://host[:port][,host[:port]...]/master",
+                      "With rediss instead of redis, the connection uses TLS."},
             .examples = {"troupe head", "troupe head --host 10.0.0.1 --port 7000 --heartbeat-timeout 5s"}});
   return [options] { return head(*options); };
 }

@@ -12,6 +12,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "core/auth/tls_settings.h"
 #include "core/blobs/blob_folder.h"
 #include "core/config/find_cluster.h"
 #include "core/os/process.h"
@@ -42,7 +43,7 @@ Token fresh_token() {
 Token users_token() {
   auto token = cluster_token(true);
   if (!token) throw Failed(token.error());
-  return *token;
+  return token->claim().empty() ? *token : fresh_token();
 }
 
 std::string temporary() {
@@ -70,6 +71,8 @@ void remove_abandoned() {
 LocalCluster::LocalCluster(int nodes, const std::vector<std::string>& node_arguments, Whose whose)
     : whose_(whose), token_(whose == Whose::users ? users_token() : fresh_token()) {
   remove_abandoned();
+  // These describe another cluster.
+  for (const char* name : {kTlsAuthorityVariable, kTlsCertificateVariable, kTlsKeyVariable}) ::unsetenv(name);
   folder_ = temporary() + "/" + kPrefix + std::to_string(::getpid()) + "-XXXXXX";
   if (::mkdtemp(folder_.data()) == nullptr)
     throw Failed(system_error(errno, "cannot create a directory in " + temporary()));

@@ -14,6 +14,7 @@
 #include <future>
 #include <optional>
 
+#include "core/auth/tls_settings.h"
 #include "core/base/labels.h"
 #include "core/base/log.h"
 #include "core/config/head_connection.h"
@@ -24,10 +25,12 @@
 #include "core/os/signals.h"
 #include "core/telemetry/metric_table.h"
 #include "core/telemetry/scrape.h"
+#include "runtime/agent/job_owner.h"
 #include "runtime/agent/node_agent.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
+#include "tools/troupe/cluster/credentials.h"
 #include "tools/troupe/cluster/lifeline.h"
 #include "tools/troupe/cluster/location_labels.h"
 #include "tools/troupe/cluster/resource_options.h"
@@ -62,6 +65,8 @@ struct Options {
   int lifeline = -1;
   std::string health_check;
   std::optional<std::chrono::milliseconds> health_check_interval, health_check_timeout;
+  std::string users_directory;
+  CertificateFiles certificates;
 };
 
 // Tries until the head has taken the node in; errors that waiting does not mend end it at once.
@@ -119,6 +124,7 @@ std::string default_state(const std::string& name) {
     if (!has_journals) ended.emplace_back(at->last_write_time(gone), at->path());
     std::filesystem::remove_all(at->path() / "sockets", gone);
     std::filesystem::remove_all(at->path() / "objects", gone);  // spilled ones: many GiB
+    std::filesystem::remove_all(at->path() / "user-objects", gone);
   }
   std::sort(ended.rbegin(), ended.rend());
   for (std::size_t i = kOldStates; i < ended.size(); ++i) std::filesystem::remove_all(ended[i].second, bad);
@@ -127,13 +133,11 @@ std::string default_state(const std::string& name) {
 
 // The path does not depend on the process, so a restarted agent finds its tasks.
 std::string default_task_directory(const std::string& name) {
-  char host[256] = "";
-  ::gethostname(host, sizeof host - 1);
   auto file_name = [](const std::string& text) {
     if (text.empty()) return std::string("unnamed");
     return text == "." || text == ".." ? "_" + text : text;
   };
-  return fmt::format("{}/tasks/{}/{}", *home(), file_name(host), file_name(name));
+  return fmt::format("{}/tasks/{}/{}", *home(), file_name(own_host_name()), file_name(name));
 }
 
 void set_task_options(const Options& options, NodeAgent::Options& to) {
@@ -155,12 +159,13 @@ std::unique_ptr<HttpServer> serve_metrics(const std::string& host, std::uint16_t
   HttpOptions http{.host = host, .port = port};
   http.limits.body = 1024;
   http.connections = 100;
+  const char* scheme = secure_if_required(http);
   auto server = HttpServer::start(http, [token](const HttpRequest& request, HttpReply reply) {
     if (telemetry::admit_scraper(request, reply, token))
       reply.send(200, telemetry::own_metrics(), telemetry::kMetricsType);
   });
   if (!server) throw Failed(server.error());
-  std::printf("node: metrics at http://%s:%d/metrics\n", host.c_str(), (*server)->port());
+  std::printf("node: metrics at %s://%s:%d/metrics\n", scheme, host.c_str(), (*server)->port());
   return std::move(*server);
 }
 
@@ -198,7 +203,18 @@ void add_discovered_labels(const Options& options, NodeAgent::Options& to) {
   }
 }
 
-int node(const Options& options) {
+void set_user_options(const Options& options, NodeAgent::Options& to) {
+  to.isolation_problem = describe_isolation_problem();
+  if (!options.users_directory.empty())
+    to.users_directory = std::filesystem::absolute(options.users_directory);
+  else if (::geteuid() == 0)
+    to.users_directory = "/var/lib/troupe-users";
+  else if (options.state.empty())
+    to.users_directory = *home() + "/users";
+}
+
+int node(Options options) {
+  complete_certificate_options(options.certificates);
   if (options.name.find_first_of("/: \n") != std::string::npos) {
     throw UsageError(
         fmt::format("--name: expected a name without spaces, '/' or ':', got \"{}\"", options.name));
@@ -212,6 +228,7 @@ int node(const Options& options) {
   }
   auto cluster = find_cluster(options.head);
   if (!cluster) throw Failed(cluster.error());
+  require_cluster_token(cluster->token, "node");
   NodeAgent::Options agent_options(cluster->token);
   agent_options.name = options.name;
   agent_options.tcp_host = options.host == "auto" ? host_towards(cluster->addresses.front()) : options.host;
@@ -226,6 +243,7 @@ int node(const Options& options) {
       std::filesystem::absolute(options.state.empty() ? default_state(options.name) : options.state);
   if (options.state.empty()) agent_options.journals = *home() + "/journals";
   set_task_options(options, agent_options);
+  set_user_options(options, agent_options);
   agent_options.head = [head = options.head] {
     auto now = find_cluster(head);
     return now ? now->text() : "";
@@ -244,6 +262,8 @@ int node(const Options& options) {
     throw Failed(
         fmt::format("another node is using {}: choose another directory with --state", agent_options.state));
   log_to(options.name.empty() ? "node" : "node " + options.name);
+  std::string host = agent_options.tcp_host;
+  use_certificates(options.certificates, cluster->token, agent_options.state, {host});
 
   ControlLoop loop;
   auto head_timeout = options.head_patience.value_or(10min);
@@ -251,9 +271,9 @@ int node(const Options& options) {
   if (head_timeout > 0ms) {
     agent_options.reconnect = [&loop, head = options.head] { return find_head(loop, head); };
   }
-  auto metrics = options.metrics_port
-                     ? serve_metrics(agent_options.tcp_host, *options.metrics_port, cluster->token)
-                     : nullptr;
+  auto metrics = options.metrics_port ? serve_metrics(host, *options.metrics_port, cluster->token) : nullptr;
+  bool knew_of_tls = is_tls_required();
+  loop.spawn("renewing the certificate", keep_certificate_fresh(loop.timer()));
   NodeAgent agent(loop, std::move(agent_options));
   auto stopped = kj::newPromiseAndFulfiller<bool>();
   bool joined = false;
@@ -289,6 +309,10 @@ int node(const Options& options) {
       return kOk;
     }
     joined = true;
+    if (metrics && is_tls_required() && !knew_of_tls) {
+      std::uint16_t port = std::exchange(metrics, nullptr)->port();
+      metrics = serve_metrics(host, port, cluster->token);
+    }
     if (auto current = find_cluster(options.head)) cluster = std::move(*current);
     std::printf("node: joined %s as %s\n", cluster->text().c_str(), agent.name().c_str());
     std::fflush(stdout);
@@ -352,6 +376,10 @@ Run add_node(CLI::App& app) {
               {"--lines-per-second", "N",
                "rate limit for the output that a worker forwards to its driver; the log keeps every line"},
               1, 1'000'000);
+  add_value(app, options->users_directory,
+            {"--users-dir", "DIR", "directory for the programs, uploads and journals of users' jobs",
+             "/var/lib/troupe-users for root, or else $TROUPE_HOME/users"});
+  add_certificate_options(app, options->certificates);
   app.add_option("--lifeline", options->lifeline, "descriptor of a pipe; the node exits when it closes")
       ->group("");
   set_help(app,

@@ -55,8 +55,9 @@ std::optional<Cluster> current_cluster(const Options& options) {
   try {
     HeadClient client(options.head);
     client.wait(client.admin().statusRequest().send());
-  } catch (const Failed&) {
-    if (on_purpose) throw;
+  } catch (const HeadFailed& failure) {
+    bool is_refused_user = failure.kind == ErrorKind::unauthenticated && !found->token.claim().empty();
+    if (on_purpose || is_refused_user) throw;
     return {};
   }
   if (options.nodes_given || options.resources.given()) {
@@ -65,7 +66,7 @@ std::optional<Cluster> current_cluster(const Options& options) {
                  "--local to start a temporary cluster\n",
                  found->text().c_str());
   }
-  return Cluster{found->text(), found->token.hex()};
+  return Cluster{found->text(), found->token.text()};
 }
 
 // Signals meant for the program are taken in here and passed on.

@@ -25,12 +25,13 @@ T value(Result<T> result) {
 int show(const std::optional<std::string>& head, bool opens) {
   HeadClient client(head);
   auto asked = client.admin().castAs<wire::FleetAdmin>().dashboardRequest();
-  std::string port = std::to_string(client.wait(asked.send()).getPort());
+  auto answer = client.wait(asked.send());
+  std::string port = std::to_string(answer.getPort());
   if (port == "0")
     throw Failed(
         "the head has no dashboard: it was started with --dashboard-port -1, or the port was in use");
-  std::string link = "http://127.0.0.1:" + port +
-                     "/open?key=" + value(make_key(value(cluster_token(false)), std::time(nullptr)));
+  std::string url = answer.getUrl().size() > 0 ? answer.getUrl().cStr() : "http://127.0.0.1:" + port;
+  std::string link = url + "/open?key=" + value(make_key(value(cluster_token(false)), std::time(nullptr)));
   std::printf("%s\n", link.c_str());
   std::fflush(stdout);
   if (opens) {
@@ -50,9 +51,10 @@ Run add_dashboard(CLI::App& app) {
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
   app.add_flag("--open", options->opens, "open the link in the default browser");
-  set_help(app, {.notes = {"The dashboard listens only on the loopback address of the head's machine.",
-                           "From another machine, forward its port with `ssh -L PORT:127.0.0.1:PORT HOST`."},
-                 .examples = {"troupe dashboard --open"}});
+  set_help(app,
+           {.notes = {"Without --dashboard-host, the head serves the dashboard only on its loopback address.",
+                      "From another machine, forward its port with `ssh -L PORT:127.0.0.1:PORT HOST`."},
+            .examples = {"troupe dashboard --open"}});
   return [options] { return show(options->head, options->opens); };
 }
 

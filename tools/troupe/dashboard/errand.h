@@ -15,17 +15,17 @@ namespace troupe::tools {
 
 class Errand {
  public:
-  Errand(const std::string& head, const Token& token)
-      : cluster_{"TROUPE_HEAD=" + head, "TROUPE_TOKEN=" + token.hex()} {}
+  explicit Errand(std::string head) : head_(std::move(head)) {}
 
   // Told what the command has said. It fails at once while the last one runs.
   using Done = std::function<void(bool is_good, const std::string& said)>;
-  void start(std::vector<std::string> words, const Done& done);
+  void start(std::vector<std::string> words, const Token& token, const Done& done);
 
  private:
-  bool run(const std::vector<std::string>& words, std::string& said, const std::stop_token& unwanted) const;
+  bool run(const std::vector<std::string>& words, const Token& token, std::string& said,
+           const std::stop_token& unwanted) const;
 
-  std::vector<std::string> cluster_;
+  std::string head_;
   std::atomic<bool> is_busy_{false};
   std::jthread thread_;
 };

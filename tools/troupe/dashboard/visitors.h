@@ -1,5 +1,5 @@
 // Who may look at the dashboard: whoever comes with a key of `troupe dashboard`, which works once, and then
-// has a cookie.
+// has a cookie. Both begin with the claim of the token that made the key, and are signed with that token.
 //
 // Owner: the dashboard. Thread: any. Times are Unix seconds.
 #pragma once
@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -23,9 +24,13 @@ class Visitors {
   // The cookie's value; empty: the key was used, is too old, or is none.
   std::string admit(std::string_view key, std::int64_t now);
   // What the browser sends: "a=1; troupe_8000=…". Cookies are of a host, whatever its port: hence the name.
-  bool knows(std::string_view cookies, std::string_view name, std::int64_t now) const;
+  // Returns the visitor's claim, which is empty for the cluster token. Only the head knows if it is revoked.
+  std::optional<std::string> identify(std::string_view cookies, std::string_view name,
+                                      std::int64_t now) const;
 
  private:
+  std::optional<Token> signer_of(std::string_view signed_pass, const char* purpose, std::int64_t now) const;
+
   Token token_;
   std::mutex mutex_;
   std::map<std::string, std::int64_t, std::less<>> used_;  // and until when they would work

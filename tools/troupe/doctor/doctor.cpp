@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "runtime/agent/job_owner.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
@@ -58,6 +59,36 @@ void print_results_as_json(const std::vector<CheckedPlace>& places) {
   fmt::print("{}\n", rows.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
+constexpr const char* kIsolationFix =
+    "run `troupe node` as root, with writable cgroups for cpu, memory and devices";
+
+// It matters only to a cluster that has users.
+CheckResult check_machine_isolation() {
+  std::string problem = describe_isolation_problem();
+  if (!problem.empty())
+    return {"isolation", CheckResult::Status::skipped, "on a cluster with several users, " + problem};
+  return {"isolation", CheckResult::Status::ok,
+          "a node can run users' jobs as their Unix accounts, confined by cgroups"};
+}
+
+std::vector<CheckResult> check_cluster_security(const std::optional<std::string>& head) {
+  HeadClient client(head);
+  auto status = client.wait(client.admin().statusRequest().send());
+  auto cluster = status.getCluster();
+  if (cluster.getUsers() == 0) return {};
+  std::vector<CheckResult> results;
+  for (auto problem : cluster.getIsolationProblems())
+    results.push_back({"isolation", CheckResult::Status::warning, problem, kIsolationFix});
+  if (results.empty())
+    results.push_back({"isolation", CheckResult::Status::ok,
+                       "users' jobs run as their Unix accounts, confined by cgroups"});
+  if (!cluster.getEncrypted())
+    results.push_back({"tls", CheckResult::Status::warning,
+                       "the cluster has users, and its connections are not encrypted",
+                       "start the head with --tls"});
+  return results;
+}
+
 int run_doctor(const DoctorOptions& options) {
   bool is_cluster = options.cluster || options.network || options.head.has_value();
   std::vector<CheckedPlace> places;
@@ -67,6 +98,9 @@ int run_doctor(const DoctorOptions& options) {
   } catch (const Failure& failure) {
     throw Failed(failure.error());
   }
+  for (CheckResult& result :
+       is_cluster ? check_cluster_security(options.head) : std::vector{check_machine_isolation()})
+    places.back().results.push_back(std::move(result));
   if (options.json)
     print_results_as_json(places);
   else

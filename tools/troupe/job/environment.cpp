@@ -8,6 +8,8 @@
 #include <sstream>
 #include <string_view>
 
+#include "core/auth/claim.h"
+#include "core/config/find_cluster.h"
 #include "tools/troupe/supervisor/submitter.h"
 
 namespace troupe::tools {
@@ -29,6 +31,9 @@ void set_variable(Variables& variables, std::string_view entry) {
 }  // namespace
 
 std::string current_user() {
+  if (auto token = cluster_token(false)) {
+    if (std::optional<Claim> claim = Claim::parse(token->claim())) return claim->user;
+  }
   if (const char* user = std::getenv("TROUPE_USER"); user != nullptr && *user != 0) return user;
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);

@@ -10,7 +10,7 @@
 
 namespace troupe::tools {
 
-// Returns $TROUPE_USER, or else NAME@HOST.
+// Returns the user of the token. For the cluster token, it returns $TROUPE_USER, or else NAME@HOST.
 std::string current_user();
 
 // Sets the spec's environment and user. The environment is this process's, without the variables that

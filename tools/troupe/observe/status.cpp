@@ -28,6 +28,8 @@ int status(const Options& options) {
     if (fleet.getTypes().size() > 0) all["autoscaler"] = to_json(fleet);
     all["jobs_running"] = count_running_jobs(client);
     all["alarms"] = ask_alarms(client);
+    all["tls"] = cluster.getEncrypted();
+    all["users"] = cluster.getUsers();
     print_json(all);
     return kOk;
   }
@@ -48,6 +50,8 @@ int status(const Options& options) {
       "nodes %u alive, jobs %u running, actors %u alive, %u starting, %u pending, %u restarting, %u dead\n",
       alive, count_running_jobs(client), cluster.getAlive(), cluster.getStarting(), cluster.getPending(),
       cluster.getRestarting(), cluster.getDead());
+  if (cluster.getUsers() > 0 || cluster.getEncrypted())
+    std::printf("users %u, TLS %s\n", cluster.getUsers(), cluster.getEncrypted() ? "on" : "off");
   if (cluster.getNodes().size() > 0)
     std::printf("\n%s", nodes.text().c_str());
   else if (fleet.getTypes().size() == 0)

@@ -1,7 +1,6 @@
 #include "tools/troupe/queue/queue_file.h"
 
 #include <fmt/core.h>
-#include "core/base/labels.h"
 
 #include <cerrno>
 #include <cmath>
@@ -9,6 +8,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "core/auth/claim.h"
 #include "core/base/labels.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/command.h"
@@ -96,6 +96,22 @@ void read_time_limits(const Section& section, gcs::Queue& queue) {
                  section.node("default_time_limit"));
 }
 
+void read_access(const Section& section, gcs::Queue& queue) {
+  queue.max_priority = static_cast<std::int32_t>(section.integer("max_priority", 0, INT32_MIN, INT32_MAX));
+  auto is_members = [](const auto& pair) { return pair.first.text == "members"; };
+  if (std::ranges::none_of(section.all().pairs, is_members)) return;
+  const settings::YamlNode& members = section.node("members");
+  if (members.kind != settings::YamlNode::Kind::list)
+    section.fail("members must be a list of user names, such as [alice, bob]",
+                 section.has("members") ? members : section.all());
+  std::vector<std::string>& names = queue.members.emplace();
+  for (const settings::YamlNode& member : members.items) {
+    if (auto valid = check_user_name(member.text); !valid)
+      section.fail("members: " + valid.error().message, member);
+    names.push_back(member.text);
+  }
+}
+
 void add_queues(const Section& above, const std::string& parent, gcs::QueueTree& tree) {
   if (!above.has("queues")) return;
   Section queues = above.section("queues", "queues");
@@ -103,13 +119,15 @@ void add_queues(const Section& above, const std::string& parent, gcs::QueueTree&
     tree.queues.push_back({.name = name.text, .parent = parent});
     if (settings.kind == settings::YamlNode::Kind::null) continue;
     Section section(settings, above.file(), "queue " + name.text);
-    section.expect({"weight", "quota", "limit", "borrows", "default_time_limit", "max_time_limit", "queues"});
+    section.expect({"weight", "quota", "limit", "borrows", "default_time_limit", "max_time_limit", "members",
+                    "max_priority", "queues"});
     gcs::Queue& queue = tree.queues.back();
     queue.weight = section.number("weight", 1);
     queue.quota = read_bounds(section, "quota");
     queue.limit = read_bounds(section, "limit");
     queue.forbidden = read_forbidden(section, queue.limit);
     read_time_limits(section, queue);
+    read_access(section, queue);
     queue.borrows = section.truth("borrows", true);
     add_queues(section, name.text, tree);
   }

@@ -28,6 +28,7 @@
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/cluster/local_cluster.h"
 #include "tools/troupe/serve/live.h"
+#include "tools/troupe/user/users_client.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 
@@ -314,6 +315,7 @@ int deploy(const DeployOptions& options) {
   for (const auto& other : before.deployments) serve::check_distinct_names(deployment, other.deployment);
   open_gateways(all, options);
   share_files(deployment);
+  record_action(options.head, "deploy", "deployment " + deployment.name);
   auto generation = all.call<&Controller::deploy>(deployment).get();
   ControllerView view = wait_until_live(all, deployment.name, generation);
   for (const auto& now : view.deployments)

@@ -13,6 +13,7 @@
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/serve/live.h"
+#include "tools/troupe/user/users_client.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 
@@ -160,6 +161,7 @@ int scale(const Options& options) {
           fmt::format("{} uses autoscaling; change the autoscaling section of its deployment file instead",
                       options.name));
     visit.controller.call<&Controller::scale>(options.name, options.replicas).get();
+    record_action(options.head, fmt::format("scale to {}", options.replicas), "deployment " + options.name);
     return kOk;
   }
   throw Failed(fmt::format("deployment {} not found; see `troupe serve status`", options.name));
@@ -168,6 +170,7 @@ int scale(const Options& options) {
 int roll_back(const Options& options) {
   Visit visit(options);
   auto generation = visit.controller.call<&Controller::roll_back>(options.name).get();
+  record_action(options.head, "roll back", "deployment " + options.name);
   if (!visit.controller.call<&Controller::view>().get().gateways.empty())
     wait_until_live(visit.controller, options.name, generation);
   return kOk;
@@ -176,6 +179,7 @@ int roll_back(const Options& options) {
 int remove(const Options& options) {
   Visit visit(options);
   visit.controller.call<&Controller::remove>(options.name).get();
+  record_action(options.head, "delete", "deployment " + options.name);
   Blobs().unshare("serving/" + options.name);
   return kOk;
 }
@@ -185,6 +189,8 @@ int stop(const Options& options) {
   for (const auto& gateway : visit.controller.call<&Controller::view>().get().gateways)
     if (options.node.empty() || gateway.node == options.node)
       visit.controller.call<&Controller::close_gateway>(gateway.node).get();
+  record_action(options.head, "stop",
+                options.node.empty() ? "all gateways" : "the gateway on " + options.node);
   return kOk;
 }
 

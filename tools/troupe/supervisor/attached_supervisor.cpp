@@ -50,12 +50,13 @@ class AttachedSupervisor {
     lock_ = std::move(*lock);
     send_request(control_.get(), kAttachRequest, ::getpid());
     // The task's supervisor may still be copying the uploaded directory.
-    while (!launch_.tree.empty() && ::access((launch_.directory + kWorkDirectory).c_str(), F_OK) != 0) {
+    while (!launch_.tree.empty() && ::access((launch_.tree_parent + kWorkDirectory).c_str(), F_OK) != 0) {
       wait_for_events();
       if (watcher_.take_events().is_terminated || has_task_ended_ || is_abandoned_) return ended;
     }
     if (launch_.has_terminal && ::ioctl(STDIN_FILENO, TIOCSCTTY, 0) != 0)
       return system_error(errno, "cannot set the controlling terminal");
+    if (auto confined = confine_task(launch_); !confined) return confined;
     if (auto text = drop_missing_tmpdir(launch_)) note(*text);
     auto program = locate_command(launch_);
     if (!program) return program.error();

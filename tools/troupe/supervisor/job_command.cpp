@@ -9,6 +9,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "core/os/job_cgroup.h"
 #include "core/os/process.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_files.h"
@@ -35,9 +36,10 @@ class RaisedOomScore {
   bool is_raised_ = false;
 };
 
-bool is_script_without_interpreter(const std::string& program, const Error& error) {
+bool is_script_without_interpreter(const Launch& launch, const std::string& program, const Error& error) {
   if (error.message.find(std::strerror(ENOEXEC)) == std::string::npos) return false;
-  UniqueFd file(::open(program.c_str(), O_RDONLY | O_CLOEXEC));
+  FileAccessAs as_owner(launch.account);
+  UniqueFd file(::open(program.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
   char bytes[80];
   ssize_t count = file ? ::read(file.get(), bytes, sizeof bytes) : -1;
   if (count < 0) return false;
@@ -47,8 +49,16 @@ bool is_script_without_interpreter(const std::string& program, const Error& erro
 
 }  // namespace
 
+Result<void> confine_task(const Launch& launch) {
+  if (launch.cgroup.empty()) return {};
+  double cpus = launch.cpu_units > 0 ? static_cast<double>(launch.cpu_units) / Resources::kOne : 1;
+  return JobCgroup(launch.cgroup)
+      .apply({cpus, true, static_cast<std::uint64_t>(launch.memory_limit), launch.denied_devices});
+}
+
 std::optional<std::string> drop_missing_tmpdir(Launch& launch) {
   auto directory = find_variable(launch.environment, "TMPDIR");
+  FileAccessAs as_owner(launch.account);
   std::error_code ignored;
   // A relative path refers to the working directory, and the job may create it there.
   if (!directory || !directory->starts_with('/') || std::filesystem::is_directory(*directory, ignored))
@@ -61,7 +71,8 @@ std::optional<std::string> drop_missing_tmpdir(Launch& launch) {
 
 Result<std::string> locate_command(const Launch& launch) {
   if (launch.command.empty()) return Error(ErrorKind::invalid_argument, "the command is empty");
-  std::string workdir = launch.tree.empty() ? launch.workdir : launch.directory + kWorkDirectory;
+  std::string workdir = launch.tree.empty() ? launch.workdir : launch.tree_parent + kWorkDirectory;
+  FileAccessAs as_owner(launch.account);
   if (::chdir(workdir.c_str()) != 0) {
     int number = errno;
     if (number != ENOENT && number != ENOTDIR)
@@ -93,9 +104,14 @@ Result<pid_t> start_job_process(const Launch& launch, const std::string& program
   options.fds = std::move(streams);
   options.new_group = !launch.has_terminal;  // The supervisor's group is the terminal's foreground group.
   options.death_signal = SIGKILL;
+  options.account = launch.account;
+  if (!launch.cgroup.empty()) options.cgroups = JobCgroup(launch.cgroup).process_files();
+  for (auto [from, to] : options.fds) {
+    if (launch.account) give_stream_to(*launch.account, from);
+  }
   RaisedOomScore score;
   auto pid = spawn_process(options);
-  if (pid || !is_script_without_interpreter(program, pid.error())) return pid;
+  if (pid || !is_script_without_interpreter(launch, program, pid.error())) return pid;
   options.executable = "/bin/sh";
   options.arguments.front() = program;
   options.arguments.insert(options.arguments.begin(), "sh");

@@ -13,6 +13,9 @@
 
 namespace troupe::node_tasks {
 
+// Creates the task's cgroups, if it has any.
+Result<void> confine_task(const Launch& launch);
+
 // Removes TMPDIR from the environment if it does not exist on this node, and returns a note that says so.
 std::optional<std::string> drop_missing_tmpdir(Launch& launch);
 

@@ -50,13 +50,13 @@ std::string process_settings_entry() {
   return entry;
 }
 
-void adopt_process_settings(std::vector<std::string>& environment) {
+void adopt_process_settings(std::vector<std::string>& environment, uid_t job_user) {
   std::istringstream value = take_variable(environment, kSettingsVariable);
   uid_t user = 0;
   mode_t mask = 0;
   if (!(value >> user >> mask)) return;
   // The node agent must be able to read the supervisor's own files.
-  if (user == ::getuid()) ::umask(mask & (S_IRWXG | S_IRWXO));
+  if (user == job_user) ::umask(mask & (S_IRWXG | S_IRWXO));
   for (int resource : kInheritedLimits) {
     rlim_t wanted = 0;
     rlimit limit{};

@@ -4,6 +4,8 @@
 // Thread: the process's only thread, because the umask and the resource limits belong to the whole process.
 #pragma once
 
+#include <sys/types.h>
+
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,7 +20,7 @@ std::string process_settings_entry();
 // Raises the limits of this process to the submitter's, as far as the hard limits allow. It takes the
 // submitter's umask only if both are the same user, because the submitter could otherwise not read the job's
 // files.
-void adopt_process_settings(std::vector<std::string>& environment);
+void adopt_process_settings(std::vector<std::string>& environment, uid_t job_user);
 
 // Returns the entry for the current contents of a script, or nothing if the file cannot be read.
 std::optional<std::string> script_entry(const std::string& path);

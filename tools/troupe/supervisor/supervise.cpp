@@ -54,12 +54,14 @@ std::optional<std::vector<UniqueFd>> receive_request() {
   auto launch = load_launch(descriptors[0].get());
   descriptors[0].reset();
   if (!launch) ::_exit(1);
-  adopt_process_settings(launch->environment);
+  const std::optional<Account>& account = launch->account;
+  adopt_process_settings(launch->environment, account ? account->uid : ::getuid());
   if (launch->is_attached) {
     erase_variable(launch->environment, kScriptVariable);
     for (int stream = 0; stream < 3; ++stream) {
       UniqueFd given = std::move(descriptors.at(2 + static_cast<std::size_t>(stream)));
       ::dup2(given.get(), stream);
+      if (account) give_stream_to(*account, stream);
     }
     supervise_attached_command(std::move(*launch), descriptors[1].get());
   } else {

@@ -24,6 +24,7 @@ constexpr int kMaxFinalReads = 64;
 Result<void> TaskOutput::open_files(const Launch& launch) {
   output_file_.path = launch.output_file;
   error_file_.path = launch.error_file;
+  FileAccessAs as_owner(launch.account);
   for (File* file : {&output_file_, &error_file_}) {
     if (file->path.empty()) continue;
     // With O_NONBLOCK, a FIFO without a reader is an error and not an endless wait.

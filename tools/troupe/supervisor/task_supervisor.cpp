@@ -50,7 +50,14 @@ void TaskSupervisor::run() {
 void TaskSupervisor::prepare() {
   if (auto opened = output_.open_files(launch_); !opened) return fail(opened.error().message, 1);
   if (auto note = drop_missing_tmpdir(launch_)) output_.note(*note);
-  if (auto note = check_script(launch_.environment)) output_.note(*note);
+  auto check_as_owner = [this] {
+    FileAccessAs as_owner(launch_.account);
+    return check_script(launch_.environment);
+  };
+  if (auto note = check_as_owner()) output_.note(*note);
+  if (!launch_.cgroup.empty()) cgroup_.emplace(launch_.cgroup);
+  if (auto confined = confine_task(launch_); !confined)
+    return fail(confined.error().message, kCannotRunStatus);
   if (launch_.tree.empty()) return start_command();
   if (auto started = fetch_.start(launch_); !started) return fail(started.error().message, kCannotRunStatus);
   has_children_ = true;
@@ -108,6 +115,7 @@ void TaskSupervisor::handle_exit(const ChildExit& exit) {
   if (!process) return;
   bool has_failed = exit.wait_status != 0;
   if (!exit_ || (has_failed && exit_->wait_status == 0)) exit_ = Exit{process.mapped(), exit.wait_status};
+  check_cgroup_memory();
   if (is_decided() || (!has_failed && !running_.empty())) return;
   decide(Cause::EXITED);
   if (running_.empty())
@@ -133,6 +141,7 @@ void TaskSupervisor::check_limits() {
   // The limit also holds during a grace period.
   if (launch_.memory_limit > 0 && now - memory_checked_ >= kCheckInterval) {
     memory_checked_ = now;
+    check_cgroup_memory();
     std::vector<pid_t> roots = peers_.attached();
     roots.push_back(::getpid());
     auto limit = static_cast<std::uint64_t>(launch_.memory_limit);
@@ -158,6 +167,16 @@ void TaskSupervisor::check_limits() {
     decide(Cause::NODE_LOST, *reason);
     stop_processes(launch_.grace_ms);
   }
+}
+
+void TaskSupervisor::check_cgroup_memory() {
+  if (is_decided() || launch_.memory_limit == 0 || !cgroup_ || !cgroup_->ran_out_of_memory()) return;
+  decide(
+      Cause::OUT_OF_MEMORY,
+      fmt::format("ran out of memory: used more than the requested {}; submit the job with a larger --memory",
+                  text::format_size(static_cast<double>(launch_.memory_limit))),
+      128 + SIGKILL);
+  stop_processes(0);
 }
 
 void TaskSupervisor::check_session() {
@@ -204,6 +223,15 @@ void TaskSupervisor::stop_processes(std::int64_t grace_ms) {
   kill_time_ = std::min(time, kill_time_.value_or(time));
 }
 
+void TaskSupervisor::clean_up() {
+  if (cgroup_) cgroup_->remove();
+  if (launch_.tree.empty()) return;
+  FileAccessAs as_owner(launch_.account);
+  remove_tree(launch_.tree_parent + kWorkDirectory);
+  remove_tree(launch_.tree_parent + kPartialWorkDirectory);
+  if (!launch_.owner_directory.empty()) ::rmdir(launch_.tree_parent.c_str());
+}
+
 void TaskSupervisor::finish() {
   output_.drain();
   peers_.end_attached(kill_time_.value_or(Clock::now()));
@@ -223,10 +251,7 @@ void TaskSupervisor::finish() {
     if (result_.cause == Cause::EXITED && result_.status == 0) result_ = {Cause::EXITED, 1, *failure};
   }
   result_.duration_ms = std::chrono::duration_cast<Milliseconds>(Clock::now() - started_).count();
-  if (!launch_.tree.empty()) {
-    remove_tree(launch_.directory + kWorkDirectory);
-    remove_tree(launch_.directory + kPartialWorkDirectory);
-  }
+  clean_up();
   (void)write_result(launch_.directory, result_);  // Without a result, the agent reports the task as lost.
 }
 

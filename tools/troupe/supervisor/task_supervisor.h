@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "core/os/job_cgroup.h"
 #include "core/os/memory_meter.h"
 #include "runtime/agent/tasks/launch.h"
 #include "runtime/agent/tasks/task_files.h"
@@ -41,6 +42,8 @@ class TaskSupervisor {
   void handle_exit(const ChildExit& exit);
   void handle_requests();
   void check_limits();
+  void check_cgroup_memory();
+  void clean_up();
   void check_session();
   void check_leftovers();
   void finish();
@@ -55,6 +58,7 @@ class TaskSupervisor {
   Launch launch_;
   ProcessWatcher watcher_;
   MemoryMeter memory_;
+  std::optional<JobCgroup> cgroup_;
   TaskPeers peers_;
   TaskOutput output_;
   WorkdirFetch fetch_;

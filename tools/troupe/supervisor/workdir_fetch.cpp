@@ -13,6 +13,7 @@
 #include <thread>
 
 #include "actors/support/folders/tree.h"
+#include "core/auth/tls_settings.h"
 #include "core/blobs/cluster_blobs.h"
 #include "core/os/process.h"
 #include "core/os/signals.h"
@@ -41,6 +42,11 @@ void fetch_blob_here(const BlobFolder& cache, const std::string& blob) {
 void fetch_and_unpack(const Launch& launch) {
   if (!launch.head.empty()) ::setenv("TROUPE_HEAD", launch.head.c_str(), 1);
   ::setenv("TROUPE_TOKEN", launch.token.c_str(), 1);
+  if (!launch.owner_directory.empty()) {
+    ::setenv("TROUPE_HOME", launch.owner_directory.c_str(), 1);
+    ::unsetenv("TROUPE_BLOBS");
+    ::unsetenv(kTlsAuthorityVariable);
+  }
   auto path = blobs_path();
   if (!path) throw_failure(path.error());
   auto cache = BlobFolder::open(*path);
@@ -52,13 +58,14 @@ void fetch_and_unpack(const Launch& launch) {
     if (line.starts_with("- ") || line.starts_with("x "))
       fetch_blob_here(*cache, line.substr(2, line.find(' ', 2) - 2));
   }
-  std::string partial = launch.directory + kPartialWorkDirectory;
-  std::filesystem::create_directory(partial);
+  std::string partial = launch.tree_parent + kPartialWorkDirectory;
+  std::filesystem::create_directories(partial);
   folders::unpack(blobs, launch.tree, partial);
-  std::filesystem::rename(partial, launch.directory + kWorkDirectory);
+  std::filesystem::rename(partial, launch.tree_parent + kWorkDirectory);
 }
 
 [[noreturn]] void run_fetch_process(const Launch& launch, pid_t supervisor, int messages) {
+  if (launch.account && !become_account(*launch.account)) ::_exit(1);
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != supervisor) ::_exit(1);
   take_signals();

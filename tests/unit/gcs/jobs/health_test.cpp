@@ -90,6 +90,16 @@ TEST(FailureLedger, TheSuccessOfAnotherJobOfTheArrayProvesNothing) {
   EXPECT_EQ(ledger.succeeded({1}, {2}, {"b"}), std::vector<std::string>{"a"});
 }
 
+TEST(FailureLedger, OneUserCannotTakeANodeOutOfService) {
+  FailureLedger ledger(2);
+  auto run = [&](JobId job, const char* user) {
+    ledger.failed(job, job, "a", user);
+    return ledger.succeeded(job, job, {"b"});
+  };
+  for (std::uint64_t job = 1; job <= 3; ++job) EXPECT_TRUE(run({job}, "alice").empty());
+  EXPECT_EQ(run({4}, "bob"), std::vector<std::string>{"a"});
+}
+
 TEST_F(NodeFaults, JobsThatFailOnlyOnOneNodeTakeItOutOfService) {
   for (const char* name : {"bad", "good"}) cluster.add_node(name, 1);
   for (int job = 0; job < 2; ++job) run_from_bad_node(0);

@@ -35,6 +35,21 @@ TEST(SchedulerTest, WhoeverIsNotStartedWaitsOn) {
   }
 }
 
+TEST(SchedulerTest, UsersShareAQueueEqually) {
+  Cluster cluster;
+  cluster.add(amounts(0, 4));
+  for (const char* user : {"alice", "bob"}) {
+    for (int i = 0; i < 4; ++i) {
+      Demand demand = cluster.demand({amounts(0, 1)});
+      demand.user = user;
+      cluster.submit(demand);
+    }
+  }
+  EXPECT_EQ(cluster.started(), (Ids{1, 2, 5, 6}));
+  cluster.end({5});
+  EXPECT_EQ(cluster.started(), Ids{7});
+}
+
 TEST(SchedulerTest, PriorityThenSubmissionInsideAQueue) {
   Cluster cluster;
   cluster.add(amounts(0, 1));

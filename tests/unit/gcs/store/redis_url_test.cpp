@@ -81,7 +81,14 @@ TEST(RedisUrl, RefusesTheRestAndSaysHowToWriteIt) {
     EXPECT_EQ(parsed.error().kind, ErrorKind::invalid_argument);
     EXPECT_NE(parsed.error().message.find("redis://[:password@]"), std::string::npos) << bad;
   }
-  EXPECT_FALSE(parse_redis_url("rediss://h"));
+}
+
+TEST(RedisUrl, RedissSelectsTls) {
+  EXPECT_FALSE(parse_redis_url("redis://h")->tls);
+  EXPECT_EQ(parse_redis_url("rediss://h")->tls, CertificateFiles());
+  EXPECT_EQ(parse_redis_url("rediss+sentinel://h/m?ssl_ca_certs=/a&ssl_certfile=/c&ssl_keyfile=/k")->tls,
+            (CertificateFiles{"/c", "/k", "/a"}));
+  EXPECT_FALSE(parse_redis_url("redis://h?ssl_ca_certs=/a"));
 }
 
 }  // namespace

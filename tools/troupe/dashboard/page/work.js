@@ -5,17 +5,22 @@ import { formatValue } from "/text.js";
 
 const flat = (all, above = "") => Object.entries(all).flatMap(([name, value]) => (value?.constructor === Object ? flat(value, `${above}${name}.`) : [[above + name, value]]));
 
+// The keys of another user's notes start with "~USER/".
+const ownerPrefix = (key) => key?.match(/^~[^/]+\//)?.[0] ?? "";
+
 let ranking = []; // of the last time: what is nearly in order is soon sorted
 
 const trials = async (query) => {
-  const [sweeps, all] = await Promise.all([board("sweeps"), board(`trials ${query.get("sweep")}`)]);
+  const owner = ownerPrefix(query.get("sweep"));
+  const [sweeps, notes] = await Promise.all([board("sweeps"), board(`trials ${query.get("sweep")?.slice(owner.length)}`)]);
+  const all = notes.filter((trial) => ownerPrefix(trial.key) === owner);
   const { metric = "", sign = 1, trials: begun = 0 } = sweeps.find((sweep) => sweep.key === query.get("sweep")) ?? {};
   for (const trial of all) {
     if (trial.metric === metric) continue; // it has not changed
     const phase = trial.state === "running" && !trial.lives ? "waiting" : trial.state;
     const eligible = trial.best !== null && phase !== "failed" && phase !== "diverged";
     const loss = eligible ? sign * trial.best : Number.MAX_VALUE;
-    Object.assign(trial, { trial: +trial.key, metric, sign, phase, eligible, loss, parameters: Object.fromEntries(flat(trial.parameters)) });
+    Object.assign(trial, { trial: +trial.key.slice(owner.length), metric, sign, phase, eligible, loss, parameters: Object.fromEntries(flat(trial.parameters)) });
   }
   const fresh = new Set(all.filter((trial) => trial.trial <= begun));
   ranking = [...ranking.filter((trial) => fresh.delete(trial)), ...fresh].sort((a, b) => a.loss - b.loss || a.trial - b.trial);
@@ -34,7 +39,7 @@ export const work = {
     columns: [["key", "Directory"], ["phase", "State"], ["trials", "Trials"], ["complete", "Complete"], ["stopped", "Stopped early"], ["timed_out", "Timed out"],
       ["failed", "Failed"], ["diverged", "Diverged"], ["best", "Best", (best, row) => `${row.metric} ${formatValue(best)}`], ["parameters", "Best parameters"]],
     links: (row) => [["Trials", "trials", { sweep: row.key }]],
-    actions: (row) => (row.phase === "running" ? [["stop/sweep", "Stop", row.key]] : []),
+    actions: (row) => (row.phase === "running" && !ownerPrefix(row.key) ? [["stop/sweep", "Stop", row.key]] : []),
   },
   trials: {
     below: "sweeps",

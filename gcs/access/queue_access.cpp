@@ -1,0 +1,70 @@
+#include "gcs/access/queue_access.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::gcs {
+namespace {
+
+enum class Membership : std::uint8_t { excluded, open, member };
+
+const Queue* find_queue(const QueueTree& tree, const std::string& name) {
+  auto found = std::ranges::find(tree.queues, name, &Queue::name);
+  return found == tree.queues.end() ? nullptr : &*found;
+}
+
+Membership membership_of(const QueueTree& tree, const std::string& name, const std::string& user) {
+  const Queue* queue = find_queue(tree, name);
+  if (queue == nullptr) {
+    // An implicit default queue would let users avoid the limits of their own queues.
+    bool has_members =
+        std::ranges::any_of(tree.queues, [](const Queue& one) { return one.members.has_value(); });
+    return name == kDefaultQueue && has_members ? Membership::excluded : Membership::open;
+  }
+  Membership membership = Membership::open;
+  for (; queue != nullptr; queue = find_queue(tree, queue->parent)) {
+    const auto& members = queue->members;
+    if (!members) continue;
+    if (std::ranges::count(*members, user) == 0) return Membership::excluded;
+    membership = Membership::member;
+  }
+  return membership;
+}
+
+std::vector<std::string> leaf_queues(const QueueTree& tree, const std::string& user, Membership least) {
+  std::vector<std::string> names;
+  for (const Queue& queue : tree.queues) {
+    if (std::ranges::count(tree.queues, queue.name, &Queue::parent) == 0 &&
+        membership_of(tree, queue.name, user) >= least)
+      names.push_back(queue.name);
+  }
+  return names;
+}
+
+}  // namespace
+
+Result<std::string> admit_to_queue(const QueueTree& tree, const Caller& caller, const std::string& requested,
+                                   std::int32_t priority) {
+  std::string name = requested;
+  if (name.empty()) {
+    std::vector<std::string> own = leaf_queues(tree, caller.user, Membership::member);
+    name = own.empty() ? kDefaultQueue : own.front();
+  }
+  if (caller.is_administrator()) return name;
+  if (membership_of(tree, name, caller.user) == Membership::excluded) {
+    std::vector<std::string> usable = leaf_queues(tree, caller.user, Membership::open);
+    return Error(ErrorKind::unauthenticated,
+                 fmt::format("{} is not a member of queue {}; {}", caller.user, name,
+                             usable.empty() ? "ask an administrator for a queue"
+                                            : fmt::format("available queues: {}", fmt::join(usable, ", "))));
+  }
+  const Queue* queue = find_queue(tree, name);
+  std::int32_t max_priority = queue != nullptr ? queue->max_priority : 0;
+  if (priority <= max_priority) return name;
+  return Error(ErrorKind::unauthenticated,
+               fmt::format("priority must be at most {}, the max_priority of queue {}, got {}", max_priority,
+                           name, priority));
+}
+
+}  // namespace troupe::gcs

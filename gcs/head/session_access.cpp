@@ -1,0 +1,56 @@
+// The checks of ownership for the requests of drivers and workers.
+#include <fmt/core.h>
+
+#include "core/control/kj_error.h"
+#include "gcs/head/servants.h"
+#include "gcs/head/wire.h"
+
+namespace troupe::gcs {
+
+Cause SessionServant::admit_actor(ActorSpec& spec) const {
+  spec.user = caller().user;
+  spec.queue.clear();
+  if (caller().has_cluster_token()) return nullptr;
+  const ControlStore& core = head().core();
+  const GangRecord* gang = core.gang(spec.seat.gang);
+  // Another user's gang may get this ID later.
+  if (gang == nullptr && spec.seat.elsewhere) spec.seat = {};
+  try {
+    if (gang != nullptr) require_own_id(spec.seat.gang.value, "the actor's gang");
+    if (!core.queues() || spec.resources.empty() || (spec.seat.gang && !spec.seat.elsewhere)) return nullptr;
+    spec.queue = gang != nullptr ? gang->spec->demand.queue : admit_to_queue("", 0);
+  } catch (const kj::Exception& refusal) {
+    return std::make_shared<Error>(error_of(refusal));
+  }
+  auto fits = core.scheduler().check_demand({.bundles = {spec.resources}, .queue = spec.queue});
+  return fits ? nullptr : std::make_shared<Error>(fits.error());
+}
+
+// To a caller without access, the actor is dead, so that calls fail instead of waiting.
+void SessionServant::write_state(wire::ActorState::Builder to, const ActorState& state) const {
+  const ActorRecord* actor = head().core().actor(state.actor);
+  bool is_allowed = !state.spec || state.spec->user == caller().user ||
+                    (actor != nullptr ? may(Access::call, *actor) : caller().is_administrator());
+  if (is_allowed) return head().access().write_state(to, state, caller().user);
+  std::string target = "actor " + to_string(state.actor);
+  Error why = denial(target, fmt::format("{} belongs to {}, who has not shared its actors with you", target,
+                                         name_of_owner(state.spec->user)));
+  write(to,
+        ActorState{.actor = state.actor, .phase = ActorPhase::dead, .failure = std::make_shared<Error>(why)});
+}
+
+void SessionServant::require_own_id(std::uint64_t id, const char* kind) const {
+  if (caller().is_administrator()) return;
+  const std::string* owner = head().access().owner_of_id(id);
+  if (owner != nullptr && *owner != caller().user)
+    deny(to_string(ActorId{id}), fmt::format("{} belongs to {}", kind, name_of_owner(*owner)));
+}
+
+void SessionServant::require_own_group(std::uint64_t group, const std::vector<ActorId>& members) const {
+  if (caller().is_administrator()) return;
+  require_own_id(group, "the group");
+  for (ActorId member : members) require_own_id(member.value, "a member of the group");
+  for (ActorId member : head().groups().table().members_of(group)) require_own_id(member.value, "the group");
+}
+
+}  // namespace troupe::gcs

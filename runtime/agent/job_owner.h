@@ -1,0 +1,38 @@
+// Prepares a node to run a job for a user (docs/design/security.md). Any thread may call these functions.
+// They may block on the file system and on a directory service.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/auth/token.h"
+#include "core/os/account.h"
+#include "core/protocol/cluster.capnp.h"
+
+namespace troupe {
+
+struct JobOwner {
+  std::string user;
+  std::string claim;
+  std::string token;               // Of the job.
+  std::optional<Account> account;  // There is none if the agent does not run as root.
+  // The owner's files on this node. The owner controls it, so the agent uses it only with FileAccessAs.
+  std::string directory;
+};
+
+// Creates the owner's directory in `users_directory`. Fails if this node lacks the Unix account.
+Result<JobOwner> prepare_job_owner(wire::Owner::Reader owner, const Token& cluster,
+                                   const std::string& users_directory);
+
+// Returns how this node fails to keep the jobs of users apart, or an empty string.
+std::string describe_isolation_problem();
+
+// Sets TROUPE_USER, and replaces a TROUPE_HOME that the owner cannot use on this node.
+void set_owner_variables(std::vector<std::string>& environment, const JobOwner& owner);
+// Adds those of the agent's variables that describe the machine, unless the job has its own.
+void inherit_machine_variables(std::vector<std::string>& environment);
+// Replaces the TLS variables of the submitter or the agent with those that a job's process needs.
+void set_tls_variables(std::vector<std::string>& environment);
+
+}  // namespace troupe

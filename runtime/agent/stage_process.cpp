@@ -1,0 +1,160 @@
+#include "runtime/agent/stage_process.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+
+#include <array>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+
+#include "core/codec/archive.h"
+#include "core/os/process.h"
+#include "runtime/agent/program_stager.h"
+#include "runtime/agent/tasks/task_files.h"
+
+namespace troupe {
+namespace {
+
+constexpr int kStageRequestFile = 3;
+constexpr int kStageReplySocket = 4;  // One message, with the descriptor that pins the program.
+constexpr std::size_t kMaxStageReply = 128 << 10;
+constexpr int kStagePollMs = 100;
+
+struct StageOrder {
+  std::uint64_t job = 0;
+  std::string head;
+  StageRequest request;
+};
+
+struct StageReply {
+  bool has_failed = false;
+  std::uint16_t kind = 0;
+  std::string message;
+  std::string executable;
+  std::string library_path;
+  std::vector<std::string> downloaded;
+  std::string preload;
+};
+
+struct ReplyMessage {
+  explicit ReplyMessage(void* bytes, std::size_t size) : data{bytes, size} {
+    header.msg_iov = &data;
+    header.msg_iovlen = 1;
+    header.msg_control = control.data();
+    header.msg_controllen = control.size();
+  }
+  iovec data;
+  alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int))> control{};
+  msghdr header{};
+};
+
+// The user controls the child, so the reply is not trusted.
+Result<StagedProgram> receive_stage_reply(int socket) try {
+  std::vector<std::byte> bytes(kMaxStageReply);
+  ReplyMessage message(bytes.data(), bytes.size());
+  message.header.msg_controllen = CMSG_LEN(sizeof(int));
+  ssize_t count = ::recvmsg(socket, &message.header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+  auto pin = std::make_shared<UniqueFd>();
+  if (cmsghdr* rights = count >= 0 ? CMSG_FIRSTHDR(&message.header) : nullptr;
+      rights != nullptr && rights->cmsg_len == CMSG_LEN(sizeof(int))) {
+    int number = -1;
+    std::memcpy(&number, CMSG_DATA(rights), sizeof number);
+    pin->reset(number);
+  }
+  if (count <= 0)
+    return Error(ErrorKind::internal, "the process that prepares the program has exited without a result");
+  StageReply reply;
+  Reader from(std::span<const std::byte>(bytes).first(static_cast<std::size_t>(count)));
+  decode(from, reply);
+  if (reply.has_failed)
+    return Error(std::min(static_cast<ErrorKind>(reply.kind), kLastErrorKind), reply.message);
+  return StagedProgram{reply.executable, reply.library_path, reply.downloaded,
+                       reply.preload,    reply.message,      pin};
+} catch (const std::exception&) {
+  return Error(ErrorKind::internal, "the process that prepares the program has sent an invalid result");
+}
+
+}  // namespace
+
+Result<StagedProgram> stage_as_owner(const JobOwner& owner, std::uint64_t job, const StageRequest& request,
+                                     const std::string& head, const std::function<bool()>& is_canceled) {
+  Writer order;
+  encode(order, StageOrder{job, head, request});
+  UniqueFd file(::memfd_create("troupe-stage", MFD_CLOEXEC));
+  int pair[2];
+  if (!file ||
+      !node_tasks::write_fully(file.get(),
+                               {reinterpret_cast<const char*>(order.bytes().data()), order.size()}) ||
+      ::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
+    return system_error(errno, "cannot start the process that prepares the program");
+  UniqueFd ours(pair[0]);
+  UniqueFd theirs(pair[1]);
+  UniqueFd null(::open("/dev/null", O_RDWR | O_CLOEXEC));
+  SpawnOptions options{
+      .executable = "/proc/self/exe", .arguments = {"troupe", kStageArgument}, .directory = "/"};
+  options.environment = {"TROUPE_TOKEN=" + owner.token, "TROUPE_HOME=" + owner.directory};
+  inherit_machine_variables(options.environment);
+  set_tls_variables(options.environment);
+  options.fds = {{null.get(), 0},
+                 {null.get(), 1},
+                 {null.get(), 2},
+                 {file.get(), kStageRequestFile},
+                 {theirs.get(), kStageReplySocket}};
+  options.death_signal = SIGKILL;
+  options.new_session = true;
+  options.account = owner.account;
+  auto pid = spawn_process(options);
+  if (!pid) return pid.error();
+  theirs.reset();
+  pollfd reply{ours.get(), POLLIN, 0};
+  while (::poll(&reply, 1, kStagePollMs) <= 0 && !is_canceled()) {
+  }
+  Result<StagedProgram> staged =
+      reply.revents != 0 ? receive_stage_reply(ours.get())
+                         : Error(ErrorKind::cancelled, "preparing the program was canceled or timed out");
+  if (::waitpid(*pid, nullptr, WNOHANG) == 0) {
+    ::kill(-*pid, SIGKILL);
+    ::waitpid(*pid, nullptr, 0);
+  }
+  return staged;
+}
+
+int serve_stage_request() {
+  struct stat info {};
+  std::vector<std::byte> bytes(::fstat(kStageRequestFile, &info) == 0 ? static_cast<std::size_t>(info.st_size)
+                                                                      : 0);
+  if (bytes.empty() || ::pread(kStageRequestFile, bytes.data(), bytes.size(), 0) != info.st_size) {
+    std::fputs("troupe stage-program: this command is for use by `troupe node` only\n", stderr);
+    return 2;
+  }
+  ::fcntl(kStageReplySocket, F_SETFD, FD_CLOEXEC);
+  StageOrder order;
+  Reader from(bytes);
+  decode(from, order);
+  Result<StagedProgram> staged = stage_from_head(order.job, order.request, order.head);
+  Writer reply;
+  encode(reply,
+         staged ? StageReply{false, 0, staged->warning, staged->executable, staged->library_path,
+                             staged->downloaded, staged->preload}
+                : StageReply{true, static_cast<std::uint16_t>(staged.error().kind), staged.error().message});
+  ReplyMessage message(const_cast<std::byte*>(reply.bytes().data()), reply.size());
+  if (staged && staged->pin) {
+    auto* rights = reinterpret_cast<cmsghdr*>(message.control.data());
+    rights->cmsg_level = SOL_SOCKET;
+    rights->cmsg_type = SCM_RIGHTS;
+    rights->cmsg_len = CMSG_LEN(sizeof(int));
+    int pin = staged->pin->get();
+    std::memcpy(CMSG_DATA(rights), &pin, sizeof pin);
+  } else {
+    message.header.msg_controllen = 0;
+  }
+  return ::sendmsg(kStageReplySocket, &message.header, MSG_NOSIGNAL) < 0 ? 1 : 0;
+}
+
+}  // namespace troupe

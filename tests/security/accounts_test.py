@@ -1,0 +1,134 @@
+"""Jobs run as their owner's Unix account, within cgroups.
+
+The accounts exist in a private mount namespace, which has its own /etc/passwd and /etc/group.
+"""
+
+import os
+import shlex
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+from lab import IS_ROOT, SECRET, UIDS, Lab
+
+IN_NAMESPACE = "TEST_HAS_MOUNT_NAMESPACE"
+SHARED_GROUP = 61400
+
+
+@unittest.skipUnless(IN_NAMESPACE in os.environ, "requires root and a mount namespace")
+class Accounts(Lab):
+    def setUp(self):
+        super().setUp()
+        self.homes = {user: self.folder / user for user in UIDS}
+        self.extend("/etc/passwd", [f"{user}:x:{uid}:{uid}::{self.homes[user]}:/bin/sh" for user, uid in UIDS.items()])
+        self.extend("/etc/group", [f"{user}:x:{uid}:" for user, uid in UIDS.items()] + [f"lab:x:{SHARED_GROUP}:alice"])
+        self.troupe = self.public_program("troupe")
+        self.probe = self.public_program("security_probe")
+        self.start_cluster()
+        for user, uid in UIDS.items():
+            self.add_user(user, "--account", user)
+            self.homes[user].mkdir(0o700)
+            os.chown(self.homes[user], uid, uid)
+            self.shell(user, f"umask 77; mkdir .troupe; echo {self.tokens[user]} > .troupe/token")
+
+    def extend(self, path, lines):
+        copy = self.folder / Path(path).name
+        copy.write_text("\n".join(lines) + "\n" + Path(path).read_text())
+        copy.chmod(0o644)
+        subprocess.run(["mount", "--bind", copy, path], check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", path], check=True)
+
+    def shell(self, user, script, status=0):
+        """Runs a script as if the user had logged in."""
+        variables = [f"HOME={self.homes[user]}", f"PATH={self.troupe.parent}:/usr/bin:/bin", f"TROUPE_HEAD={self.the_head.address}"]
+        variables += [f"{name}={value}" for name, value in self.env.items() if name.endswith("SAN_OPTIONS")]
+        become = ["setpriv", "--reuid", user, "--regid", user, "--init-groups"]
+        return self.done(*become, "env", "-i", *variables, "sh", "-c", f"cd && {script}", status=status)
+
+    def in_job(self, user, script, options="", status=0):
+        return self.shell(user, f"troupe job submit --wait {options} -- sh -c {shlex.quote(script)}", status)
+
+    def in_actor(self, user, script):
+        return self.shell(user, f"security_probe shell {shlex.quote(script)}")
+
+    def test_jobs_and_actors_write_to_a_private_home(self):
+        for run in (self.in_job, self.in_actor):
+            self.assertIn(f"alice: alice lab in {self.homes['alice']}", run("alice", 'echo "$(id -un): $(id -Gn) in $PWD"; echo 1 > result.txt'))
+            result = self.homes["alice"] / "result.txt"
+            self.assertEqual(result.owner(), "alice")
+            result.unlink()
+
+    def test_uploads_and_output_files_belong_to_the_owner(self):
+        self.shell("alice", "mkdir project; echo uploaded > project/data")
+        self.assertIn("uploaded", self.in_job("alice", "cat data; touch new", "--upload-workdir --workdir project"))
+        self.in_job("alice", "echo 1", "--output out.txt")
+        self.assertEqual((self.homes["alice"] / "out.txt").owner(), "alice")
+        self.assertIn("Permission denied", self.in_job("bob", "echo 1", f"--output {self.homes['alice']}/out.txt", status=1))
+
+    def test_a_user_cannot_reach_another_from_a_shell_a_job_or_an_actor(self):
+        job = self.submit("alice", "echo $KEY $$; sleep 3000", "--env", f"KEY={SECRET}", "--workdir", "/")
+        pid = self.log_says(job, SECRET + r" (\d+)")[1]
+        (self.folder / "queues.yaml").write_text("queues:\n  mine: {}\n")
+        attempts = [
+            f"troupe job logs {job}",
+            f"troupe job stop {job}",
+            f"troupe job exec {job} -- env",
+            f"troupe queue set {self.folder}/queues.yaml",
+            "troupe job submit --priority 9 true",
+            "troupe down",
+            "troupe node",
+            f"cat /proc/{pid}/environ",
+            f"cat /proc/{self.the_head.pid}/environ",
+            f"ls {self.folder}/home",
+            f"ls {self.folder}/users-a/{UIDS['alice']}",
+        ]
+        search = f"cat /proc/[0-9]*/environ 2>/dev/null | tr '\\0' '\\n'; grep -rsh {SECRET[:-1]}. {self.folder}/home {self.folder}/users-a; true"
+        for run in (self.shell, self.in_job, self.in_actor):
+            for attempt in attempts:
+                with self.subTest(attempt, where=run.__name__):
+                    self.assertRegex(run("bob", f"{attempt} || echo failed"), r"(?is)permission denied.*failed")
+            visible = run("bob", search)
+            for secret in (SECRET, self.tokens["cluster"], self.tokens["alice"]):
+                self.assertNotIn(secret, visible)
+        self.assertIn("running", self.done("troupe", "job", "status", job))
+
+    def test_the_node_does_not_enter_another_users_directory_for_a_job(self):
+        self.shell("alice", f"mkdir -m 777 project; echo {SECRET} > project/notes; chmod 666 project/notes")
+        pid = self.log_says(self.submit("alice", "echo pid $$; sleep 3000", "--workdir", self.homes["alice"] / "project"), r"pid (\d+)")[1]
+        for option in (f"--workdir /proc/{pid}/cwd", f"--output /proc/{pid}/cwd/notes"):
+            self.assertIn("Permission denied", self.shell("bob", f"troupe job submit --wait {option} cat notes; true"))
+        self.assertIn(SECRET, self.shell("alice", "cat project/notes"))
+
+    def test_a_job_does_not_get_its_submitters_token(self):
+        for run in (self.in_job, self.in_actor):
+            self.assertRegex(run("bob", "troupe user whoami"), r"bob \(user\), with the token of job \d+")
+
+    def test_a_missing_account_fails_the_job_and_names_the_remedy(self):
+        self.done("troupe", "user", "update", "bob", "--account", "absent")
+        self.assertIn("troupe user update bob --account", self.in_job("bob", "true", status=127))
+
+    def test_cgroups_confine_a_job(self):
+        if "not confined" in self.done("troupe", "status"):
+            self.skipTest("the cgroup controllers are not writable")
+        self.assertIn("memory", self.in_job("bob", "head -c 300m /dev/zero | tail", "--memory 64MiB", status=137))
+        for run in (self.in_job, self.in_actor):
+            self.assertIn("/troupe-", run("bob", "grep -E 'cpu[,:]|^0::' /proc/self/cgroup"))
+        # A process that leaves the job's process group ends with the job.
+        self.in_job("bob", "setsid sh -c 'echo $$ > pid; exec sleep 3000' >/dev/null 2>&1 & until test -s pid; do sleep 0.1; done")
+        status = Path("/proc", (self.homes["bob"] / "pid").read_text().strip(), "cmdline")
+        self.soon(lambda: subprocess.run(["grep", "-qs", "sleep", status], check=False).returncode != 0)
+
+    def test_a_node_without_root_is_reported(self):
+        become = ["setpriv", "--reuid", "bob", "--regid", "bob", "--init-groups"]
+        node = self.start(*become, self.troupe, "node", "--name", "weak", "--object-memory", "16MiB", TROUPE_HOME=str(self.homes["bob"] / "node"))
+        self.says(node, "node: joined")
+        self.assertRegex(self.done("troupe", "status"), "weak.*does not run as root")
+        doctor = self.start("troupe", "doctor", "--cluster")
+        self.says(doctor, "(?s)weak.*does not run as root")
+
+
+if __name__ == "__main__":
+    if IS_ROOT and IN_NAMESPACE not in os.environ and subprocess.run(["unshare", "--mount", "true"], check=False).returncode == 0:
+        os.execvpe("unshare", ["unshare", "--mount", sys.executable, "-B", *sys.argv], os.environ | {IN_NAMESPACE: "1"})
+    unittest.main()

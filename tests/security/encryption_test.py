@@ -1,0 +1,170 @@
+"""TLS between hosts, certificates of the operator, and Redis over TLS."""
+
+import os
+import re
+import socket
+import ssl
+import subprocess
+import sys
+import threading
+import unittest
+import urllib.request
+
+from lab import IS_ROOT, SECRET, Lab
+
+NEAR, FAR = "10.91.8.1", "10.91.8.2"
+ALL_PROTOCOLS = 3
+
+
+class Capture:
+    """Records the packets of a network interface of this process's namespace."""
+
+    def __init__(self, interface):
+        self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ALL_PROTOCOLS))
+        self.socket.setsockopt(socket.SOL_SOCKET, 33, 256 << 20)  # SO_RCVBUFFORCE
+        self.socket.bind((interface, 0))
+        self.socket.settimeout(0.2)
+        self.packets = []
+        self.is_stopping = False
+        self.thread = threading.Thread(target=self.record, daemon=True)
+        self.thread.start()
+
+    def record(self):
+        while True:
+            try:
+                self.packets.append(self.socket.recv(1 << 17))
+            except TimeoutError:
+                if self.is_stopping:
+                    return
+
+    def stop(self):
+        self.is_stopping = True
+        self.thread.join()
+        self.socket.close()
+        return b"".join(self.packets)
+
+
+IN_NAMESPACE = "TEST_HAS_NETWORK_NAMESPACE"
+
+
+@unittest.skipUnless(IN_NAMESPACE in os.environ, "requires root and a network namespace")
+class TwoHosts(Lab):
+    def setUp(self):
+        super().setUp()
+        far = self.start("unshare", "--net", "sh", "-c", "echo ready; cat")
+        self.says(far, "ready")
+        self.far = ("nsenter", f"--net=/proc/{far.pid}/ns/net")
+        self.done("ip", "link", "add", "wire", "type", "veth", "peer", "name", "wire", "netns", str(far.pid))
+        self.addCleanup(subprocess.run, ["ip", "link", "delete", "wire"], check=True)
+        for prefix, address in (((), NEAR), (self.far, FAR)):
+            self.done(*prefix, "sh", "-ec", f"ip link set lo up; ip address add {address}/24 dev wire; ip link set wire up")
+
+    def traffic(self, user, *head_options):
+        """Returns the traffic of each kind, by the word that it carries."""
+        capture = Capture("wire")
+        self.start_cluster("--host", NEAR, *head_options, nodes=())
+        for prefix, name, address in (((), "near", NEAR), (self.far, "far", FAR)):
+            self.start_node(name, "--host", address, prefix=prefix, TROUPE_HOME=str(self.folder / f"home-{name}"))
+        if user != "cluster":
+            self.add_user(user)
+        output = self.run_as(user, self.public_program("security_probe"), "exchange", SECRET, "near", "far")
+        self.assertIn(f"collective: {SECRET}", output)
+        self.assertEqual(output.count("object: 500000 500000"), 2)
+        project = self.folder / "project"
+        project.mkdir()
+        (project / "file").write_text("uploaded-text")
+        submit = ("troupe", "job", "submit", "--wait", "--node", "far", "--upload-workdir", "--workdir", project, "--env", "KEY=variable-text")
+        output = self.run_as(user, *submit, "--", "sh", "-c", "cat file; echo $KEY | tr a-z A-Z # argument-text")
+        self.assertIn("uploaded-textVARIABLE-TEXT", output)
+        self.assertIn("VARIABLE-TEXT", self.run_as(user, *self.far, "troupe", "job", "logs", re.search(r"job (\d+)", output)[1]))
+        packets = capture.stop()
+        self.assertGreater(len(packets), 2 * 500_000 * len(SECRET))
+        words = (f"{SECRET}+{SECRET}", SECRET * 3, f"vault holds {SECRET}", "uploaded-text", "variable-text", "VARIABLE-TEXT", "argument-text")
+        return {word: word.encode() in packets for word in (SECRET, *words)}
+
+    def test_the_capture_shows_everything_without_tls(self):
+        found = self.traffic("cluster")
+        self.assertTrue(all(found.values()), found)
+
+    def test_tls_hides_the_work_of_the_cluster_token(self):
+        found = self.traffic("cluster", "--tls")
+        self.assertFalse(any(found.values()), found)
+
+    def test_tls_hides_the_work_of_a_user(self):
+        found = self.traffic("alice", "--tls")
+        self.assertFalse(any(found.values()), found)
+
+
+class Certificates(Lab):
+    def certificate(self, name, authority=None):
+        """Creates NAME.pem and NAME.key. Without `authority`, they are those of an authority."""
+        words = ["-keyout", f"{name}.key", "-out", f"{name}.pem", "-subj", f"/CN={name}"]
+        if authority:
+            words += ["-CA", f"{authority}.pem", "-CAkey", f"{authority}.key", "-addext", "basicConstraints=CA:FALSE"]
+            words += ["-addext", "subjectAltName=IP:127.0.0.1"]
+        self.done("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2", *words)
+        return ("--tls-cert", self.folder / f"{name}.pem", "--tls-key", self.folder / f"{name}.key", "--tls-ca", self.folder / "ours.pem")
+
+    def setUp(self):
+        super().setUp()
+        self.certificate("ours")
+        self.certificate("theirs")
+
+    def dashboard_certificate(self):
+        port = int(re.search(r"https://[\d.]+:(\d+)", self.the_head.said())[1])
+        return ssl.get_server_certificate(("127.0.0.1", port))
+
+    def test_a_certificate_of_another_authority_is_refused(self):
+        self.start_cluster(*self.certificate("head", "ours"), nodes=())
+        self.assertIn("certificate", self.done("troupe", "node", *self.certificate("stranger", "theirs"), status=1))
+        self.assertIn("certificate", self.done("troupe", "node", status=1))
+        self.assertIn("certificate", self.done("troupe", "status", status=1, TROUPE_TLS_CA=str(self.folder / "theirs.pem")))
+        self.node(*self.certificate("node", "ours"))
+        self.env["TROUPE_TLS_CA"] = str(self.folder / "ours.pem")
+        self.assertEqual(len(self.listed("nodes")), 1)
+        self.assertIn("42", self.done("hello"))
+
+    def test_the_clusters_own_authority_refuses_others(self):
+        self.start_cluster("--tls")
+        self.assertIn("certificate", self.done("troupe", "node", *self.certificate("stranger", "ours"), status=1))
+        self.assertIn("TLS", self.done("troupe", "status"))
+
+    def test_renewal_needs_no_restart(self):
+        self.start_cluster(*self.certificate("head", "ours"), nodes=())
+        before = self.dashboard_certificate()
+        self.certificate("head", "theirs")
+        self.soon(lambda: self.dashboard_certificate() != before)
+        self.soon(lambda: self.start("troupe", "status", TROUPE_TLS_CA=str(self.folder / "theirs.pem")).wait(60) == 0)
+
+    def test_the_dashboard_uses_https(self):
+        self.start_cluster(*self.certificate("head", "ours"), nodes=())
+        context = ssl.create_default_context(cafile=self.folder / "ours.pem")
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        with urllib.request.urlopen(self.done("troupe", "dashboard").strip(), context=context) as response:
+            self.assertIn("Secure", response.getheader("Set-Cookie"))
+
+    def test_a_client_can_insist_on_tls(self):
+        self.start_cluster(nodes=())
+        self.assertIn("TLS", self.done("troupe", "status", status=1, TROUPE_TLS="1"))
+
+    def test_redis_over_tls(self):
+        self.certificate("redis", "ours")
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            port = free.getsockname()[1]
+        files = ("--tls-cert-file", "redis.pem", "--tls-key-file", "redis.key", "--tls-ca-cert-file", "ours.pem")
+        server = self.start("redis-server", "--bind", "127.0.0.1", "--port", "0", "--tls-port", str(port), "--save", "", *files, LC_ALL="C")
+        self.says(server, "Ready to accept")
+        url = f"rediss://127.0.0.1:{port}?ssl_certfile=redis.pem&ssl_keyfile=redis.key&ssl_ca_certs="
+        self.assertIn("certificate", self.done("troupe", "head", "--redis", url + "theirs.pem", status=1))
+        self.start_cluster("--redis", url + "ours.pem", nodes=())
+        self.add_user("alice")
+        self.end_alone(self.the_head)
+        self.start_cluster("--redis", url + "ours.pem", nodes=())
+        self.assertIn("alice", self.run_as("alice", "troupe", "user", "whoami"))
+
+
+if __name__ == "__main__":
+    if IS_ROOT and IN_NAMESPACE not in os.environ and subprocess.run(["unshare", "--net", "true"], check=False).returncode == 0:
+        script = 'ip link set lo up && exec "$@"'
+        os.execvpe("unshare", ["unshare", "--net", "sh", "-c", script, "sh", sys.executable, "-B", *sys.argv], os.environ | {IN_NAMESPACE: "1"})
+    unittest.main()

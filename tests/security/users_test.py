@@ -1,0 +1,133 @@
+"""Users, tokens, sharing, queues and the audit log, through the command line and actor programs."""
+
+import json
+import re
+import unittest
+
+from lab import SECRET, Lab
+
+QUEUES = "queues:\n  research: {members: [alice], max_priority: 5}\n  students: {members: [bob], limit: {cpus: 1}}\n"
+
+
+class Users(Lab):
+    def setUp(self):
+        super().setUp()
+        self.start_cluster(nodes=("a", "b"))
+        self.add_user("alice")
+        self.add_user("bob")
+
+    def job(self, number):
+        return json.loads(self.done("troupe", "job", "status", number, "--json"))
+
+    def test_a_user_controls_only_their_own_jobs(self):
+        job = self.submit("alice", f"echo {SECRET}; sleep 3000")
+        self.log_says(job, SECRET)
+        self.assertIn(SECRET, self.run_as("alice", "troupe", "job", "logs", job))
+        for command in ("logs", "stop", "hold"):
+            self.assertIn("belongs to alice", self.denied("bob", "troupe", "job", command, job))
+        self.assertNotIn(SECRET, self.run_as("bob", "troupe", "job", "status", job))
+        self.assertIn("alice", self.run_as("bob", "troupe", "job", "list"))
+        self.run_as("alice", "troupe", "job", "stop", job, TROUPE_USER="bob")
+        self.soon(lambda: "stopped by alice" in self.done("troupe", "job", "status", job))
+        actions = [(entry["user"], entry["action"], entry.get("denied", False)) for entry in self.audit_entries() if entry["target"] == f"job {job}"]
+        self.assertEqual([action for action in actions if not action[2]], [("alice", "submit", False), ("alice", "stop", False)])
+        self.assertIn(("bob", "stopJobs", True), actions)
+
+    def test_the_token_and_not_a_variable_names_the_user(self):
+        output = self.run_as("bob", "troupe", "job", "submit", "--wait", "--", "sh", "-c", "echo I am $TROUPE_USER", TROUPE_USER="alice")
+        self.assertIn("I am bob", output)
+        self.assertNotIn("alice", self.done("troupe", "job", "list"))
+
+    def test_rotation_keeps_jobs_and_revocation_stops_them(self):
+        job = self.submit("alice", "echo $TROUPE_TOKEN; sleep 3000")
+        self.tokens["job"] = self.log_says(job, r"job~\S+")[0]
+        self.tokens["old"] = self.tokens["alice"]
+        self.tokens["alice"] = self.run_as("alice", "troupe", "user", "rotate", "alice").splitlines()[0]
+        self.run_as("old", "troupe", "status", status=1)
+        self.assertIn(f"token of job {job}", self.run_as("job", "troupe", "user", "whoami"))
+        program = self.start_as("alice", self.public_program("security_probe"), "hold", "vault", SECRET)
+        self.says(program, "holding")
+        self.assertIn("stopped 2 jobs", self.done("troupe", "user", "revoke", "alice"))
+        for token in ("alice", "job"):
+            self.run_as(token, "troupe", "status", status=1)
+        self.soon(lambda: self.job(job)["state"] == "stopped")
+
+    def test_the_token_of_a_job_expires_with_the_job(self):
+        self.tokens["job"] = re.search(r"job~\S+", self.run_as("bob", "troupe", "job", "submit", "--wait", "--", "printenv", "TROUPE_TOKEN"))[0]
+        self.run_as("job", "troupe", "status", status=1)
+
+    def test_users_shares_and_the_audit_log_survive_a_restart(self):
+        job = self.submit("alice", f"echo {SECRET}; sleep 3000")
+        self.log_says(job, SECRET)
+        self.add_user("carol")
+        self.done("troupe", "user", "revoke", "carol")
+        self.run_as("alice", "troupe", "user", "share", "bob", "--job", job)
+        self.end_alone(self.the_head)
+        self.head("--port", self.the_head.address.split(":")[1])
+        self.soon(lambda: sum(node["alive"] for node in self.listed("nodes")) == 2 and "running" in self.done("troupe", "job", "list"))
+        self.soon(lambda: SECRET in self.output_of("bob", "troupe", "job", "logs", job))
+        self.denied("bob", "troupe", "job", "stop", job)
+        self.run_as("carol", "troupe", "status", status=1)
+        self.assertIn("revoke user", [entry["action"] for entry in self.audit_entries()])
+        self.run_as("alice", "troupe", "user", "unshare", "bob")
+        self.denied("bob", "troupe", "job", "logs", job)
+
+    def output_of(self, user, *words):
+        process = self.start_as(user, *words)
+        process.wait(100)
+        return process.said()
+
+    def test_actors_and_their_names_are_private_until_they_are_shared(self):
+        probe = self.public_program("security_probe")
+        for user in ("alice", "bob"):
+            self.says(self.start_as(user, probe, "hold", "vault", f"of-{user}"), "holding")
+        for user in ("alice", "bob"):
+            self.assertIn(f"of-{user}", self.run_as(user, probe, "reveal", "vault"))
+        self.denied("bob", probe, "reveal", "~alice/vault")
+        self.run_as("alice", "troupe", "user", "share", "bob")
+        self.denied("bob", probe, "reveal", "~alice/vault")
+        self.run_as("alice", "troupe", "user", "share", "bob", "--calls")
+        for user in ("bob", "cluster"):
+            self.assertIn("of-alice", self.run_as(user, probe, "reveal", "~alice/vault"))
+        self.denied("bob", "troupe", "kill", "~alice/vault")
+
+    def test_the_share_of_a_batch_job_includes_its_program(self):
+        probe = self.public_program("security_probe")
+        job = self.submit("alice", f"sleep 3000 | {probe} hold vault {SECRET}")
+        self.log_says(job, "holding")
+        self.run_as("alice", "troupe", "user", "share", "bob", "--job", job, "--calls")
+        self.assertIn(SECRET, self.run_as("bob", probe, "reveal", "~alice/vault"))
+
+    def test_calls_objects_and_collectives_work_for_a_user(self):
+        command = (self.public_program("security_probe"), "exchange", "x", "a", "b")
+        for prefix in ((), ("troupe", "job", "submit", "--wait", "--")):
+            output = self.run_as("alice", *prefix, *command)
+            self.assertEqual(re.findall(r"(?:call|object|collective): (.*)", output), ["x+x", "x+x", "500000 500000", "500000 500000", "x"])
+
+    def test_a_user_cannot_start_a_node(self):
+        self.denied("bob", "troupe", "node")
+
+    def test_queues_have_members_and_a_maximum_priority(self):
+        (self.folder / "queues.yaml").write_text(QUEUES)
+        self.denied("bob", "troupe", "queue", "set", "queues.yaml")
+        self.done("troupe", "queue", "set", "queues.yaml")
+        submit = ("troupe", "job", "submit")
+        for queue in ("research", "default"):
+            self.assertIn("available queues: students", self.denied("bob", *submit, "--queue", queue, "true"))
+        self.denied("bob", *submit, "--priority", "1", "true")
+        self.assertIn("students", self.run_as("bob", *submit, "--cpus", "2", "true", status=1))
+        self.assertEqual(self.job(self.submit("bob", "true"))["queue"], "students")
+        self.submit("alice", "true", "--priority", "5")
+
+    def test_users_take_turns_in_a_queue(self):
+        whole_node = ("--node", "a", "--cpus", "16")
+        first = self.submit("alice", "echo started; sleep 3000", *whole_node)
+        self.log_says(first, "started")
+        waiting = [self.submit(user, "echo started; sleep 3000", *whole_node) for user in ("alice", "alice", "bob")]
+        self.run_as("alice", "troupe", "job", "stop", first)
+        started = self.soon(lambda: [job for job in waiting if self.job(job)["state"] == "running"])
+        self.assertEqual(started, waiting[-1:])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,32 @@
+// The head's calls for users and the audit log, for commands. Thread: main.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "core/protocol/users.capnp.h"
+#include "tools/troupe/client/head_client.h"
+
+namespace troupe::tools {
+
+inline wire::UsersAdmin::Client users_admin(HeadClient& client) {
+  return client.admin().castAs<wire::UsersAdmin>();
+}
+
+// Throws Failed, which explains it if the head is too old to have users.
+template <class Request>
+auto ask_about_users(HeadClient& client, Request request) {
+  try {
+    return client.wait(request.send());
+  } catch (const HeadFailed& failure) {
+    if (failure.is_unimplemented) throw Failed("the head runs a release without users; upgrade it first");
+    throw;
+  }
+}
+
+// Adds to the audit log an action that the head cannot see, because it is a call to an actor. Throws
+// HeadFailed.
+void record_action(const std::optional<std::string>& head, const std::string& action,
+                   const std::string& target);
+
+}  // namespace troupe::tools
