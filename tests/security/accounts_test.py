@@ -3,11 +3,14 @@
 The accounts exist in a private mount namespace, which has its own /etc/passwd and /etc/group.
 """
 
+import json
 import os
+import re
 import shlex
 import subprocess
 import sys
 import unittest
+import urllib.request
 from pathlib import Path
 
 from lab import IS_ROOT, SECRET, UIDS, Lab
@@ -87,7 +90,7 @@ class Accounts(Lab):
         for run in (self.shell, self.in_job, self.in_actor):
             for attempt in attempts:
                 with self.subTest(attempt, where=run.__name__):
-                    self.assertRegex(run("bob", f"{attempt} || echo failed"), r"(?is)permission denied.*failed")
+                    self.assertRegex(run("bob", f"{attempt} || echo failed"), r"(?is)(?=.*permission denied).*failed")
             visible = run("bob", search)
             for secret in (SECRET, self.tokens["cluster"], self.tokens["alice"]):
                 self.assertNotIn(secret, visible)
@@ -103,6 +106,29 @@ class Accounts(Lab):
     def test_a_job_does_not_get_its_submitters_token(self):
         for run in (self.in_job, self.in_actor):
             self.assertRegex(run("bob", "troupe user whoami"), r"bob \(user\), with the token of job \d+")
+
+    def test_a_user_runs_sweeps_and_workflows(self):
+        files = {
+            "train.py": "import os\nprint('loss:', os.getuid())\n",
+            "sweep.yaml": "program: train.py\nmethod: grid\nmetric: {name: loss, goal: minimize}\nparameters: {x: {values: [1, 2]}}\n",
+            "flow.yaml": "steps:\n  only: {command: id -un > who, outputs: [who]}\n",
+        }
+        for name, text in files.items():
+            (self.homes["alice"] / name).write_text(text)
+        self.assertIn(f"best loss: {UIDS['alice']}", self.shell("alice", "troupe sweep run sweep.yaml"))
+        self.shell("alice", "troupe workflow run flow.yaml && grep -x alice who")
+
+    def test_models_and_deployments_belong_to_their_user(self):
+        model = 'INPUTS = {"x": ("FP32", [-1])}\nOUTPUTS = {"y": ("FP32", [-1])}\ndef predict(model, inputs):\n    return inputs["x"] * 21\n'
+        self.shell("alice", f"mkdir m; echo {shlex.quote(model)} > m/model.py; troupe model push m m")
+        url = re.search(r"http://[\w.]+:\d+", self.shell("alice", "troupe serve deploy m --port 0"))[0]
+        self.shell("bob", "troupe serve deploy m --port 0", status=1)
+        self.shell("bob", "troupe serve delete m", status=1)
+        self.assertIn("permission denied", self.shell("bob", "troupe kill '~alice/troupe.serve'", status=1))
+        request = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}]}
+        with urllib.request.urlopen(f"{url}/v2/models/m/infer", json.dumps(request).encode()) as response:
+            self.assertEqual(json.load(response)["outputs"][0]["data"], [42])
+        self.assertIn(("alice", "deploy"), [(entry["user"], entry["action"]) for entry in self.audit_entries()])
 
     def test_a_missing_account_fails_the_job_and_names_the_remedy(self):
         self.done("troupe", "user", "update", "bob", "--account", "absent")

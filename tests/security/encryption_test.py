@@ -1,12 +1,12 @@
 """TLS between hosts, certificates of the operator, and Redis over TLS."""
 
+import contextlib
 import os
 import re
 import socket
 import ssl
 import subprocess
 import sys
-import threading
 import unittest
 import urllib.request
 
@@ -14,36 +14,7 @@ from lab import IS_ROOT, SECRET, Lab
 
 NEAR, FAR = "10.91.8.1", "10.91.8.2"
 ALL_PROTOCOLS = 3
-
-
-class Capture:
-    """Records the packets of a network interface of this process's namespace."""
-
-    def __init__(self, interface):
-        self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ALL_PROTOCOLS))
-        self.socket.setsockopt(socket.SOL_SOCKET, 33, 256 << 20)  # SO_RCVBUFFORCE
-        self.socket.bind((interface, 0))
-        self.socket.settimeout(0.2)
-        self.packets = []
-        self.is_stopping = False
-        self.thread = threading.Thread(target=self.record, daemon=True)
-        self.thread.start()
-
-    def record(self):
-        while True:
-            try:
-                self.packets.append(self.socket.recv(1 << 17))
-            except TimeoutError:
-                if self.is_stopping:
-                    return
-
-    def stop(self):
-        self.is_stopping = True
-        self.thread.join()
-        self.socket.close()
-        return b"".join(self.packets)
-
-
+SO_RCVBUFFORCE = 33
 IN_NAMESPACE = "TEST_HAS_NETWORK_NAMESPACE"
 
 
@@ -60,8 +31,10 @@ class TwoHosts(Lab):
             self.done(*prefix, "sh", "-ec", f"ip link set lo up; ip address add {address}/24 dev wire; ip link set wire up")
 
     def traffic(self, user, *head_options):
-        """Returns the traffic of each kind, by the word that it carries."""
-        capture = Capture("wire")
+        """Runs work on both hosts, and returns for each of its private words whether the link has shown it."""
+        capture = self.enterContext(socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ALL_PROTOCOLS)))
+        capture.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 512 << 20)
+        capture.bind(("wire", 0))
         self.start_cluster("--host", NEAR, *head_options, nodes=())
         for prefix, name, address in (((), "near", NEAR), (self.far, "far", FAR)):
             self.start_node(name, "--host", address, prefix=prefix, TROUPE_HOME=str(self.folder / f"home-{name}"))
@@ -77,7 +50,10 @@ class TwoHosts(Lab):
         output = self.run_as(user, *submit, "--", "sh", "-c", "cat file; echo $KEY | tr a-z A-Z # argument-text")
         self.assertIn("uploaded-textVARIABLE-TEXT", output)
         self.assertIn("VARIABLE-TEXT", self.run_as(user, *self.far, "troupe", "job", "logs", re.search(r"job (\d+)", output)[1]))
-        packets = capture.stop()
+        packets = bytearray()
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                packets += capture.recv(1 << 17, socket.MSG_DONTWAIT)
         self.assertGreater(len(packets), 2 * 500_000 * len(SECRET))
         words = (f"{SECRET}+{SECRET}", SECRET * 3, f"vault holds {SECRET}", "uploaded-text", "variable-text", "VARIABLE-TEXT", "argument-text")
         return {word: word.encode() in packets for word in (SECRET, *words)}

@@ -28,7 +28,8 @@ class Users(Lab):
         self.assertNotIn(SECRET, self.run_as("bob", "troupe", "job", "status", job))
         self.assertIn("alice", self.run_as("bob", "troupe", "job", "list"))
         self.run_as("alice", "troupe", "job", "stop", job, TROUPE_USER="bob")
-        self.soon(lambda: "stopped by alice" in self.done("troupe", "job", "status", job))
+        self.soon(lambda: self.job(job)["state"] == "stopped")
+        self.assertIn("by alice", self.done("troupe", "job", "status", job))
         actions = [(entry["user"], entry["action"], entry.get("denied", False)) for entry in self.audit_entries() if entry["target"] == f"job {job}"]
         self.assertEqual([action for action in actions if not action[2]], [("alice", "submit", False), ("alice", "stop", False)])
         self.assertIn(("bob", "stopJobs", True), actions)
