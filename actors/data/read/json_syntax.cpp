@@ -126,7 +126,7 @@ std::string without_python_extensions(std::string_view line) {
   return out;
 }
 
-std::string with_tagged_extensions(std::string_view line) {
+std::string with_tagged_extensions(std::string_view line, std::string_view tag) {
   std::string out;
   while (!line.empty()) {
     std::size_t size = line[0] == '"'
@@ -134,7 +134,7 @@ std::string with_tagged_extensions(std::string_view line) {
                            : std::clamp<std::size_t>(line.find_first_of("\"[]{},: \t\r\n"), 1, line.size());
     std::string_view token = line.substr(0, size);
     if (is_python_extension(token))
-      out += fmt::format(R"({{"{}":{}}})", kRawJsonKey, text::quote_json(token));
+      out += fmt::format(R"({{"{}":{}}})", tag, text::quote_json(token));
     else
       out += token;
     line.remove_prefix(size);

@@ -19,9 +19,9 @@ bool has_json_records(std::string_view head);
 // become small numbers, and an unpaired surrogate becomes \u0000. Invalid syntax stays invalid. Pure.
 std::string without_python_extensions(std::string_view line);
 
-// Replaces the same values by {"$json": TEXT}, where the string TEXT holds the original JSON. Pure.
-inline constexpr std::string_view kRawJsonKey = "$json";
-std::string with_tagged_extensions(std::string_view line);
+// Replaces the same values by {TAG: TEXT}, where the string TEXT holds the original JSON, which may be
+// invalid. The tag must not need escapes. Pure.
+std::string with_tagged_extensions(std::string_view line, std::string_view tag);
 
 // Rewrites a stream of JSON arrays or indented objects so that each record is on one line. A record keeps its
 // line number unless it shares a line with another record.

@@ -6,6 +6,7 @@
 
 #include <cmath>
 #include <optional>
+#include <random>
 
 #include "actors/data/read/json_syntax.h"
 #include "actors/data/text/utf8.h"
@@ -30,6 +31,15 @@ std::optional<Record> decode_base64(std::string_view text) {
   return Record::binary(std::move(bytes));
 }
 
+// The tag is random, so that no object in the data is mistaken for a tagged value.
+std::string_view raw_json_tag() {
+  static const std::string tag = [] {
+    std::random_device random;
+    return fmt::format("{:08x}{:08x}{:08x}", random(), random(), random());
+  }();
+  return tag;
+}
+
 Record decode_raw_json(std::string_view text) {
   if (text == "NaN") return std::nan("");
   if (text.ends_with("Infinity")) return text.starts_with('-') ? -HUGE_VAL : HUGE_VAL;
@@ -40,7 +50,7 @@ Record to_record(dom::element value, bool has_tags);
 
 Record object_to_record(dom::object object, bool has_tags) {
   if (std::string_view text; object.size() == 1) {
-    if (has_tags && object[kRawJsonKey].get(text) == simdjson::SUCCESS) return decode_raw_json(text);
+    if (has_tags && object[raw_json_tag()].get(text) == simdjson::SUCCESS) return decode_raw_json(text);
     if (object[kBytesKey].get(text) == simdjson::SUCCESS)
       if (auto bytes = decode_base64(text)) return std::move(*bytes);
   }
@@ -104,7 +114,10 @@ Record parse_json(std::string_view json) {
   dom::element root;
   auto error = parser.parse(json.data(), json.size()).get(root);
   if (error == simdjson::SUCCESS) return to_record(root, false);
-  if (parser.parse(with_tagged_extensions(json)).get(root) == simdjson::SUCCESS) return to_record(root, true);
+  // Tagged values are written back as they are, so their syntax is checked first.
+  if (parser.parse(without_python_extensions(json)).error() == simdjson::SUCCESS &&
+      parser.parse(with_tagged_extensions(json, raw_json_tag())).get(root) == simdjson::SUCCESS)
+    return to_record(root, true);
   throw MalformedRecord(fmt::format("invalid JSON: {}", simdjson::error_message(error)));
 }
 
