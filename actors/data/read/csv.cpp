@@ -78,6 +78,15 @@ std::size_t read_row(std::string_view text, std::size_t at, const Layout& layout
   }
 }
 
+std::size_t end_of_open_row(std::string_view text, std::size_t at, const Layout& layout) {
+  std::vector<std::string> cells;
+  (void)read_row(text, at, layout, cells);
+  std::uint64_t lines = 1;
+  for (const std::string& cell : cells) lines += lines_in(cell);
+  for (; lines > 0 && at < text.size(); --lines) (void)next_line(text, at);
+  return std::min(at, text.size());
+}
+
 std::size_t end_of_rows(std::string_view text, const Layout& layout) {
   std::vector<std::string> cells;
   std::size_t end = 0;
@@ -94,7 +103,7 @@ void each_row(std::string_view text, const Layout& layout, const OnRecord& on_re
   for (std::size_t at = 0; at < text.size();) {
     std::size_t end = read_row(text, at, layout, cells);
     if (end == text.npos || cells.empty()) {  // or the whole rest would be one cell
-      if (end == text.npos) end = std::min(text.find('\n', at), text.size() - 1) + 1;
+      if (end == text.npos) end = end_of_open_row(text, at, layout);
       on_record({std::string(text.substr(at, end - at)), line, "the row has an unterminated quote"});
     } else if (may_be_unquoted_rows(text.substr(at, end - at), layout)) {
       on_record({std::string(text.substr(at, end - at)), line,

@@ -78,7 +78,7 @@ Part Parts::next() {
     end = end_of_records(text_, layout_);
     if (end == 0 && text_.size() > kMostRecord) {
       // What each_record() tells of; a quote that never ends costs a line only.
-      end = layout_.format == Format::csv ? std::min(text_.find('\n'), text_.size() - 1) + 1 : text_.size();
+      end = layout_.format == Format::csv ? end_of_open_row(text_, 0, layout_) : text_.size();
       skips_ = layout_.format != Format::csv;
       is_in_line_ = !is_blank(std::string_view(text_).substr(text_.rfind('\n') + 1));
     }

@@ -56,6 +56,10 @@ void each_record(std::string_view text, const Layout& layout, const OnRecord& on
 std::size_t read_row(std::string_view text, std::size_t at, const Layout& layout,
                      std::vector<std::string>& cells);
 
+// Returns where a row is cut off that does not end in this text: after the line on which its last cell
+// starts.
+std::size_t end_of_open_row(std::string_view text, std::size_t at, const Layout& layout);
+
 // Of each format.
 void each_row(std::string_view text, const Layout& layout, const OnRecord& on_record);
 void each_json_line(std::string_view text, const Layout& layout, const OnRecord& on_record);
