@@ -1,6 +1,6 @@
 #include "actors/train/checkpoint/safetensors.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -10,6 +10,7 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 #include <set>
+#include <span>
 
 #include "actors/train/announce.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
@@ -26,6 +27,30 @@ constexpr std::uint64_t kMaxHeaderBytes = 100'000'000;  // The format's limit.
 [[noreturn]] void throw_invalid_file(const std::string& file, const std::string& reason) {
   throw_failure(Error(ErrorKind::invalid_argument,
                       fmt::format("{} is not a valid safetensors file: {}", file, reason)));
+}
+
+// Reads a shape or the offsets of a tensor.
+std::vector<std::int64_t> read_sizes(const std::string& file, const std::string& tensor,
+                                     const nlohmann::json& entry, const char* field) {
+  auto refuse = [&](const nlohmann::json& value) {
+    throw_invalid_file(
+        file, fmt::format("{} of tensor {} must be a list of integers from 0 to 2^63 - 1, got {:.100}", field,
+                          tensor, value.is_primitive() ? value.dump() : value.type_name()));
+  };
+  const nlohmann::json& list = entry.at(field);
+  if (!list.is_array()) refuse(list);
+  for (const nlohmann::json& size : list)
+    if (!size.is_number_unsigned() || size.get<std::uint64_t>() > INT64_MAX) refuse(size);
+  return list.get<std::vector<std::int64_t>>();
+}
+
+// Returns nothing after an overflow. The other dimensions of an empty tensor must not overflow either,
+// because its strides are their products.
+std::optional<std::int64_t> byte_count(DType dtype, const std::vector<std::int64_t>& shape) {
+  auto bytes = static_cast<std::int64_t>(size_of(dtype));
+  for (std::int64_t size : shape)
+    if (size > 0 && __builtin_mul_overflow(bytes, size, &bytes)) return std::nullopt;
+  return std::ranges::count(shape, 0) > 0 ? 0 : bytes;
 }
 
 std::string header_of(const TensorSource& source, const std::vector<ExportedTensor>& tensors,
@@ -128,11 +153,19 @@ void SafetensorsReader::add_file(const std::string& file) {
         throw_invalid_file(
             file, fmt::format("tensor {} has the unsupported dtype {}", name, entry.at("dtype").dump()));
       auto dtype = static_cast<DType>(type - kSafetensorsTypes.begin());
-      auto shape = entry.at("shape").get<std::vector<std::int64_t>>();
-      auto [begin, end] = entry.at("data_offsets").get<std::array<std::uint64_t, 2>>();
-      std::uint64_t bytes = size_of(dtype);
-      for (std::int64_t size : shape) bytes *= static_cast<std::uint64_t>(size);
-      if (begin > end || end > file_bytes - data_start || end - begin != bytes)
+      std::vector<std::int64_t> shape = read_sizes(file, name, entry, "shape");
+      std::optional<std::int64_t> bytes = byte_count(dtype, shape);
+      if (!bytes)
+        throw_invalid_file(
+            file, fmt::format("shape of tensor {} must describe fewer than 2^63 bytes, got [{}]", name,
+                              fmt::join(shape, ", ")));
+      std::vector<std::int64_t> offsets = read_sizes(file, name, entry, "data_offsets");
+      if (offsets.size() != 2)
+        throw_invalid_file(file, fmt::format("data_offsets of tensor {} must have 2 elements, got {}", name,
+                                             offsets.size()));
+      std::int64_t begin = offsets[0];
+      std::int64_t end = offsets[1];
+      if (static_cast<std::uint64_t>(end) > file_bytes - data_start || end - begin != bytes)
         throw_invalid_file(file, fmt::format("the data of tensor {} is truncated", name));
       auto [location, is_new] =
           locations_.emplace(name, Location{file, static_cast<std::int64_t>(data_start + begin), dtype});
@@ -154,6 +187,10 @@ Tensor SafetensorsReader::read(const std::string& name, std::int64_t offset, std
   stream.seekg(location.first_byte + offset * static_cast<std::int64_t>(size_of(location.dtype)));
   stream.read(static_cast<char*>(elements.data()), static_cast<std::streamsize>(elements.nbytes()));
   if (!stream) throw_invalid_file(location.file, "cannot read tensor " + name);
+  if (location.dtype == DType::boolean) {  // A bool with a byte other than 0 or 1 has undefined behavior.
+    for (std::uint8_t& byte : std::span(static_cast<std::uint8_t*>(elements.data()), elements.nbytes()))
+      byte = byte != 0 ? 1 : 0;
+  }
   return elements;
 }
 
