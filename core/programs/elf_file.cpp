@@ -51,10 +51,10 @@ std::string build_id_in(std::string_view notes, std::size_t alignment) {
   return {};
 }
 
-std::string hash_of_content(int fd) {
+std::string hash_of_content(int fd, std::uint64_t size) {
   Hash hash;
   for (std::uint64_t at = 0;;) {
-    std::string piece = read_at(fd, at, kMaxSegmentRead);
+    std::string piece = read_at(fd, at, size - at);
     if (piece.empty()) return hash.digits();
     hash.add(piece);
     at += piece.size();
@@ -75,7 +75,8 @@ Result<ElfFile> read_elf_file(int fd) {
   for (std::size_t i = 0; i < header.e_phnum; ++i) {
     Elf64_Phdr segment{};
     if (!read_struct(table, i * sizeof segment, segment)) return invalid;
-    if (segment.p_type == PT_LOAD && segment.p_offset + segment.p_filesz > file.size) return invalid;
+    bool is_in_file = segment.p_offset <= file.size && segment.p_filesz <= file.size - segment.p_offset;
+    if (!is_in_file && segment.p_type == PT_LOAD) return invalid;
     if (segment.p_type == PT_NOTE && file.build.empty())
       file.build = build_id_in(read_at(fd, segment.p_offset, segment.p_filesz), segment.p_align == 8 ? 8 : 4);
     if (segment.p_type == PT_INTERP) {
@@ -83,7 +84,7 @@ Result<ElfFile> read_elf_file(int fd) {
       file.interpreter.resize(std::strlen(file.interpreter.c_str()));
     }
   }
-  if (file.build.empty()) file.build = hash_of_content(fd);
+  if (file.build.empty()) file.build = hash_of_content(fd, file.size);
   return file;
 }
 
