@@ -13,6 +13,7 @@ namespace troupe::settings {
 namespace {
 
 constexpr std::size_t kMostNodes = 5'000'000;  // aliases can multiply a few lines without end
+constexpr std::size_t kMostCopiedBytes = std::size_t{256} << 20;
 constexpr int kDeepest = 200;
 
 using Kind = YamlNode::Kind;
@@ -66,14 +67,26 @@ class Parser {
   static std::string anchor(const unsigned char* text) {
     return text != nullptr ? reinterpret_cast<const char*>(text) : "";
   }
-  static std::size_t size(const YamlNode& of) {
-    std::size_t out = 1;
-    for (const YamlNode& one : of.items) out += size(one);
-    for (const auto& [key, value] : of.pairs) out += size(value) + 1;
-    return out;
+  // Applies the limits to a copy of the node at this depth, before the copy is made.
+  void count_copy(const YamlNode& of, int depth, std::size_t line) {
+    if (depth > kDeepest)
+      fail(fmt::format("the file is nested more than {} levels deep after expanding aliases", kDeepest),
+           line);
+    if (++count_ > kMostNodes)
+      fail(fmt::format("the file has more than {} YAML nodes after expanding aliases", kMostNodes), line);
+    copied_bytes_ += of.text.size();
+    if (copied_bytes_ > kMostCopiedBytes)
+      fail(fmt::format("anchors and aliases repeat more than {}MiB of text", kMostCopiedBytes >> 20), line);
+    for (const YamlNode& one : of.items) count_copy(one, depth + 1, line);
+    for (const auto& [key, value] : of.pairs) {
+      count_copy(key, depth + 1, line);
+      count_copy(value, depth + 1, line);
+    }
   }
   void keep(const std::string& anchor, const YamlNode& node) {
-    if (!anchor.empty()) anchors_[anchor] = node;
+    if (anchor.empty()) return;
+    count_copy(node, 0, static_cast<std::size_t>(node.line) - 1);
+    anchors_[anchor] = node;
   }
 
   // Collects the pairs of a merge key, whose value is a mapping or a list of mappings.
@@ -104,8 +117,7 @@ class Parser {
     if (event.type == YAML_ALIAS_EVENT) {
       auto known = anchors_.find(anchor(event.data.alias.anchor));
       if (known == anchors_.end()) fail("unknown alias *" + anchor(event.data.alias.anchor), line);
-      if (count_ += size(known->second); count_ > kMostNodes)
-        fail(fmt::format("the file has more than {} YAML nodes after expanding aliases", kMostNodes), line);
+      count_copy(known->second, depth, line);
       return known->second;
     }
     if (event.type == YAML_SCALAR_EVENT) {
@@ -145,6 +157,7 @@ class Parser {
   yaml_parser_t parser_{};
   std::map<std::string, YamlNode> anchors_;
   std::size_t count_ = 0;
+  std::size_t copied_bytes_ = 0;
 };
 
 }  // namespace

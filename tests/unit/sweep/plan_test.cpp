@@ -99,6 +99,23 @@ TEST(SweepFile, ALaughMultipliedIsRefused) {
   EXPECT_THAT(error_of(text), HasSubstr("more than 5000000 YAML nodes"));
 }
 
+TEST(SweepFile, AliasesCountTowardTheDepthLimit) {
+  auto nested = [](const std::string& value) {
+    return std::string(150, '[') + value + std::string(150, ']');
+  };
+  EXPECT_THAT(
+      error_of("a: &a " + nested("1") + "\nb: " + nested("*a") + "\n"),
+      HasSubstr("sweep.yaml:2: the file is nested more than 200 levels deep after expanding aliases"));
+}
+
+TEST(SweepFile, AliasesRepeatALimitedAmountOfText) {
+  std::string text = "a: &a " + std::string(1 << 20, 'x') + "\nb: &b [*a";
+  for (int i = 0; i < 20; ++i) text += ", *a";
+  text += "]\nc: [*b";
+  for (int i = 0; i < 20; ++i) text += ", *b";
+  EXPECT_THAT(error_of(text + "]\n"), HasSubstr("sweep.yaml:3: anchors and aliases repeat more than 256MiB"));
+}
+
 TEST(SweepFile, ChangesOfTheCommandLine) {
   Plan plan = read(kFile, {"run_cap=7", "troupe.seed=5", "troupe.trial_time=1h30m", "troupe.memory=2GB"});
   EXPECT_EQ(plan.trials, 7U);
