@@ -115,7 +115,7 @@ void read_adapters(const Section& all, ServePlan& plan) {
   auto add = [&](const std::string& name, const YamlNode& model) {
     if (model.kind != YamlNode::Kind::scalar)
       all.fail("adapters must name models in the registry, such as [sql, support@2] or {sql: sql@3}", model);
-    check_name(name, "an adapter name");
+    check_name_at(all, model, name, "an adapter name");
     if (name == plan.deployment.name || !plan.adapters.emplace(name, model.text).second)
       all.fail(fmt::format("the adapters and the deployment must have different names, got {} twice", name),
                model);
@@ -148,6 +148,14 @@ LoraAdapter resolve_adapter(const std::string& name, const ModelVersion& version
 }
 
 }  // namespace
+
+void check_name_at(const Section& from, const YamlNode& at, const std::string& name, const char* what) {
+  try {
+    check_name(name, what);
+  } catch (const InvalidArgument& invalid) {
+    from.fail(invalid.error().message, at);
+  }
+}
 
 void read_engine_plan(const Section& all, ServePlan& plan) {
   plan.names_engine = all.has("engine");

@@ -7,6 +7,9 @@
 
 namespace troupe::serve {
 
+// Like check_name(), but the error names the file and the line of `at`.
+void check_name_at(const settings::Section& from, const settings::YamlNode& at, const std::string& name,
+                   const char* what);
 void read_engine_plan(const settings::Section& all, ServePlan& plan);
 // Returns the model to serve. Its format is kEngineFormat if an engine serves it.
 ModelChoice choose_for_plan(const ServePlan& plan, const ModelVersion& version, Blobs& blobs);

@@ -213,7 +213,7 @@ ServePlan read_plan(const std::string& text, const std::string& file) {
   if (all.has("shadow")) out.shadow = read_shares(all.section("shadow", "shadow"));
   Deployment& to = out.deployment;
   to.name = all.text("name", out.model.substr(0, out.model.find('@')));
-  check_name(to.name, "a deployment name");
+  check_name_at(all, all.node(all.has("name") ? "name" : "model"), to.name, "a deployment name");
   to.replicas = static_cast<std::uint32_t>(all.integer("replicas", 1, 1, 1000));
   if (all.has("autoscaling")) to.scaling = read_scaling(all.section("autoscaling", "autoscaling"));
   if (all.has("backend"))
