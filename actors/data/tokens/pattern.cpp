@@ -39,9 +39,10 @@ Pattern::Pattern(const std::string& expression) : is_of_words_(expression == kWo
   int error = 0;
   std::size_t where = 0;
   std::string translated = to_pcre2_syntax(expression);
-  pcre2_code* code =
-      pcre2_compile(reinterpret_cast<const unsigned char*>(translated.data()), translated.size(),
-                    PCRE2_UTF | PCRE2_UCP | PCRE2_MULTILINE, &error, &where, nullptr);
+  // \C can end a match inside a character, and matching does not check its input for valid UTF-8.
+  pcre2_code* code = pcre2_compile(
+      reinterpret_cast<const unsigned char*>(translated.data()), translated.size(),
+      PCRE2_UTF | PCRE2_UCP | PCRE2_MULTILINE | PCRE2_NEVER_BACKSLASH_C, &error, &where, nullptr);
   if (code == nullptr)
     throw_failure(Error(
         ErrorKind::invalid_argument,

@@ -131,13 +131,13 @@ class Form {
     array all;
     if (root_["added_tokens"].get(all) != simdjson::SUCCESS) return;
     for (element one : all) {
-      AddedToken token{text_of(one, "content"), static_cast<Token>(std::uint64_t(one["id"])),
-                       is_true(one, "special")};
+      std::uint64_t id = one["id"];
+      AddedToken token{text_of(one, "content"), static_cast<Token>(id), is_true(one, "special")};
       if (!token.is_special)
         for (const char* key : {"single_word", "lstrip", "rstrip"})
           if (is_true(one, key))
             refuse(fmt::format("the added token \"{}\" sets {}, which is not supported", token.text, key));
-      put(token.token, token.text);
+      put(id, token.text);
       out_.added.push_back(std::move(token));
     }
   }

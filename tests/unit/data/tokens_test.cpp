@@ -8,6 +8,7 @@
 #include "actors/data/rows/rows_file.h"
 #include "actors/data/run/pace.h"
 #include "actors/data/tokens/alphabet.h"
+#include "actors/data/tokens/form.h"
 #include "actors/data/tokens/pattern.h"
 #include "troupe/errors.h"
 #include "troupe/tokeniser.h"
@@ -120,6 +121,15 @@ TEST(DataTokens, RefusesWhatItDoesNotKnowByName) {
   json.replace(json.find("\"normalizer\": null"), 18, "\"normalizer\": {\"type\": \"Lowercase\"}");
   EXPECT_NE(why(json).find("Lowercase"), std::string::npos);
 }
+
+TEST(DataTokens, AnAddedTokenIdIsNotTruncatedTo32Bits) {
+  std::string json = learnt().json();
+  ASSERT_NO_THROW(read_form(json));
+  json.replace(json.find("\"id\": 0"), 7, "\"id\": 4294967296");
+  EXPECT_THROW(read_form(json), InvalidArgument);
+}
+
+TEST(DataTokens, AnExpressionCannotMatchPartOfACharacter) { EXPECT_THROW(Pattern("\\C"), InvalidArgument); }
 
 TEST(DataTokens, CharactersAreWholeWhenTheyAreGiven) {
   TokenReader reader(learnt());
