@@ -34,6 +34,7 @@ void run(std::span<const std::uint8_t> input) {
   HopList chain;
   Error error;
   if (!parse_frame(frame, view, chain, error)) return;
+  mark_accepted();
   std::uint64_t sum = 0;
   for (std::byte b : view.bytes) sum += static_cast<std::uint64_t>(b);
   require(sum <= 255 * frame.size() && view.bytes.size() <= frame.size(), "bytes lie within their frame");

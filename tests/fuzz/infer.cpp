@@ -17,13 +17,12 @@ std::string post(const std::string& body, const std::string& fields = "") {
          fields + "\r\n" + body;
 }
 
-Input input_of(const std::string& text) { return {text.begin(), text.end()}; }
-
 void ask(const HttpRequest& request, const serve::Signature& signature) {
   try {
     auto asked =
         serve::read_infer(request.body(), request.header("inference-header-content-length"), signature);
     serve::match(asked, signature, "m");
+    mark_accepted();
     for (const serve::Value& value : asked.inputs) {
       auto count = serve::count_of(value.shape);
       require(count >= 0, "a shape that was accepted has elements");
@@ -47,6 +46,8 @@ void run(std::span<const std::uint8_t> input) {
   if (input.empty()) return;
   std::size_t piece = 1 + std::size_t{input[0]} * 4;
   std::string all(input.begin() + 1, input.end());
+  // A bare JSON body gets a matching Content-Length, so that mutations may change its size.
+  if (all.starts_with('{')) all = post(all);
   HttpParser parser({kMost, kMost});
   HttpRequest request;
   std::size_t begin = 0, end = std::min(piece, all.size());
@@ -75,7 +76,9 @@ std::vector<Input> seeds() {
       R"({"inputs":[{"name":"a","shape":[1,2],"datatype":"FP32","parameters":{"binary_data_size":8}},)"
       R"({"name":"b","shape":[1],"datatype":"BYTES","parameters":{"binary_data_size":5}}]})";
   std::string binary = head + std::string("\0\0\x80\x3f\0\0\0\x40\1\0\0\0x", 13);
-  return {input_of("\xff" + post(json) + post("{}")), input_of("\x01" + post(json)),
+  return {input_of("\xff" + post(json) + post("{}")),
+          input_of("\x01" + post(json)),
+          input_of("\xff" + json),
           input_of("\xff" +
                    post(binary, "Inference-Header-Content-Length: " + std::to_string(head.size()) + "\r\n")),
           input_of("\xff" + post("12345678", "Inference-Header-Content-Length: 0\r\n")),

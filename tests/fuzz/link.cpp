@@ -74,6 +74,7 @@ void play(Script script) {
       require(victim.begin_frame(8) == nullptr, "nothing is sent over a link that has ended");
     }
   }
+  if (!victim.closed()) mark_accepted();
   raw.publish();
   raw.vanish();
   // Whatever it was: with the peer gone the link ends, in a bounded number of turns.

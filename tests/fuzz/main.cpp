@@ -1,29 +1,47 @@
-// Runs a fuzz target on mutated inputs: `fuzz_NAME --runs N --seed S`, or on the files it is given. A run
-// that fails leaves its input in the file fuzz-NAME-SEED-RUN, or where --keep says, to be replayed.
+// Runs a fuzz target on mutated inputs, or on the files that it is given. `--runs N` limits the number of
+// inputs and `--seconds N` limits the CPU time. A failing input is saved as fuzz_NAME-SEED.input, or where
+// --keep says, so that it can be replayed.
 //
 // With clang's libFuzzer (-DTROUPE_LIBFUZZER=ON) the target is built without this file, and LLVM drives it.
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
+#include <charconv>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <fstream>
 #include <iterator>
+#include <optional>
 #include <random>
 #include <string>
 
+#include "tests/fuzz/mutate.h"
 #include "tests/fuzz/target.h"
+
+// The sanitizers abort after a report, so that the input is saved. An allocation of more than 3GiB is a
+// finding; the largest zstd window takes 2GiB.
+// NOLINTBEGIN(bugprone-reserved-identifier)
+extern "C" const char* __asan_default_options() { return "abort_on_error=1:max_allocation_size_mb=3072"; }
+extern "C" const char* __ubsan_default_options() { return "abort_on_error=1:print_stacktrace=1"; }
+// NOLINTEND(bugprone-reserved-identifier)
 
 namespace troupe::fuzz {
 namespace {
 
-constexpr std::size_t kLongest = 4096;
+constexpr int kSecondsPerInput = 20;
+constexpr std::size_t kMostDerived = 512;
 
 Input current;
 std::string keep;
+std::atomic<int> seconds_used = 0;
+std::atomic<int> input_started_at = 0;
+std::atomic<int> stop_signal = 0;
 
 // Whatever ends the process, its input is on disk.
 void save_input(int signal) {
@@ -34,60 +52,84 @@ void save_input(int signal) {
   ::raise(signal);
 }
 
-void mutate(Input& input, std::mt19937_64& random) {
-  static const std::uint8_t telling[] = {0, 1, 7, 8, 15, 16, 0x7f, 0x80, 0xf8, 0xff};
-  for (std::uint64_t i = 1 + random() % 8; i > 0; --i) {
-    std::size_t at = input.empty() ? 0 : random() % input.size();
-    auto place = input.begin() + static_cast<std::ptrdiff_t>(at);
-    switch (random() % 6) {
-      case 0:
-        if (!input.empty()) *place ^= static_cast<std::uint8_t>(1u << random() % 8);
-        break;
-      case 1:
-        if (!input.empty()) *place = telling[random() % std::size(telling)];
-        break;
-      case 2:
-        if (!input.empty()) *place = static_cast<std::uint8_t>(random());
-        break;
-      case 3:
-        input.insert(place, static_cast<std::uint8_t>(random()));
-        break;
-      case 4:
-        if (!input.empty())
-          input.erase(place, place + static_cast<std::ptrdiff_t>(
-                                         1 + random() % std::min<std::size_t>(16, input.size() - at)));
-        break;
-      default: {  // a part of it once more
-        Input part(place,
-                   input.begin() + static_cast<std::ptrdiff_t>(std::min(input.size(), at + random() % 32)));
-        input.insert(input.begin() + static_cast<std::ptrdiff_t>(input.empty() ? 0 : random() % input.size()),
-                     part.begin(), part.end());
-      }
-    }
-  }
-  if (input.size() > kLongest) input.resize(kLongest);
+void count_second(int) {
+  require(++seconds_used - input_started_at <= kSecondsPerInput, "an input takes at most 20 CPU seconds");
 }
 
-int run_all(std::uint64_t runs, std::uint64_t seed) {
-  auto pool = seeds();
+// The first signal ends the run after the current input, and the second ends it at once.
+void request_stop(int signal) {
+  stop_signal = signal;
+  ::signal(signal, SIG_DFL);
+}
+
+void handle_signals() {
+  for (int signal : {SIGINT, SIGTERM}) ::signal(signal, request_stop);
+  ::signal(SIGABRT, save_input);
+#ifndef __SANITIZE_ADDRESS__  // AddressSanitizer reports these signals with a backtrace, and then aborts.
+  for (int signal : {SIGSEGV, SIGBUS, SIGFPE, SIGILL}) ::signal(signal, save_input);
+#endif
+  ::signal(SIGPROF, count_second);
+  itimerval every_cpu_second{{1, 0}, {1, 0}};
+  ::setitimer(ITIMER_PROF, &every_cpu_second, nullptr);
+}
+
+void run_current() {
+  input_started_at = seconds_used.load();
+  run(current);
+}
+
+double cpu_seconds() { return static_cast<double>(std::clock()) / CLOCKS_PER_SEC; }
+
+// Runs the seeds and then mutations. Half of the mutations start from a seed, because inputs that are mutated
+// again and again soon fail the first check of a parser.
+int run_all(std::uint64_t most_runs, std::optional<std::uint64_t> seconds, std::uint64_t seed) {
+  const std::vector<Input> originals = seeds();
+  std::vector<Input> derived = originals;
   std::mt19937_64 random(seed);
-  for (std::uint64_t i = 0; i < runs; ++i) {
-    current = pool[random() % pool.size()];
-    // The seeds themselves first; then mutations, also of mutations.
-    if (i < pool.size())
-      current = pool[i];
+  auto pick = [&]() -> const Input& {
+    const auto& pool = random() % 2 ? originals : derived;
+    return pool[random() % pool.size()];
+  };
+  std::uint64_t runs = 0;
+  std::uint64_t accepted = 0;
+  for (; runs < most_runs && stop_signal == 0; ++runs) {
+    if (seconds && runs % 64 == 0 && cpu_seconds() >= static_cast<double>(*seconds)) break;
+    if (runs < originals.size()) {
+      current = originals[runs];
+    } else {
+      current = pick();
+      mutate(current, pick(), random);
+    }
+    run_current();
+    bool was_accepted = take_accepted();
+    accepted += was_accepted;
+    if (random() % (was_accepted ? 4 : 64) != 0) continue;
+    if (derived.size() < kMostDerived)
+      derived.push_back(current);
     else
-      mutate(current, random);
-    run(current);
-    if (random() % 64 == 0) pool[random() % pool.size()] = current;
+      derived[random() % derived.size()] = current;
   }
-  std::printf("fuzz: %llu runs, seed %llu: ok\n", static_cast<unsigned long long>(runs),
-              static_cast<unsigned long long>(seed));
+  std::printf("fuzz: %llu runs (%llu accepted) in %.1f CPU seconds, seed %llu: %s\n",
+              static_cast<unsigned long long>(runs), static_cast<unsigned long long>(accepted), cpu_seconds(),
+              static_cast<unsigned long long>(seed), stop_signal == 0 ? "ok" : "interrupted");
+  std::fflush(stdout);
+  if (stop_signal != 0) ::raise(stop_signal);
   return 0;
 }
 
+std::uint64_t number_of(const std::string& option, std::string_view text) {
+  std::uint64_t number = 0;
+  auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+  if (error == std::errc() && end == text.end()) return number;
+  std::fprintf(stderr, "fuzz: %s must be an integer >= 0, got '%s'\n", option.c_str(),
+               std::string(text).c_str());
+  std::exit(2);
+}
+
 int main(int argc, char** argv) {
-  std::uint64_t runs = 10'000, seed = 1;
+  std::optional<std::uint64_t> runs;
+  std::optional<std::uint64_t> seconds;
+  std::uint64_t seed = 1;
   std::vector<std::string> files;
   std::string name = argv[0];
   name = name.substr(name.rfind('/') + 1);
@@ -95,25 +137,32 @@ int main(int argc, char** argv) {
     std::string option = argv[i];
     bool more = i + 1 < argc;
     if (option == "--runs" && more)
-      runs = std::strtoull(argv[++i], nullptr, 10);
+      runs = number_of(option, argv[++i]);
+    else if (option == "--seconds" && more)
+      seconds = number_of(option, argv[++i]);
     else if (option == "--seed" && more)
-      seed = std::strtoull(argv[++i], nullptr, 10);
+      seed = number_of(option, argv[++i]);
     else if (option == "--keep" && more)
       keep = argv[++i];
     else if (option.rfind("--", 0) == 0) {
-      std::fprintf(stderr, "usage: %s [--runs N] [--seed S] [--keep FILE] [FILE...]\n", name.c_str());
+      std::fprintf(stderr, "usage: %s [--runs N] [--seconds N] [--seed S] [--keep FILE] [FILE...]\n",
+                   name.c_str());
       return 2;
     } else
       files.push_back(option);
   }
   if (keep.empty()) keep = name + "-" + std::to_string(seed) + ".input";
-  for (int signal : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) ::signal(signal, save_input);
+  handle_signals();
   for (const auto& file : files) {
     std::ifstream in(file, std::ios::binary);
+    if (!in) {
+      std::fprintf(stderr, "fuzz: cannot read %s: %s\n", file.c_str(), std::strerror(errno));
+      return 2;
+    }
     current.assign(std::istreambuf_iterator<char>(in), {});
-    run(current);
+    run_current();
   }
-  return files.empty() ? run_all(runs, seed) : 0;
+  return files.empty() ? run_all(runs.value_or(seconds ? UINT64_MAX : 10'000), seconds, seed) : 0;
 }
 
 }  // namespace

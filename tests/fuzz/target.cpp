@@ -2,8 +2,18 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <utility>
 
 namespace troupe::fuzz {
+namespace {
+
+bool accepted = false;
+
+}  // namespace
+
+void mark_accepted() { accepted = true; }
+
+bool take_accepted() { return std::exchange(accepted, false); }
 
 void require(bool holds, const char* rule) {
   if (holds) return;

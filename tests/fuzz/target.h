@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <string_view>
 #include <vector>
 
 namespace troupe::fuzz {
@@ -43,5 +44,15 @@ class Script {
 
 // Aborts with `rule` when it does not hold.
 void require(bool holds, const char* rule);
+
+// Tells the driver that the parser accepted the current input, which makes it a good base for more mutations.
+void mark_accepted();
+// Returns whether mark_accepted() was called since the last call of this function.
+bool take_accepted();
+
+inline Input input_of(std::string_view text) { return {text.begin(), text.end()}; }
+inline std::string_view text_of(std::span<const std::uint8_t> input) {
+  return {reinterpret_cast<const char*>(input.data()), input.size()};
+}
 
 }  // namespace troupe::fuzz
