@@ -1,0 +1,150 @@
+// The OpenAI API. The first line of an input is the body of a request. The other lines are what comes back:
+// the chunks of a model, or the events or the error of an engine.
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <string>
+
+#include "actors/serve/openai/completion.h"
+#include "actors/serve/openai/embeddings.h"
+#include "actors/serve/openai/errors.h"
+#include "actors/serve/openai/event_relay.h"
+#include "actors/serve/openai/json_object.h"
+#include "actors/serve/openai/request.h"
+#include "core/http/message.h"
+#include "tests/fuzz/target.h"
+
+namespace troupe::fuzz {
+namespace {
+
+using Json = nlohmann::json;
+using serve::ApiError;
+using serve::ApiRoute;
+
+std::string_view take_line(std::string_view& text) {
+  std::string_view line = text.substr(0, text.find('\n'));
+  text.remove_prefix(std::min(line.size() + 1, text.size()));
+  return line;
+}
+
+void check_error(const ApiError& error, int least_status, int most_status) {
+  require(error.status >= least_status && error.status <= most_status, "the status names the side at fault");
+  require(Json::accept(error.to_json()), "an error is valid JSON");
+}
+
+void check_events(std::string_view events) {
+  while (!events.empty()) {
+    std::string_view line = take_line(events);
+    require(line.empty() || (line.starts_with("data: ") && Json::accept(line.substr(6))),
+            "an event is valid JSON");
+  }
+}
+
+// The gateway replaces the model's name before it passes a request to an engine.
+void rename_model(const std::string& body) {
+  std::optional<serve::JsonObject> object = serve::JsonObject::parse(body);
+  require(object.has_value(), "the fields of an accepted request can be edited");
+  if (!object) return;
+  object->set("model", R"("renamed")");
+  Json expected = Json::parse(body);
+  expected["model"] = "renamed";
+  require(Json::parse(object->dump()) == expected, "an edit changes only its field");
+}
+
+void complete(const serve::ApiRequest& request, const std::string& body, std::string_view chunks) {
+  serve::Completion completion(request, body, "id", 1);
+  require(Json::accept(completion.model_request()), "the model receives valid JSON");
+  try {
+    while (chunks.starts_with('{')) check_events(completion.add(std::string(take_line(chunks))));
+  } catch (const ApiError& error) {
+    check_error(error, 500, 500);
+    return;
+  }
+  std::string last = completion.finish();
+  if (request.is_stream)
+    check_events(last);
+  else
+    require(Json::accept(last), "a completion is valid JSON");
+}
+
+void embed(const serve::ApiRequest& request, const std::string& body) {
+  static const serve::Signature signature{
+      {{"text", "BYTES", {-1}}}, {{"embedding", "FP32", {-1, 2}}}, true, true};
+  serve::EmbeddingRequest asked = serve::read_embedding_request(body, signature);
+  require(asked.texts > 0 && asked.texts == std::ssize(asked.inputs[0].texts), "the texts are counted");
+  serve::Values outputs{{"embedding", {asked.texts, 2}, Tensor::zeros(DType::f32, {asked.texts, 2}), {}}};
+  Json response = Json::parse(serve::write_embeddings(asked, outputs, request.model).body);
+  require(std::ssize(response.at("data")) == asked.texts, "each text has an embedding");
+}
+
+void answer(ApiRoute route, const std::string& body, std::string_view chunks) {
+  try {
+    serve::ApiRequest request = serve::read_api_request(route, body);
+    mark_accepted();
+    rename_model(body);
+    if (route == ApiRoute::embedding)
+      embed(request, body);
+    else
+      complete(request, body, chunks);
+  } catch (const ApiError& error) {
+    check_error(error, 400, 499);
+  }
+}
+
+std::string relay_in_pieces(std::string_view events, std::size_t piece) {
+  serve::EventRelay relay("model", events.size() % 2 == 0);
+  std::string output;
+  for (std::size_t at = 0; at < events.size(); at += piece) {
+    relay.feed(events.substr(at, piece));
+    output += relay.take();
+  }
+  if (const std::optional<ApiError>& error = relay.error()) check_error(*error, 400, 599);
+  return output;
+}
+
+}  // namespace
+
+void run(std::span<const std::uint8_t> input) {
+  std::string_view rest = text_of(input);
+  std::string body(take_line(rest));
+  body.reserve(body.size() + kHttpPadding);
+  for (ApiRoute route : {ApiRoute::chat, ApiRoute::completion, ApiRoute::embedding})
+    answer(route, body, rest);
+  require(relay_in_pieces(rest, rest.size()) == relay_in_pieces(rest, 1 + input.size() % 16),
+          "the relayed events do not depend on how they arrive");
+  check_error(serve::read_engine_error(500, rest), 400, 599);
+}
+
+std::vector<Input> seeds() {
+  return {
+      input_of(
+          R"({"model":"m","messages":[{"role":"system","content":"Be brief.\n"},{"role":"user","content":[{"type":"text","text":"caf\u00e9 \ud83d\ude00"}]}],"stream":true,"stream_options":{"include_usage":true},"stop":["END","é!"],"max_tokens":3}
+{"text_output":"Hello E"}
+{"text_output":"Né","score":0.5}
+{"text_output":"END","finish_reason":"stop","usage":{"prompt_tokens":4,"completion_tokens":3}})"),
+      input_of(
+          R"({"model":"m","messages":[{"role":"user","content":null}],"tools":[{"type":"function"}],"n":1,"max_completion_tokens":9}
+{"tool_calls":[{"index":0,"id":"c","function":{"name":"f","arguments":"{\"a\""}}]}
+{"tool_calls":[{"index":0,"function":{"arguments":":1}"}},{"function":{"name":"g"}}]})"),
+      input_of(R"({ "model" : "m", "prompt" : ["a\\"], "stop" : "b", "temperature" : 1.5e-1, "seed" : -7 }
+: ping
+
+data: {"choices":[{"delta":{"role":"assistant","content":""}}]}
+
+event: chunk
+data: {"model":"x","choices":[{"delta":{"content":"a"},"finish_reason":"stop"}]}
+
+data: {"choices":[],"usage":{"prompt_tokens":1,"completion_tokens":2,"prompt_tokens_details":{"cached_tokens":1}}}
+
+data: [DONE]
+
+)"),
+      input_of(R"({"model":"m","input":["a","b"],"encoding_format":"base64","dimensions":2,"truncation":true}
+{"error":{"message":"Jinja Exception","type":"exceed_context_size_error","param":"p","code":500}})"),
+      input_of(R"({"model":"m","input":"a","prompt":"b","encoding_format":"float"}
+data: {"object":"error","detail":[{"msg":"bad"}],"code":422}
+
+error: {"message":"late"}
+)")};
+}
+
+}  // namespace troupe::fuzz
