@@ -112,6 +112,7 @@ engine: {command: [bin/serve, "--port=${port}"], args: ["${model}"], health: /re
 adapters: [sql, support@2]
 gpus: 0.5
 )"),
+          input_of("{a: +NaN, b: +NaN, c: +NaN, d: +NaN, e: +NaN, f: +NaN}"),  // One key for each type.
           input_of("model: m\nname: a/b\n"),
           input_of("model: m\nadapters: [a/b]\n"),
           input_of(R"(env: {A: b}

@@ -31,6 +31,7 @@ std::size_t distance(const std::string& a, const std::string& b) {
 
 template <class T>
 std::optional<T> whole(const std::string& text) {
+  if (text.starts_with("+-")) return {};
   const char* from = text.c_str() + (text[0] == '+' ? 1 : 0);
   const char* end = text.c_str() + text.size();
   T out{};
@@ -86,7 +87,8 @@ Value to_value(const YamlNode& node) {
   if (auto number = whole<std::int64_t>(digits)) return *number;
   if (text == ".inf" || text == "+.inf") return HUGE_VAL;
   if (text == "-.inf") return -HUGE_VAL;
-  bool is_word = text.empty() || std::isalpha(static_cast<unsigned char>(text[text[0] == '-' ? 1 : 0])) != 0;
+  std::size_t first = text.find_first_not_of("+-");
+  bool is_word = first == text.npos || std::isalpha(static_cast<unsigned char>(text[first])) != 0;
   if (auto number = is_word ? std::optional<double>() : whole<double>(digits)) return *number;
   return text;
 }
