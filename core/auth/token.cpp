@@ -63,6 +63,7 @@ Result<Token> Token::random() {
 }
 
 Result<Token> Token::parse(std::string_view hex) {
+  if (hex.starts_with("\xEF\xBB\xBF")) hex.remove_prefix(3);  // A byte order mark.
   hex = trimmed(hex);
   Token token;
   if (std::size_t end = hex.rfind(kClaimSeparator); end != hex.npos && Claim::parse(hex.substr(0, end))) {
@@ -119,8 +120,8 @@ Result<Token> load_token(const std::string& path) {
     return bad_file(path, "belongs to another user; remove it and copy the token again");
   }
   if ((status.st_mode & 077) != 0) {
-    return bad_file(path, fmt::format("is accessible to other users; remove it and restart the cluster to "
-                                      "get a new token, or run: chmod 600 {}",
+    return bad_file(path, fmt::format("is accessible to other users; run `chmod 600 {}`, and replace the "
+                                      "token if others may have read it",
                                       path));
   }
   char text[256];

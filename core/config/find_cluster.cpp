@@ -30,6 +30,10 @@ Result<Named> named_cluster(const std::optional<std::string>& head) {
   if (!folder) return folder.error();
   auto file = read_cluster_file(*folder);
   if (!file && file.error().kind == ErrorKind::not_found) {
+    // A user's program must not fall back to a local cluster on the login machine.
+    if (auto token = cluster_token(false); token && !token->claim().empty())
+      return Error(ErrorKind::unauthenticated,
+                   "no cluster: with a user's token, set TROUPE_HEAD to the address of the head");
     return Error(ErrorKind::not_found, std::string("no cluster: ") + kStart);
   }
   if (!file) return file.error();
@@ -71,9 +75,10 @@ Result<Token> cluster_token(bool create) {
   std::string path = *folder + "/token";
   auto token = create ? load_or_create_token(path) : load_token(path);
   if (!token && token.error().kind == ErrorKind::not_found) {
-    return Error(
-        ErrorKind::unauthenticated,
-        "no token: copy the file " + path + " from the head's machine, or set TROUPE_TOKEN to its content");
+    return Error(ErrorKind::unauthenticated,
+                 "no token: copy the file " + path +
+                     " from the head's machine, or set TROUPE_TOKEN to its content; on a shared cluster, ask "
+                     "an administrator for a token from `troupe user add`");
   }
   return token;
 }

@@ -6,4 +6,4 @@ scrape_configs:
     static_configs:
       - targets: ["127.0.0.1:9300"]
     authorization:
-      credentials_file: /etc/prometheus/troupe.token  # a copy of ~/.troupe/token that only Prometheus can read
+      credentials_file: /etc/prometheus/troupe.token  # from `troupe user add prometheus --role viewer`

@@ -49,13 +49,19 @@ Result<std::string> admit_to_queue(const QueueTree& tree, const Caller& caller, 
   std::string name = requested;
   if (name.empty()) {
     std::vector<std::string> own = leaf_queues(tree, caller.user, Membership::member);
+    if (own.empty() && !caller.is_administrator() &&
+        membership_of(tree, kDefaultQueue, caller.user) == Membership::excluded)
+      own = leaf_queues(tree, caller.user, Membership::open);
     name = own.empty() ? kDefaultQueue : own.front();
   }
   if (caller.is_administrator()) return name;
   if (membership_of(tree, name, caller.user) == Membership::excluded) {
+    const Queue* refused = find_queue(tree, name);
+    bool has_parent = refused != nullptr && !refused->parent.empty();
     std::vector<std::string> usable = leaf_queues(tree, caller.user, Membership::open);
     return Error(ErrorKind::unauthenticated,
-                 fmt::format("{} is not a member of queue {}; {}", caller.user, name,
+                 fmt::format("{} is not a member of queue {}{}; {}", caller.user, name,
+                             has_parent ? " or of a queue above it" : "",
                              usable.empty() ? "ask an administrator for a queue"
                                             : fmt::format("available queues: {}", fmt::join(usable, ", "))));
   }

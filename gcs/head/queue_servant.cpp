@@ -1,4 +1,7 @@
 // Queues, and nodes that are to be empty, as operators see them.
+#include <fmt/format.h>
+
+#include "core/control/kj_error.h"
 #include "gcs/head/cancellation.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/wire.h"
@@ -92,7 +95,18 @@ kj::Promise<void> AdminServant::setQueues(SetQueuesContext context) {
   QueueTree tree = read_queues(params.getQueues(), params.getHalfLifeMs());
   auto make = [&](RequestId request) { return SetQueues{request, tree}; };
   std::string names;
-  for (const Queue& queue : tree.queues) names += (names.empty() ? "" : ", ") + queue.name;
+  for (const Queue& queue : tree.queues) {
+    names += (names.empty() ? "" : ", ") + queue.name;
+    if (!queue.members) continue;
+    names += fmt::format(" (members: {})", fmt::join(*queue.members, " "));
+    for (const std::string& member : *queue.members) {
+      if (head().access().users().find(member) != nullptr) continue;
+      return kj_exception(
+          Error(ErrorKind::not_found,
+                fmt::format("the members of queue {} must be users, got {}; see `troupe user list`",
+                            queue.name, member)));
+    }
+  }
   return head().ask(make).then([this, names](kj::Own<Answer>&&) { audit("set queues", "cluster", names); });
 }
 

@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <map>
+
 #include "core/control/kj_error.h"
 #include "gcs/access/queue_access.h"
 #include "gcs/head/permissions.h"
@@ -14,6 +16,18 @@ std::string explain_ownership(const std::string& target, const std::string& owne
   if (needed == Access::own) return why;
   return why + (needed == Access::call ? ", who has not shared its actors with you"
                                        : ", who has not shared it with you");
+}
+
+// A denied request has the same name in the audit log as a successful one.
+std::string action_of_request(const std::string& request) {
+  static const std::map<std::string, std::string> actions = {
+      {"submitJob", "submit"},         {"stopJobs", "stop"},          {"holdJobs", "hold"},
+      {"releaseJobs", "release"},      {"execInJob", "exec"},         {"openJob", "run"},
+      {"setQueues", "set queues"},     {"shutdown", "shut down"},     {"leave", "shut down"},
+      {"addUser", "add user"},         {"updateUser", "update user"}, {"revokeUser", "revoke user"},
+      {"rotateToken", "rotate token"}, {"readJobLog", "logs"}};
+  auto found = actions.find(request);
+  return found != actions.end() ? found->second : request;
 }
 
 }  // namespace
@@ -40,7 +54,7 @@ void Servant::authorize(std::uint64_t interface, std::uint16_t method) {
 }
 
 Error Servant::denial(const std::string& target, const std::string& why) const {
-  head().access().audit(caller_, {request_, target, why, true});
+  head().access().audit(caller_, {action_of_request(request_), target, why, true});
   return {ErrorKind::unauthenticated, "permission denied: " + why};
 }
 
@@ -85,7 +99,7 @@ std::string Servant::admit_to_queue(const std::string& requested, std::int32_t p
   const std::optional<QueueTree>& queues = head().core().queues();
   if (caller_.has_cluster_token()) return requested.empty() ? kDefaultQueue : requested;
   auto queue = gcs::admit_to_queue(queues ? *queues : no_queues, caller_, requested, priority);
-  if (!queue) deny("queue " + requested, queue.error().message);
+  if (!queue) deny("queue " + (requested.empty() ? kDefaultQueue : requested), queue.error().message);
   return *queue;
 }
 

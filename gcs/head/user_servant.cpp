@@ -130,7 +130,8 @@ kj::Promise<void> AdminServant::revokeUser(RevokeUserContext context) {
     done.add(head().ask(end).ignoreResult());
   }
   auto stop = [&](RequestId request) {
-    return ChangeJobs{request, ChangeJobs::Change::stop, {.owner = user.name}, caller().name()};
+    return ChangeJobs{
+        request, ChangeJobs::Change::stop, {.owner = user.name}, caller().name() + ", who revoked its user"};
   };
   done.add(head().ask(stop).then([context, stopped](kj::Own<Answer>&& answer) mutable {
     for (JobId id : std::get<JobsChanged>(*answer).jobs) stopped.push_back(id);

@@ -145,6 +145,10 @@ class Accounts(Lab):
         status = Path("/proc", (self.homes["bob"] / "pid").read_text().strip(), "cmdline")
         self.soon(lambda: subprocess.run(["grep", "-qs", "sleep", status], check=False).returncode != 0)
 
+    def test_a_private_users_directory_is_reported(self):
+        self.node("--name", "shut", "--users-dir", self.homes["alice"] / "users")
+        self.assertIn(f"cannot enter {self.homes['alice']};", self.done("troupe", "status"))
+
     def test_a_node_without_root_is_reported(self):
         become = ["setpriv", "--reuid", "bob", "--regid", "bob", "--init-groups"]
         node = self.start(*become, self.troupe, "node", "--name", "weak", "--object-memory", "16MiB", TROUPE_HOME=str(self.homes["bob"] / "node"))

@@ -92,7 +92,10 @@ class Certificates(Lab):
 
     def test_a_certificate_of_another_authority_is_refused(self):
         self.start_cluster(*self.certificate("head", "ours"), nodes=())
-        self.assertIn("certificate", self.done("troupe", "node", *self.certificate("stranger", "theirs"), status=1))
+        stranger = self.certificate("stranger", "theirs")
+        self.assertIn("--tls-cert must be", self.done("troupe", "node", *stranger, status=1))
+        (self.folder / "both.pem").write_text((self.folder / "ours.pem").read_text() + (self.folder / "theirs.pem").read_text())
+        self.assertIn("certificate", self.done("troupe", "node", *stranger[:-1], "both.pem", status=1))
         self.assertIn("certificate", self.done("troupe", "node", status=1))
         self.assertIn("certificate", self.done("troupe", "status", status=1, TROUPE_TLS_CA=str(self.folder / "theirs.pem")))
         self.node(*self.certificate("node", "ours"))

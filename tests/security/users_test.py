@@ -32,7 +32,7 @@ class Users(Lab):
         self.assertIn("by alice", self.done("troupe", "job", "status", job))
         actions = [(entry["user"], entry["action"], entry.get("denied", False)) for entry in self.audit_entries() if entry["target"] == f"job {job}"]
         self.assertEqual([action for action in actions if not action[2]], [("alice", "submit", False), ("alice", "stop", False)])
-        self.assertIn(("bob", "stopJobs", True), actions)
+        self.assertIn(("bob", "stop", True), actions)
 
     def test_the_token_and_not_a_variable_names_the_user(self):
         output = self.run_as("bob", "troupe", "job", "submit", "--wait", "--", "sh", "-c", "echo I am $TROUPE_USER", TROUPE_USER="alice")
@@ -119,6 +119,25 @@ class Users(Lab):
         self.assertIn("students", self.run_as("bob", *submit, "--cpus", "2", "true", status=1))
         self.assertEqual(self.job(self.submit("bob", "true"))["queue"], "students")
         self.submit("alice", "true", "--priority", "5")
+
+    def test_a_user_without_a_queue_gets_an_open_one(self):
+        (self.folder / "queues.yaml").write_text("queues:\n  research: {members: [alcie]}\n  open: {}\n")
+        self.assertIn("must be users, got alcie", self.done("troupe", "queue", "set", "queues.yaml", status=1))
+        (self.folder / "queues.yaml").write_text("queues:\n  research: {members: [alice]}\n  open: {}\n")
+        self.assertRegex(self.done("troupe", "queue", "set", "queues.yaml"), r"research +0 +alice")
+        self.assertEqual(self.job(self.submit("bob", "true"))["queue"], "open")
+
+    def test_mistakes_are_explained(self):
+        for account in ("61505:", "4294967295", "root", "a/b"):
+            self.assertIn("--account", self.done("troupe", "user", "add", "carol", "--account", account, status=1))
+        self.run_as("alice", "troupe", "user", "share", "everyone")
+        self.run_as("alice", "troupe", "user", "share", "bob")
+        self.assertIn("still has access", self.run_as("alice", "troupe", "user", "unshare", "bob"))
+        for command in (("troupe", "run", "hello"), ("hello",)):
+            process = self.start_as("alice", *command, TROUPE_HEAD="", TROUPE_HOME=str(self.folder / "elsewhere"))
+            self.says(process, "set TROUPE_HEAD")
+        self.tokens["alice"] = "\ufeff" + self.tokens["alice"] + "\r\n"
+        self.assertIn("alice", self.run_as("alice", "troupe", "user", "whoami"))
 
     def test_users_take_turns_in_a_queue(self):
         whole_node = ("--node", "a", "--cpus", "16")

@@ -203,6 +203,20 @@ void add_discovered_labels(const Options& options, NodeAgent::Options& to) {
   }
 }
 
+std::string describe_unreachable_directory(const std::filesystem::path& directory) {
+  namespace fs = std::filesystem;
+  for (fs::path at = directory; at.has_relative_path(); at = at.parent_path()) {
+    std::error_code absent;
+    fs::file_status status = fs::status(at, absent);
+    if (!absent &&
+        (status.permissions() & (fs::perms::others_exec | fs::perms::group_exec)) == fs::perms::none)
+      return fmt::format(
+          "users' jobs cannot start, because their accounts cannot enter {}; change --users-dir",
+          at.string());
+  }
+  return "";
+}
+
 void set_user_options(const Options& options, NodeAgent::Options& to) {
   to.isolation_problem = describe_isolation_problem();
   if (!options.users_directory.empty())
@@ -211,6 +225,8 @@ void set_user_options(const Options& options, NodeAgent::Options& to) {
     to.users_directory = "/var/lib/troupe-users";
   else if (options.state.empty())
     to.users_directory = *home() + "/users";
+  std::string unreachable = ::geteuid() == 0 ? describe_unreachable_directory(to.users_directory) : "";
+  if (!unreachable.empty()) to.isolation_problem = unreachable;
 }
 
 int node(Options options) {

@@ -50,14 +50,15 @@ std::optional<Cluster> current_cluster(const Options& options) {
   const char* named = std::getenv("TROUPE_HEAD");
   bool on_purpose = options.head || (named != nullptr && *named != 0);
   auto found = find_cluster(options.head);
-  if (!found && !on_purpose) return {};
+  auto token = cluster_token(false);
+  bool is_user = token && !token->claim().empty();
+  if (!found && !on_purpose && !is_user) return {};
   if (!found) throw Failed(found.error());
   try {
     HeadClient client(options.head);
     client.wait(client.admin().statusRequest().send());
-  } catch (const HeadFailed& failure) {
-    bool is_refused_user = failure.kind == ErrorKind::unauthenticated && !found->token.claim().empty();
-    if (on_purpose || is_refused_user) throw;
+  } catch (const HeadFailed&) {
+    if (on_purpose || is_user) throw;
     return {};
   }
   if (options.nodes_given || options.resources.given()) {

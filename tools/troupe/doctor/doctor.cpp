@@ -60,7 +60,8 @@ void print_results_as_json(const std::vector<CheckedPlace>& places) {
 }
 
 constexpr const char* kIsolationFix =
-    "run `troupe node` as root, with writable cgroups for cpu, memory and devices";
+    "run `troupe node` as root, with writable cgroups for cpu, memory and devices, and a --users-dir that "
+    "all accounts can reach";
 
 // It matters only to a cluster that has users.
 CheckResult check_machine_isolation() {

@@ -111,7 +111,8 @@ Run add_control(CLI::App& app, int (*action)(JobSession&, const JobFilter&, bool
       ->check(not_empty);
   add_value(app, options->filter.queue, {"--queue", "NAME", "select jobs by queue", "any queue"})
       ->check(not_empty);
-  app.add_flag("--all", options->all, "select all unfinished jobs, including those of other users");
+  app.add_flag("--all", options->all,
+               "select all your unfinished jobs; for administrators, those of all users");
   std::string path = command_path(app);
   set_help(app, {.notes = {"A job must match all of JOB, --name, --user and --queue that are given."},
                  .examples = {path + " 7 8 9", path + " --user ada --name train"}});

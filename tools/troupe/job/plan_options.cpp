@@ -77,7 +77,8 @@ void add_allocation_options(CLI::App& app, PlanOptions& options) {
       {"--topology-wait", "DURATION",
        "time for which the job, once it is next in line, waits for the placement of --prefer-topology",
        "0s"});
-  add_value(app, plan.queue, {"--queue", "NAME", "queue to submit to", "the queue named default"});
+  add_value(app, plan.queue,
+            {"--queue", "NAME", "queue to submit to", "your first queue, or the queue named default"});
   add_integer(app, plan.priority, {"--priority", "N", "priority within the queue; higher values run first"},
               INT32_MIN, INT32_MAX);
   add_duration(app, plan.time_limit,

@@ -108,6 +108,7 @@ void read_access(const Section& section, gcs::Queue& queue) {
   for (const settings::YamlNode& member : members.items) {
     if (auto valid = check_user_name(member.text); !valid)
       section.fail("members: " + valid.error().message, member);
+    if (member.text == "everyone") section.fail("members: to admit everyone, leave out this key", member);
     names.push_back(member.text);
   }
 }

@@ -30,6 +30,21 @@ std::string time_limit_cell(std::int64_t milliseconds) {
   return milliseconds == 0 ? "-" : text::format_duration(static_cast<double>(milliseconds) / 1000);
 }
 
+// Returns an empty string if no queue restricts or favors any user.
+std::string show_queue_access(wire::Admin::QueuesResults::Reader from) {
+  Table table({"QUEUE", "MAX PRIORITY", "MEMBERS"});
+  bool has_rules = false;
+  for (auto view : from.getQueues()) {
+    auto queue = view.getQueue();
+    std::string members;
+    for (auto name : queue.getMembers()) members += (members.empty() ? "" : ", ") + std::string(name.cStr());
+    if (members.empty()) members = queue.hasMembers() ? "(nobody)" : "-";
+    has_rules = has_rules || queue.hasMembers() || queue.getMaxPriority() != 0;
+    table.add({queue.getName().cStr(), std::to_string(queue.getMaxPriority()), members});
+  }
+  return has_rules ? "\n" + table.text() : "";
+}
+
 }  // namespace
 
 std::string show_queues(wire::Admin::QueuesResults::Reader from, std::size_t waiting_jobs,
@@ -58,7 +73,7 @@ std::string show_queues(wire::Admin::QueuesResults::Reader from, std::size_t wai
                  spec.getQueue().cStr(), std::to_string(spec.getPriority()),
                  show_age(gang.getSubmittedUnix()), gang.getState().getWaiting().cStr()});
   }
-  std::string out = queues.text() + (gangs > 0 ? "\n" + waiting.text() : "");
+  std::string out = queues.text() + show_queue_access(from) + (gangs > 0 ? "\n" + waiting.text() : "");
   std::size_t shown = std::min(gangs, max_rows);
   std::size_t total = gangs - gangs_of_jobs + std::max(gangs_of_jobs, waiting_jobs);
   if (total > shown)

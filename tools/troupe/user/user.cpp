@@ -1,6 +1,7 @@
 // troupe user add, list, whoami, update, rotate, revoke, share, unshare
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "gcs/head/user_wire.h"
@@ -131,6 +132,15 @@ int revoke_user(const UserOptions& options) {
   return kOk;
 }
 
+// Returns whether the user still has access through one of the caller's other shares.
+bool keeps_access(HeadClient& client, const UserOptions& options) {
+  auto answer = ask_about_users(client, users_admin(client).whoAmIRequest());
+  return std::ranges::any_of(gcs::read(answer.getUser()).shares, [&](const gcs::Share& share) {
+    return (share.user == options.name || share.user == gcs::kEveryone) &&
+           (!options.job || !share.job || share.job.value == *options.job);
+  });
+}
+
 int change_share(const UserOptions& options, bool removes) {
   HeadClient client(options.head);
   auto request = users_admin(client).shareRequest();
@@ -142,6 +152,9 @@ int change_share(const UserOptions& options, bool removes) {
   ask_about_users(client, kj::mv(request));
   fmt::print("{} {} with {}\n", removes ? "stopped sharing" : "shared",
              options.job ? fmt::format("job {}", *options.job) : "all your jobs", options.name);
+  if (removes && keeps_access(client, options))
+    fmt::print(stderr, "warning: {} still has access through another share; see `troupe user list`\n",
+               options.name);
   return kOk;
 }
 
@@ -201,10 +214,12 @@ Run add_user_rotate(CLI::App& app) {
   add_duration(app, options->grace,
                {"--grace-period", "DURATION", "time for which the old token stays valid", "0s"},
                {.max = std::chrono::days(90)});
-  set_help(app,
-           {.notes = {"Batch jobs and detached actors keep running. Programs that use the old token fail.",
-                      "This also restores a revoked user."},
-            .examples = {"troupe user rotate alice --grace-period 24h"}});
+  set_help(
+      app,
+      {.notes =
+           {"Batch jobs and detached actors keep running. Programs and shells that use the old token fail.",
+            "This also restores a revoked user."},
+       .examples = {"troupe user rotate alice --grace-period 24h"}});
   return [options] { return rotate_token(*options); };
 }
 
