@@ -27,9 +27,8 @@ Result<void> make_account_directory(const std::string& users, const std::string&
   struct stat info {};
   if (::stat(users.c_str(), &info) != 0) return system_error(errno, "cannot create the directory " + users);
   if (info.st_uid != 0 || (info.st_mode & 022) != 0)
-    return Error(
-        ErrorKind::invalid_argument,
-        fmt::format("--users-dir must belong to root and be writable only by root, got {}", users));
+    return Error(ErrorKind::invalid_argument,
+                 fmt::format("--users-dir must belong to root and be writable only by root, got {}", users));
   if ((::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) ||
       ::lchown(path.c_str(), account.uid, account.gid) != 0)
     return system_error(errno, "cannot create the directory " + path);
