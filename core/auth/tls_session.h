@@ -1,6 +1,6 @@
 // TLS on a connected socket, with the calling conventions of recv() and sendmsg().
 //
-// Owner: whoever owns the socket, which must stay open while the session is used. Thread: one at a time.
+// The socket must stay open while the session is used. Only one thread at a time may use the session.
 #pragma once
 
 #include <sys/types.h>

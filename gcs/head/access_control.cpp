@@ -12,7 +12,7 @@ namespace troupe::gcs {
 
 namespace {
 
-// A program in a batch job is a job of its own. Its word suffices, because only its owner's shares apply.
+// A program in a batch job is a separate job. A forged variable could apply only the same owner's shares.
 JobId enclosing_batch_job(const ControlStore& core, JobId program) {
   constexpr std::string_view kVariable = "TROUPE_JOB=";
   const JobRecord* job = core.job(program);

@@ -100,7 +100,7 @@ kj::Promise<void> AdminServant::rotateToken(RotateTokenContext context) {
   Time grace = std::clamp<Time>(context.getParams().getGraceMs(), 0, kMaxTokenGrace);
   if (!caller().is_administrator() && name != caller().user)
     deny("user " + name, "replacing another user's token requires the role administrator");
-  // Whoever has a replaced token must not be able to outlast its grace period.
+  // A replaced token must not create a token that outlasts its grace period.
   if (!caller().has_cluster_token() && !claim().ends_with(find_user(caller().user).serial))
     deny("user " + name, "a token that was replaced cannot create another");
   User user = find_user(name);

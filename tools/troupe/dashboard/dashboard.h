@@ -1,5 +1,5 @@
 // The cluster to look at, in a browser: served to those whom `troupe dashboard` lets in, and /metrics to
-// whoever shows a token. The head checks each request with the rights of the visitor.
+// clients with a token. The head checks each request with the rights of the visitor.
 //
 // Owner: the head's command. Thread: its server's, and the watcher's.
 #pragma once
