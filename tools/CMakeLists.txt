@@ -18,7 +18,7 @@ target_link_libraries(troupe PRIVATE troupe_finetune troupe_workflow troupe_data
 target_include_directories(troupe SYSTEM PRIVATE ${CLI11_INCLUDE} ${NLOHMANN_INCLUDE})
 target_compile_options(troupe PRIVATE -Wno-array-bounds)  # g++ 12, of KJ's lambdas without members
 troupe_precompile(troupe <CLI/CLI.hpp> <nlohmann/json.hpp> <capnp/rpc-twoparty.h> <kj/async-io.h>)
-troupe_batches(troupe)
+troupe_batches(troupe ALONE "/main\\.cpp$")  # The fuzz targets link the other objects.
 if(TROUPE_EXAMPLES OR TROUPE_TESTS)
   add_subdirectory(bench)
 endif()

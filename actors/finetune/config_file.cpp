@@ -77,8 +77,10 @@ std::vector<std::string> paths_of(const Section& section, const char* key) {
     paths.push_back(resolve_path(section, item));
     bool is_plain =
         item.text.find_first_of("*?[{") == std::string::npos && item.text.find("://") == std::string::npos;
-    if (is_plain && !fs::exists(paths.back()))
-      section.fail(fmt::format("{}: {} does not exist", key, paths.back()), item);
+    std::error_code error;
+    if (!is_plain || fs::exists(paths.back(), error)) continue;
+    if (error) section.fail(fmt::format("{}: cannot read {}: {}", key, paths.back(), error.message()), item);
+    section.fail(fmt::format("{}: {} does not exist", key, paths.back()), item);
   }
   return paths;
 }
@@ -229,9 +231,10 @@ void read_locations(const Section& top, Config& config) {
   config.model = top.text("model");
   if (!config.model.empty()) {
     fs::path path = resolve_path(top, top.node("model"));
-    if (fs::is_regular_file(path) && config.model.find('/') != std::string::npos)
+    std::error_code unreadable;
+    if (fs::is_regular_file(path, unreadable) && config.model.find('/') != std::string::npos)
       top.fail(fmt::format("model must be a directory, got the file {}", path.string()), top.node("model"));
-    if (fs::is_directory(path) || config.model.find_first_of("./~") == 0) config.model = path;
+    if (fs::is_directory(path, unreadable) || config.model.find_first_of("./~") == 0) config.model = path;
   }
   config.revision = top.text("revision");
   if (!top.text("output").empty()) config.output = resolve_path(top, top.node("output"));

@@ -15,6 +15,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
+#include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <optional>
@@ -47,7 +48,7 @@ std::atomic<int> stop_signal = 0;
 void save_input(int signal) {
   int fd = ::open(keep.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0600);
   bool saved = fd >= 0 && ::write(fd, current.data(), current.size()) >= 0;
-  std::fprintf(stderr, "fuzz: failed; input %s%s\n", saved ? "kept in " : "lost, no file ", keep.c_str());
+  ::dprintf(STDERR_FILENO, "fuzz: failed; input %s%s\n", saved ? "kept in " : "lost, no file ", keep.c_str());
   ::signal(signal, SIG_DFL);
   ::raise(signal);
 }
@@ -152,6 +153,7 @@ int main(int argc, char** argv) {
       files.push_back(option);
   }
   if (keep.empty()) keep = name + "-" + std::to_string(seed) + ".input";
+  keep = std::filesystem::absolute(keep);  // A target may change the current directory.
   handle_signals();
   for (const auto& file : files) {
     std::ifstream in(file, std::ios::binary);

@@ -17,7 +17,7 @@ bool take_accepted() { return std::exchange(accepted, false); }
 
 void require(bool holds, const char* rule) {
   if (holds) return;
-  std::fprintf(stderr, "fuzz: broken rule: %s\n", rule);
+  ::dprintf(2, "fuzz: broken rule: %s\n", rule);
   std::abort();
 }
 

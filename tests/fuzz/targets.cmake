@@ -33,3 +33,13 @@ troupe_fuzz(tokenizer RUNS 3000 DEPENDS troupe_data)
 troupe_fuzz(records RUNS 5000 DEPENDS troupe_data ZLIB::ZLIB)
 troupe_fuzz(elf RUNS 14000 DEPENDS troupe_core)
 troupe_fuzz(proof RUNS 10000 DEPENDS troupe_core)
+troupe_fuzz(s3 RUNS 5000 DEPENDS troupe_core)
+troupe_fuzz(transfer RUNS 5000 DEPENDS troupe_runtime)
+
+# The readers of the `troupe` command are not in a library, so these targets link its objects without main().
+add_library(troupe_fuzz_readers STATIC fuzz/file_readers.cpp "$<FILTER:$<TARGET_OBJECTS:troupe>,EXCLUDE,/main\\.cpp\\.o$>")
+get_target_property(command_libraries troupe LINK_LIBRARIES)
+target_link_libraries(troupe_fuzz_readers PUBLIC ${command_libraries})
+target_include_directories(troupe_fuzz_readers SYSTEM PUBLIC ${CLI11_INCLUDE})
+troupe_fuzz(scheduling RUNS 3000 DEPENDS troupe_fuzz_readers)
+troupe_fuzz(training RUNS 3000 DEPENDS troupe_fuzz_readers)

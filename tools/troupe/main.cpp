@@ -227,16 +227,6 @@ void let_workers_begin_anywhere() {
 }
 
 }  // namespace
-
-ProgramArguments& program_arguments() {
-  static ProgramArguments all;
-  return all;
-}
-
-std::string similar_option(const CLI::App& app, const std::string& wrong) {
-  return suggestion(wrong, documented_options(app));
-}
-
 }  // namespace troupe::tools
 
 int main(int argc, char** argv) {

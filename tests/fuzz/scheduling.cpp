@@ -1,0 +1,131 @@
+// The files and values of the job queue: job files, sbatch scripts, arrays, queues, fleets and traces.
+#include <algorithm>
+#include <array>
+#include <cmath>
+
+#include "gcs/queue/trace.h"
+#include "tests/fuzz/file_readers.h"
+#include "tools/troupe/command.h"
+#include "tools/troupe/fleet/file.h"
+#include "tools/troupe/job/array_spec.h"
+#include "tools/troupe/job/plan_file.h"
+#include "tools/troupe/job/slurm_hints.h"
+#include "tools/troupe/queue/queue_file.h"
+
+namespace troupe::fuzz {
+namespace {
+
+void read_job(const std::string& file, const std::string&) {
+  tools::JobPlan plan = tools::read_job_file(file);
+  require(!plan.command.empty() && plan.nodes >= 1, "a job has a command and a node");
+  require(std::isfinite(plan.cpus) && plan.cpus >= 0, "cpus is finite and >= 0");
+  require(std::isfinite(plan.gpus) && plan.gpus >= 0, "gpus is finite and >= 0");
+}
+
+void read_script(const std::string& file, const std::string& content) {
+  tools::sbatch_note(content, file);
+  std::string_view rest = content;
+  for (std::size_t at = 0; (at = rest.find('%')) != std::string_view::npos; rest.remove_prefix(at + 1))
+    require(tools::output_pattern_length(rest.substr(at)) <= rest.size() - at,
+            "a pattern is within its text");
+}
+
+void read_array(const std::string&, const std::string& content) {
+  auto array = tools::parse_array_spec(content);
+  if (!array) throw tools::Failed(array.error());
+  require(!array->indexes.empty(), "an array has a job");
+  require(std::ranges::adjacent_find(array->indexes, std::greater_equal()) == array->indexes.end(),
+          "the indexes of an array ascend");
+}
+
+void read_queues(const std::string& file, const std::string&) { tools::read_queues(file); }
+
+void read_simulated_cluster(const std::string& file, const std::string&) { tools::read_cluster(file); }
+
+void read_fleet(const std::string& file, const std::string&) {
+  tools::FleetFile fleet = tools::read_fleet(file);
+  require(fleet.rules.idle >= 0, "the idle timeout is >= 0");
+  for (const gcs::NodeType& type : fleet.types) {
+    require(type.least <= type.most, "min is at most max");
+    require(type.join > 0 && type.cost > 0, "the startup timeout and the cost are > 0");
+  }
+}
+
+void read_trace(const std::string& file, const std::string&) {
+  auto jobs = gcs::read_trace(tools::read_text(file), file);
+  if (!jobs) throw tools::Failed(jobs.error());
+  require(std::ranges::is_sorted(*jobs, {}, &gcs::TraceJob::submitted), "jobs are in submission order");
+  for (const gcs::TraceJob& job : *jobs) require(job.duration >= 0 && job.gpus >= 0, "amounts are >= 0");
+}
+
+constexpr std::array<FileReader, 7> kSchedulingReaders = {{{'j', read_job},
+                                                           {'s', read_script},
+                                                           {'a', read_array},
+                                                           {'q', read_queues},
+                                                           {'c', read_simulated_cluster},
+                                                           {'f', read_fleet},
+                                                           {'t', read_trace}}};
+
+}  // namespace
+
+void run(std::span<const std::uint8_t> input) { run_file_reader(kSchedulingReaders, input); }
+
+std::vector<Input> seeds() {
+  return {
+      file_input('j', R"(command: python3 train.py
+env: {LR: 0.1}
+cpus: 2
+gpus: 0.5
+memory: 4GiB
+resources: {tpu: 1}
+labels: {zone: a}
+array: 0-9%2
+after: [7, 8_1]
+time_limit: 1h
+grace_period: 30s
+)"),
+      file_input('j', R"(command: [train, --epochs, 3]
+workdir: src
+upload_workdir: true
+nodes: 2
+launch: gpu
+retries: 3
+priority: -5
+estimate: 20m
+output: "%j.out"
+require_topology: rack
+topology_wait: 5m
+)"),
+      file_input('s', R"(#!/bin/bash
+#SBATCH --gres=gpu:a100:2 -N 2 --mem 4000 --time=1-02:03:04
+#SBATCH -o "%x-%4a.out" --array=1-9:2 --dependency=afterok:7:8 -c4 # comment
+srun train
+)"),
+      file_input('a', "0-99:3%8"),
+      file_input('a', "1,3,5-7"),
+      file_input('q', R"(half_life: 1d
+queues:
+  vision: {weight: 2, quota: {gpus: 8}, limit: {gpus: 16, memory: 1TB}, members: [alice], max_priority: 5}
+  teaching: {limit: {gpus: 0}, default_time_limit: 1h, max_time_limit: 8h}
+  speech: {borrows: false, quota: {gpus: 4, cpus: 64}, queues: {training: {weight: 3}, tests: {}}}
+)"),
+      file_input('c', R"(queues: {a: {weight: 1}}
+nodes:
+- {count: 4, gpus: 8, cpus: 96, memory: 1TB, resources: {tpu: 2}, rack_size: 2}
+)"),
+      file_input('f', R"(idle_timeout: 5m
+types:
+  small: {provider: local, cpus: 4, memory: 8GB, min: 1, max: 10, cost: 2, price: 0.5, labels: {zone: a}}
+  large: {provider: slurm, cpus: 32, gpus: 8, max: 4, time: 4h, grace_period: 2m, options: [--time=90]}
+)"),
+      file_input('f', R"(types:
+  pod: {provider: kubernetes, cpus: 4, max: 2, image: "troupe:1", startup_timeout: 2m, pod: {a: [1]}}
+kubernetes: {server: "https://a:6443", token_file: data.jsonl, ca_file: data.jsonl, namespace: a, head: "h:7"}
+)"),
+      file_input('t',
+                 "job_id,num_gpu,submit_time,duration,queue,priority\n1,8,0,60.5,a,2\n\"b c\",0.5,9,1,b,0\n"),
+      file_input('t',
+                 "\xEF\xBB\xBFJobs\r\njob_id;num_gpu;num_cpu;submit_time;duration\r\n2;1;4;1,5;1.000,5\r\n")};
+}
+
+}  // namespace troupe::fuzz

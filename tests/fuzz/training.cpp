@@ -1,0 +1,144 @@
+// The files that describe experiments: sweeps, training, the planner's hardware and sequence costs, and data
+// pipelines.
+#include <algorithm>
+#include <array>
+#include <nlohmann/json.hpp>
+
+#include "actors/finetune/planner/hardware.h"
+#include "actors/sweep/plan/plan.h"
+#include "tests/fuzz/file_readers.h"
+#include "tools/troupe/data/pipeline_file.h"
+#include "tools/troupe/plan/sequence_files.h"
+#include "troupe/finetune.h"
+
+namespace troupe::fuzz {
+namespace {
+
+void read_sweep(const std::string& file, const std::string& content) {
+  sweep::Plan plan = sweep::read_plan({file, content, "."});
+  for (double position : {0.0, 0.5, 0.999999}) {
+    sweep::Point point = plan.space.settle(sweep::Point(plan.space.dimensions().size(), position), true);
+    require(nlohmann::json::accept(plan.space.wandb_json(plan.parameters(1, point))),
+            "the parameters of a trial become valid JSON");
+  }
+}
+
+void read_training(const std::string& file, const std::string&) {
+  finetune::Config config = finetune::read_config(file);
+  require(config.batch_size >= 1 && config.gradient_accumulation >= 1, "a batch is not empty");
+}
+
+void read_hardware(const std::string& file, const std::string&) {
+  finetune::Hardware hardware = finetune::read_cluster_file(file);
+  require(hardware.gpus() == std::uint64_t{hardware.nodes} * hardware.gpus_per_node && hardware.gpus() >= 1,
+          "the number of GPUs is positive and does not overflow");
+}
+
+void read_pipeline(const std::string& file, const std::string& content) {
+  require(!tools::parse_pipeline_file(content, file).splits.empty(), "a pipeline produces a dataset");
+}
+
+void read_lengths(const std::string& file, const std::string&) {
+  for (std::int64_t length : tools::read_sequence_lengths(file)) require(length >= 0, "a length is >= 0");
+}
+
+void read_costs(const std::string& file, const std::string&) {
+  require(tools::read_sequence_costs(file, 64).tokens_per_rank > 0, "a rank has room for tokens");
+}
+
+constexpr std::array<FileReader, 6> kTrainingReaders = {{{'s', read_sweep},
+                                                         {'t', read_training, true},
+                                                         {'h', read_hardware},
+                                                         {'p', read_pipeline, true},
+                                                         {'l', read_lengths},
+                                                         {'c', read_costs}}};
+
+}  // namespace
+
+void run(std::span<const std::uint8_t> input) { run_file_reader(kTrainingReaders, input); }
+
+std::vector<Input> seeds() {
+  std::string too_long(300, 'a');  // For a file name.
+  return {
+      file_input('s', R"(program: train.py
+method: bayes
+metric: {name: loss, goal: minimize, target: 0.1}
+run_cap: 20
+parameters:
+  lr: {distribution: log_uniform_values, min: 0.0001, max: 1}
+  size: {distribution: q_log_uniform_values, min: 8, max: 512, q: 8}
+  noise: {distribution: q_normal, mu: 0, sigma: 2, q: 0.5}
+  mix: {distribution: beta, a: 2, b: 3}
+early_terminate: {type: hyperband, max_iter: 27, s: 2, eta: 3}
+)"),
+      file_input('s', R"(command: [train, "${args}"]
+method: grid
+metric: {name: loss}
+parameters:
+  optimizer: {values: [sgd, adam]}
+  momentum: {values: [0, 0.9], when: {optimizer: [sgd]}}
+  model: {parameters: {layers: {min: 1, max: 3}, name: {value: {a: [1]}}}}
+troupe: {stopping: {type: asha, min: 4, max: 81, eta: 4}, trial_time: 1h, memory: 1GiB, gpus: 0.5}
+)"),
+      file_input('s', R"(program: train
+method: random
+metric: {name: loss}
+parameters: {lr: {min: 0.0, max: 0.9}, batch: {values: [8, 16], probabilities: [0.25, 0.75]}}
+troupe:
+  initial_trials: [{lr: 0.5, batch: 8}]
+  pbt: {population_size: 8, perturbation_interval: 1, max_steps: 6, quantile_fraction: 0.25, mutate: [lr]}
+)"),
+      file_input('t', R"(model: small
+data: {files: [data.jsonl], format: chat, max_length: 128, validation_fraction: 0.1}
+lora: {rank: 8, alpha: 16, dropout: 0.1, targets: [q_proj]}
+optimizer: {lr: 1.0e-3, warmup_steps: 2, schedule: linear, beta1: 0.9, max_grad_norm: 1}
+batch_size: 8
+steps: 40
+parallel: {ranks: 2, zero: 3}
+output: run
+)"),
+      file_input('t', R"(model: small
+data: {files: data.jsonl, max_length: 128}
+optimizer: {lr: 1.0e-4}
+batch_size: 16
+epochs: 2
+parallel: {ranks: 16, tensor: 2, pipeline: 2, context: 2, stages_per_rank: 1, expert: 1, ranks_per_node: 8}
+topology_wait: 5m
+output: run
+)"),
+      file_input('t', "model: " + too_long),
+      file_input('t', "data: {files: " + too_long + "}"),
+      file_input('h', R"(nodes: 2
+gpus_per_node: 8
+gpu_memory: 80GB
+tflops: 989
+intra_node_bandwidth: 450GB/s
+inter_node_bandwidth: 3.2Tb/s
+price_per_gpu_hour: 3
+)"),
+      file_input('p', R"(input: data.jsonl
+read: {format: jsonl, strict: true}
+steps:
+- filter: {field: score, min: 0.5}
+- rename: {score: quality}
+- select: [text, quality]
+- deduplicate: {field: text, similarity: 0.8, words: 3}
+- take: 100
+validation: {fraction: 0.1, seed: 3}
+output: {directory: out, format: jsonl, shard_size: 1MiB}
+)"),
+      file_input('p', R"(mix: {inputs: [{input: data.jsonl, weight: 2}, {input: "*.jsonl"}], repeat: false}
+tokenize: {tokenizer: small, length: 128, packing: best_fit, text: text, keep: [score]}
+)"),
+      file_input('l', "length\r\n\"12\"\r\n# comment\r\n4096\r\n"),
+      file_input('c', R"(layers: 32
+hidden: 4096
+parameters: 7e9
+gpu_memory_gib: 40
+activation_mib_per_token: 4.5
+compute_ms: {quadratic: 1e-6, linear: 0.2, constant: 100}
+all_to_all_gbps: {2: 100, 8: 120, 16: 10}
+)")};
+}
+
+}  // namespace troupe::fuzz
