@@ -24,6 +24,8 @@ constexpr std::int64_t kAuthorityEnd = 4'102'444'800;    // 2100-01-01
 
 struct OpenSslFailure {};
 
+void free_certificate_chain(STACK_OF(X509) * chain) { sk_X509_pop_free(chain, ::X509_free); }
+
 template <class T>
 T checked(T result) {
   if (!result) throw OpenSslFailure();
@@ -134,6 +136,21 @@ Result<IssuedCertificate> issue_certificate(const Token& cluster, const std::vec
   ::ERR_clear_error();
   return Error(ErrorKind::internal, std::string("cannot create a TLS certificate: ") +
                                         (reason != nullptr ? reason : "OpenSSL failed"));
+}
+
+std::string find_certificate_problem(const std::string& certificate, const std::string& authority) {
+  Owned<X509_STORE, X509_STORE_free> trusted(::X509_STORE_new());
+  ::X509_STORE_load_file(trusted.get(), authority.c_str());
+  ::X509_STORE_set_flags(trusted.get(), X509_V_FLAG_PARTIAL_CHAIN);
+  Owned<BIO, BIO_free> pem(::BIO_new_file(certificate.c_str(), "r"));
+  Owned<STACK_OF(X509), free_certificate_chain> chain(sk_X509_new_null());
+  while (X509* next = pem ? ::PEM_read_bio_X509(pem.get(), nullptr, nullptr, nullptr) : nullptr)
+    sk_X509_push(chain.get(), next);
+  Owned<X509_STORE_CTX, X509_STORE_CTX_free> check(::X509_STORE_CTX_new());
+  ::X509_STORE_CTX_init(check.get(), trusted.get(), sk_X509_value(chain.get(), 0), chain.get());
+  bool is_valid = ::X509_verify_cert(check.get()) == 1;
+  ::ERR_clear_error();
+  return is_valid ? "" : ::X509_verify_cert_error_string(::X509_STORE_CTX_get_error(check.get()));
 }
 
 }  // namespace troupe

@@ -1,4 +1,4 @@
-// Creates X.509 certificates with P-256 keys, in PEM format. Thread-safe.
+// Creates X.509 certificates with P-256 keys in PEM format, and checks certificates. Thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -22,5 +22,9 @@ struct IssuedCertificate {
 // same authority without sharing a file. `hosts` are names or IP addresses, and `now` is in Unix seconds.
 Result<IssuedCertificate> issue_certificate(const Token& cluster, const std::vector<std::string>& hosts,
                                             std::int64_t now);
+
+// Returns why the chain in the PEM file `certificate` is not a current chain of an authority in the PEM file
+// `authority`, or an empty string.
+std::string find_certificate_problem(const std::string& certificate, const std::string& authority);
 
 }  // namespace troupe

@@ -127,6 +127,15 @@ Result<CertificateFiles> current_certificate_files() {
   return settings.files_in_use();
 }
 
+void warn_about_certificate(const CertificateFiles& files) {
+  if (files.certificate.empty() || files.authority.empty()) return;
+  if (std::string problem = find_certificate_problem(files.certificate, files.authority); !problem.empty())
+    log(Level::warning,
+        fmt::format("peers may refuse this process, because {} is not a current certificate of the "
+                    "authority in {}: {}",
+                    files.certificate, files.authority, problem));
+}
+
 Result<TlsContext> current_tls_context() {
   TlsSettings& settings = tls_settings();
   std::lock_guard lock(settings.mutex);
@@ -138,10 +147,12 @@ Result<TlsContext> current_tls_context() {
   auto loaded = TlsContext::load(files);
   if (!loaded && !settings.context) return loaded;
   settings.version = version;
-  if (loaded)
+  if (loaded) {
+    warn_about_certificate(files);
     settings.context = *loaded;
-  else
+  } else {
     log(Level::warning, loaded.error().message + "; the previous TLS files stay in use");
+  }
   return *settings.context;
 }
 

@@ -29,6 +29,9 @@ void use_cluster_authority(const Token& cluster, const std::string& directory,
 
 // Renews the certificate if that is due.
 Result<CertificateFiles> current_certificate_files();
+// Logs a warning if the certificate has expired or is not from the authority. Does nothing without both
+// files.
+void warn_about_certificate(const CertificateFiles& files);
 // If changed files cannot be loaded, this logs a warning and returns the previous context.
 Result<TlsContext> current_tls_context();
 // The same, but with a temporary certificate if this process has no other.

@@ -8,18 +8,16 @@ import os
 import re
 import shlex
 import subprocess
-import sys
 import unittest
 import urllib.request
 from pathlib import Path
 
-from lab import IS_ROOT, SECRET, UIDS, Lab
+from lab import SECRET, UIDS, Lab, enter_namespace, is_in_namespace
 
-IN_NAMESPACE = "TEST_HAS_MOUNT_NAMESPACE"
 SHARED_GROUP = 61400
 
 
-@unittest.skipUnless(IN_NAMESPACE in os.environ, "requires root and a mount namespace")
+@unittest.skipUnless(is_in_namespace("mount"), "requires root and a mount namespace")
 class Accounts(Lab):
     def setUp(self):
         super().setUp()
@@ -159,6 +157,5 @@ class Accounts(Lab):
 
 
 if __name__ == "__main__":
-    if IS_ROOT and IN_NAMESPACE not in os.environ and subprocess.run(["unshare", "--mount", "true"], check=False).returncode == 0:
-        os.execvpe("unshare", ["unshare", "--mount", sys.executable, "-B", *sys.argv], os.environ | {IN_NAMESPACE: "1"})
+    enter_namespace("mount")
     unittest.main()

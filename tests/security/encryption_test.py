@@ -1,24 +1,21 @@
 """TLS between hosts, certificates of the operator, and Redis over TLS."""
 
 import contextlib
-import os
 import re
 import socket
 import ssl
 import subprocess
-import sys
 import unittest
 import urllib.request
 
-from lab import IS_ROOT, SECRET, Lab
+from lab import SECRET, Lab, enter_namespace, is_in_namespace
 
 NEAR, FAR = "10.91.8.1", "10.91.8.2"
 ALL_PROTOCOLS = 3
 SO_RCVBUFFORCE = 33
-IN_NAMESPACE = "TEST_HAS_NETWORK_NAMESPACE"
 
 
-@unittest.skipUnless(IN_NAMESPACE in os.environ, "requires root and a network namespace")
+@unittest.skipUnless(is_in_namespace("net"), "requires root and a network namespace")
 class TwoHosts(Lab):
     def setUp(self):
         super().setUp()
@@ -114,6 +111,7 @@ class Certificates(Lab):
         self.certificate("head", "theirs")
         self.soon(lambda: self.dashboard_certificate() != before)
         self.soon(lambda: self.start("troupe", "status", TROUPE_TLS_CA=str(self.folder / "theirs.pem")).wait(60) == 0)
+        self.says(self.the_head, "head.pem is not a current certificate of the authority in .*ours.pem")
 
     def test_the_dashboard_uses_https(self):
         self.start_cluster(*self.certificate("head", "ours"), nodes=())
@@ -143,7 +141,5 @@ class Certificates(Lab):
 
 
 if __name__ == "__main__":
-    if IS_ROOT and IN_NAMESPACE not in os.environ and subprocess.run(["unshare", "--net", "true"], check=False).returncode == 0:
-        script = 'ip link set lo up && exec "$@"'
-        os.execvpe("unshare", ["unshare", "--net", "sh", "-c", script, "sh", sys.executable, "-B", *sys.argv], os.environ | {IN_NAMESPACE: "1"})
+    enter_namespace("net", setup="ip link set lo up")
     unittest.main()

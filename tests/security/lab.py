@@ -5,6 +5,7 @@ import os
 import re
 import secrets
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
@@ -14,6 +15,18 @@ from operating import Operating  # noqa: E402
 SECRET = "swordfish-4711"
 UIDS = {"alice": 61401, "bob": 61402}
 IS_ROOT = os.geteuid() == 0
+
+
+def is_in_namespace(kind):
+    return os.environ.get("TEST_NAMESPACE") == kind
+
+
+def enter_namespace(kind, setup="true"):
+    """Runs this script again in a new mount or net namespace, if that is permitted."""
+    if not IS_ROOT or is_in_namespace(kind) or subprocess.run(["unshare", f"--{kind}", "true"], check=False).returncode != 0:
+        return
+    command = ["unshare", f"--{kind}", "sh", "-c", f'{setup} && exec "$@"', "sh", sys.executable, "-B", *sys.argv]
+    os.execvpe("unshare", command, os.environ | {"TEST_NAMESPACE": kind})
 
 
 class Lab(Operating):

@@ -1,14 +1,11 @@
 #include "tools/troupe/cluster/credentials.h"
 
 #include <fmt/core.h>
-#include <openssl/pem.h>
-#include <openssl/x509_vfy.h>
 #include <unistd.h>
 
 #include <array>
 #include <cstdlib>
 #include <filesystem>
-#include <memory>
 
 #include "core/auth/tls_settings.h"
 #include "core/base/log.h"
@@ -16,28 +13,6 @@
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {
-namespace {
-
-// Without this check, only the peers would notice an expired certificate or the wrong authority.
-void verify_own_certificate(const CertificateFiles& files) {
-  std::unique_ptr<X509_STORE, void (*)(X509_STORE*)> trusted(::X509_STORE_new(), ::X509_STORE_free);
-  ::X509_STORE_load_file(trusted.get(), files.authority.c_str());
-  ::X509_STORE_set_flags(trusted.get(), X509_V_FLAG_PARTIAL_CHAIN);
-  std::unique_ptr<BIO, int (*)(BIO*)> pem(::BIO_new_file(files.certificate.c_str(), "r"), ::BIO_free);
-  auto free_chain = [](STACK_OF(X509) * all) { sk_X509_pop_free(all, ::X509_free); };
-  std::unique_ptr<STACK_OF(X509), decltype(free_chain)> chain(sk_X509_new_null(), free_chain);
-  while (X509* next = pem ? ::PEM_read_bio_X509(pem.get(), nullptr, nullptr, nullptr) : nullptr)
-    sk_X509_push(chain.get(), next);
-  std::unique_ptr<X509_STORE_CTX, void (*)(X509_STORE_CTX*)> check(::X509_STORE_CTX_new(),
-                                                                   ::X509_STORE_CTX_free);
-  ::X509_STORE_CTX_init(check.get(), trusted.get(), sk_X509_value(chain.get(), 0), chain.get());
-  if (::X509_verify_cert(check.get()) == 1) return;
-  throw Failed(fmt::format("--tls-cert must be a current certificate of the authority in {}, got {}: {}",
-                           files.authority, files.certificate,
-                           ::X509_verify_cert_error_string(::X509_STORE_CTX_get_error(check.get()))));
-}
-
-}  // namespace
 
 void require_cluster_token(const Token& token, const char* role) {
   if (token.claim().empty()) return;
@@ -80,14 +55,19 @@ void use_certificates(const CertificateFiles& files, const Token& token, const s
     return use_cluster_authority(token, std::filesystem::absolute(state), std::move(hosts));
   }
   if (auto used = use_certificate_files(files); !used) throw Failed(used.error());
-  verify_own_certificate(files);
+  // Without this check, only the peers would notice an expired certificate or the wrong authority.
+  if (std::string problem = find_certificate_problem(files.certificate, files.authority); !problem.empty())
+    throw Failed(fmt::format("--tls-cert must be a current certificate of the authority in {}, got {}: {}",
+                             files.authority, files.certificate, problem));
   require_tls();
 }
 
 kj::Promise<void> keep_certificate_fresh(kj::Timer& timer) {
   return timer.afterDelay(1 * kj::HOURS).then([&timer] {
     if (is_tls_required()) {
-      if (auto files = current_certificate_files(); !files)
+      if (auto files = current_certificate_files())
+        warn_about_certificate(*files);
+      else
         log(Level::error, "cannot renew the TLS certificate: " + files.error().message);
     }
     return keep_certificate_fresh(timer);
