@@ -11,6 +11,7 @@
 #include <string>
 
 #include "tools/bench/actors.h"
+#include "tools/bench/baseline_stream.h"
 #include "tools/bench/harness.h"
 
 namespace troupe::bench {
@@ -50,14 +51,15 @@ double stream_gbps() {
   sockaddr_in address = address_of(sink.substr(0, colon), std::atoi(sink.c_str() + colon + 1));
   int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (::connect(fd, reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) std::abort();
+  BaselineStream stream(fd, false);
   double begin = seconds_now();
   for (std::size_t sent = 0; sent < kSize;) {
-    ssize_t n = ::send(fd, data.data() + sent, std::min(kPiece, kSize - sent), MSG_NOSIGNAL);
+    ssize_t n = stream.send(data.data() + sent, std::min(kPiece, kSize - sent));
     if (n <= 0) std::abort();
     sent += static_cast<std::size_t>(n);
   }
   char done = 0;
-  if (::recv(fd, &done, 1, 0) != 1) std::abort();
+  if (stream.receive(&done, 1) != 1) std::abort();
   double rate = kSize / (seconds_now() - begin) / 1e9;
   ::close(fd);
   return rate;
@@ -111,19 +113,20 @@ int serve_sink(int port) {
   for (;;) {
     int fd = ::accept(listening, nullptr, nullptr);
     if (fd < 0) return 1;
+    BaselineStream stream(fd, true);
     std::size_t got = 0;
     while (got < kSize) {
-      ssize_t n = ::recv(fd, buffer.data(), buffer.size(), 0);
+      ssize_t n = stream.receive(buffer.data(), buffer.size());
       if (n <= 0) break;
       got += static_cast<std::size_t>(n);
     }
-    if (got == kSize) (void)::send(fd, "!", 1, MSG_NOSIGNAL);
+    if (got == kSize) (void)stream.send("!", 1);
     ::close(fd);
   }
 }
 
 std::vector<Case> object_host_cases() {
-  Case pull{"object_pull", "GB/s", "fetch of a 1 GiB object from another host; floor: a TCP stream",
+  Case pull{"object_pull", "GB/s", "fetch of a 1 GiB object from another host; floor: a TCP or TLS stream",
             pull_gbps, stream_gbps};
   Case broadcast{"object_broadcast", "s",
                  "eight hosts fetch 1 GiB concurrently over 1 Gbit/s links; floor: one host",
