@@ -12,21 +12,13 @@
 
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstdlib>
 #include <fstream>
 
+#include "core/os/account_id.h"
+
 namespace troupe {
 namespace {
-
-constexpr auto kNoId = static_cast<uid_t>(-1);
-
-std::optional<uid_t> parse_account_id(std::string_view text) {
-  uid_t id = 0;
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id);
-  if (error != std::errc{} || end != text.data() + text.size() || id == kNoId) return std::nullopt;
-  return id;
-}
 
 std::optional<Account> look_up_account(const std::string& name) {
   std::size_t colon = name.find(':');
@@ -102,7 +94,7 @@ bool is_process_of(const Account& account, pid_t pid) {
 FileAccessAs::FileAccessAs(const std::optional<Account>& account) : is_active_(account.has_value()) {
   if (!account) return;
   // An enclosing object has changed the permissions already.
-  is_active_ = static_cast<uid_t>(::setfsuid(kNoId)) != account->uid;
+  is_active_ = static_cast<uid_t>(::setfsuid(kNoAccountId)) != account->uid;
   if (!is_active_) return;
   ::prctl(PR_GET_PDEATHSIG, &death_signal_);  // A change of credentials clears it.
   groups_.resize(static_cast<std::size_t>(::getgroups(0, nullptr)));
@@ -111,7 +103,7 @@ FileAccessAs::FileAccessAs(const std::optional<Account>& account) : is_active_(a
   ::setfsgid(account->gid);
   ::setfsuid(account->uid);
   // Going on would give the account the permissions of root.
-  if (!has_changed || static_cast<uid_t>(::setfsuid(kNoId)) != account->uid ||
+  if (!has_changed || static_cast<uid_t>(::setfsuid(kNoAccountId)) != account->uid ||
       !set_thread_capabilities(false))
     std::abort();
 }

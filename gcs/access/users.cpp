@@ -7,6 +7,8 @@
 #include <cctype>
 #include <cstdlib>
 
+#include "core/os/account_id.h"
+
 namespace troupe::gcs {
 
 const char* to_string(Role role) {
@@ -17,18 +19,12 @@ const char* to_string(Role role) {
 Result<void> check_account_name(const std::string& account) {
   constexpr std::size_t kMaxBytes = 256;
   auto is_visible = [](unsigned char c) { return std::isgraph(c) != 0 && c != '/'; };
-  bool is_root = account == "root" || account == "0" || account.starts_with("0:");
-  auto is_all_digits = [](const std::string& text) {
-    return text.find_first_not_of("0123456789") == std::string::npos;
-  };
-  auto is_id = [&](const std::string& text) {
-    return !text.empty() && text.size() <= 10 && is_all_digits(text) && std::stoull(text) < UINT32_MAX;
-  };
   std::size_t colon = account.find(':');
-  bool is_well_formed = colon != std::string::npos
-                            ? is_id(account.substr(0, colon)) && is_id(account.substr(colon + 1))
-                        : is_all_digits(account) ? is_id(account)
-                                                 : !account.starts_with('-');
+  std::optional<uid_t> uid = parse_account_id(std::string_view(account).substr(0, colon));
+  bool is_root = account == "root" || uid == 0U;
+  bool is_name = !account.starts_with('-') && account.find_first_not_of("0123456789") != std::string::npos;
+  bool is_well_formed =
+      colon == std::string::npos ? uid || is_name : uid && parse_account_id(account.substr(colon + 1));
   if (is_well_formed && account.size() <= kMaxBytes && std::ranges::all_of(account, is_visible) && !is_root)
     return {};
   return Error(ErrorKind::invalid_argument,

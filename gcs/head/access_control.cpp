@@ -12,6 +12,11 @@ namespace troupe::gcs {
 
 namespace {
 
+constexpr std::size_t kSerialDigits = 16;
+
+// It follows the random digits of a serial number.
+std::string issuer_suffix(const Token& cluster) { return cluster.derive("token issuer").hex().substr(0, 8); }
+
 // A program in a batch job is a separate job. A forged variable could apply only the same owner's shares.
 JobId enclosing_batch_job(const ControlStore& core, JobId program) {
   constexpr std::string_view kVariable = "TROUPE_JOB=";
@@ -71,14 +76,18 @@ kj::Promise<void> AccessControl::save(const User& user) {
 }
 
 std::string AccessControl::issue_token(User& user) const {
-  constexpr std::size_t kSerialDigits = 16;
   auto random = Token::random();
   if (!random) kj::throwFatalException(kj_exception(random.error()));
   const std::optional<Token>& cluster = head_.options().token;
   if (!cluster)
     kj::throwFatalException(kj_exception(Error(ErrorKind::mismatch, "this head has no cluster token")));
-  user.serial = random->hex().substr(0, kSerialDigits);
+  user.serial = random->hex().substr(0, kSerialDigits) + issuer_suffix(*cluster);
   return cluster->derive(Claim{Claim::Kind::user, user.name, user.serial}.text()).text();
+}
+
+bool AccessControl::has_stale_token(const User& user) const {
+  const std::optional<Token>& cluster = head_.options().token;
+  return cluster && user.serial.size() > kSerialDigits && !user.serial.ends_with(issuer_suffix(*cluster));
 }
 
 bool AccessControl::is_active(JobId id) const {

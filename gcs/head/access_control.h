@@ -33,6 +33,8 @@ class AccessControl {
   kj::Promise<void> save(const User& user);
   // Gives the user a new serial number, and returns the text of the token.
   std::string issue_token(User& user) const;
+  // Returns whether the user's token was derived from a cluster token that has been replaced since.
+  bool has_stale_token(const User& user) const;
 
   // An empty claim is the cluster token. Returns nothing if the token is no longer valid.
   std::optional<Caller> identify(const std::string& claim) const;

@@ -66,6 +66,7 @@ kj::Promise<void> AdminServant::listUsers(ListUsersContext context) {
       std::erase_if(user.shares, [&](const Share& share) {
         return share.user != caller().user && share.user != kEveryone;
       });
+    user.is_revoked = user.is_revoked || head().access().has_stale_token(user);
     write(list[i++], user);
   }
   return kj::READY_NOW;

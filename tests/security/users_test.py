@@ -78,6 +78,34 @@ class Users(Lab):
         process.wait(100)
         return process.said()
 
+    def test_a_new_cluster_token_revokes_the_tokens_of_users(self):
+        def revoked():
+            users = map(json.loads, self.done("troupe", "user", "list", "--json").splitlines())
+            return [user["name"] for user in users if user["revoked"]]
+
+        self.assertEqual(revoked(), [])
+        self.end_alone(self.the_head)
+        self.env["TROUPE_TOKEN"] = self.tokens["nobody"]
+        self.start_cluster(nodes=())
+        self.assertEqual(revoked(), ["alice", "bob"])
+        self.run_as("alice", "troupe", "status", status=1)
+        self.tokens["alice"] = self.done("troupe", "user", "rotate", "alice").splitlines()[0]
+        self.assertEqual(revoked(), ["bob"])
+        self.run_as("alice", "troupe", "status")
+
+    def test_one_job_of_an_array_can_be_shared(self):
+        self.run_as("alice", "troupe", "job", "submit", "--wait", "--array", "0-1", "--", "echo", SECRET)
+        for job in ("", "0", "x"):
+            self.assertIn("--job", self.run_as("alice", "troupe", "user", "share", "bob", "--job", job, status=2))
+        self.run_as("alice", "troupe", "user", "share", "bob", "--job", "1_1")
+        self.assertIn(SECRET, self.run_as("bob", "troupe", "job", "logs", "1_1"))
+        self.denied("bob", "troupe", "job", "logs", "1_0")
+
+    def test_a_shared_account_gets_a_warning(self):
+        self.assertNotIn("same Unix account", self.done("troupe", "user", "add", "carol", "--account", "61403"))
+        self.assertIn("dan and carol have the same Unix account", self.done("troupe", "user", "add", "dan", "--account", "61403:7"))
+        self.assertIn("dan and bob have the same Unix account", self.done("troupe", "user", "update", "dan", "--account", "61402"))
+
     def test_actors_and_their_names_are_private_until_they_are_shared(self):
         probe = self.public_program("security_probe")
         for user in ("alice", "bob"):
@@ -128,7 +156,7 @@ class Users(Lab):
         self.assertEqual(self.job(self.submit("bob", "true"))["queue"], "open")
 
     def test_mistakes_are_explained(self):
-        for account in ("61505:", "4294967295", "root", "a/b"):
+        for account in ("61505:", "4294967295", "root", "00", "00:5", "a/b"):
             self.assertIn("--account", self.done("troupe", "user", "add", "carol", "--account", account, status=1))
         self.run_as("alice", "troupe", "user", "share", "everyone")
         self.run_as("alice", "troupe", "user", "share", "bob")

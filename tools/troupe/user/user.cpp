@@ -2,12 +2,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <nlohmann/json.hpp>
 
 #include "gcs/head/user_wire.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
+#include "tools/troupe/job/queries.h"
 #include "tools/troupe/user/users_client.h"
 
 namespace troupe::tools {
@@ -19,7 +21,7 @@ struct UserOptions {
   std::string role;
   std::string account;
   std::optional<std::chrono::milliseconds> grace;
-  std::optional<std::uint64_t> job;
+  std::optional<std::string> job;
   bool allows_calls = false;
   bool json = false;
 };
@@ -63,11 +65,30 @@ void print_token(const std::string& name, capnp::Text::Reader token) {
              name);
 }
 
+// Only the spelling is compared, because the head's machine may not know the nodes' accounts.
+void warn_about_shared_account(HeadClient& client, const std::string& name) {
+  auto answer = ask_about_users(client, users_admin(client).listUsersRequest());
+  std::map<std::string, std::string> accounts;
+  for (auto entry : answer.getUsers()) {
+    gcs::User user = gcs::read(entry);
+    accounts[user.name] = user.account.substr(0, user.account.find(':'));
+  }
+  std::string own = accounts[name];
+  for (const auto& [other, account] : accounts) {
+    if (other != name && account == own)
+      fmt::print(stderr,
+                 "warning: {} and {} have the same Unix account, {}, so their jobs can read each other's "
+                 "files and tokens\n",
+                 name, other, own);
+  }
+}
+
 int create_user(const UserOptions& options) {
   HeadClient client(options.head);
   auto request = users_admin(client).addUserRequest();
   gcs::write(request.initUser(), {options.name, gcs::read(role_named(options.role)), options.account});
   print_token(options.name, ask_about_users(client, kj::mv(request)).getToken());
+  warn_about_shared_account(client, options.name);
   auto status = client.wait(client.admin().statusRequest().send());
   for (auto problem : status.getCluster().getIsolationProblems())
     fmt::print(stderr, "warning: {}\n", one_line(problem, 1000));
@@ -111,6 +132,7 @@ int update_user(const UserOptions& options) {
   request.setAccount(options.account);
   gcs::User user = gcs::read(ask_about_users(client, kj::mv(request)).getUser());
   fmt::print("{} has the role {} and the account {}\n", user.name, gcs::to_string(user.role), user.account);
+  if (!options.account.empty()) warn_about_shared_account(client, options.name);
   return kOk;
 }
 
@@ -133,26 +155,31 @@ int revoke_user(const UserOptions& options) {
 }
 
 // Returns whether the user still has access through one of the caller's other shares.
-bool keeps_access(HeadClient& client, const UserOptions& options) {
+bool keeps_access(HeadClient& client, const std::string& user, JobId job) {
   auto answer = ask_about_users(client, users_admin(client).whoAmIRequest());
   return std::ranges::any_of(gcs::read(answer.getUser()).shares, [&](const gcs::Share& share) {
-    return (share.user == options.name || share.user == gcs::kEveryone) &&
-           (!options.job || !share.job || share.job.value == *options.job);
+    return (share.user == user || share.user == gcs::kEveryone) && (!job || !share.job || share.job == job);
   });
 }
 
 int change_share(const UserOptions& options, bool removes) {
   HeadClient client(options.head);
+  JobId job;
+  if (options.job) {
+    JobName name = parse_job_names({*options.job}, "--job").front();
+    // A number may also be that of a program, which is not in the table of batch jobs.
+    job = {name.index ? resolve_job(client, name) : name.id};
+  }
   auto request = users_admin(client).shareRequest();
   request.setRemoves(removes);
   auto share = request.initShare();
   share.setUser(options.name);
-  share.setJob(options.job.value_or(0));
+  share.setJob(job.value);
   share.setAllowsCalls(options.allows_calls);
   ask_about_users(client, kj::mv(request));
   fmt::print("{} {} with {}\n", removes ? "stopped sharing" : "shared",
-             options.job ? fmt::format("job {}", *options.job) : "all your jobs", options.name);
-  if (removes && keeps_access(client, options))
+             job ? "job " + to_string(job) : "all your jobs", options.name);
+  if (removes && keeps_access(client, options.name, job))
     fmt::print(stderr, "warning: {} still has access through another share; see `troupe user list`\n",
                options.name);
   return kOk;
@@ -177,10 +204,15 @@ void add_role_options(CLI::App& app, UserOptions& options, bool is_new) {
              is_new ? "the user's name" : "unchanged"});
 }
 
-// An empty value would otherwise share all jobs.
+// An empty value or 0 would otherwise share all jobs.
 void add_shared_job_option(CLI::App& app, UserOptions& options) {
-  add_value(app, options.job, {"--job", "ID", "job or array", "all your jobs"})
-      ->check(integer_in(1, std::numeric_limits<std::int64_t>::max(), false));
+  auto check = [](const std::string& value) -> std::string {
+    std::optional<JobName> name = try_parse_job_name(value);
+    return name && name->id != 0
+               ? ""
+               : fmt::format("expected a job number, such as 12 or 12_3, got \"{}\"", value);
+  };
+  add_value(app, options.job, {"--job", "ID", "job or array", "all your jobs"})->check(check);
 }
 
 Run add_user_add(CLI::App& app) {
