@@ -4,7 +4,6 @@
 #include <grp.h>
 #include <linux/capability.h>
 #include <pwd.h>
-#include <sys/fsuid.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -50,8 +49,14 @@ bool set_thread_groups(const std::vector<gid_t>& groups) {
   return ::syscall(SYS_setgroups, groups.size(), groups.data()) == 0;
 }
 
-// setfsuid() keeps CAP_SYS_PTRACE, with which /proc/PID/cwd would lead into the directories of other
-// accounts.
+// The real and the saved IDs stay those of root, so the account cannot signal or trace the thread.
+// setfsuid() would not suffice, because /proc/sys checks the effective ID.
+bool set_thread_identity(uid_t uid, gid_t gid) {
+  return ::syscall(SYS_setresgid, kNoAccountId, gid, kNoAccountId) == 0 &&
+         ::syscall(SYS_setresuid, kNoAccountId, uid, kNoAccountId) == 0;
+}
+
+// With SECBIT_NO_SETUID_FIXUP, a change of the effective ID would keep the capabilities.
 bool set_thread_capabilities(bool are_effective) {
   __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
   std::array<__user_cap_data_struct, _LINUX_CAPABILITY_U32S_3> sets{};
@@ -94,27 +99,22 @@ bool is_process_of(const Account& account, pid_t pid) {
 FileAccessAs::FileAccessAs(const std::optional<Account>& account) : is_active_(account.has_value()) {
   if (!account) return;
   // An enclosing object has changed the permissions already.
-  is_active_ = static_cast<uid_t>(::setfsuid(kNoAccountId)) != account->uid;
+  is_active_ = ::geteuid() != account->uid;
   if (!is_active_) return;
   ::prctl(PR_GET_PDEATHSIG, &death_signal_);  // A change of credentials clears it.
   groups_.resize(static_cast<std::size_t>(::getgroups(0, nullptr)));
   bool has_changed = ::getgroups(static_cast<int>(groups_.size()), groups_.data()) >= 0 &&
-                     set_thread_groups(account->groups);
-  ::setfsgid(account->gid);
-  ::setfsuid(account->uid);
-  // Going on would give the account the permissions of root.
-  if (!has_changed || static_cast<uid_t>(::setfsuid(kNoAccountId)) != account->uid ||
-      !set_thread_capabilities(false))
-    std::abort();
+                     set_thread_groups(account->groups) && set_thread_identity(account->uid, account->gid) &&
+                     set_thread_capabilities(false);
+  if (!has_changed) std::abort();  // Going on would give the account the permissions of root.
 }
 
 FileAccessAs::~FileAccessAs() {
   if (!is_active_) return;
   int number = errno;
-  set_thread_capabilities(true);
-  ::setfsuid(::geteuid());
-  ::setfsgid(::getegid());
-  set_thread_groups(groups_);
+  if (!set_thread_identity(::getuid(), ::getgid()) || !set_thread_capabilities(true) ||
+      !set_thread_groups(groups_))
+    std::abort();
   ::prctl(PR_SET_PDEATHSIG, death_signal_);
   errno = number;
 }

@@ -213,14 +213,20 @@ std::string describe_exit(int status) {
 }
 
 Result<std::string> find_program(const std::string& program) {
-  auto runs = [](const std::string& path) {
+  // Unlike access(), this honors FileAccessAs.
+  auto allows = [](const std::string& path, int mode) {
+    return ::faccessat(AT_FDCWD, path.c_str(), mode, AT_EACCESS) == 0;
+  };
+  auto runs = [&](const std::string& path) {
     struct stat info {};
-    return ::stat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) && ::access(path.c_str(), X_OK) == 0;
+    return ::stat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) && allows(path, X_OK);
   };
   if (program.find('/') != program.npos) {
     if (runs(program)) return program;
-    if (::access(program.c_str(), F_OK) != 0)
-      return Error(ErrorKind::not_found, fmt::format("program {} not found", program));
+    if (!allows(program, F_OK))
+      return Error(ErrorKind::not_found,
+                   fmt::format("program {} not found{}", program,
+                               errno == EACCES ? ": permission to enter its directory is denied" : ""));
     return Error(ErrorKind::invalid_argument, program + " is not an executable program");
   }
   const char* path = std::getenv("PATH");
@@ -231,7 +237,7 @@ Result<std::string> find_program(const std::string& program) {
   }
   return Error(ErrorKind::not_found,
                fmt::format("program {} not found in PATH{}", program,
-                           ::access(program.c_str(), X_OK) == 0 ? "; did you mean ./" + program + "?" : ""));
+                           allows(program, X_OK) ? "; did you mean ./" + program + "?" : ""));
 }
 
 std::string own_executable() {

@@ -74,6 +74,7 @@ void Job::prepare_program() {
       std::all_of(waiting_.begin(), waiting_.end(), [](const auto& worker) { return worker->shared; });
   request.job_started_unix_ms = description_.started_unix_ms;
   request.driver_exited = description_.driver_exited;
+  if (cgroup_) request.cgroups = cgroup_->process_files();
   std::weak_ptr<int> alive = alive_;
   auto report_delay = loop_.timer().afterDelay(kReportStagingAfter).then([this, alive] {
     if (!alive.expired()) hooks_.output(*this, "this node is still downloading the program", true);

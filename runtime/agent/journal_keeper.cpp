@@ -1,15 +1,18 @@
 #include "runtime/agent/journal_keeper.h"
 
+#include <fcntl.h>
 #include <fmt/core.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
 #include <chrono>
+#include <climits>
 #include <filesystem>
-#include <fstream>
 #include <map>
 
 #include "core/base/log.h"
+#include "core/os/fd.h"
 #include "runtime/durable/journal_file.h"
 
 namespace troupe {
@@ -21,14 +24,18 @@ constexpr auto kSettle = 1 * kj::SECONDS;
 constexpr auto kKeepUnknown = std::chrono::hours(7 * 24);
 constexpr std::size_t kMostAsked = 10'000, kMostRemoved = 2000;
 
+// A user may own the note, so it can be a FIFO or have any size.
+std::string read_shared_note(const std::string& path) {
+  UniqueFd note(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  std::string line(PATH_MAX, '\0');
+  ssize_t count = note ? ::pread(note.get(), line.data(), line.size(), 0) : 0;
+  line.resize(static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
+  return line.substr(0, line.find('\n'));
+}
+
 bool remove(const std::string& path) {
   if (path.ends_with(kSharedNote)) {
-    std::ifstream note;
-    std::error_code ignored;
-    if (fs::is_regular_file(fs::symlink_status(path, ignored))) note.open(path);
-    std::string folder;
-    std::getline(note, folder);
-    if (!folder.empty()) JournalFile::remove(folder);
+    if (std::string folder = read_shared_note(path); !folder.empty()) JournalFile::remove(folder);
   }
   JournalFile::remove(path);
   return true;

@@ -109,6 +109,7 @@ Result<StagedProgram> stage_as_owner(const JobOwner& owner, std::uint64_t job, c
   options.death_signal = SIGKILL;
   options.new_session = true;
   options.account = owner.account;
+  options.cgroups = request.cgroups;
   auto pid = spawn_process(options);
   if (!pid) return pid.error();
   theirs.reset();

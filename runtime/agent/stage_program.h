@@ -22,6 +22,7 @@ struct StageRequest {
   bool accepts_any_build = false;  // The classes of all waiting actors are shared.
   std::int64_t job_started_unix_ms = 0;
   bool driver_exited = false;
+  std::vector<std::string> cgroups = {};  // For SpawnOptions, if a process stages the program as its owner.
 };
 
 struct StagedProgram {

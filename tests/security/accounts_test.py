@@ -7,6 +7,8 @@ import json
 import os
 import re
 import shlex
+import shutil
+import signal
 import subprocess
 import unittest
 import urllib.request
@@ -101,6 +103,32 @@ class Accounts(Lab):
             self.assertIn("Permission denied", self.shell("bob", f"troupe job submit --wait {option} cat notes; true"))
         self.assertIn(SECRET, self.shell("alice", "cat project/notes"))
 
+    def test_the_node_does_not_write_kernel_settings_for_a_job(self):
+        # The setting belongs to this node's private UTS namespace.
+        self.start_node("private", prefix=("unshare", "--uts"))
+        setting = "/proc/sys/kernel/domainname"
+        self.shell("bob", f"ln -s {setting} link")
+        for path in (setting, "link", "/proc/self/comm", "/proc/self/oom_score_adj"):
+            self.assertIn("cannot open the output file", self.in_job("bob", "echo 7", f"--node private --output {path}", status=1))
+        self.assertIn(Path(setting).read_text(), self.in_job("bob", f"cat {setting}", "--node private"))
+
+    def test_the_node_does_not_reveal_which_private_files_exist(self):
+        for name in (".troupe/token", "absent"):
+            self.assertIn("not found", self.shell("bob", f"troupe job submit --wait -- {self.homes['alice'] / name} 2>&1 | tail -n 1"))
+
+    def test_a_program_is_prepared_in_the_cgroup_of_its_job(self):
+        if "not confined" in self.done("troupe", "status"):
+            self.skipTest("the cgroup controllers are not writable")
+        # The node's dynamic loader waits in the attempt to open this library.
+        os.mkfifo(self.folder / "library")
+        unreadable = shutil.copy(self.probe, self.homes["alice"])
+        program = self.start_as("bob", unreadable, "hold", "vault", SECRET, WORKERS_PRELOAD=str(self.folder / "library"))
+        find = ["pgrep", "--uid", str(UIDS["bob"]), "--full", "ld-linux.*security_probe"]
+        loader = Path("/proc", self.soon(lambda: subprocess.run(find, capture_output=True, text=True, check=False).stdout.strip()))
+        self.assertIn("/troupe-", (loader / "cgroup").read_text())
+        program.kill()
+        self.soon(lambda: subprocess.run(find, capture_output=True, check=False).returncode != 0)
+
     def test_a_job_does_not_get_its_submitters_token(self):
         for run in (self.in_job, self.in_actor):
             self.assertRegex(run("bob", "troupe user whoami"), r"bob \(user\), with the token of job \d+")
@@ -115,6 +143,13 @@ class Accounts(Lab):
             (self.homes["alice"] / name).write_text(text)
         self.assertIn(f"best loss: {UIDS['alice']}", self.shell("alice", "troupe sweep run sweep.yaml"))
         self.shell("alice", "troupe workflow run flow.yaml && grep -x alice who")
+
+    def test_a_users_durable_actor_recovers_from_its_journal(self):
+        self.public_program("compatibility_accounts")
+        balance = re.search(r"result: \d+", self.shell("alice", "compatibility_accounts open savings a"))[0]
+        (actor,) = [actor for actor in self.listed("actors") if actor["phase"] == "alive"]
+        os.kill(actor["pid"], signal.SIGKILL)
+        self.assertIn(balance, self.shell("alice", "compatibility_accounts balance savings"))
 
     def test_models_and_deployments_belong_to_their_user(self):
         model = 'INPUTS = {"x": ("FP32", [-1])}\nOUTPUTS = {"y": ("FP32", [-1])}\ndef predict(model, inputs):\n    return inputs["x"] * 21\n'

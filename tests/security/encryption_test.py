@@ -105,6 +105,16 @@ class Certificates(Lab):
         self.assertIn("certificate", self.done("troupe", "node", *self.certificate("stranger", "ours"), status=1))
         self.assertIn("TLS", self.done("troupe", "status"))
 
+    def test_a_standby_head_keeps_the_authority_and_the_users(self):
+        self.start_cluster("--tls")
+        self.add_user("alice")
+        standby = self.start("troupe", "head", "--standby", "--tls", "--port", self.the_head.address.split(":")[1])
+        self.says(standby, "standing by")
+        self.the_head.kill()
+        self.says(standby, "head: listening")
+        self.soon(lambda: any(node["alive"] for node in self.listed("nodes")))
+        self.assertIn(SECRET, self.run_as("alice", "troupe", "job", "submit", "--wait", "--", "echo", SECRET, TROUPE_TLS="1"))
+
     def test_renewal_needs_no_restart(self):
         self.start_cluster(*self.certificate("head", "ours"), nodes=())
         before = self.dashboard_certificate()

@@ -95,6 +95,7 @@ void run(const std::vector<std::string>& words) {
 }  // namespace troupe::test
 
 int main(int argc, char** argv) {
+  if (const char* library = std::getenv("WORKERS_PRELOAD")) ::setenv("LD_PRELOAD", library, 1);
   troupe::Runtime runtime(argc, argv, troupe::classes<Vault>);
   try {
     troupe::test::run({argv + 1, argv + argc});

@@ -2,6 +2,8 @@
 
 #include <fcntl.h>
 #include <fmt/core.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -19,17 +21,27 @@ constexpr std::size_t kTailBytes = std::size_t{128} << 10;
 // This is more than a pipe holds. A process outside the task, such as an SSH master, can keep writing to it.
 constexpr int kMaxFinalReads = 64;
 
+// For a user, /proc/self would be the supervisor.
+bool is_in_proc(int descriptor) {
+  struct statfs info {};
+  return ::fstatfs(descriptor, &info) == 0 && info.f_type == PROC_SUPER_MAGIC;
+}
+
 }  // namespace
 
 Result<void> TaskOutput::open_files(const Launch& launch) {
   output_file_.path = launch.output_file;
   error_file_.path = launch.error_file;
-  FileAccessAs as_owner(launch.account);
+  FileAccessAs as_owner(account_);
   for (File* file : {&output_file_, &error_file_}) {
     if (file->path.empty()) continue;
     // With O_NONBLOCK, a FIFO without a reader is an error and not an endless wait.
     int flags = O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOCTTY | O_NONBLOCK;
     file->descriptor.reset(::open(file->path.c_str(), launch.appends ? flags : flags | O_TRUNC, 0666));
+    if (account_ && file->descriptor && is_in_proc(file->descriptor.get())) {
+      file->descriptor.reset();
+      errno = EACCES;
+    }
     if (!file->descriptor) {
       int number = errno;
       return system_error(
@@ -124,7 +136,9 @@ void TaskOutput::write(bool is_error, std::string_view bytes) {
   log_.append(is_error, bytes);
   if (is_error || shares_file()) is_mid_line_ = bytes.back() != '\n';
   File& file = is_error && !error_file_.path.empty() ? error_file_ : output_file_;
-  if (file.descriptor && !write_fully(file.descriptor.get(), bytes)) fail(file);
+  if (!file.descriptor) return;
+  FileAccessAs as_owner(account_);  // Root would be exempt from the account's disk quota.
+  if (!write_fully(file.descriptor.get(), bytes)) fail(file);
 }
 
 void TaskOutput::fail(File& file) {

@@ -24,7 +24,7 @@ class TaskOutput {
   };
 
   explicit TaskOutput(const Launch& launch)
-      : log_(launch.directory), merges_lines_(launch.processes.size() > 1) {}
+      : account_(launch.account), log_(launch.directory), merges_lines_(launch.processes.size() > 1) {}
 
   Result<void> open_files(const Launch& launch);
   // Processes are numbered from 0 in the order of these calls.
@@ -66,6 +66,7 @@ class TaskOutput {
   void write(bool is_error, std::string_view bytes);
   void fail(File& file);
 
+  std::optional<Account> account_;  // It opens and writes the output files.
   LogWriter log_;
   bool merges_lines_;
   std::vector<Stream> streams_;
