@@ -8,11 +8,13 @@
 
 #include "core/config/cluster_file.h"
 #include "core/config/home.h"
+#include "core/config/user_token.h"
 
 namespace troupe {
 namespace {
 
 constexpr const char* kStart = "start one with `troupe head`, or run the program with `troupe run`";
+constexpr const char* kNameHead = "with a user's token, set TROUPE_HEAD to the address of the head";
 
 std::string variable(const char* name) {
   const char* value = std::getenv(name);
@@ -30,16 +32,13 @@ Result<Named> named_cluster(const std::optional<std::string>& head) {
   if (!folder) return folder.error();
   auto file = read_cluster_file(*folder);
   if (!file && file.error().kind == ErrorKind::not_found) {
-    // A user's program must not fall back to a local cluster on the login machine.
-    if (auto token = cluster_token(false); token && !token->claim().empty())
-      return Error(ErrorKind::unauthenticated,
-                   "no cluster: with a user's token, set TROUPE_HEAD to the address of the head");
+    if (has_user_token()) return Error(ErrorKind::unauthenticated, std::string("no cluster: ") + kNameHead);
     return Error(ErrorKind::not_found, std::string("no cluster: ") + kStart);
   }
   if (!file) return file.error();
   if (!file->head_may_run()) {
-    return Error(ErrorKind::unavailable,
-                 fmt::format("no cluster: its head (process {}) has exited; {}", file->head_pid, kStart));
+    return Error(ErrorKind::unavailable, fmt::format("no cluster: its head (process {}) has exited; {}",
+                                                     file->head_pid, has_user_token() ? kNameHead : kStart));
   }
   return Named{file->address, *folder + "/cluster"};
 }

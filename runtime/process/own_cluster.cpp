@@ -17,6 +17,7 @@
 #include "core/config/cluster_file.h"
 #include "core/config/find_cluster.h"
 #include "core/config/home.h"
+#include "core/config/user_token.h"
 #include "core/os/process.h"
 
 namespace troupe {
@@ -33,7 +34,7 @@ bool is_set(const char* variable) {
 
 bool is_refused() {
   const char* wish = std::getenv("TROUPE_LOCAL");
-  return (wish != nullptr && std::string(wish) == "0") || is_set("TROUPE_HEAD");
+  return (wish != nullptr && std::string(wish) == "0") || is_set("TROUPE_HEAD") || has_user_token();
 }
 
 // Its head listened on loopback.

@@ -16,6 +16,7 @@
 #include <optional>
 #include <utility>
 
+#include "core/config/user_token.h"
 #include "core/os/process.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
@@ -50,8 +51,7 @@ std::optional<Cluster> current_cluster(const Options& options) {
   const char* named = std::getenv("TROUPE_HEAD");
   bool on_purpose = options.head || (named != nullptr && *named != 0);
   auto found = find_cluster(options.head);
-  auto token = cluster_token(false);
-  bool is_user = token && !token->claim().empty();
+  bool is_user = has_user_token();
   if (!found && !on_purpose && !is_user) return {};
   if (!found) throw Failed(found.error());
   try {

@@ -9,6 +9,7 @@
 
 #include "actors/workflow/report.h"
 #include "actors/workflow/step_files.h"
+#include "core/config/user_token.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/own_program.h"
 #include "tools/troupe/cli/table.h"
@@ -57,7 +58,10 @@ constexpr const char* kRunsElsewhere =
 
 bool has_cluster(const WorkflowOptions& options) {
   const char* named = std::getenv("TROUPE_HEAD");
-  return options.head || (named != nullptr && *named != 0) || find_cluster();
+  if (options.head || (named != nullptr && *named != 0)) return true;
+  auto found = find_cluster();
+  if (!found && has_user_token()) throw Failed(found.error());
+  return bool(found);
 }
 
 void check_that_no_job_is_elsewhere(const workflow::Workflow& workflow) {
