@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
 #include <span>
 
 #include "core/control/kj_error.h"
@@ -144,14 +145,18 @@ kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
   results.setTotal(selected->size());
   Time now = head().now();
   auto jobs = results.initJobs(count);
+  std::set<const Submission*> readable;  // A share may name one job of an array.
   for (unsigned i = 0; i < count; ++i) {
     write_view(jobs[i], *page[i], params.getDetails(), now);
     jobs[i].setReason(text(core.reason_of(*page[i], now)));
-    if (!may(Access::read, page[i]->id)) hide_details(jobs[i]);
+    if (may(Access::read, page[i]->id))
+      readable.insert(core.batch().submission(page[i]->submission));
+    else
+      hide_details(jobs[i]);
   }
   auto specs = results.initSubmissions(submissions.size());
   for (unsigned i = 0; i < specs.size(); ++i) {
-    if (may(Access::read, submissions[i]->id))
+    if (readable.contains(submissions[i]))
       write(specs[i], *submissions[i], Secrets::hidden);
     else
       write_summary(specs[i], *submissions[i]);

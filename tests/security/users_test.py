@@ -99,7 +99,25 @@ class Users(Lab):
             self.assertIn("--job", self.run_as("alice", "troupe", "user", "share", "bob", "--job", job, status=2))
         self.run_as("alice", "troupe", "user", "share", "bob", "--job", "1_1")
         self.assertIn(SECRET, self.run_as("bob", "troupe", "job", "logs", "1_1"))
+        self.assertIn(SECRET, self.run_as("bob", "troupe", "job", "status", "1_1"))
         self.denied("bob", "troupe", "job", "logs", "1_0")
+        self.assertNotIn(SECRET, self.run_as("bob", "troupe", "job", "status", "1_0"))
+        self.run_as("alice", "troupe", "user", "share", "bob", "--job", "1")
+        self.assertIn("still has access", self.done("troupe", "user", "unshare", "bob", "--job", "1_1"))
+        self.assertNotIn("still has access", self.run_as("alice", "troupe", "user", "unshare", "bob", "--job", "1"))
+
+    def test_a_user_gets_no_local_cluster_by_accident(self):
+        (self.folder / "flow.yaml").write_text("steps:\n  only: {command: touch ran, outputs: [ran]}\n")
+        variables = {"TROUPE_HEAD": "", "TROUPE_HOME": str(self.folder / "personal")}
+        for command in ("run", "stop"):
+            self.assertIn("set TROUPE_HEAD", self.run_as("alice", "troupe", "workflow", command, "flow.yaml", status=1, **variables))
+        # A head that is killed leaves its address behind.
+        personal = self.head("--port", "0", **variables)
+        personal.kill()
+        personal.wait()
+        for command in (("hello",), ("troupe", "run", "hello"), ("troupe", "workflow", "run", "flow.yaml")):
+            self.says(self.start_as("alice", *command, **variables), "set TROUPE_HEAD")
+        self.assertFalse((self.folder / "ran").exists())
 
     def test_a_shared_account_gets_a_warning(self):
         self.assertNotIn("same Unix account", self.done("troupe", "user", "add", "carol", "--account", "61403"))
