@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "core/auth/link_claim.h"
 #include "core/control/kj_error.h"
 #include "gcs/head/head_state.h"
 #include "gcs/head/record_codec.h"
@@ -167,8 +168,9 @@ void AccessControl::write_state(wire::ActorState::Builder to, const ActorState& 
   if (owner == nullptr || *owner != state.spec->user) return;
   Token of_worker = owner->empty() ? *cluster : cluster->derive(claim_of(process->job));
   auto endpoint = to.getEndpoint();
-  endpoint.setKey(text(of_worker.derive(Claim::of_link(state.endpoint->process.value).text()).text()));
-  if (*owner == caller) return;
+  bool is_foreign = *owner != caller;
+  endpoint.setKey(text(of_worker.derive(link_claim(state.endpoint->process.value, is_foreign)).text()));
+  if (!is_foreign) return;
   endpoint.setForeign(true);
   endpoint.disownUnixPath();
 }

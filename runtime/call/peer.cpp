@@ -65,7 +65,17 @@ bool Peer::shares() const {
   return place_.node && !place_.is_foreign && place_.node == ObjectClient::get().node();
 }
 
+Result<std::vector<std::byte>> Peer::pack(std::span<const std::byte> bytes, const Attachments& attachments,
+                                          bool sharing) {
+  auto is_object = [](const Ref<Attachment>& one) { return one->kind() == Attachment::Kind::object; };
+  if (place_.is_foreign && std::ranges::any_of(attachments, is_object))
+    return Error(ErrorKind::invalid_argument,
+                 "an object reference cannot be passed to another user's process; pass its value instead");
+  return with_travellers(bytes, attachments, channel(), sharing, link_->peer_gpus(), lent_);
+}
+
 bool Peer::take_references(FrameView& view) {
+  if (place_.is_foreign && (view.extras.outside || names_objects(view.bytes))) return false;
   attachments_ = std::make_unique<Attachments>();
   if (!lender_) lender_ = std::make_shared<LinkLender>(lane_, *this);
   if (!receive_travellers(view.bytes, *attachments_, lender_)) {
@@ -84,9 +94,11 @@ std::unique_ptr<Peer> Peer::calling(Lane& lane, std::unique_ptr<Link> link, cons
   return peer;
 }
 
-std::unique_ptr<Peer> Peer::serving(Lane& lane, std::unique_ptr<Link> link) {
+std::unique_ptr<Peer> Peer::serving(Lane& lane, std::unique_ptr<Link> link, bool is_foreign) {
   bool cheap = link->flush_is_cheap();
-  return std::unique_ptr<Peer>(new Peer(lane, std::move(link), true, cheap));
+  auto peer = std::unique_ptr<Peer>(new Peer(lane, std::move(link), true, cheap));
+  peer->place_.is_foreign = is_foreign;
+  return peer;
 }
 
 std::byte* Peer::begin(std::size_t size, const char* what, std::optional<Error>* error) {
@@ -176,7 +188,7 @@ bool Peer::call(Route& route, const CallRequest& request, std::span<const std::b
   std::vector<std::byte> with_refs;
   if (attachments != nullptr) {
     header.extras.refs = true;
-    auto packed = with_travellers(args, *attachments, channel(), header.shares, link_->peer_gpus(), lent_);
+    auto packed = pack(args, *attachments, header.shares);
     if (!packed) {
       refuse(packed.error());
       return true;

@@ -37,7 +37,8 @@ class Peer final : private Link::Sink {
   // `theirs`: what the other end's classes are, if it is of another build, whose methods go by name.
   static std::unique_ptr<Peer> calling(Lane& lane, std::unique_ptr<Link> link, const Endpoint& place,
                                        std::shared_ptr<const Interfaces> theirs = nullptr);
-  static std::unique_ptr<Peer> serving(Lane& lane, std::unique_ptr<Link> link);
+  // A foreign caller is another user, so no object crosses the link.
+  static std::unique_ptr<Peer> serving(Lane& lane, std::unique_ptr<Link> link, bool is_foreign = false);
   ~Peer();
 
   // ---- for the lane ----
@@ -117,6 +118,8 @@ class Peer final : private Link::Sink {
   void on_reply(const FrameView& view);
   // Takes over what the frame refers to; false: it lies. Readers of view.bytes see the message's own bytes.
   bool take_references(FrameView& view);
+  Result<std::vector<std::byte>> pack(std::span<const std::byte> bytes, const Attachments& attachments,
+                                      bool sharing);
   void write_value(FrameKind kind, Invocation& call, std::span<const std::byte> bytes,
                    std::unique_ptr<Attachments> attachments, const char* what);
   void not_sent(FrameKind kind, Invocation& call, const Error& why);

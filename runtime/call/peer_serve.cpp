@@ -68,7 +68,7 @@ void Peer::on_call(const FrameView& view) {
   call->incarnation = view.call.incarnation;
   call->credit = view.call.credit;
   call->trace = view.call.trace;
-  call->shares = view.call.shares;
+  call->shares = view.call.shares && !place_.is_foreign;
   call->chain = chain_;
   if (view.call.number.sequence != 0) call->once = std::make_unique<OnceCall>(view.call.number, view.bytes);
   if (view.call.deadline_ms != 0)
@@ -139,7 +139,7 @@ void Peer::write_value(FrameKind kind, Invocation& call, std::span<const std::by
   }
   if (attachments) {
     extras.refs = true;
-    auto packed = with_travellers(bytes, *attachments, channel(), call.shares, link_->peer_gpus(), lent_);
+    auto packed = pack(bytes, *attachments, call.shares);
     if (!packed) return not_sent(kind, call, packed.error());
     with_refs = std::move(*packed);
     bytes = with_refs;

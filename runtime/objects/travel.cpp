@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstring>
 
 #include "core/link/link.h"
@@ -149,6 +150,13 @@ void take_back(std::span<const std::byte> with_block, LentMemory& lent) {
     else if (one.kind != Kind::staged)
       (void)receive(one);
   }
+}
+
+bool names_objects(std::span<const std::byte> with_block) {
+  std::vector<Block> all;
+  std::size_t size = 0;
+  return read_block(with_block, all, size) &&
+         std::ranges::any_of(all, [](const Block& one) { return one.kind != Kind::staged; });
 }
 
 bool receive_travellers(std::span<const std::byte>& bytes, Attachments& attachments,

@@ -33,6 +33,9 @@ Result<std::vector<std::byte>> with_travellers(std::span<const std::byte> bytes,
                                                LentMemory& lent);
 void take_back(std::span<const std::byte> with_block, LentMemory& lent);
 
+// Returns whether the block refers to an object store, and not only to elements in the message itself.
+bool names_objects(std::span<const std::byte> with_block);
+
 // Takes the references over and the block off; false: the block is none. Memory that was lent goes back to
 // `lender`. Tensors whose elements came along are valid while the frame is.
 bool receive_travellers(std::span<const std::byte>& bytes, Attachments& attachments,

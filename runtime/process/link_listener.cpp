@@ -3,7 +3,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
-#include "core/auth/claim.h"
+#include "core/auth/link_claim.h"
 #include "core/control/address.h"
 
 namespace troupe {
@@ -31,8 +31,8 @@ Result<Endpoint> LinkListener::listen(const WorkerStart& start) {
     address.path += "-" + random->hex().substr(0, 16);
   }
   // The head gives this process's key to the callers who may use it.
-  auto admits = [own = Claim::of_link(start.process).text()](const std::string& claim) {
-    return claim == own;
+  auto admits = [process = start.process](const std::string& claim) {
+    return claim == link_claim(process, false) || claim == link_claim(process, true);
   };
   auto socket = listen_on(address, bound);
   if (!socket) {

@@ -4,6 +4,7 @@
 #include <capnp/serialize.h>
 #include <algorithm>
 
+#include "core/auth/link_claim.h"
 #include "core/cluster/release.h"
 #include "core/control/address.h"
 #include "core/control/kj_error.h"
@@ -165,6 +166,7 @@ kj::Promise<void> serve_link(ControlLoop& loop, kj::Own<SocketStream> stream, co
     int doorbell = doorbell_of(hello.getLane());
     Error error;
     bool accepted = true;
+    bool is_foreign = stream.peer().claim == link_claim(self.process.value, true);
     auto refuse = [&](ErrorKind kind, const char* why) {
       error = Error(kind, why);
       accepted = false;
@@ -175,6 +177,8 @@ kj::Promise<void> serve_link(ControlLoop& loop, kj::Own<SocketStream> stream, co
       refuse(ErrorKind::not_found, "another process now uses this address");
     else if (doorbell < 0)
       refuse(ErrorKind::not_found, "no such lane");
+    else if (is_foreign && hello.getShared())
+      refuse(ErrorKind::unauthenticated, "the processes of different users cannot share memory");
     std::string classes;
     if (hello.getFingerprint() != self.fingerprint) classes = classes_for_other_build(hello.getRelease());
     if (classes.size() > kMostClasses)
@@ -193,14 +197,15 @@ kj::Promise<void> serve_link(ControlLoop& loop, kj::Own<SocketStream> stream, co
       send(stream, bytes, {doorbell});
       auto link = finish(stream, true, UniqueFd(), RingSide::joiner);
       if (hello.hasGpus()) link->set_peer_gpus(hello.getGpus());
-      on_link(hello.getLane(), std::move(link));
+      on_link(hello.getLane(), std::move(link), false);
       return kj::Promise<void>(kj::READY_NOW);
     }
     auto sent = stream.write(bytes.data(), bytes.size());
     if (!accepted) return kj::mv(sent);
     std::uint16_t lane = hello.getLane();
-    return sent.then(
-        [&stream, lane, on_link] { on_link(lane, finish(stream, false, UniqueFd(), RingSide::joiner)); });
+    return sent.then([&stream, lane, on_link, is_foreign] {
+      on_link(lane, finish(stream, false, UniqueFd(), RingSide::joiner), is_foreign);
+    });
   });
   return within(loop, kHelloMs, kj::mv(served), "a caller did not finish its handshake in time")
       .attach(kj::mv(stream));

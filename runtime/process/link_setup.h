@@ -38,7 +38,8 @@ kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Endpoint& pl
 
 // Finds the doorbell of a lane of this process, or -1.
 using DoorbellOf = std::function<int(std::uint16_t lane)>;
-using OnLink = std::function<void(std::uint16_t lane, std::unique_ptr<Link> link)>;
+// `is_foreign` says that the caller is another user than the owner of this process.
+using OnLink = std::function<void(std::uint16_t lane, std::unique_ptr<Link> link, bool is_foreign)>;
 
 // Serves one proven connection: answers the hello and hands the link on, or refuses with a reason.
 kj::Promise<void> serve_link(ControlLoop& loop, kj::Own<SocketStream> stream, const LinkIdentity& self,

@@ -430,10 +430,11 @@ void Process::start_worker(const WorkerStart& start, const ProcessOptions& optio
   i.host = std::make_unique<WorkerServant>(*i.loop, i.participant, start);
   i.reporter = report_through(*i.loop, i.participant.plane());
   i.host->last_words = [&i] { return i.reporter->flush(false); };
-  i.links = std::make_unique<LinkListener>(*i.loop, self, *token, lanes,
-                                           [&host = *i.host](std::uint16_t lane, std::unique_ptr<Link> link) {
-                                             host.take_link(lane, std::move(link));
-                                           });
+  i.links = std::make_unique<LinkListener>(
+      *i.loop, self, *token, lanes,
+      [&host = *i.host](std::uint16_t lane, std::unique_ptr<Link> link, bool is_foreign) {
+        host.take_link(lane, std::move(link), is_foreign);
+      });
   auto place = i.links->listen(start);
   if (!place) could_not_start(place.error());
   i.agent = kj::heap<RpcConnection>(kj::heap<SocketStream>(*i.loop, UniqueFd(start.channel_fd)));

@@ -355,10 +355,12 @@ void WorkerServant::send_reports() {
   }
 }
 
-void WorkerServant::take_link(std::uint16_t lane, std::unique_ptr<Link> link) {
+void WorkerServant::take_link(std::uint16_t lane, std::unique_ptr<Link> link, bool is_foreign) {
   auto shared = std::make_shared<std::unique_ptr<Link>>(std::move(link));
   Lane& target = *lanes_[lane];
-  target.post_function([&target, shared] { target.add_peer(Peer::serving(target, std::move(*shared))); });
+  target.post_function([&target, shared, is_foreign] {
+    target.add_peer(Peer::serving(target, std::move(*shared), is_foreign));
+  });
 }
 
 }  // namespace troupe

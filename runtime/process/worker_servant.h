@@ -27,7 +27,7 @@ class WorkerServant {
   // end, since the node would not have it or is itself lost.
   void start(Endpoint place, wire::WorkersAgent::Client agent,
              std::function<void(const std::string& why)> give_up);
-  void take_link(std::uint16_t lane, std::unique_ptr<Link> link);
+  void take_link(std::uint16_t lane, std::unique_ptr<Link> link, bool is_foreign = false);
 
   Lane* lane_of(ActorId actor) const;  // null when it is not hosted here
   // When it is this one, its actors may run elsewhere by now: the process ends, and does not wait for its

@@ -84,6 +84,10 @@ void run(const std::vector<std::string>& words) {
     std::cin.get();
   } else if (mode == "reveal") {
     fmt::print("{}\n", find<Vault>(words.at(1)).call<&Vault::reveal>("").get());
+  } else if (mode == "fetch") {
+    fmt::print("{}\n", *find<Vault>(words.at(1)).call<&Vault::store>(1).get().get());
+  } else if (mode == "lend") {
+    fmt::print("{}\n", find<Vault>(words.at(1)).call<&Vault::measure>(put(std::string("abc"))).get());
   } else if (mode == "shell") {
     fmt::print("{}", spawn<Vault>(std::string()).call<&Vault::shell>(words.at(1)).get());
   } else {
