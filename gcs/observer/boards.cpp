@@ -12,6 +12,22 @@ std::size_t room_for(const std::pair<std::string, std::string>& key, const std::
   return kInMaps + key.first.size() + key.second.size() + text.size();
 }
 
+// Readers embed the text in a larger document, and copy its values recursively.
+bool is_embeddable_json(const std::string& text) {
+  constexpr int kMaxDepth = 256;
+  int depth = 0;
+  bool is_quoted = false;
+  for (std::size_t i = 0; i < text.size() && depth <= kMaxDepth; ++i) {
+    char c = text[i];
+    if (c == '\\') ++i;
+    if (c == '"') is_quoted = !is_quoted;
+    if (!is_quoted) depth += (c == '[' || c == '{') - (c == ']' || c == '}');
+  }
+  // The parser skips a byte order mark, and stops at a null character.
+  return depth <= kMaxDepth && !text.starts_with('\xEF') && text.find('\0') == std::string::npos &&
+         nlohmann::json::accept(text);
+}
+
 }  // namespace
 
 bool Boards::unlink(const Key& key) {
@@ -36,7 +52,7 @@ void Boards::put(const telemetry::Note& note, std::uint64_t source, const Author
   Key key(note.board, author.owner.empty() ? note.key : note.key + '\0' + author.owner);
   std::size_t room = room_for(key, note.text);
   while (bytes_ + room > most_bytes_ && !orphans_.empty()) remove(Key(orphans_.begin()->second));
-  if (bytes_ + room > most_bytes_ || !nlohmann::json::accept(note.text)) return remove(key);
+  if (bytes_ + room > most_bytes_ || !is_embeddable_json(note.text)) return remove(key);
   unlink(key);
   bytes_ += room;
   ++version_;

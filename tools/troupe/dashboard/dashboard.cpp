@@ -241,7 +241,7 @@ void Dashboard::stop_with_command(const Visit& visit, const std::string& target)
 void Dashboard::act(const Visit& visit) {
   const std::string& path = visit.path;
   json asked = json::parse(visit.body, nullptr, false);
-  if (!visit.is_json || !asked.is_object() || !asked.value("target", json()).is_string())
+  if (!visit.is_json || !asked.is_object() || !asked["target"].is_string())
     return visit.reply->send(400, R"({"error": "send {\"target\": \"…\"} as application/json"})");
   auto target = asked["target"].get<std::string>();
   if ((path == "/api/stop/job" || path == "/api/stop/sweep") && !target.empty() && target[0] != '-')

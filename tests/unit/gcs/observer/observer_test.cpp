@@ -42,6 +42,16 @@ TEST(Observer, BoardsTellChangesAndMakeRoomFromWhatHasEnded) {
   EXPECT_THAT(boards.read("b", 0), HasSubstr(R"([["w",true,0],["x",true,0],["y",true,0]])"));
 }
 
+TEST(Observer, BoardsDropNotesThatWouldBreakTheirReaders) {
+  Boards boards(10);
+  boards.put({"b", "deep", std::string(100'000, '[') + std::string(100'000, ']')}, 1);
+  boards.put({"b", "marked", "\xEF\xBB\xBF{}"}, 1);
+  boards.put({"b", "cut", std::string("{}\0]", 4)}, 1);
+  std::string brackets = R"("\")" + std::string(1000, '[') + '"';
+  boards.put({"b", "text", brackets}, 1);
+  EXPECT_THAT(boards.read("b", 0), HasSubstr(R"("notes":[["text",true,)" + brackets + "]]}"));
+}
+
 TEST(Observer, TheTimelineKeepsTheNewest) {
   Timeline timeline;
   timeline.add(1, "old", std::vector<telemetry::Slice>(Timeline::kKept));

@@ -9,16 +9,27 @@ export const ask = async (path, options) => {
 
 const boards = new Map();
 
-export const board = async (name) => {
+// Any user's program can post a note, so one that `toRow` cannot read must not hide the others.
+const readNotes = (notes, toRow) =>
+  notes.flatMap((note) => {
+    try {
+      return [toRow(note)];
+    } catch (error) {
+      console.warn(`skipping the malformed note ${note.key}: ${error}`);
+      return [];
+    }
+  });
+
+export const board = async (name, toRow = (note) => note) => {
   if (boards.size > 8) boards.clear();
   const known = boards.get(name) ?? boards.set(name, { version: 0, notes: new Map() }).get(name);
   const { version, whole, notes } = await ask(`/api/notes?${new URLSearchParams({ board: name, since: known.version })}`);
   if (whole) known.notes.clear();
   if (whole || version > known.version) {
-    for (const [key, lives, note] of notes) known.notes.set(key, Object.assign(note, { key, lives })); // a spread gives each a shape of its own, which is slow to read
+    for (const [key, lives, note] of notes) known.notes.set(key, Object.assign(note ?? {}, { key, lives })); // a spread gives each a shape of its own, which is slow to read
     known.version = version;
   }
-  return [...known.notes.values()];
+  return readNotes([...known.notes.values()], toRow);
 };
 
 // As the head does it; `all` is what the charts show, in the order in which it came.

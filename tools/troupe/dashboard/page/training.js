@@ -7,8 +7,8 @@ import { formatValue } from "/text.js";
 
 const FINAL_STATES = ["succeeded", "failed", "preempted"];
 
-const readRuns = async () =>
-  (await board("trainings")).map((run) => {
+const readRuns = () =>
+  board("trainings", (run) => {
     const [, loss = null, rate = null, mfu = null] = run.curve.at(-1) ?? [];
     return { ...run, job: Number(run.job) || "", phase: run.lives || FINAL_STATES.includes(run.state) ? run.state : "interrupted", loss, rate, mfu };
   });

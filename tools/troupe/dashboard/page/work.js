@@ -52,14 +52,14 @@ export const work = {
   },
   deployments: {
     title: "Deployments",
-    rows: async () => (await board("deployments")).map((one) => ({ ...one, rate: one.history.at(-1)[0], median: one.history.at(-1)[1], tail: one.history.at(-1)[2] })),
+    rows: () => board("deployments", (one) => ({ ...one, rate: one.history.at(-1)[0], median: one.history.at(-1)[1], tail: one.history.at(-1)[2] })),
     charts: trafficCharts,
     columns: [["name", "Name"], ["version", "Version"], ["percent", "Traffic", (percent, row) => `${percent} %${row.shadow ? ", shadow" : ""}`], ["replicas", "Replicas"],
       ["rate", "Requests/s"], ["median", "p50 latency", milliseconds], ["tail", "p99 latency", milliseconds], ["answered", "Succeeded"], ["failed", "Failed"], ["address", "Gateway"]],
   },
   language_models: {
     title: "Language models",
-    rows: async () => (await board("language_models")).map((one) => ({ ...one, rate: one.history.at(-1)[0], first: latest(one.history, 1), between: latest(one.history, 2) })),
+    rows: () => board("language_models", (one) => ({ ...one, rate: one.history.at(-1)[0], first: latest(one.history, 1), between: latest(one.history, 2) })),
     charts: tokenCharts,
     columns: [["name", "Name"], ["version", "Version"], ["replicas", "Replicas"], ["running", "Running"], ["waiting", "Queued"], ["rate", "Tokens/s"],
       ["first", "p50 time to first token", milliseconds], ["between", "p50 time between tokens", milliseconds],
