@@ -198,7 +198,9 @@ kj::Promise<void> ProgramFiles::retain_from(JobId job, std::size_t index) {
   if (record == nullptr || index == record->info.manifest.files.size()) return release_unused();
   ProgramFile file = record->info.manifest.files[index];
   auto installed = disk().run([file](Disk&) {
-    bool is_installed = is_copy_of(is_system_library(file.path) ? file.path : kOwnExecutable, file);
+    // With "..", a user could make the head open any file.
+    bool is_system = is_system_library(file.path) && file.path.find("/../") == std::string::npos;
+    bool is_installed = is_copy_of(is_system ? file.path : kOwnExecutable, file);
     return is_installed ? file.path : "";
   });
   auto kept = installed.then([this, job, index, file](const std::string& path) -> kj::Promise<void> {

@@ -1,5 +1,6 @@
 #include "tools/troupe/supervisor/attached_supervisor.h"
 
+#include <fcntl.h>
 #include <fmt/core.h>
 #include <poll.h>
 #include <signal.h>
@@ -41,6 +42,11 @@ class AttachedSupervisor {
     if (::poll(&wait, 1, 0) > 0) write_fully(STDERR_FILENO, fmt::format("troupe: {}\n", text));
   }
 
+  bool has_work_directory() const {
+    FileAccessAs as_owner(launch_.account);
+    return ::faccessat(AT_FDCWD, (launch_.tree_parent + kWorkDirectory).c_str(), F_OK, AT_EACCESS) == 0;
+  }
+
   Result<void> start() {
     const Error ended(ErrorKind::not_found, "the job has ended");
     control_ = open_control(launch_.directory);
@@ -50,7 +56,7 @@ class AttachedSupervisor {
     lock_ = std::move(*lock);
     send_request(control_.get(), kAttachRequest, ::getpid());
     // The task's supervisor may still be copying the uploaded directory.
-    while (!launch_.tree.empty() && ::access((launch_.tree_parent + kWorkDirectory).c_str(), F_OK) != 0) {
+    while (!launch_.tree.empty() && !has_work_directory()) {
       wait_for_events();
       if (watcher_.take_events().is_terminated || has_task_ended_ || is_abandoned_) return ended;
     }

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <sys/prctl.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <cstdlib>
@@ -15,6 +16,7 @@
 #include "actors/support/folders/tree.h"
 #include "core/auth/tls_settings.h"
 #include "core/blobs/cluster_blobs.h"
+#include "core/os/job_cgroup.h"
 #include "core/os/process.h"
 #include "core/os/signals.h"
 #include "runtime/agent/tasks/task_files.h"
@@ -64,8 +66,16 @@ void fetch_and_unpack(const Launch& launch) {
   std::filesystem::rename(partial, launch.tree_parent + kWorkDirectory);
 }
 
+bool join_task_cgroup(const Launch& launch) {
+  if (launch.cgroup.empty()) return true;
+  return std::ranges::all_of(JobCgroup(launch.cgroup).process_files(), [](const std::string& path) {
+    UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+    return file && write_fully(file.get(), "0");
+  });
+}
+
 [[noreturn]] void run_fetch_process(const Launch& launch, pid_t supervisor, int messages) {
-  if (launch.account && !become_account(*launch.account)) ::_exit(1);
+  if (!join_task_cgroup(launch) || (launch.account && !become_account(*launch.account))) ::_exit(1);
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != supervisor) ::_exit(1);
   take_signals();
