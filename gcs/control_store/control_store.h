@@ -62,6 +62,7 @@ class ControlStore {
   const ProcessRecord* process(ProcessId id) const;
   bool outlives_job(const ActorRecord& record, std::set<ProcessId> seen = {}) const;
   std::uint64_t counter(Counter counter) const { return limits_[static_cast<int>(counter)]; }
+  bool is_future(ProcessId id) const { return id.value >= next_[static_cast<int>(Counter::process)]; }
   const std::map<NodeId, NodeRecord>& nodes() const { return nodes_; }
   const std::map<JobId, JobRecord>& jobs() const { return jobs_; }
   const std::unordered_map<ActorId, ActorRecord>& actors() const { return actors_; }

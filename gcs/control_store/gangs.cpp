@@ -96,6 +96,8 @@ void ControlStore::on(GangCreate& e, Actions& out) {
   if (spawner_of(id) != e.session)
     return refuse(ErrorKind::invalid_argument, "the gang id does not belong to this session");
   if (const GangRecord* known = gang(id)) return reply(e.request, state_of(*known), turn_, out);
+  if (actor({id.value}) != nullptr)
+    return refuse(ErrorKind::already_exists, "the gang ID is taken by an actor");
   if (auto ok = check_spec(spec); !ok) return reply(e.request, ok.error(), turn_, out);
   if (auto ok = scheduler_.check_demand(spec.demand); !ok) return reply(e.request, ok.error(), turn_, out);
   if (GangId taken = spec.name.empty() ? GangId{} : named_gang(spec.full_name())) {

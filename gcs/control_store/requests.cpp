@@ -67,6 +67,9 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
     return {id,
             refusal(ErrorKind::already_exists, "actor id " + to_string(id) + " is taken by another actor")};
   }
+  // The scheduler keeps actors and gangs in one table.
+  if (gangs_.contains({id.value}))
+    return {id, refusal(ErrorKind::already_exists, "actor ID " + to_string(id) + " is taken by a gang")};
   if (Cause bad = check_spec(*spec)) return {id, bad};
   auto gang = gangs_.find(spec->seat.gang);
   bool has_seat = spec->seat.gang && !spec->seat.elsewhere;

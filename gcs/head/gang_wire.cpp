@@ -1,6 +1,7 @@
 // Gangs between wire types and the control store's plain ones. Bundles that are alike travel once.
 #include "core/control/kj_error.h"
 #include "gcs/head/wire.h"
+#include "gcs/queue/bundle_bytes.h"
 
 namespace troupe::gcs {
 namespace {
@@ -16,10 +17,14 @@ std::shared_ptr<GangSpec> read(wire::Gang::Reader from) {
   auto spec = std::make_shared<GangSpec>();
   Demand& demand = spec->demand;
   demand.id = {from.getGang()};
+  std::size_t bytes = 0;
   for (auto alike : from.getBundles()) {
-    std::size_t room = kMostBundles - demand.bundles.size();
-    demand.bundles.insert(demand.bundles.end(), std::min<std::size_t>(alike.getCount(), room),
-                          read(alike.getResources()));
+    std::size_t count = std::min<std::size_t>(alike.getCount(), kMostBundles - demand.bundles.size());
+    Resources bundle = read(alike.getResources());
+    bytes += bundle_bytes(bundle, count);
+    if (bytes > kMaxBundleBytes)
+      kj::throwFatalException(kj_exception(Error(ErrorKind::invalid_argument, kTooManyBundleBytes)));
+    demand.bundles.insert(demand.bundles.end(), count, bundle);
   }
   demand.strategy = static_cast<Strategy>(from.getStrategy());
   if (from.getQueue().size() != 0) demand.queue = text(from.getQueue());

@@ -48,8 +48,14 @@ void SessionServant::require_own_id(std::uint64_t id, const char* kind) const {
 
 void SessionServant::require_own_group(std::uint64_t group, const std::vector<ActorId>& members) const {
   if (caller().is_administrator()) return;
-  require_own_id(group, "the group");
-  for (ActorId member : members) require_own_id(member.value, "a member of the group");
+  auto require_own = [this](ActorId id, const char* kind) {
+    // Another user's process may get this number later.
+    if (head().core().is_future(spawner_of(id)))
+      deny(to_string(id), fmt::format("{} has an ID that was never issued", kind));
+    require_own_id(id.value, kind);
+  };
+  require_own({group}, "the group");
+  for (ActorId member : members) require_own(member, "a member of the group");
   for (ActorId member : head().groups().table().members_of(group)) require_own_id(member.value, "the group");
 }
 

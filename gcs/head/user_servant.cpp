@@ -130,6 +130,12 @@ kj::Promise<void> AdminServant::revokeUser(RevokeUserContext context) {
     };
     done.add(head().ask(end).ignoreResult());
   }
+  std::vector<GangId> gangs;  // A detached gang outlives its job.
+  for (const auto& [id, gang] : head().core().gangs()) {
+    if (gang.spec->demand.user == user.name && !job_of_gang(id)) gangs.push_back(id);
+  }
+  for (GangId id : gangs)
+    done.add(head().ask([&](RequestId request) { return GangRemove{request, id}; }).ignoreResult());
   auto stop = [&](RequestId request) {
     return ChangeJobs{
         request, ChangeJobs::Change::stop, {.owner = user.name}, caller().name() + ", who revoked its user"};

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "core/text/units.h"
+#include "gcs/queue/bundle_bytes.h"
 
 namespace troupe::gcs {
 namespace {
@@ -31,6 +32,7 @@ Result<void> check_submission(const JobSpec& spec, const std::vector<std::uint32
   if (std::size_t bundles = array_indexes.size() * spec.nodes; bundles > kMaxArrayBundles)
     return refusal(fmt::format("the array's size times its nodes must be at most {}, got {}",
                                kMaxArrayBundles, bundles));
+  if (bundle_bytes(spec.resources, spec.nodes) > kMaxBundleBytes) return refusal(kTooManyBundleBytes);
   for (Time time : {spec.estimate, spec.time_limit, spec.grace}) {
     if (time < 0 || time > kMaxJobDuration)
       return refusal(fmt::format("the job's durations must be between 0 and 100 years, got {}ms", time));

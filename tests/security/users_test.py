@@ -136,6 +136,9 @@ class Users(Lab):
         self.run_as("alice", "troupe", "user", "share", "bob", "--calls")
         for user in ("bob", "cluster"):
             self.assertIn("of-alice", self.run_as(user, probe, "reveal", "~alice/vault"))
+            for mode in ("fetch", "lend"):
+                self.assertIn("pass its value instead", self.run_as(user, probe, mode, "~alice/vault", status=1))
+        self.assertIn("of-alice", self.run_as("alice", probe, "fetch", "vault"))
         self.denied("bob", "troupe", "kill", "~alice/vault")
 
     def test_the_share_of_a_batch_job_includes_its_program(self):
@@ -150,6 +153,26 @@ class Users(Lab):
         for prefix in ((), ("troupe", "job", "submit", "--wait", "--")):
             output = self.run_as("alice", *prefix, *command)
             self.assertEqual(re.findall(r"(?:call|object|collective): (.*)", output), ["x+x", "x+x", "500000 500000", "500000 500000", "x"])
+
+    def request_in_session(self, user, *steps):
+        return self.run_as(user, "rpc_request", self.the_head.address, "Head.openJob", '(info = (name = "test"))', *steps)
+
+    def test_the_head_refuses_malformed_groups_and_gangs(self):
+        process = int(re.search(r"process = (\d+)", self.request_in_session("bob"))[1])
+        own, future = (process << 24) + 1, (process + 50 << 24) + 1
+        for group, members, error in ((future, [own], "never issued"), (own, [future], "never issued"), (own, [own, own], "listed once")):
+            self.assertIn(error, self.request_in_session("bob", "Session.groupResume", f"(group = {group}, members = {members})"))
+        bundles = f'[(count = 100000, resources = [(name = "{"x" * 10000}", units = 1)])]'
+        self.assertIn("at most 64MiB", self.request_in_session("bob", "Session.gangCreate", f"(gang = (bundles = {bundles}))"))
+
+    def test_revocation_removes_detached_gangs(self):
+        process = int(re.search(r"process = (\d+)", self.request_in_session("bob"))[1]) + 1
+        gang = f'gang = {(process << 24) + 1}, name = "kept", detached = true, bundles = [(count = 1, resources = [(name = "cpu", units = 10000)])]'
+        self.assertRegex(self.request_in_session("bob", "Session.gangCreate", f"(gang = ({gang}))"), "^ok")
+        list_gangs = ("rpc_request", self.the_head.address, "Head.admin", "()", "Admin.queues", "()")
+        self.assertIn("kept", self.done(*list_gangs))
+        self.done("troupe", "user", "revoke", "bob")
+        self.soon(lambda: "kept" not in self.done(*list_gangs))
 
     def test_a_user_cannot_start_a_node(self):
         self.denied("bob", "troupe", "node")

@@ -51,6 +51,17 @@ TEST(ControlStoreGangs, AllPlacesOrNoneAndTheNextWaits) {
 )");
 }
 
+TEST(ControlStoreGangs, AGangAndAnActorCannotShareAnId) {
+  std::string transcript = script::run(R"(> join n1 cpu=2
+> open_job train
+> gang 1 1.1 bundles=1 cpu=1
+> spawn 1: 1.1 cpu=1; 1.2 cpu=1
+> gang 1 1.2 bundles=1 cpu=1
+)");
+  EXPECT_NE(transcript.find("actor ID 1.1 is taken by a gang"), std::string::npos) << transcript;
+  EXPECT_NE(transcript.find("the gang ID is taken by an actor"), std::string::npos) << transcript;
+}
+
 TEST(ControlStoreGangs, OneThatLosesANodeMovesAsAWhole) {
   expect_transcript(R"(> join n1 gpu=1
   persist counters 0
