@@ -58,7 +58,11 @@ std::string format_entry(const std::string& name, const std::string& description
 
 // Returns, for example, "-n, --lines N" or "JOB...".
 std::string synopsis(const CLI::Option& option) {
-  if (option.get_positional()) return option.get_name(true) + (option.get_expected_max() > 1 ? "..." : "");
+  if (option.get_positional()) {
+    // CLI11 2.4 rejects names such as KEY=VALUE.
+    std::string name = option.get_option_text().empty() ? option.get_name(true) : option.get_option_text();
+    return name + (option.get_expected_max() > 1 ? "..." : "");
+  }
   std::vector<std::string> names = long_names(option);
   for (const std::string& letter : option.get_snames()) names.insert(names.begin(), "-" + letter);
   std::string out;

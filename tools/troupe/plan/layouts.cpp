@@ -235,7 +235,8 @@ int print_calibration(const LayoutOptions& options) {
 Run add_plan_train(CLI::App& app) {
   auto options = std::make_shared<LayoutOptions>();
   app.add_option("FILE", options->file, "training file (YAML)")->required();
-  app.add_option("KEY=VALUE", options->overrides, "settings that override those of the file");
+  app.add_option("SETTING", options->overrides, "settings that override those of the file")
+      ->option_text("KEY=VALUE");
   add_value(app, options->cluster,
             {"--cluster", "FILE", "cluster file (YAML)", "parallel.cluster of the training file"});
   add_integer(app, options->top, {"--top", "N", "number of layouts in the table"}, 1, 1 << 20);
