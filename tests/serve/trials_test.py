@@ -13,7 +13,7 @@ def note(word):
     with open(LOG, "a") as file: print(word, file=file)
 def predict(model, inputs):
     note(inputs["x"][0])
-    time.sleep(inputs["x"][0] // 10)
+    time.sleep(float(inputs["x"][0] // 10))
     return inputs
 def generate(model, request):
     note(request["text_input"])

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 
 #include "support.h"
@@ -97,9 +98,14 @@ TEST_F(Surroundings, AnotherUserOfTheMachineIsServed) {
   std::ifstream(scene.folder() + "/home/token") >> token;
   std::string address = head.seen.substr(head.seen.find("listening on ") + 13);
   address.erase(address.find_first_of("\r\n"));
+  // The build directory may be private.
+  namespace fs = std::filesystem;
+  std::string probe = scene.folder() + "/probe";
+  fs::copy_file(bin("probe"), probe);
+  fs::permissions(scene.folder(), fs::perms::others_exec, fs::perm_options::add);
   auto outcome = scene.run({"/usr/bin/setpriv", "--reuid=65534", "--regid=65534", "--clear-groups",
                             "/usr/bin/env", "TROUPE_HEAD=" + address, "TROUPE_TOKEN=" + token,
-                            "TROUPE_HOME=/nonexistent", bin("probe"), "visitor"});
+                            "TROUPE_HOME=/nonexistent", probe, "visitor"});
   EXPECT_EQ(outcome.status, 0) << outcome.output;
 }
 

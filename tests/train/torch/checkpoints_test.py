@@ -1,6 +1,7 @@
 """The checkpoints and the metrics of the torch engine, and the reproducible mode of a TorchModel."""
 
 import json
+import shutil
 import struct
 import unittest
 
@@ -69,9 +70,12 @@ class Checkpoints(TorchCase):
     def test_a_damaged_checkpoint_is_skipped(self):
         (whole,) = self.train("mlp ranks=2 stage=2 dir=run every=10")
         newest, previous = (set((self.directory / f"run/names/steps/{step:012}").read_text().split()[1:]) for step in (20, 10))
-        chunk = min(newest - previous)
-        (self.directory / "run/files" / chunk[:2] / chunk[2:]).unlink()
-        self.checkpoint("export", "run", "model.safetensors", status=1)
+        # An export reads only the weights, and a single chunk may hold the optimizer's state instead.
+        shutil.copytree(self.directory / "run", self.directory / "emptied")
+        for directory, chunks in (("run", [min(newest - previous)]), ("emptied", newest - previous)):
+            for chunk in chunks:
+                (self.directory / directory / "files" / chunk[:2] / chunk[2:]).unlink()
+        self.checkpoint("export", "emptied", "model.safetensors", status=1)
         self.assertEqual(list(self.directory.glob("model.safetensors*")), [])
         (again,) = self.train("mlp ranks=2 stage=2 dir=run")
         self.assertIn("skipping the unreadable checkpoint of step 20", self.messages)
