@@ -47,7 +47,7 @@ constexpr std::size_t initialisers() {
 
 template <class T, class F, std::size_t... I>
 constexpr void each_by_pfr(T& value, F&& f, std::index_sequence<I...>) {
-  boost::pfr::for_each_field(value, std::forward<F>(f));
+  (f(boost::pfr::get<I>(value)), ...);  // pfr::for_each_field is not constexpr in Boost 1.83.
 }
 
 #endif
