@@ -262,6 +262,8 @@ endforeach()
 add_test(NAME Examples.Queue COMMAND ${CMAKE_COMMAND} -E env "PATH=${troupe_BINARY_DIR}/bin:$ENV{PATH}"
                                      troupe run --local --nodes 2 --cpus 4 /usr/bin/python3 ${troupe_SOURCE_DIR}/examples/queue/share.py)
 set_tests_properties(Jobs.jobs Jobs.nodes Jobs.queues Examples.Queue PROPERTIES TIMEOUT ${long_limit})
+# The measured shares follow the weights only while both sweeps submit their trials promptly.
+set_tests_properties(Examples.Queue PROPERTIES RUN_SERIAL ON)
 foreach(program limited_functions pareto_functions)
   add_executable(${program} sweep/${program}.cpp)
   target_link_libraries(${program} PRIVATE troupe_sweep)
