@@ -209,6 +209,7 @@ set_tests_properties(Diagnostics.ClassesOfEveryPublicName PROPERTIES TIMEOUT ${s
 add_test(NAME Lint.Layers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_layers.py)
 add_test(NAME Lint.Wording COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_wording.py)
 add_test(NAME Lint.Docs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_docs.py)
+add_test(NAME Lint.Scope COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/lint/scope_test.py)
 
 # Serving, as its clients see it, and what the guides tell their readers to do.
 foreach(test Api Batches Capacity Clients Completions Doors Engines Environment Everyday Folders Formats Habits Life
