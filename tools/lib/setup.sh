@@ -45,7 +45,7 @@ install_packages() {
     chosen+=("$pick")
   done
   # A running service is not wanted: each head starts a Redis of its own.
-  as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -qq --no-install-recommends "${chosen[@]}" >/dev/null
+  as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends "${chosen[@]}" >/dev/null
   install_boost
 }
 
@@ -58,7 +58,7 @@ install_boost() {
   [[ $(apt-cache policy libboost-dev 2>/dev/null) =~ Candidate:\ ([0-9.]+) ]] || as_root apt-get update -qq
   usual=$(apt-cache policy libboost-dev | sed -n 's/^ *Candidate: //p')
   if dpkg --compare-versions "$usual" ge 1.81; then
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends libboost-dev >/dev/null
+    as_root env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends libboost-dev >/dev/null
     return
   fi
   fetched=$(mktemp -d)
