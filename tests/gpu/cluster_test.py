@@ -11,7 +11,7 @@ from pathlib import Path
 TOP = Path(__file__).resolve().parents[2]
 sys.path += [str(TOP / "tests" / "operations"), str(TOP / "tools" / "lib")]
 
-from chaos.network import Namespaces, ip  # noqa: E402
+from chaos.network import Namespaces, ip_in  # noqa: E402
 from operating import Operating  # noqa: E402
 
 BIN = Path(shutil.which("troupe")).parent
@@ -233,9 +233,9 @@ class TwoHosts(Emulated):
         head = self.start(*self.on(0, "troupe", "head", "--host", self.network.address(0), "--port", "7000", "--heartbeat-timeout", "30s"))
         self.says(head, "listening on")
         for host in (0, 1):
-            ip("-n", self.network.space(host), "link", "add", "name", "ib0", "type", "bridge")
-            ip("-n", self.network.space(host), "addr", "add", f"10.94.{host}.1/24", "dev", "ib0")
-            ip("-n", self.network.space(host), "link", "set", "ib0", "up")
+            ip_in(self.network.space(host), "link", "add", "name", "ib0", "type", "bridge")
+            ip_in(self.network.space(host), "addr", "add", f"10.94.{host}.1/24", "dev", "ib0")
+            ip_in(self.network.space(host), "link", "set", "ib0", "up")
 
     def on(self, host, *words):
         return self.network.command(host, list(words))
@@ -271,7 +271,7 @@ class TwoHosts(Emulated):
     def test_the_doctor_finds_nodes_that_cannot_reach_each_other(self):
         self.add_nodes(1, hosts=(0, 1, 2))
         self.assertEqual(self.doctor(*self.on(0, "troupe", "doctor", "--cluster"))["host1", "reachability"]["status"], "ok")
-        ip("-n", self.network.space(1), "route", "add", "prohibit", self.network.address(2))
+        ip_in(self.network.space(1), "route", "add", "prohibit", self.network.address(2))
         found = self.doctor(*self.on(0, "troupe", "doctor", "--cluster"), status=1)
         self.assertEqual(found["host0", "reachability"]["status"], "ok")
         self.assertIn("cannot connect to host2", found["host1", "reachability"]["detail"])

@@ -74,7 +74,7 @@ class Topology(Clinic):
         for host, name in enumerate("abcd"):
             self.says(self.start(*network.command(host, ["troupe", "node", "--name", name, "--host", network.address(host), "--object-memory", "16MiB"])), "node: joined")
         for host, rate in enumerate(("200mbit", "200mbit", "5mbit", "200mbit")):
-            subprocess.run(["tc", "-n", network.space(host), "qdisc", "replace", "dev", "eth", "root", "tbf", "rate", rate, "burst", "64kb", "latency", "20ms"], check=True)
+            subprocess.run(network.command(host, ["tc", "qdisc", "replace", "dev", "eth", "root", "tbf", "rate", rate, "burst", "64kb", "latency", "20ms"]), check=True)
         rows = json.loads(self.done(*network.command(0, ["troupe", "doctor", "--network", "--json"])))
         self.assertRegex([row["detail"] for row in rows if row["check"] == "bandwidth"][0], r"^every link from node c is slow: 0\.00")
 

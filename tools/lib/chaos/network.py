@@ -3,8 +3,17 @@ import os
 import subprocess
 
 
-def ip(*words, check=True):
-    done = subprocess.run(["ip", *words], capture_output=True, text=True)
+def inside(space, *words):
+    """Returns a command that runs in the namespace. Unlike `ip -n` and `tc -n`, it also works in a chroot."""
+    return ["nsenter", f"--net=/run/netns/{space}", *words]
+
+
+def ip_in(space, *words):
+    return ip(*words, prefix=inside(space))
+
+
+def ip(*words, check=True, prefix=()):
+    done = subprocess.run([*prefix, "ip", *words], capture_output=True, text=True)
     if check and done.returncode != 0:
         raise RuntimeError(f"ip {' '.join(words)}: {done.stderr.strip()}")
     return done.stdout
@@ -42,17 +51,17 @@ class Namespaces:
         self.hosts, self.tag, self.switch = hosts, tag, f"{tag}-s"
         try:
             ip("netns", "add", self.switch)
-            ip("-n", self.switch, "link", "add", "name", "hub0", "type", "bridge")
-            ip("-n", self.switch, "link", "set", "hub0", "up")
+            ip_in(self.switch, "link", "add", "name", "hub0", "type", "bridge")
+            ip_in(self.switch, "link", "set", "hub0", "up")
             for host in range(hosts):
                 ip("netns", "add", self.space(host))
                 ip("link", "add", "name", f"v{host}", "netns", self.switch, "type", "veth", "peer", "name", "eth",
                    "netns", self.space(host))
-                ip("-n", self.switch, "link", "set", f"v{host}", "master", "hub0")
-                ip("-n", self.switch, "link", "set", f"v{host}", "up")
-                ip("-n", self.space(host), "addr", "add", f"{self.address(host)}/24", "dev", "eth")
-                ip("-n", self.space(host), "link", "set", "lo", "up")
-                ip("-n", self.space(host), "link", "set", "eth", "up")
+                ip_in(self.switch, "link", "set", f"v{host}", "master", "hub0")
+                ip_in(self.switch, "link", "set", f"v{host}", "up")
+                ip_in(self.space(host), "addr", "add", f"{self.address(host)}/24", "dev", "eth")
+                ip_in(self.space(host), "link", "set", "lo", "up")
+                ip_in(self.space(host), "link", "set", "eth", "up")
             self.shapers = [kind for kind, words in SHAPERS.items() if self._shaped(0, words)]
             self.heal()
         except Exception:
@@ -67,7 +76,7 @@ class Namespaces:
 
     def command(self, host, words):
         # Not `ip netns exec`: it would give each program a mount namespace of its own, a machine of its own.
-        return ["nsenter", f"--net=/run/netns/{self.space(host)}", *words]
+        return inside(self.space(host), *words)
 
     def is_on(self, pid, host):
         try:
@@ -76,20 +85,20 @@ class Namespaces:
             return False
 
     def cut(self, host):
-        ip("-n", self.switch, "link", "set", f"v{host}", "down")
+        ip_in(self.switch, "link", "set", f"v{host}", "down")
 
     def join(self, host):
-        ip("-n", self.switch, "link", "set", f"v{host}", "up")
+        ip_in(self.switch, "link", "set", f"v{host}", "up")
 
     def _shaped(self, host, words):
-        return subprocess.run(["tc", "-n", self.switch, "qdisc", "replace", "dev", f"v{host}", "root", *words],
+        return subprocess.run(inside(self.switch, "tc", "qdisc", "replace", "dev", f"v{host}", "root", *words),
                               capture_output=True).returncode == 0
 
     def shape(self, host, kind):
         self._shaped(host, SHAPERS[kind])
 
     def unshape(self, host):
-        subprocess.run(["tc", "-n", self.switch, "qdisc", "del", "dev", f"v{host}", "root"], capture_output=True)
+        subprocess.run(inside(self.switch, "tc", "qdisc", "del", "dev", f"v{host}", "root"), capture_output=True)
 
     def heal(self):
         for host in range(self.hosts):
@@ -123,5 +132,6 @@ SHAPERS = {
 
 def available():
     return os.geteuid() == 0 and subprocess.run(
-        "ip netns add tc-try$$ && ip -n tc-try$$ link add name hub0 type bridge; s=$?; ip netns del tc-try$$; exit $s",
+        "ip netns add tc-try$$ && nsenter --net=/run/netns/tc-try$$ ip link add name hub0 type bridge;"
+        "s=$?; ip netns del tc-try$$; exit $s",
         shell=True, capture_output=True).returncode == 0
