@@ -44,20 +44,17 @@ Error lost(const GroupRank& rank, std::size_t number, const Error& why) {
 
 }  // namespace
 
-std::optional<Error> GroupTable::refuse(const GroupJoin& join, const Group* group) const {
+std::optional<Error> GroupTable::refuse(const std::vector<ActorId>& members, const Group* group) const {
   auto bad = [](std::string text) { return Error(ErrorKind::invalid_argument, std::move(text)); };
-  std::set<ActorId> distinct(join.members.begin(), join.members.end());
-  if (join.members.empty() || join.members.size() > kMostMembers) {
-    return bad(fmt::format("a group must have 1 to {} members, got {}", kMostMembers, join.members.size()));
+  std::set<ActorId> distinct(members.begin(), members.end());
+  if (members.empty() || members.size() > kMostMembers) {
+    return bad(fmt::format("a group must have 1 to {} members, got {}", kMostMembers, members.size()));
   }
-  if (distinct.size() != join.members.size()) return bad("the same actor is listed twice in the group");
-  if (distinct.count(join.rank.actor) == 0) {
-    return bad(named(join.rank.actor) + " is not a member of the group");
-  }
+  if (distinct.size() != members.size()) return bad("the same actor is listed twice in the group");
   if (group == nullptr && groups_.size() >= kMostGroups) {
     return Error(ErrorKind::overloaded, fmt::format("the limit of {} groups was reached", kMostGroups));
   }
-  if (group != nullptr && group->members != join.members) {
+  if (group != nullptr && group->members != members) {
     return bad("the group was created with different members");
   }
   return {};
@@ -66,7 +63,10 @@ std::optional<Error> GroupTable::refuse(const GroupJoin& join, const Group* grou
 void GroupTable::join(GroupJoin join, Time now, GroupActions& out) {
   auto at = groups_.find(join.group);
   Group* group = at == groups_.end() ? nullptr : &at->second;
-  if (auto error = refuse(join, group)) {
+  std::optional<Error> error = refuse(join.members, group);
+  if (!error && std::ranges::count(join.members, join.rank.actor) == 0)
+    error = Error(ErrorKind::invalid_argument, named(join.rank.actor) + " is not a member of the group");
+  if (error) {
     out.push_back(GroupReply{join.request, std::move(*error)});
     return;
   }
@@ -101,17 +101,30 @@ void GroupTable::join(GroupJoin join, Time now, GroupActions& out) {
   try_to_form(id, *group, out);
 }
 
-void GroupTable::resume(GroupId id, std::vector<ActorId> members, GroupFormed formed) {
+Result<void> GroupTable::resume(GroupId id, std::vector<ActorId> members, GroupFormed formed) {
+  auto known = groups_.find(id);
+  if (auto error = refuse(members, known == groups_.end() ? nullptr : &known->second)) return *error;
+  std::set<ActorId> absent(members.begin(), members.end());
+  bool is_valid = formed.generation > 0 && !formed.ranks.empty();
+  for (const GroupRank& rank : formed.ranks) is_valid = is_valid && absent.erase(rank.actor) > 0;
+  if (!is_valid) {
+    return Error(ErrorKind::invalid_argument,
+                 "a resumed group must have a generation above 0, and ranks that are distinct members");
+  }
   auto [at, fresh] = groups_.try_emplace(id);
   Group& group = at->second;
   if (fresh) {
     group.members = std::move(members);
     for (ActorId member : group.members) groups_of_.emplace(member, id);
   }
-  if (group.generation >= formed.generation) return;
+  if (group.generation >= formed.generation) return {};
   group.generation = formed.generation;
   group.ranks = std::move(formed.ranks);
   group.lost.clear();
+  // A generation forms only without members that are dead. The head may have no record of them anymore.
+  for (ActorId member : absent)
+    group.dead.try_emplace(member, ErrorKind::actor_died, "it ended before the head restarted");
+  return {};
 }
 
 void GroupTable::try_to_form(GroupId id, Group& group, GroupActions& out) {

@@ -92,7 +92,7 @@ class GroupTable {
   // names ranks or, if it may be partial, with what is there.
   void post(GroupPost post, Time now, GroupActions& out);
   // A generation that had formed before the head restarted, told by one of its ranks.
-  void resume(GroupId group, std::vector<ActorId> members, GroupFormed formed);
+  Result<void> resume(GroupId group, std::vector<ActorId> members, GroupFormed formed);
   void leave(GroupId group, ActorId actor, std::uint32_t incarnation, GroupActions& out);
   // That incarnation, and all before it, has ended. `final`: there will be no other.
   void over(ActorId actor, std::uint32_t incarnation, const Error& why, bool final, GroupActions& out);
@@ -129,7 +129,7 @@ class GroupTable {
     bool whole() const { return !ranks.empty() && lost.empty(); }
   };
 
-  std::optional<Error> refuse(const GroupJoin& join, const Group* group) const;
+  std::optional<Error> refuse(const std::vector<ActorId>& members, const Group* group) const;
   void try_to_form(GroupId id, Group& group, GroupActions& out);
   void form(Group& group, GroupActions& out);
   void lose(GroupId id, Group& group, ActorId actor, std::uint32_t incarnation, const Error& why,

@@ -1,8 +1,6 @@
 // Groups, as a process's session offers them.
 #include <fmt/core.h>
 
-#include <set>
-
 #include "core/base/program_id.h"
 #include "core/control/kj_error.h"
 #include "gcs/head/cancellation.h"
@@ -157,14 +155,10 @@ kj::Promise<void> SessionServant::groupResume(GroupResumeContext context) {
   std::vector<ActorId> members = read_members(params.getMembers());
   GroupFormed formed = read_formed(params.getFormed());
   require_own_group(params.getGroup(), members);
-  if (members.size() > GroupTable::kMostMembers ||
-      std::set(members.begin(), members.end()).size() != members.size())
-    return kj_exception(Error(
-        ErrorKind::invalid_argument,
-        fmt::format("a group must have at most {} members, each listed once", GroupTable::kMostMembers)));
   for (const GroupRank& rank : formed.ranks)
-    require_own_id(rank.process.value << kActorCounterBits, "a rank of the group");
-  head().groups().resume(params.getGroup(), std::move(members), std::move(formed));
+    require_own_issued_id({rank.process.value << kActorCounterBits}, "a rank of the group");
+  auto resumed = head().groups().resume(params.getGroup(), std::move(members), std::move(formed));
+  if (!resumed) return kj_exception(resumed.error());
   return kj::READY_NOW;
 }
 

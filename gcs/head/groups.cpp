@@ -29,9 +29,9 @@ kj::Promise<kj::Own<GroupPosts>> Groups::post(GroupPost post) {
 }
 
 // Of ranks that have ended since, by what the control store knows.
-void Groups::resume(GroupId group, std::vector<ActorId> members, GroupFormed formed) {
+Result<void> Groups::resume(GroupId group, std::vector<ActorId> members, GroupFormed formed) {
   auto ranks = formed.ranks;
-  table_.resume(group, std::move(members), std::move(formed));
+  if (auto resumed = table_.resume(group, std::move(members), std::move(formed)); !resumed) return resumed;
   GroupActions out;
   for (const GroupRank& rank : ranks) {
     if (is_program(rank.actor)) {
@@ -49,6 +49,7 @@ void Groups::resume(GroupId group, std::vector<ActorId> members, GroupFormed for
     }
   }
   take(std::move(out));
+  return {};
 }
 
 void Groups::leave(GroupId group, ActorId actor, std::uint32_t incarnation) {

@@ -21,7 +21,7 @@ class Groups {
   // Rejected with the Error.
   kj::Promise<kj::Own<GroupFormed>> join(GroupJoin join);
   kj::Promise<kj::Own<GroupPosts>> post(GroupPost post);
-  void resume(GroupId group, std::vector<ActorId> members, GroupFormed formed);
+  Result<void> resume(GroupId group, std::vector<ActorId> members, GroupFormed formed);
   void leave(GroupId group, ActorId actor, std::uint32_t incarnation);
   void over(const IncarnationOver& over);
   // Of a member that has ended, how; nothing of one that lives or may return.

@@ -107,6 +107,7 @@ class SessionServant final : public Guarded<wire::ObservedSession::Server> {
   Cause admit_actor(ActorSpec& spec) const;  // Sets the owner and the queue, or returns a refusal.
   void write_state(wire::ActorState::Builder to, const ActorState& state) const;
   void require_own_id(std::uint64_t id, const char* kind) const;
+  void require_own_issued_id(ActorId id, const char* kind) const;
   void require_own_group(std::uint64_t group, const std::vector<ActorId>& members) const;
 
   JobId job_;

@@ -46,16 +46,18 @@ void SessionServant::require_own_id(std::uint64_t id, const char* kind) const {
     deny(to_string(ActorId{id}), fmt::format("{} belongs to {}", kind, name_of_owner(*owner)));
 }
 
+void SessionServant::require_own_issued_id(ActorId id, const char* kind) const {
+  if (caller().is_administrator()) return;
+  // Another user's process may get this number later.
+  if (head().core().is_future(spawner_of(id)))
+    deny(to_string(id), fmt::format("{} has an ID that was never issued", kind));
+  require_own_id(id.value, kind);
+}
+
 void SessionServant::require_own_group(std::uint64_t group, const std::vector<ActorId>& members) const {
   if (caller().is_administrator()) return;
-  auto require_own = [this](ActorId id, const char* kind) {
-    // Another user's process may get this number later.
-    if (head().core().is_future(spawner_of(id)))
-      deny(to_string(id), fmt::format("{} has an ID that was never issued", kind));
-    require_own_id(id.value, kind);
-  };
-  require_own({group}, "the group");
-  for (ActorId member : members) require_own(member, "a member of the group");
+  require_own_issued_id({group}, "the group");
+  for (ActorId member : members) require_own_issued_id(member, "a member of the group");
   for (ActorId member : head().groups().table().members_of(group)) require_own_id(member.value, "the group");
 }
 

@@ -75,7 +75,7 @@ HEAD = {
         "Session.journalAppend": STRANGE_JOURNAL,
         "Session.journalSnapshot": STRANGE_JOURNAL,
         "Session.groupJoin": Row(OWNER, "join = (group = {actor}, members = [{actor}], patienceMs = 1)", answer=SERVED),
-        "Session.groupResume": Row(OWNER, "group = {actor}", answer=SERVED),
+        "Session.groupResume": Row(OWNER, "group = {actor}, members = [{actor}], formed = (generation = 1, ranks = [(actor = {actor})])", answer=SERVED),
         "Session.groupLeave": Row(OWNER, "group = {actor}, actor = {actor}", answer=SERVED),
         "Session.groupPost": Row(OWNER, "group = {actor}, patienceMs = 1", answer=SERVED),
         "Session.flushOutput": Row(MEMBERS),

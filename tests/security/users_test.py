@@ -160,8 +160,10 @@ class Users(Lab):
     def test_the_head_refuses_malformed_groups_and_gangs(self):
         process = int(re.search(r"process = (\d+)", self.request_in_session("bob"))[1])
         own, future = (process << 24) + 1, (process + 50 << 24) + 1
-        for group, members, error in ((future, [own], "never issued"), (own, [future], "never issued"), (own, [own, own], "listed once")):
+        for group, members, error in ((future, [own], "never issued"), (own, [future], "never issued"), (own, [own, own], "listed twice")):
             self.assertIn(error, self.request_in_session("bob", "Session.groupResume", f"(group = {group}, members = {members})"))
+        formed = f"(generation = 1, ranks = [(actor = {own}, process = {process + 50})])"
+        self.assertIn("never issued", self.request_in_session("bob", "Session.groupResume", f"(group = {own}, members = [{own}], formed = {formed})"))
         bundles = f'[(count = 100000, resources = [(name = "{"x" * 10000}", units = 1)])]'
         self.assertIn("at most 64MiB", self.request_in_session("bob", "Session.gangCreate", f"(gang = (bundles = {bundles}))"))
 

@@ -229,11 +229,38 @@ TEST_F(GroupTableTest, AfterARestartOfTheHeadLossesAreToldToWhoResumed) {
   for (std::uint64_t actor : {1, 2, 3, 4}) join(joining(actor));
   GroupFormed was = formed.at(1);
   table = GroupTable();
-  for (int i = 0; i < 4; ++i) table.resume(7, members, was);
+  for (int i = 0; i < 4; ++i) ASSERT_TRUE(table.resume(7, members, was));
   over(2, true);
   EXPECT_EQ(broken.size(), 3u);
   for (std::uint64_t actor : {1, 3, 4}) join(joining(actor, 1));
   EXPECT_EQ(formed.rbegin()->second.generation, 2u);
+}
+
+TEST_F(GroupTableTest, ResumedGroupsCountTowardTheLimit) {
+  auto resume = [&](GroupId id) { return table.resume(id, {{id}}, {1, {joining(id).rank}}); };
+  for (GroupId id = 1; id <= GroupTable::kMostGroups; ++id) ASSERT_TRUE(resume(id));
+  EXPECT_TRUE(resume(1));
+  auto refused = resume(GroupTable::kMostGroups + 1);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().kind, ErrorKind::overloaded);
+  EXPECT_EQ(table.size(), GroupTable::kMostGroups);
+}
+
+TEST_F(GroupTableTest, AResumedGenerationNeedsRanksThatAreDistinctMembers) {
+  GroupRank member = joining(1).rank;
+  GroupRank stranger = joining(9).rank;
+  for (const GroupFormed& bad : {GroupFormed{0, {member}}, GroupFormed{1, {}},
+                                 GroupFormed{1, {member, member}}, GroupFormed{1, {stranger}}})
+    EXPECT_FALSE(table.resume(7, members, bad));
+  EXPECT_EQ(table.size(), 0u);
+}
+
+TEST_F(GroupTableTest, AGroupThatResumedWithoutADeadMemberIsForgottenWithItsRanks) {
+  ASSERT_TRUE(table.resume(7, members, {2, {joining(1).rank, joining(3).rank}}));
+  over(1, true);
+  EXPECT_EQ(table.size(), 1u);
+  over(3, true);
+  EXPECT_EQ(table.size(), 0u);
 }
 
 TEST_F(GroupTableTest, IsForgottenWhenAllHaveLeftOrDied) {
