@@ -23,7 +23,7 @@ std::shared_ptr<GangSpec> read(wire::Gang::Reader from) {
     Resources bundle = read(alike.getResources());
     bytes += bundle_bytes(bundle, count);
     if (bytes > kMaxBundleBytes)
-      kj::throwFatalException(kj_exception(Error(ErrorKind::invalid_argument, kTooManyBundleBytes)));
+      kj::throwFatalException(kj_exception(too_many_bundle_bytes(bytes, kMaxBundleBytes)));
     demand.bundles.insert(demand.bundles.end(), count, bundle);
   }
   demand.strategy = static_cast<Strategy>(from.getStrategy());
