@@ -30,7 +30,7 @@ interface UsersAdmin extends(Jobs.JobsAdmin) {
   updateUser @3 (name :Text, changesRole :Bool, role :Role, account :Text) -> (user :User);
   rotateToken @4 (name :Text, graceMs :Int64) -> (token :Text);  # The old token is valid for `graceMs`.
   revokeUser @5 (name :Text) -> (jobs :List(UInt64));            # Returns the jobs that it has stopped.
-  share @6 (share :Share, removes :Bool) -> ();
+  share @6 (share :Share, removes :Bool) -> (keepsAccess :Bool);  # Whether another share still gives access.
   auditLog @7 (user :Text, limit :UInt32) -> (entries :List(Text));  # JSON objects, the oldest first.
   recordAction @8 (action :Text, target :Text) -> ();
   # Adds an action to the audit log that a command has carried out by calling actors.

@@ -179,7 +179,12 @@ kj::Promise<void> AdminServant::share(ShareContext context) {
   if (!removes) owner.shares.push_back(share);
   audit(removes ? "unshare" : "share", target,
         "with " + share.user + (share.allows_calls ? ", including calls" : ""));
-  return head().access().save(owner);
+  auto saved = head().access().save(owner);
+  auto is_for_everyone = [](const Share& one) { return one.user == kEveryone; };
+  bool keeps_access = share.job ? head().access().access({Role::user, share.user}, share.job) != Access::none
+                                : std::ranges::any_of(owner.shares, is_for_everyone);
+  context.getResults().setKeepsAccess(removes && keeps_access);
+  return saved;
 }
 
 kj::Promise<void> AdminServant::auditLog(AuditLogContext context) {

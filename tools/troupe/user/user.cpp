@@ -154,30 +154,6 @@ int revoke_user(const UserOptions& options) {
   return kOk;
 }
 
-// Returns whether the user still has access through another share of the job's owner, who is the caller
-// unless the job is a batch job.
-bool keeps_access(HeadClient& client, const std::string& user, JobId job) {
-  std::string owner = ask_about_users(client, users_admin(client).whoAmIRequest()).getUser().getName();
-  JobId array;
-  if (job && is_batch_job(client, job.value)) {
-    for (const BatchJob& batch : list_job_page(client, {.ids = {job.value}}, {}).jobs) {
-      // The jobs of the cluster token have NAME@HOST as their user.
-      owner = batch.spec->user.find('@') == std::string::npos ? batch.spec->user : kClusterUser;
-      array = {batch.submission};
-    }
-  }
-  auto gives_access = [&](const gcs::Share& share) {
-    return (share.user == user || share.user == gcs::kEveryone) &&
-           (!job || !share.job || share.job == job || share.job == array);
-  };
-  auto answer = ask_about_users(client, users_admin(client).listUsersRequest());
-  for (auto entry : answer.getUsers()) {
-    if (gcs::User one = gcs::read(entry); one.name == owner)
-      return std::ranges::any_of(one.shares, gives_access);
-  }
-  return false;
-}
-
 int change_share(const UserOptions& options, bool removes) {
   HeadClient client(options.head);
   JobId job;
@@ -192,10 +168,10 @@ int change_share(const UserOptions& options, bool removes) {
   share.setUser(options.name);
   share.setJob(job.value);
   share.setAllowsCalls(options.allows_calls);
-  ask_about_users(client, kj::mv(request));
+  auto answer = ask_about_users(client, kj::mv(request));
   fmt::print("{} {} with {}\n", removes ? "stopped sharing" : "shared",
              job ? "job " + to_string(job) : "all your jobs", options.name);
-  if (removes && keeps_access(client, options.name, job))
+  if (answer.getKeepsAccess())
     fmt::print(stderr, "warning: {} still has access through another share; see `troupe user list`\n",
                options.name);
   return kOk;
