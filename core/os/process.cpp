@@ -69,11 +69,7 @@ struct Child {
   }
 
   void confine() {
-    for (const std::string& file : options->cgroups) {
-      int procs = ::open(file.c_str(), O_WRONLY | O_CLOEXEC);
-      if (procs < 0 || ::write(procs, "0", 1) != 1) fail(3);
-      ::close(procs);
-    }
+    if (!join_cgroups(options->cgroups)) fail(3);
     if (!options->account) return;
     constexpr unsigned kCloseOnExec = 1U << 2;  // CLOSE_RANGE_CLOEXEC covers descriptors that root inherited.
     ::syscall(SYS_close_range, 3U, ~0U, kCloseOnExec);
@@ -151,6 +147,15 @@ std::string first_line_of_executable(const SpawnOptions& options) {
 
 }  // namespace
 
+bool join_cgroups(const std::vector<std::string>& process_files) {
+  for (const std::string& file : process_files) {
+    int procs = ::open(file.c_str(), O_WRONLY | O_CLOEXEC);
+    if (procs < 0 || ::write(procs, "0", 1) != 1) return false;
+    ::close(procs);
+  }
+  return true;
+}
+
 Result<pid_t> spawn_process(const SpawnOptions& options) {
   auto arguments = pointers(options.arguments);
   auto environment = pointers(options.environment);
@@ -213,17 +218,16 @@ std::string describe_exit(int status) {
 }
 
 Result<std::string> find_program(const std::string& program) {
-  // Unlike access(), this honors FileAccessAs.
-  auto allows = [](const std::string& path, int mode) {
-    return ::faccessat(AT_FDCWD, path.c_str(), mode, AT_EACCESS) == 0;
-  };
+  // stat() comes first, because it honors FileAccessAs on every kernel, and faccessat() only since Linux 5.8.
+  struct stat info {};
+  auto exists = [&](const std::string& path) { return ::stat(path.c_str(), &info) == 0; };
   auto runs = [&](const std::string& path) {
-    struct stat info {};
-    return ::stat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) && allows(path, X_OK);
+    return exists(path) && S_ISREG(info.st_mode) &&
+           ::faccessat(AT_FDCWD, path.c_str(), X_OK, AT_EACCESS) == 0;
   };
   if (program.find('/') != program.npos) {
     if (runs(program)) return program;
-    if (!allows(program, F_OK))
+    if (!exists(program))
       return Error(ErrorKind::not_found,
                    fmt::format("program {} not found{}", program,
                                errno == EACCES ? ": permission to enter its directory is denied" : ""));
@@ -235,9 +239,8 @@ Result<std::string> find_program(const std::string& program) {
     std::string full = (folder.empty() ? "." : folder) + "/" + program;
     if (runs(full)) return full;
   }
-  return Error(ErrorKind::not_found,
-               fmt::format("program {} not found in PATH{}", program,
-                           allows(program, X_OK) ? "; did you mean ./" + program + "?" : ""));
+  return Error(ErrorKind::not_found, fmt::format("program {} not found in PATH{}", program,
+                                                 runs(program) ? "; did you mean ./" + program + "?" : ""));
 }
 
 std::string own_executable() {

@@ -32,6 +32,10 @@ struct SpawnOptions {
 // start.
 Result<pid_t> spawn_process(const SpawnOptions& options);
 
+// Moves this process into the groups with these cgroup.procs files. It makes only system calls, so a child of
+// vfork() may use it. Returns false with errno set, and the process must then exit.
+bool join_cgroups(const std::vector<std::string>& process_files);
+
 // As system_error, for a fork that failed: it says which limit that may be.
 Error fork_error(int number, const std::string& what);
 

@@ -39,7 +39,8 @@ std::vector<std::string> Job::environment() const {
 std::string Job::working_directory() {
   auto exists = [this](const std::string& directory) {
     FileAccessAs as_owner(account());
-    return ::faccessat(AT_FDCWD, directory.c_str(), X_OK, AT_EACCESS) == 0;
+    std::error_code ignored;
+    return std::filesystem::exists(directory + "/.", ignored);
   };
   if (description_.directory.empty() || exists(description_.directory)) return description_.directory;
   for (const std::string& entry : description_.environment) {

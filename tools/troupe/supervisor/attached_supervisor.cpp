@@ -9,6 +9,7 @@
 
 #include <cerrno>
 #include <chrono>
+#include <filesystem>
 #include <optional>
 
 #include "runtime/agent/tasks/task_files.h"
@@ -44,7 +45,8 @@ class AttachedSupervisor {
 
   bool has_work_directory() const {
     FileAccessAs as_owner(launch_.account);
-    return ::faccessat(AT_FDCWD, (launch_.tree_parent + kWorkDirectory).c_str(), F_OK, AT_EACCESS) == 0;
+    std::error_code ignored;
+    return std::filesystem::exists(launch_.tree_parent + kWorkDirectory, ignored);
   }
 
   Result<void> start() {

@@ -66,16 +66,9 @@ void fetch_and_unpack(const Launch& launch) {
   std::filesystem::rename(partial, launch.tree_parent + kWorkDirectory);
 }
 
-bool join_task_cgroup(const Launch& launch) {
-  if (launch.cgroup.empty()) return true;
-  return std::ranges::all_of(JobCgroup(launch.cgroup).process_files(), [](const std::string& path) {
-    UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
-    return file && write_fully(file.get(), "0");
-  });
-}
-
 [[noreturn]] void run_fetch_process(const Launch& launch, pid_t supervisor, int messages) {
-  if (!join_task_cgroup(launch) || (launch.account && !become_account(*launch.account))) ::_exit(1);
+  if (!launch.cgroup.empty() && !join_cgroups(JobCgroup(launch.cgroup).process_files())) ::_exit(1);
+  if (launch.account && !become_account(*launch.account)) ::_exit(1);
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != supervisor) ::_exit(1);
   take_signals();
