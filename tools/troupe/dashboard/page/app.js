@@ -1,7 +1,7 @@
 // The address says what is shown, so that a view can be sent to a colleague: #actors?phase=dead&q=train&page=2
 import { updateCharts } from "/charts.js";
 import { make, setText, update, updateRows } from "/elements.js";
-import { ask, select } from "/head.js";
+import { ask, readNotes, select } from "/head.js";
 import { drawJob, leaveJob, plainText } from "/job.js";
 import { lists } from "/lists.js";
 import { pages } from "/pages.js";
@@ -154,7 +154,8 @@ const show = async () => {
     if (mine !== asked) return; // something else is wanted by now
     updateCharts(find("#charts"), list.charts?.(found.all) ?? []);
     drawSummary(cluster);
-    updateRows(find("tbody"), found.rows.map((row) => cellsOf(list, row)));
+    const toCells = (row) => cellsOf(list, row);
+    updateRows(find("tbody"), list.rows ? readNotes(found.rows, toCells) : found.rows.map(toCells));
     setText(find("#count"), counted(found.total, "result") + (found.note ? ` (${found.note})` : ""));
     drawPages(found);
     requestAnimationFrame(() => setTimeout(() => performance.clearMeasures(performance.measure("shown", { start }).name))); // for whoever observes

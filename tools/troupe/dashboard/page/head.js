@@ -10,7 +10,7 @@ export const ask = async (path, options) => {
 const boards = new Map();
 
 // Any user's program can post a note, so one that `toRow` cannot read must not hide the others.
-const readNotes = (notes, toRow) =>
+export const readNotes = (notes, toRow) =>
   notes.flatMap((note) => {
     try {
       return [toRow(note)];
