@@ -96,6 +96,18 @@ class Accounts(Lab):
                 self.assertNotIn(secret, visible)
         self.assertIn("running", self.done("troupe", "job", "status", job))
 
+    def test_the_name_and_the_queues_of_a_user_apply_everywhere(self):
+        (self.folder / "queues.yaml").write_text("queues:\n  research: {members: [alice]}\n  students: {members: [bob]}\n")
+        self.done("troupe", "queue", "set", "queues.yaml")
+        submit = "TROUPE_USER=alice troupe job submit"
+        for run in (self.shell, self.in_job, self.in_actor):
+            with self.subTest(run.__name__):
+                for queue in ("research", "default"):
+                    self.assertRegex(run("bob", f"{submit} --queue {queue} true || echo failed"), r"(?is)(?=.*available queues: students).*failed")
+                run("bob", f"{submit} --name {run.__name__} true")
+                jobs = map(json.loads, self.done("troupe", "job", "list", "--json").splitlines())
+                self.assertEqual([(job["user"], job["queue"]) for job in jobs if job["name"] == run.__name__], [("bob", "students")])
+
     def test_the_node_does_not_enter_another_users_directory_for_a_job(self):
         self.shell("alice", f"mkdir -m 777 project; echo {SECRET} > project/notes; chmod 666 project/notes")
         pid = self.log_says(self.submit("alice", "echo pid $$; sleep 3000", "--workdir", self.homes["alice"] / "project"), r"pid (\d+)")[1]
