@@ -19,7 +19,7 @@ struct Claim {
     user,   // A person. The ID is the serial number of the token.
     job,    // The processes of a job. The ID is "JOB-START_TIME".
     store,  // The object stores of a user. Only node agents derive this token.
-    link    // The callers of one worker process, whose number is the ID.
+    link    // The callers of one worker process, whose number starts the ID.
   };
 
   Kind kind = Kind::user;
@@ -28,7 +28,11 @@ struct Claim {
 
   static std::optional<Claim> parse(std::string_view text);
   static Claim of_store(const std::string& user) { return {Kind::store, user, ""}; }
-  static Claim of_link(std::uint64_t process) { return {Kind::link, "", std::to_string(process)}; }
+  // The callers of another user have their own claim, because the worker must not let them name the objects
+  // in its store.
+  static Claim of_link(std::uint64_t process, bool is_foreign) {
+    return {Kind::link, "", std::to_string(process) + (is_foreign ? "-foreign" : "")};
+  }
   std::string text() const;
 };
 

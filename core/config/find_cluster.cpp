@@ -8,7 +8,6 @@
 
 #include "core/config/cluster_file.h"
 #include "core/config/home.h"
-#include "core/config/user_token.h"
 
 namespace troupe {
 namespace {
@@ -80,6 +79,11 @@ Result<Token> cluster_token(bool create) {
                      "an administrator for a token from `troupe user add`");
   }
   return token;
+}
+
+bool has_user_token() {
+  auto token = cluster_token(false);
+  return token && !token->claim().empty();
 }
 
 std::string ClusterLocation::text() const {

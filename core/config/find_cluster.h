@@ -26,4 +26,8 @@ Result<ClusterLocation> find_cluster(const std::optional<std::string>& head = {}
 // $TROUPE_TOKEN, else the file $TROUPE_HOME/token, which is created when `create` is set.
 Result<Token> cluster_token(bool create);
 
+// Returns whether this process has the token of a user or a job. Such a token belongs to a shared cluster, so
+// the process must not fall back to a temporary cluster on the login machine.
+bool has_user_token();
+
 }  // namespace troupe

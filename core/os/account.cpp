@@ -11,13 +11,14 @@
 
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <cstdlib>
 #include <fstream>
 
-#include "core/os/account_id.h"
-
 namespace troupe {
 namespace {
+
+constexpr auto kNoAccountId = static_cast<uid_t>(-1);
 
 std::optional<Account> look_up_account(const std::string& name) {
   std::size_t colon = name.find(':');
@@ -66,6 +67,13 @@ bool set_thread_capabilities(bool are_effective) {
 }
 
 }  // namespace
+
+std::optional<uid_t> parse_account_id(std::string_view text) {
+  uid_t id = 0;
+  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id);
+  if (error != std::errc{} || end != text.data() + text.size() || id == kNoAccountId) return std::nullopt;
+  return id;
+}
 
 Result<Account> find_account(const std::string& name) {
   std::optional<Account> account = look_up_account(name);

@@ -5,6 +5,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/error.h"
@@ -16,6 +17,9 @@ struct Account {
   gid_t gid = 0;
   std::vector<gid_t> groups;
 };
+
+// Parses the numeric ID of an account or a group.
+std::optional<uid_t> parse_account_id(std::string_view text);
 
 // `name` is NAME, UID or UID:GID. It may block on a directory service. Root is refused.
 Result<Account> find_account(const std::string& name);

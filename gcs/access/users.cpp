@@ -7,7 +7,7 @@
 #include <cctype>
 #include <cstdlib>
 
-#include "core/os/account_id.h"
+#include "core/os/account.h"
 
 namespace troupe::gcs {
 

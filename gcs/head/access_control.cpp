@@ -2,7 +2,7 @@
 
 #include <fmt/core.h>
 
-#include "core/auth/link_claim.h"
+#include "core/auth/claim.h"
 #include "core/control/kj_error.h"
 #include "gcs/head/head_state.h"
 #include "gcs/head/record_codec.h"
@@ -169,7 +169,8 @@ void AccessControl::write_state(wire::ActorState::Builder to, const ActorState& 
   Token of_worker = owner->empty() ? *cluster : cluster->derive(claim_of(process->job));
   auto endpoint = to.getEndpoint();
   bool is_foreign = *owner != caller;
-  endpoint.setKey(text(of_worker.derive(link_claim(state.endpoint->process.value, is_foreign)).text()));
+  Claim of_callers = Claim::of_link(state.endpoint->process.value, is_foreign);
+  endpoint.setKey(text(of_worker.derive(of_callers.text()).text()));
   if (!is_foreign) return;
   endpoint.setForeign(true);
   endpoint.disownUnixPath();

@@ -3,7 +3,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
-#include "core/auth/link_claim.h"
+#include "core/auth/claim.h"
 #include "core/control/address.h"
 
 namespace troupe {
@@ -32,7 +32,7 @@ Result<Endpoint> LinkListener::listen(const WorkerStart& start) {
   }
   // The head gives this process's key to the callers who may use it.
   auto admits = [process = start.process](const std::string& claim) {
-    return claim == link_claim(process, false) || claim == link_claim(process, true);
+    return claim == Claim::of_link(process, false).text() || claim == Claim::of_link(process, true).text();
   };
   auto socket = listen_on(address, bound);
   if (!socket) {

@@ -4,7 +4,7 @@
 #include <capnp/serialize.h>
 #include <algorithm>
 
-#include "core/auth/link_claim.h"
+#include "core/auth/claim.h"
 #include "core/cluster/release.h"
 #include "core/control/address.h"
 #include "core/control/kj_error.h"
@@ -166,7 +166,7 @@ kj::Promise<void> serve_link(ControlLoop& loop, kj::Own<SocketStream> stream, co
     int doorbell = doorbell_of(hello.getLane());
     Error error;
     bool accepted = true;
-    bool is_foreign = stream.peer().claim == link_claim(self.process.value, true);
+    bool is_foreign = stream.peer().claim == Claim::of_link(self.process.value, true).text();
     auto refuse = [&](ErrorKind kind, const char* why) {
       error = Error(kind, why);
       accepted = false;

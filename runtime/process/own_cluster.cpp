@@ -17,7 +17,6 @@
 #include "core/config/cluster_file.h"
 #include "core/config/find_cluster.h"
 #include "core/config/home.h"
-#include "core/config/user_token.h"
 #include "core/os/process.h"
 
 namespace troupe {

@@ -16,7 +16,7 @@
 #include <optional>
 #include <utility>
 
-#include "core/config/user_token.h"
+#include "core/config/find_cluster.h"
 #include "core/os/process.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"

@@ -9,7 +9,7 @@
 
 #include "actors/workflow/report.h"
 #include "actors/workflow/step_files.h"
-#include "core/config/user_token.h"
+#include "core/config/find_cluster.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/own_program.h"
 #include "tools/troupe/cli/table.h"
