@@ -1,5 +1,6 @@
 """What a first user tried, and expected otherwise."""
 
+import json
 import os
 import signal
 import socket
@@ -8,6 +9,7 @@ import tempfile
 import threading
 import time
 import unittest
+import urllib.parse
 from pathlib import Path
 
 import support
@@ -109,6 +111,14 @@ class Alone(unittest.TestCase):
         first.send_signal(signal.SIGINT)
         first.communicate(timeout=60)
         self.assertEqual(first.returncode, 0)
+
+    def test_the_kernel_cannot_give_a_selected_port_to_another_program(self) -> None:
+        first, last = map(int, Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split())
+        command = ["troupe", "serve", "deploy", support.python_plan("talker"), "--port", "0", "--json"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as deploy:
+            address = json.loads(deploy.stdout.readline())["address"]
+            deploy.send_signal(signal.SIGINT)
+        self.assertNotIn(urllib.parse.urlsplit(address).port, range(first, last + 1))
 
     def test_a_taken_port_is_named(self) -> None:
         with socket.create_server(("127.0.0.1", 0)) as taken:

@@ -5,25 +5,19 @@
 
 #include <cstdint>
 
+#include "troupe/network.h"
+
 namespace troupe::serve {
 
-// A port that is free now, and that no other engine on this machine gets while this object exists. It is
-// below the range from which the kernel assigns ports, because an engine may load for minutes before it
-// listens.
+// An engine may load for minutes before it listens, so its port is reserved while this object exists.
 class EnginePort {
  public:
-  EnginePort();
-  ~EnginePort();
-  EnginePort(const EnginePort&) = delete;
-  EnginePort& operator=(const EnginePort&) = delete;
-
-  std::uint16_t number() const { return number_; }
+  std::uint16_t number() const { return port_.number(); }
   // Returns whether a process listens on it at an address other than loopback.
   bool is_exposed() const;
 
  private:
-  std::uint16_t number_ = 0;
-  int claim_ = -1;
+  ReservedPort port_;
 };
 
 }  // namespace troupe::serve

@@ -20,6 +20,7 @@
 #include "actors/serve/gateway/listening.h"
 #include "actors/serve/plan/engine_plan.h"
 #include "actors/serve/plan/plan.h"
+#include "core/os/port.h"
 #include "core/text/encoding.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/worker/heritage.h"
@@ -61,11 +62,12 @@ std::string read_file(const std::string& path) {
   return std::move(text).str();
 }
 
-// The command selects the port so that a restarted gateway keeps it.
-std::uint16_t free_port(const std::string& host) {
-  auto probe = HttpServer::start({.host = host}, [](const HttpRequest&, const HttpReply&) {});
-  if (!probe) throw Failed(probe.error());
-  return (*probe)->port();
+// The command selects the port so that a restarted gateway keeps it. The kernel does not assign this port to
+// other programs, and `claims` keeps it from Troupe's own until the gateway listens.
+std::uint16_t select_port(std::vector<PortClaim>& claims) {
+  auto claim = claim_free_port();
+  if (!claim) throw Failed(claim.error());
+  return claims.emplace_back(std::move(*claim)).number;
 }
 
 serve::ApiKeys read_keys(const std::string& file) {
@@ -90,7 +92,8 @@ std::string checked_origin(std::string origin) {
   return origin;
 }
 
-serve::GatewayOptions gateway_of(const DeployOptions& options, const serve::ApiKeys& keys) {
+serve::GatewayOptions gateway_of(const DeployOptions& options, const serve::ApiKeys& keys,
+                                 std::vector<PortClaim>& claims) {
   serve::GatewayOptions out;
   out.host = options.host;
   out.port = options.port;
@@ -103,9 +106,8 @@ serve::GatewayOptions gateway_of(const DeployOptions& options, const serve::ApiK
   out.certificate = full(options.certificate);
   out.certificate_key = full(options.certificate_key);
   out.access_log = full(options.access_log);
-  if (out.port == 0) out.port = free_port(options.host);
-  if (options.grpc_port)
-    out.grpc_port = *options.grpc_port == 0 ? free_port(options.host) : *options.grpc_port;
+  if (out.port == 0) out.port = select_port(claims);
+  if (options.grpc_port) out.grpc_port = *options.grpc_port == 0 ? select_port(claims) : *options.grpc_port;
   for (const std::string& origin : options.cors_origins) out.cors_origins.push_back(checked_origin(origin));
   out.keys = keys;
   if (keys.text.empty() && !serve::is_loopback(options.host)) {
@@ -198,12 +200,13 @@ void open_gateways(const Handle<Controller>& all, const DeployOptions& options) 
   std::vector<std::string> wanted = options.nodes;
   if (wanted.empty()) wanted = {usual_node(view)};
   bool has_options = options.has_terms || options.has_port || !keys.text.empty();
+  std::vector<PortClaim> claims;
   for (const std::string& node : wanted) {
     const serve::GatewayStatus* open = gateway_on(view, node);
     if (open == nullptr || options.has_terms || (options.has_port && options.port != 0) ||
         (!keys.text.empty() && !open->has_keys)) {
       std::optional<serve::GatewayOptions> address;
-      if (has_options || view.gateways.empty()) address = gateway_of(options, keys);
+      if (has_options || view.gateways.empty()) address = gateway_of(options, keys, claims);
       // Port 0 matches the port of a running gateway.
       if (address && open != nullptr && options.port == 0 && !open->address.empty())
         address->port = port_of(open->address);
