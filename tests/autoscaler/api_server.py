@@ -1,22 +1,19 @@
 """A real kube-apiserver with its etcd, on loopback and in a folder of its own."""
 
-import contextlib
 import json
 import os
 import secrets
-import socket
 import ssl
 import subprocess
+import sys
 import urllib.request
 from pathlib import Path
 from typing import Any
 
 from cluster import eventually
 
-
-def free_ports(count: int) -> list[int]:
-    with contextlib.ExitStack() as held:
-        return [held.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from ports import free_ports  # noqa: E402
 
 
 class ApiServer:

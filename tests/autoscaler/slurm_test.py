@@ -1,12 +1,9 @@
 """Nodes that come and go by themselves as jobs of a real Slurm, which has three nodes of two CPUs."""
 
-import contextlib
 import json
 import os
-import random
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -15,6 +12,9 @@ from pathlib import Path
 
 from cluster import Cluster, eventually
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from ports import free_ports  # noqa: E402
+
 ENGINE = Path(__file__).with_name("slurm")
 FLEET = """
 idle_timeout: 2s
@@ -22,17 +22,6 @@ types:
   batch: {provider: slurm, partition: main, time: 30m, cpus: 2, max: 3, options: [--comment=test]}
 """
 WAIT = ("sh", "-c", "until [ -e go ]; do sleep 0.1; done")
-
-
-def free_ports() -> int:
-    """The first of four, below those that the kernel gives to other tests' connections meanwhile."""
-    given = int(Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0])
-    for first in random.sample(range(given // 2, given - 4), 100):
-        with contextlib.suppress(OSError):
-            for port in range(first, first + 4):
-                socket.create_server(("127.0.0.1", port)).close()
-            return first
-    raise OSError("no four ports in a row are free")
 
 
 class Slurm(unittest.TestCase):
@@ -44,7 +33,7 @@ class Slurm(unittest.TestCase):
         cls.folder = Path(tempfile.mkdtemp(prefix="slurm-"))
         cls.folder.chmod(0o755)  # munged wants to be reached by all
         cls.addClassCleanup(cls.stop)  # also what a start that fails has left
-        subprocess.run([ENGINE, "start", cls.folder, str(free_ports())], check=True)
+        subprocess.run([ENGINE, "start", cls.folder, str(free_ports(4)[0])], check=True)
         cls.environment = {"SLURM_CONF": str(cls.folder / "slurm.conf")}
 
     @classmethod

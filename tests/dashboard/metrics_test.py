@@ -3,14 +3,17 @@
 import json
 import os
 import re
-import socket
 import subprocess
+import sys
 import unittest
 import urllib.parse
 from pathlib import Path
 from typing import Any
 
 from watching import PICTURE, WITH_GPUS, Watching, metric, scrape, support, troupe
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from ports import free_port  # noqa: E402
 
 MANUAL = support.TOP / "docs" / "operations"
 
@@ -20,8 +23,7 @@ class Metrics(Watching):
         Path("token").write_text(os.environ["TROUPE_TOKEN"])
         settings = (MANUAL / "prometheus.yml").read_text().replace("127.0.0.1:9300", troupe("dashboard").split("/")[2])
         Path("prometheus.yml").write_text(settings.replace("15s", "1s").replace("/etc/prometheus/troupe.token", "token"))
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.prometheus = f"127.0.0.1:{free.getsockname()[1]}"
+        self.prometheus = f"127.0.0.1:{free_port()}"
         words = ["--config.file=prometheus.yml", "--storage.tsdb.path=data", "--log.level=error", "--web.listen-address=" + self.prometheus]
         self.start("prometheus", *words, until="")
 

@@ -2,16 +2,15 @@
 
 import re
 import socket
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 from operating import Operating
 
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return free.getsockname()[1]
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from ports import free_port  # noqa: E402
 
 
 class Redis(Operating):

@@ -5,10 +5,15 @@ import re
 import socket
 import ssl
 import subprocess
+import sys
 import unittest
 import urllib.request
+from pathlib import Path
 
 from lab import SECRET, Lab, enter_namespace, is_in_namespace
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from ports import free_port  # noqa: E402
 
 NEAR, FAR = "10.91.8.1", "10.91.8.2"
 ALL_PROTOCOLS = 3
@@ -136,8 +141,7 @@ class Certificates(Lab):
 
     def test_redis_over_tls(self):
         self.certificate("redis", "ours")
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            port = free.getsockname()[1]
+        port = free_port()
         files = ("--tls-cert-file", "redis.pem", "--tls-key-file", "redis.key", "--tls-ca-cert-file", "ours.pem")
         server = self.start("redis-server", "--bind", "127.0.0.1", "--port", "0", "--tls-port", str(port), "--save", "", *files, LC_ALL="C")
         self.says(server, "Ready to accept")

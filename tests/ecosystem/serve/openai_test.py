@@ -7,7 +7,7 @@ import pathlib
 import re
 import shutil
 import signal
-import socket
+import sys
 import threading
 import unittest
 
@@ -16,6 +16,9 @@ import openai
 import support
 
 from . import gateway, gguf_files
+
+sys.path.append(str(support.TOP / "tests"))
+from ports import free_port  # noqa: E402
 
 SMOL = "HuggingFaceTB/SmolLM2-135M-Instruct"
 MINILM = "sentence-transformers/all-MiniLM-L6-v2"
@@ -48,8 +51,7 @@ class OpenAiCase(gateway.GatewayCase):
 
     def start_engine(self, *command):
         """Returns a client of an engine that Troupe has not started."""
-        with socket.create_server(("127.0.0.1", 0)) as probe:
-            port = probe.getsockname()[1]
+        port = free_port()
         engine = self.start(*command, "--host", "127.0.0.1", "--port", port)
         self.wait_until(lambda: engine.poll() is not None or re.search("server is listening|Uvicorn running", engine.output()), "the engine")
         self.assertIsNone(engine.poll(), engine.output())
