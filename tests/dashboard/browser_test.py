@@ -199,6 +199,26 @@ class Browser(InBrowser):
         self.shows("flow.yaml\tprepare\tsucceeded")
         self.view("workflows", "flow.yaml\tfit\tfailed")
 
+    def malformed_records_hide_no_others(self) -> None:
+        good = {"name": "sound", "version": 1, "percent": 100, "history": [[1, 0.1, 0.2]]}
+        records = {
+            "good": good,
+            "a-no-history": {},
+            "b-bad-chart": good | {"history": [None, [1, 0.1, 0.2]]},
+            "c-bad-cell": good | {"replicas": {"toString": 1}},
+        }
+        words = [word for key, record in records.items() for word in ("deployments", key, json.dumps(record))]
+        program = self.start("watched", "notes", *words)
+        for view in ("deployments", "deployments?sort=replicas", "deployments?q=sound"):
+            self.go("nodes")
+            self.soon(lambda: "malformed" not in self.text())
+            self.go(view)
+            self.shows("Skipped 3 malformed status records")
+            self.shows("sound\t1\t100 %")
+            self.shows("1 result\n")
+        program.stdin.close()
+        self.soon(lambda: "malformed" not in self.text() and "sound" not in self.text())
+
     def test_a_cluster_at_work(self) -> None:
         self.shows("1 node,")
         self.an_empty_cluster_explains_itself()
@@ -208,6 +228,7 @@ class Browser(InBrowser):
         self.jobs_are_followed_and_stopped()
         self.a_job_has_a_page()
         self.sweeps_have_their_curves()
+        self.malformed_records_hide_no_others()
         self.deployments_have_their_requests()
         self.language_models_have_their_tokens()
         self.failures_are_explained()

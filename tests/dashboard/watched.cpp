@@ -41,6 +41,8 @@ int main(int argc, char** argv) {
                                         .gpus(what == "gpu" ? 1 : 0)
                                         .max_restarts(-1)
                                         .node(what == "chain" ? "near" : ""));
+  for (int i = 2; i + 2 < argc && what == "notes"; i += 3)
+    troupe::telemetry::show(argv[i], argv[i + 1], argv[i + 2]);
   if (what == "talker") model.call<&Model::say>(count).get();
   if (what == "chain")
     model.call<&Model::pass>(troupe::spawn<Model>(troupe::ActorOptions().node("far"))).get();

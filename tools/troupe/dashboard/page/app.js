@@ -1,7 +1,7 @@
 // The address says what is shown, so that a view can be sent to a colleague: #actors?phase=dead&q=train&page=2
 import { updateCharts } from "/charts.js";
 import { make, setText, update, updateRows } from "/elements.js";
-import { ask, readNotes, select } from "/head.js";
+import { ask, readNotes, select, skippedNotes } from "/head.js";
 import { drawJob, leaveJob, plainText } from "/job.js";
 import { lists } from "/lists.js";
 import { pages } from "/pages.js";
@@ -126,12 +126,36 @@ const drawSummary = (cluster) => {
   const text = `${counted(cluster.nodes, "node")}, ${counted(cluster.jobs_running, "job")}, ${counted(actors, "actor")}${waiting ? ` (${waiting})` : ""}`;
   setText(find("#summary"), text);
   find("#summary").classList.remove("bad");
-  update(find("#warnings"), [...cluster.alarms, ...cluster.warnings].slice(0, 30).map((warning) => make("li", warning)));
+  const skipped = skippedNotes.size ? [`Skipped ${counted(skippedNotes.size, "malformed status record")}, such as ${[...skippedNotes][0]}.`] : [];
+  update(find("#warnings"), [...skipped, ...cluster.alarms, ...cluster.warnings].slice(0, 30).map((warning) => make("li", warning)));
+};
+
+const drawList = (list, found) => {
+  updateCharts(find("#charts"), list.charts?.(found.all) ?? []);
+  updateRows(find("tbody"), found.rows.map((row) => cellsOf(list, row)));
+  setText(find("#count"), counted(found.total, "result") + (found.note ? ` (${found.note})` : ""));
+  drawPages(found);
+};
+
+// Trying each row alone is slow, so it happens only after the whole list has failed.
+const drawNotes = (list, rows, query) => {
+  try {
+    drawList(list, select(rows, query));
+  } catch {
+    const tryAlone = (row) => {
+      select([row, row], query); // Sorting compares only if there are two rows.
+      cellsOf(list, row);
+      list.charts?.([row]).forEach(({ figure }) => figure());
+      return row;
+    };
+    drawList(list, select(readNotes(rows, tryAlone), query));
+  }
 };
 
 let asked = 0;
 const show = async () => {
   const mine = ++asked;
+  skippedNotes.clear();
   const { name, query } = view();
   if (name === "job") {
     drawLog(null);
@@ -150,14 +174,11 @@ const show = async () => {
   wanted.delete("log");
   if (list.sort && !wanted.has("sort")) wanted.set("sort", list.sort);
   try {
-    const [cluster, found] = await Promise.all([ask("/api/cluster"), list.rows?.(wanted).then((rows) => select(rows, wanted)) ?? ask(`/api/${name}?${wanted}`)]);
+    const [cluster, found] = await Promise.all([ask("/api/cluster"), list.rows?.(wanted) ?? ask(`/api/${name}?${wanted}`)]);
     if (mine !== asked) return; // something else is wanted by now
-    updateCharts(find("#charts"), list.charts?.(found.all) ?? []);
+    if (list.rows) drawNotes(list, found, wanted);
+    else drawList(list, found);
     drawSummary(cluster);
-    const toCells = (row) => cellsOf(list, row);
-    updateRows(find("tbody"), list.rows ? readNotes(found.rows, toCells) : found.rows.map(toCells));
-    setText(find("#count"), counted(found.total, "result") + (found.note ? ` (${found.note})` : ""));
-    drawPages(found);
     requestAnimationFrame(() => setTimeout(() => performance.clearMeasures(performance.measure("shown", { start }).name))); // for whoever observes
   } catch (error) {
     complain(error);

@@ -9,13 +9,17 @@ export const ask = async (path, options) => {
 
 const boards = new Map();
 
-// Any user's program can post a note, so one that `toRow` cannot read must not hide the others.
+// The keys of the notes that the current view cannot show.
+export const skippedNotes = new Set();
+
+// Any user's program can post a note, so a note that `toRow` cannot read must not hide the others.
 export const readNotes = (notes, toRow) =>
   notes.flatMap((note) => {
     try {
       return [toRow(note)];
     } catch (error) {
       console.warn(`skipping the malformed note ${note.key}: ${error}`);
+      skippedNotes.add(note.key);
       return [];
     }
   });
