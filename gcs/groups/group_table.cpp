@@ -102,21 +102,27 @@ void GroupTable::join(GroupJoin join, Time now, GroupActions& out) {
 }
 
 Result<void> GroupTable::resume(GroupId id, std::vector<ActorId> members, GroupFormed formed) {
-  auto known = groups_.find(id);
-  if (auto error = refuse(members, known == groups_.end() ? nullptr : &known->second)) return *error;
-  std::set<ActorId> absent(members.begin(), members.end());
-  bool is_valid = formed.generation > 0 && !formed.ranks.empty();
-  for (const GroupRank& rank : formed.ranks) is_valid = is_valid && absent.erase(rank.actor) > 0;
-  if (!is_valid) {
+  auto at = groups_.find(id);
+  if (auto error = refuse(members, at == groups_.end() ? nullptr : &at->second)) return *error;
+  if (formed.generation == 0 || formed.ranks.empty()) {
     return Error(ErrorKind::invalid_argument,
-                 "a resumed group must have a generation above 0, and ranks that are distinct members");
+                 fmt::format("a resumed group must have a generation above 0 and at least 1 rank, got "
+                             "generation {} with {} ranks",
+                             formed.generation, formed.ranks.size()));
   }
-  auto [at, fresh] = groups_.try_emplace(id);
+  std::set<ActorId> absent(members.begin(), members.end());
+  for (const GroupRank& rank : formed.ranks) {
+    if (absent.erase(rank.actor) == 0) {
+      return Error(ErrorKind::invalid_argument,
+                   "the ranks of a resumed group must be distinct members, got " + named(rank.actor));
+    }
+  }
+  if (at == groups_.end()) {
+    at = groups_.try_emplace(id).first;
+    for (ActorId member : members) groups_of_.emplace(member, id);
+    at->second.members = std::move(members);
+  }
   Group& group = at->second;
-  if (fresh) {
-    group.members = std::move(members);
-    for (ActorId member : group.members) groups_of_.emplace(member, id);
-  }
   if (group.generation >= formed.generation) return {};
   group.generation = formed.generation;
   group.ranks = std::move(formed.ranks);

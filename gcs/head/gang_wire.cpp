@@ -22,8 +22,7 @@ std::shared_ptr<GangSpec> read(wire::Gang::Reader from) {
     std::size_t count = std::min<std::size_t>(alike.getCount(), kMostBundles - demand.bundles.size());
     Resources bundle = read(alike.getResources());
     bytes += bundle_bytes(bundle, count);
-    if (bytes > kMaxBundleBytes)
-      kj::throwFatalException(kj_exception(too_many_bundle_bytes(bytes, kMaxBundleBytes)));
+    if (bytes > kMaxBundleBytes) kj::throwFatalException(kj_exception(too_many_bundle_bytes(bytes)));
     demand.bundles.insert(demand.bundles.end(), count, bundle);
   }
   demand.strategy = static_cast<Strategy>(from.getStrategy());

@@ -180,10 +180,11 @@ kj::Promise<void> AdminServant::share(ShareContext context) {
   audit(removes ? "unshare" : "share", target,
         "with " + share.user + (share.allows_calls ? ", including calls" : ""));
   auto saved = head().access().save(owner);
+  if (!removes) return saved;
   auto is_for_everyone = [](const Share& one) { return one.user == kEveryone; };
   bool keeps_access = share.job ? head().access().access({Role::user, share.user}, share.job) != Access::none
                                 : std::ranges::any_of(owner.shares, is_for_everyone);
-  context.getResults().setKeepsAccess(removes && keeps_access);
+  context.getResults().setKeepsAccess(keeps_access);
   return saved;
 }
 

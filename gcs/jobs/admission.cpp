@@ -33,9 +33,12 @@ Result<void> check_submission(const JobSpec& spec, const std::vector<std::uint32
     return refusal(fmt::format("the array's size times its nodes must be at most {}, got {}",
                                kMaxArrayBundles, bundles));
   std::size_t job_bytes = bundle_bytes(spec.resources, spec.nodes);
-  if (job_bytes > kMaxBundleBytes) return too_many_bundle_bytes(job_bytes, kMaxBundleBytes);
+  if (job_bytes > kMaxBundleBytes) return too_many_bundle_bytes(job_bytes);
   if (std::size_t array_bytes = job_bytes * array_indexes.size(); array_bytes > kMaxArrayBundleBytes)
-    return too_many_bundle_bytes(array_bytes, kMaxArrayBundleBytes);
+    return refusal(
+        fmt::format("the resources and labels of all jobs of the array must take at most {}MiB, got {} "
+                    "bytes; use a smaller array, or fewer or shorter names",
+                    kMaxArrayBundleBytes >> 20, array_bytes));
   for (Time time : {spec.estimate, spec.time_limit, spec.grace}) {
     if (time < 0 || time > kMaxJobDuration)
       return refusal(fmt::format("the job's durations must be between 0 and 100 years, got {}ms", time));

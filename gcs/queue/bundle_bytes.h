@@ -20,11 +20,11 @@ inline std::size_t bundle_bytes(const Resources& resources, std::size_t count) {
   return bytes * count;
 }
 
-inline Error too_many_bundle_bytes(std::size_t bytes, std::size_t max) {
+inline Error too_many_bundle_bytes(std::size_t bytes) {
   return {ErrorKind::invalid_argument,
           fmt::format("the resources and labels of all bundles must take at most {}MiB, got {} bytes; use "
                       "fewer or shorter names",
-                      max >> 20, bytes)};
+                      kMaxBundleBytes >> 20, bytes)};
 }
 
 }  // namespace troupe::gcs
