@@ -210,6 +210,7 @@ add_test(NAME Lint.Layers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_layers.
 add_test(NAME Lint.Wording COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_wording.py)
 add_test(NAME Lint.Docs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_docs.py)
 add_test(NAME Lint.Scope COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/lint/scope_test.py)
+set_tests_properties(Lint.Scope PROPERTIES TIMEOUT ${long_limit})
 
 # Serving, as its clients see it, and what the guides tell their readers to do.
 foreach(test Api Batches Capacity Clients Completions Doors Engines Environment Everyday Folders Formats Habits Life

@@ -1,4 +1,4 @@
-"""The plugin that keeps clang-tidy out of system headers hides no finding in the project's own code."""
+"""The plugin of tools/lint skips system headers, but not the project's headers, templates or uses of macros."""
 
 import re
 import runpy

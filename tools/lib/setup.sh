@@ -44,9 +44,13 @@ install_packages() {
     [ -n "$pick" ] || fail "package $line is not available in this Debian release"
     chosen+=("$pick")
   done
-  # A running service is not wanted: each head starts a Redis of its own.
-  as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends "${chosen[@]}" >/dev/null
+  apt_install "${chosen[@]}"
   install_boost
+}
+
+# RUNLEVEL keeps services from starting, because each head starts its own Redis.
+apt_install() {
+  as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends "$@" >/dev/null
 }
 
 # Boost with PFR, which Debian 12 has only in a package that removes all that was built for its usual Boost (SciPy among
@@ -58,7 +62,7 @@ install_boost() {
   [[ $(apt-cache policy libboost-dev 2>/dev/null) =~ Candidate:\ ([0-9.]+) ]] || as_root apt-get update -qq
   usual=$(apt-cache policy libboost-dev | sed -n 's/^ *Candidate: //p')
   if dpkg --compare-versions "$usual" ge 1.81; then
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends libboost-dev >/dev/null
+    apt_install libboost-dev
     return
   fi
   fetched=$(mktemp -d)
