@@ -46,11 +46,13 @@ Error lost(const GroupRank& rank, std::size_t number, const Error& why) {
 
 std::optional<Error> GroupTable::refuse(const std::vector<ActorId>& members, const Group* group) const {
   auto bad = [](std::string text) { return Error(ErrorKind::invalid_argument, std::move(text)); };
-  std::set<ActorId> distinct(members.begin(), members.end());
   if (members.empty() || members.size() > kMostMembers) {
     return bad(fmt::format("a group must have 1 to {} members, got {}", kMostMembers, members.size()));
   }
-  if (distinct.size() != members.size()) return bad("the same actor is listed twice in the group");
+  std::set<ActorId> distinct;
+  for (ActorId member : members) {
+    if (!distinct.insert(member).second) return bad(named(member) + " is listed twice in the group");
+  }
   if (group == nullptr && groups_.size() >= kMostGroups) {
     return Error(ErrorKind::overloaded, fmt::format("the limit of {} groups was reached", kMostGroups));
   }
@@ -225,7 +227,8 @@ void GroupTable::over(ActorId actor, std::uint32_t incarnation, const Error& why
   for (auto at = begin; at != end; ++at) affected.push_back(at->second);
   for (GroupId id : affected) {
     Group& group = groups_.at(id);
-    lose(id, group, actor, incarnation, why, out);
+    // A resumed rank may have claimed an incarnation that the actor never reached.
+    lose(id, group, actor, final ? UINT32_MAX : incarnation, why, out);
     if (auto joiner = group.joiners.find(actor);
         joiner != group.joiners.end() && joiner->second.join.rank.incarnation <= incarnation) {
       out.push_back(GroupReply{joiner->second.join.request, why});

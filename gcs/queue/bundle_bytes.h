@@ -22,9 +22,10 @@ inline std::size_t bundle_bytes(const Resources& resources, std::size_t count) {
 
 inline Error too_many_bundle_bytes(std::size_t bytes) {
   return {ErrorKind::invalid_argument,
-          fmt::format("the resources and labels of all bundles must take at most {}MiB, got {} bytes; use "
-                      "fewer or shorter names",
-                      kMaxBundleBytes >> 20, bytes)};
+          fmt::format(
+              "the resources and labels of all bundles must take at most {}MiB, got at least {} bytes; use "
+              "fewer or shorter names",
+              kMaxBundleBytes >> 20, bytes)};
 }
 
 }  // namespace troupe::gcs

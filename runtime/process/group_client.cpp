@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/log.h"
 #include "core/control/kj_error.h"
 
 namespace troupe {
@@ -143,7 +144,11 @@ void GroupClient::resume() {
           for (unsigned i = 0; i < ranks.size(); ++i) write_rank(ranks[i], what->formed.ranks[i]);
           return call.send().ignoreResult();
         },
-        [](const Error&) {});
+        [](const Error& error) {
+          // Other errors mean that the session has ended.
+          if (error.kind == ErrorKind::overloaded || error.kind == ErrorKind::invalid_argument)
+            log(Level::warning, "the head cannot report the lost ranks of a group: " + error.message);
+        });
   }
 }
 

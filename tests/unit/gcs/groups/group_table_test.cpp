@@ -263,6 +263,14 @@ TEST_F(GroupTableTest, AGroupThatResumedWithoutADeadMemberIsForgottenWithItsRank
   EXPECT_EQ(table.size(), 0u);
 }
 
+TEST_F(GroupTableTest, AGroupThatResumedWithAFutureIncarnationIsForgottenWithItsRanks) {
+  GroupRank rank = joining(1).rank;
+  rank.incarnation = 1000;
+  ASSERT_TRUE(table.resume(7, {rank.actor}, {1, {rank}}));
+  over(1, true);
+  EXPECT_EQ(table.size(), 0u);
+}
+
 TEST_F(GroupTableTest, IsForgottenWhenAllHaveLeftOrDied) {
   for (std::uint64_t actor : {1, 2, 3, 4}) join(joining(actor));
   GroupActions out;

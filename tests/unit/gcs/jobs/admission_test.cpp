@@ -26,7 +26,7 @@ TEST(Admission, TheLargestArrayWithOrdinaryResourcesIsAccepted) {
 
 TEST(Admission, ResourceNamesAreLimitedForAJobAndForAnArray) {
   EXPECT_EQ(admission_error(0, 1000), "");
-  EXPECT_THAT(admission_error(0, 4 << 20), testing::HasSubstr("at most 64MiB, got 83889520 bytes"));
+  EXPECT_THAT(admission_error(0, 4 << 20), testing::HasSubstr("at most 64MiB, got at least 83889520 bytes"));
   EXPECT_THAT(admission_error(kMaxArraySize, 1000),
               testing::HasSubstr("the array must take at most 512MiB, got 1172000000 bytes"));
 }
