@@ -40,7 +40,7 @@ std::string Job::working_directory() {
   auto exists = [this](const std::string& directory) {
     FileAccessAs as_owner(account());
     std::error_code ignored;
-    return std::filesystem::exists(directory + "/.", ignored);
+    return !directory.empty() && std::filesystem::exists(directory + "/.", ignored);
   };
   if (description_.directory.empty() || exists(description_.directory)) return description_.directory;
   for (const std::string& entry : description_.environment) {
