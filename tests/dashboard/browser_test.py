@@ -208,7 +208,12 @@ class Browser(InBrowser):
             "c-bad-cell": good | {"replicas": {"toString": 1}},
         }
         words = [word for key, record in records.items() for word in ("deployments", key, json.dumps(record))]
+        trial = {"state": "complete", "best": 1, "curve": [[1, 1]], "parameters": {"rate": 3}}
+        words += ["sweeps", "odd", json.dumps({"metric": "loss", "trials": 2}), "trials odd", "1", json.dumps(trial), "trials odd", "2", "{}"]
         program = self.start("watched", "notes", *words)
+        self.go("trials?sweep=odd")
+        self.shows('Skipped 1 malformed status record. The first has the key "2".')
+        self.shows("rate=3")
         for view in ("deployments", "deployments?sort=replicas", "deployments?q=sound"):
             self.go("nodes")
             self.soon(lambda: "malformed" not in self.text())

@@ -1,7 +1,7 @@
 // The address says what is shown, so that a view can be sent to a colleague: #actors?phase=dead&q=train&page=2
 import { updateCharts } from "/charts.js";
 import { make, setText, update, updateRows } from "/elements.js";
-import { ask, readNotes, select, skippedNotes } from "/head.js";
+import { ask, readNotes, select } from "/head.js";
 import { drawJob, leaveJob, plainText } from "/job.js";
 import { lists } from "/lists.js";
 import { pages } from "/pages.js";
@@ -120,14 +120,14 @@ const drawLog = async (target) => {
   if (follows) lines.scrollTop = lines.scrollHeight;
 };
 
-const drawSummary = (cluster) => {
+const drawSummary = (cluster, skipped = []) => {
   const { alive: actors, pending, restarting } = cluster.actors;
   const waiting = [pending && `${pending} pending`, restarting && `${restarting} restarting`].filter(Boolean).join(", ");
   const text = `${counted(cluster.nodes, "node")}, ${counted(cluster.jobs_running, "job")}, ${counted(actors, "actor")}${waiting ? ` (${waiting})` : ""}`;
   setText(find("#summary"), text);
   find("#summary").classList.remove("bad");
-  const skipped = skippedNotes.size ? [`Skipped ${counted(skippedNotes.size, "malformed status record")}, such as ${[...skippedNotes][0]}.`] : [];
-  update(find("#warnings"), [...skipped, ...cluster.alarms, ...cluster.warnings].slice(0, 30).map((warning) => make("li", warning)));
+  const malformed = skipped.length ? [`Skipped ${counted(skipped.length, "malformed status record")}. The first has the key "${skipped[0]}".`] : [];
+  update(find("#warnings"), [...malformed, ...cluster.alarms, ...cluster.warnings].slice(0, 30).map((warning) => make("li", warning)));
 };
 
 const drawList = (list, found) => {
@@ -138,7 +138,7 @@ const drawList = (list, found) => {
 };
 
 // Trying each row alone is slow, so it happens only after the whole list has failed.
-const drawNotes = (list, rows, query) => {
+const drawNotes = (list, rows, query, skipped) => {
   try {
     drawList(list, select(rows, query));
   } catch {
@@ -148,14 +148,13 @@ const drawNotes = (list, rows, query) => {
       list.charts?.([row]).forEach(({ figure }) => figure());
       return row;
     };
-    drawList(list, select(readNotes(rows, tryAlone), query));
+    drawList(list, select(readNotes(rows, tryAlone, skipped), query));
   }
 };
 
 let asked = 0;
 const show = async () => {
   const mine = ++asked;
-  skippedNotes.clear();
   const { name, query } = view();
   if (name === "job") {
     drawLog(null);
@@ -174,11 +173,12 @@ const show = async () => {
   wanted.delete("log");
   if (list.sort && !wanted.has("sort")) wanted.set("sort", list.sort);
   try {
-    const [cluster, found] = await Promise.all([ask("/api/cluster"), list.rows?.(wanted) ?? ask(`/api/${name}?${wanted}`)]);
+    const skipped = [];
+    const [cluster, found] = await Promise.all([ask("/api/cluster"), list.rows?.(wanted, skipped) ?? ask(`/api/${name}?${wanted}`)]);
     if (mine !== asked) return; // something else is wanted by now
-    if (list.rows) drawNotes(list, found, wanted);
+    if (list.rows) drawNotes(list, found, wanted, skipped);
     else drawList(list, found);
-    drawSummary(cluster);
+    drawSummary(cluster, skipped);
     requestAnimationFrame(() => setTimeout(() => performance.clearMeasures(performance.measure("shown", { start }).name))); // for whoever observes
   } catch (error) {
     complain(error);

@@ -9,22 +9,19 @@ export const ask = async (path, options) => {
 
 const boards = new Map();
 
-// The keys of the notes that the current view cannot show.
-export const skippedNotes = new Set();
-
-// Any user's program can post a note, so a note that `toRow` cannot read must not hide the others.
-export const readNotes = (notes, toRow) =>
+// Any user's program can post a note, so a note that `toRow` cannot read must not hide the others. Its key is added to `skipped`.
+export const readNotes = (notes, toRow, skipped) =>
   notes.flatMap((note) => {
     try {
       return [toRow(note)];
     } catch (error) {
       console.warn(`skipping the malformed note ${note.key}: ${error}`);
-      skippedNotes.add(note.key);
+      skipped.push(note.key);
       return [];
     }
   });
 
-export const board = async (name, toRow = (note) => note) => {
+export const board = async (name, toRow = (note) => note, skipped = []) => {
   if (boards.size > 8) boards.clear();
   const known = boards.get(name) ?? boards.set(name, { version: 0, notes: new Map() }).get(name);
   const { version, whole, notes } = await ask(`/api/notes?${new URLSearchParams({ board: name, since: known.version })}`);
@@ -33,7 +30,7 @@ export const board = async (name, toRow = (note) => note) => {
     for (const [key, lives, note] of notes) known.notes.set(key, Object.assign(note ?? {}, { key, lives })); // a spread gives each a shape of its own, which is slow to read
     known.version = version;
   }
-  return readNotes([...known.notes.values()], toRow);
+  return readNotes([...known.notes.values()], toRow, skipped);
 };
 
 // As the head does it; `all` is what the charts show, in the order in which it came.

@@ -7,18 +7,18 @@ import { formatValue } from "/text.js";
 
 const FINAL_STATES = ["succeeded", "failed", "preempted"];
 
-const readRuns = () =>
+const readRuns = (skipped) =>
   board("trainings", (run) => {
     const [, loss = null, rate = null, mfu = null] = run.curve.at(-1) ?? [];
     return { ...run, job: Number(run.job) || "", phase: run.lives || FINAL_STATES.includes(run.state) ? run.state : "interrupted", loss, rate, mfu };
-  });
+  }, skipped);
 
 const seconds = (value) => (value < 60 ? `${value.toPrecision(2)} s` : duration(value));
 
 export const trainings = {
   title: "Trainings",
   sort: "-job",
-  rows: readRuns,
+  rows: (_, skipped) => readRuns(skipped),
   columns: [["job", "Job"], ["name", "Directory"], ["phase", "State"], ["step", "Step", (step, row) => `${step} of ${row.steps}`], ["loss", "Loss", (loss) => formatValue(loss)],
     ["rate", "Samples/s", (rate) => formatValue(rate)], ["mfu", "MFU", percent], ["size", "Ranks"], ["seconds", "Run time", duration], ["slow", "Details"]],
   choices: { phase: ["starting", "running", "recovering", "succeeded", "failed", "preempted", "interrupted"] },

@@ -1,6 +1,6 @@
 // The lists of sweeps and deployments, as in lists.js, made of boards.
 import { tokenCharts, trafficCharts, trialCharts } from "/figures.js";
-import { board } from "/head.js";
+import { board, readNotes } from "/head.js";
 import { formatValue } from "/text.js";
 
 const flat = (all, above = "") => Object.entries(all).flatMap(([name, value]) => (value?.constructor === Object ? flat(value, `${above}${name}.`) : [[above + name, value]]));
@@ -10,19 +10,19 @@ const ownerPrefix = (key) => key?.match(/^~[^/]+\//)?.[0] ?? "";
 
 let ranking = []; // of the last time: what is nearly in order is soon sorted
 
-const trials = async (query) => {
+const trials = async (query, skipped) => {
   const owner = ownerPrefix(query.get("sweep"));
   const [sweeps, notes] = await Promise.all([board("sweeps"), board(`trials ${query.get("sweep")?.slice(owner.length)}`)]);
   const all = notes.filter((trial) => ownerPrefix(trial.key) === owner);
   const { metric = "", sign = 1, trials: begun = 0 } = sweeps.find((sweep) => sweep.key === query.get("sweep")) ?? {};
-  for (const trial of all) {
-    if (trial.metric === metric) continue; // it has not changed
+  const readable = readNotes(all, (trial) => {
+    if (trial.metric === metric) return trial; // it has not changed
     const phase = trial.state === "running" && !trial.lives ? "waiting" : trial.state;
     const eligible = trial.best !== null && phase !== "failed" && phase !== "diverged";
     const loss = eligible ? sign * trial.best : Number.MAX_VALUE;
-    Object.assign(trial, { trial: +trial.key.slice(owner.length), metric, sign, phase, eligible, loss, parameters: Object.fromEntries(flat(trial.parameters)) });
-  }
-  const fresh = new Set(all.filter((trial) => trial.trial <= begun));
+    return Object.assign(trial, { trial: +trial.key.slice(owner.length), metric, sign, phase, eligible, loss, parameters: Object.fromEntries(flat(trial.parameters)) });
+  }, skipped);
+  const fresh = new Set(readable.filter((trial) => trial.trial <= begun));
   ranking = [...ranking.filter((trial) => fresh.delete(trial)), ...fresh].sort((a, b) => a.loss - b.loss || a.trial - b.trial);
   return ranking;
 };
@@ -52,14 +52,14 @@ export const work = {
   },
   deployments: {
     title: "Deployments",
-    rows: () => board("deployments", (one) => ({ ...one, rate: one.history.at(-1)[0], median: one.history.at(-1)[1], tail: one.history.at(-1)[2] })),
+    rows: (_, skipped) => board("deployments", (one) => ({ ...one, rate: one.history.at(-1)[0], median: one.history.at(-1)[1], tail: one.history.at(-1)[2] }), skipped),
     charts: trafficCharts,
     columns: [["name", "Name"], ["version", "Version"], ["percent", "Traffic", (percent, row) => `${percent} %${row.shadow ? ", shadow" : ""}`], ["replicas", "Replicas"],
       ["rate", "Requests/s"], ["median", "p50 latency", milliseconds], ["tail", "p99 latency", milliseconds], ["answered", "Succeeded"], ["failed", "Failed"], ["address", "Gateway"]],
   },
   language_models: {
     title: "Language models",
-    rows: () => board("language_models", (one) => ({ ...one, rate: one.history.at(-1)[0], first: latest(one.history, 1), between: latest(one.history, 2) })),
+    rows: (_, skipped) => board("language_models", (one) => ({ ...one, rate: one.history.at(-1)[0], first: latest(one.history, 1), between: latest(one.history, 2) }), skipped),
     charts: tokenCharts,
     columns: [["name", "Name"], ["version", "Version"], ["replicas", "Replicas"], ["running", "Running"], ["waiting", "Queued"], ["rate", "Tokens/s"],
       ["first", "p50 time to first token", milliseconds], ["between", "p50 time between tokens", milliseconds],
