@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import sys
 from pathlib import Path
 
@@ -17,6 +18,7 @@ PROGRAMS = {"troupe": "troupe", "accounts": "compatibility_accounts", "artifacts
 # Stored state contains absolute paths, such as those of executables, so it must be opened where it was written.
 # A lock makes concurrent runs take turns.
 ROOT = Path("/tmp/troupe-sample")
+GATEWAY_PORT = "28471"
 
 
 def programs_of(release: str) -> Path:
@@ -27,11 +29,22 @@ def programs_of(release: str) -> Path:
     return current.parent / "compatibility" / f"{release}-source" / "build" / "release" / "bin"
 
 
+def try_bind(unbound: socket.socket, address: str) -> bool:
+    try:
+        unbound.bind(address)
+    except OSError:
+        return False
+    return True
+
+
 class Upgrading(Operating):
     def setUp(self) -> None:
         lock = os.open(ROOT.with_suffix(".lock"), os.O_RDONLY | os.O_CREAT, 0o644)
         self.addCleanup(os.close, lock)
         fcntl.flock(lock, fcntl.LOCK_EX)
+        # This is the lock of core/os/port.h, which keeps the clusters of other tests from selecting the port.
+        claim = self.enterContext(socket.socket(socket.AF_UNIX))
+        self.soon(lambda: try_bind(claim, f"\0troupe-port-{GATEWAY_PORT}"))
         shutil.rmtree(ROOT, ignore_errors=True)
         ROOT.mkdir(mode=0o700)
         self.addCleanup(shutil.rmtree, ROOT)

@@ -10,7 +10,9 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[1] / "operations"))
+sys.path.append(str(Path(__file__).parents[1]))
 from operating import Operating  # noqa: E402
+from ports import free_port  # noqa: E402
 
 SECRET = "swordfish-4711"
 UIDS = {"alice": 61401, "bob": 61402}
@@ -37,7 +39,8 @@ class Lab(Operating):
         self.env["TROUPE_TOKEN"] = self.tokens["cluster"]
 
     def start_cluster(self, *head_options, nodes=("a",)):
-        self.the_head = self.head("--port", "0", "--dashboard-port", "0", *head_options)
+        # Tests restart the head on the same port.
+        self.the_head = self.head("--port", str(free_port()), "--dashboard-port", "0", *head_options)
         self.env["TROUPE_HEAD"] = self.the_head.address
         for name in nodes:
             self.start_node(name)

@@ -112,13 +112,12 @@ class Alone(unittest.TestCase):
         first.communicate(timeout=60)
         self.assertEqual(first.returncode, 0)
 
-    def test_the_kernel_cannot_give_a_selected_port_to_another_program(self) -> None:
-        first, last = map(int, Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split())
+    def test_a_selected_port_is_below_those_that_the_kernel_assigns(self) -> None:
         command = ["troupe", "serve", "deploy", support.python_plan("talker"), "--port", "0", "--json"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as deploy:
             address = json.loads(deploy.stdout.readline())["address"]
             deploy.send_signal(signal.SIGINT)
-        self.assertNotIn(urllib.parse.urlsplit(address).port, range(first, last + 1))
+        self.assertIn(urllib.parse.urlsplit(address).port, range(20_000, 29_000))
 
     def test_a_taken_port_is_named(self) -> None:
         with socket.create_server(("127.0.0.1", 0)) as taken:

@@ -3,12 +3,16 @@
 import contextlib
 import os
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 import support
 from load import Load
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from ports import free_port  # noqa: E402
 
 
 class Machines(unittest.TestCase):
@@ -35,7 +39,7 @@ class Machines(unittest.TestCase):
 
     def start_cluster(self) -> str:
         """The head's port."""
-        self.start("head")
+        self.start("head", "--port", str(free_port()))
         cluster = self.home / "cluster"
         self.assertTrue(support.eventually(lambda: cluster.exists() and "address" in cluster.read_text()))
         head = next(line.split()[1] for line in cluster.read_text().splitlines() if line.startswith("address"))

@@ -1,15 +1,14 @@
 #include "redis_servers.h"
 
-#include <arpa/inet.h>
 #include <gtest/gtest.h>
 #include <signal.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <filesystem>
 #include <fstream>
 #include <memory>
+#include <random>
 #include <sstream>
 
 namespace troupe::test {
@@ -17,17 +16,8 @@ namespace {
 
 constexpr const char* kMaster = "troupe";
 
-int free_port() {
-  int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  sockaddr_in at{};
-  at.sin_family = AF_INET;
-  at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof at;
-  ::bind(fd, reinterpret_cast<sockaddr*>(&at), size);
-  ::getsockname(fd, reinterpret_cast<sockaddr*>(&at), &size);
-  ::close(fd);
-  return ntohs(at.sin_port);
-}
+// The range is that of tests/ports.py, so the port is still free when a server restarts.
+int random_port() { return static_cast<int>(10'000 + std::random_device()() % 10'000); }
 
 }  // namespace
 
@@ -39,9 +29,9 @@ RedisServer::RedisServer(Scene& scene, const std::string& name, Options options)
                 scene.folder().substr(scene.folder().size() - 6)),
       options_(std::move(options)) {
   std::filesystem::create_directories(folder_);
-  // Somebody else may take the port before the server does.
+  // The port may be in use.
   for (int tries = 0; tries < 20; ++tries) {
-    port_ = free_port();
+    port_ = random_port();
     if (launch()) return;
   }
   ADD_FAILURE() << "no redis-server starts: " << process_.seen;

@@ -62,8 +62,8 @@ std::string read_file(const std::string& path) {
   return std::move(text).str();
 }
 
-// The command selects the port so that a restarted gateway keeps it. The kernel does not assign this port to
-// other programs, and `claims` keeps it from Troupe's own until the gateway listens.
+// The command selects the port so that a restarted gateway keeps it. The port is below the kernel's default
+// range, and `claims` keeps Troupe's programs on this machine from taking it before the gateway listens.
 std::uint16_t select_port(std::vector<PortClaim>& claims) {
   auto claim = claim_free_port();
   if (!claim) throw Failed(claim.error());
