@@ -16,12 +16,8 @@ const Queue* find_queue(const QueueTree& tree, const std::string& name) {
 
 Membership membership_of(const QueueTree& tree, const std::string& name, const std::string& user) {
   const Queue* queue = find_queue(tree, name);
-  if (queue == nullptr) {
-    // An implicit default queue would let users avoid the limits of their own queues.
-    bool has_members =
-        std::ranges::any_of(tree.queues, [](const Queue& one) { return one.members.has_value(); });
-    return name == kDefaultQueue && has_members ? Membership::excluded : Membership::open;
-  }
+  if (queue == nullptr)
+    return name == kDefaultQueue && is_default_queue_closed(tree) ? Membership::excluded : Membership::open;
   Membership membership = Membership::open;
   for (; queue != nullptr; queue = find_queue(tree, queue->parent)) {
     const auto& members = queue->members;
@@ -44,6 +40,11 @@ std::vector<std::string> leaf_queues(const QueueTree& tree, const std::string& u
 
 }  // namespace
 
+bool is_default_queue_closed(const QueueTree& tree) {
+  return find_queue(tree, kDefaultQueue) == nullptr &&
+         std::ranges::any_of(tree.queues, [](const Queue& one) { return one.members.has_value(); });
+}
+
 Result<std::string> admit_to_queue(const QueueTree& tree, const Caller& caller, const std::string& requested,
                                    std::int32_t priority) {
   std::string name = requested;
@@ -56,12 +57,9 @@ Result<std::string> admit_to_queue(const QueueTree& tree, const Caller& caller, 
   }
   if (caller.is_administrator()) return name;
   if (membership_of(tree, name, caller.user) == Membership::excluded) {
-    const Queue* refused = find_queue(tree, name);
-    bool has_parent = refused != nullptr && !refused->parent.empty();
     std::vector<std::string> usable = leaf_queues(tree, caller.user, Membership::open);
     return Error(ErrorKind::unauthenticated,
-                 fmt::format("{} is not a member of queue {}{}; {}", caller.user, name,
-                             has_parent ? " or of a queue above it" : "",
+                 fmt::format("{} is not a member of queue {}; {}", caller.user, name,
                              usable.empty() ? "ask an administrator for a queue"
                                             : fmt::format("available queues: {}", fmt::join(usable, ", "))));
   }

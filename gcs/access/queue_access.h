@@ -15,4 +15,8 @@ namespace troupe::gcs {
 Result<std::string> admit_to_queue(const QueueTree& tree, const Caller& caller, const std::string& requested,
                                    std::int32_t priority);
 
+// If any queue has members, users cannot use a default queue that the tree does not define. It would let them
+// avoid the limits of their own queues.
+bool is_default_queue_closed(const QueueTree& tree);
+
 }  // namespace troupe::gcs

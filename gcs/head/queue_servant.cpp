@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "core/control/kj_error.h"
+#include "gcs/access/queue_access.h"
 #include "gcs/head/cancellation.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/wire.h"
@@ -71,6 +72,8 @@ kj::Promise<void> AdminServant::queues(QueuesContext context) {
     queue.setWeight(views[i].weight);
     for (const Queue& settings : core.queues() ? core.queues()->queues : std::vector<Queue>())
       if (settings.name == views[i].name) write(queue, settings);
+    if (views[i].name == kDefaultQueue && core.queues() && is_default_queue_closed(*core.queues()))
+      queue.initMembers(0);
     queues[i].setWaiting(static_cast<std::uint32_t>(views[i].waiting));
     queues[i].setRunning(static_cast<std::uint32_t>(views[i].running));
     write_amounts([&](unsigned n) { return queues[i].initUsed(n); }, views[i].used);

@@ -25,7 +25,7 @@ std::string action_of_request(const std::string& request) {
       {"releaseJobs", "release"},      {"execInJob", "exec"},         {"openJob", "run"},
       {"setQueues", "set queues"},     {"shutdown", "shut down"},     {"leave", "shut down"},
       {"addUser", "add user"},         {"updateUser", "update user"}, {"revokeUser", "revoke user"},
-      {"rotateToken", "rotate token"}, {"readJobLog", "logs"}};
+      {"rotateToken", "rotate token"}, {"readJobLog", "logs"},        {"auditLog", "audit"}};
   auto found = actions.find(request);
   return found != actions.end() ? found->second : request;
 }
@@ -99,7 +99,7 @@ std::string Servant::admit_to_queue(const std::string& requested, std::int32_t p
   const std::optional<QueueTree>& queues = head().core().queues();
   if (caller_.has_cluster_token()) return requested.empty() ? kDefaultQueue : requested;
   auto queue = gcs::admit_to_queue(queues ? *queues : no_queues, caller_, requested, priority);
-  if (!queue) deny("queue " + (requested.empty() ? kDefaultQueue : requested), queue.error().message);
+  if (!queue) deny(requested.empty() ? "" : "queue " + requested, queue.error().message);
   return *queue;
 }
 

@@ -196,6 +196,9 @@ kj::Promise<void> AdminServant::auditLog(AuditLogContext context) {
     user = caller().user;
   }
   std::vector<std::string> lines = head().access().audit_log().recent(user, context.getParams().getLimit());
+  if (lines.empty() && !user.empty() && user != kClusterUser && head().access().users().find(user) == nullptr)
+    return kj_exception(
+        Error(ErrorKind::not_found, fmt::format("user {} not found; see `troupe user list`", user)));
   auto list = context.getResults().initEntries(static_cast<unsigned>(lines.size()));
   for (unsigned i = 0; i < list.size(); ++i) list.set(i, text(lines[i]));
   return kj::READY_NOW;

@@ -198,7 +198,20 @@ class Users(Lab):
         self.assertRegex(self.done("troupe", "queue", "set", "queues.yaml"), r"research +0 +alice")
         self.assertEqual(self.job(self.submit("bob", "true"))["queue"], "open")
 
+    def test_child_queues_inherit_members_and_the_maximum_priority(self):
+        queues = "queues:\n  lab:\n    members: [alice]\n    max_priority: 5\n    queues:\n      big:\n        queues: {thesis: %s}\n  open:\n"
+        (self.folder / "queues.yaml").write_text(queues % "{members: [bob]}")
+        self.assertIn("must also be members of queue lab, got bob", self.done("troupe", "queue", "set", "queues.yaml", status=1))
+        (self.folder / "queues.yaml").write_text(queues % "{}")
+        listing = self.done("troupe", "queue", "set", "queues.yaml")
+        for row in (r"thesis +5 +alice", r"open +0 +\(everybody\)", r"default +0 +\(nobody\)"):
+            self.assertRegex(listing, row)
+        self.assertEqual(self.job(self.submit("alice", "true", "--priority", "5"))["queue"], "thesis")
+        self.denied("alice", "troupe", "job", "submit", "--priority", "6", "true")
+        self.assertIn("not a member of queue thesis;", self.denied("bob", "troupe", "job", "submit", "--queue", "thesis", "true"))
+
     def test_mistakes_are_explained(self):
+        self.assertIn("user alcie not found", self.done("troupe", "audit", "--user", "alcie", status=1))
         for account in ("61505:", "4294967295", "root", "00", "00:5", "a/b"):
             self.assertIn("--account", self.done("troupe", "user", "add", "carol", "--account", account, status=1))
         self.run_as("alice", "troupe", "user", "share", "everyone")

@@ -96,8 +96,15 @@ void read_time_limits(const Section& section, gcs::Queue& queue) {
                  section.node("default_time_limit"));
 }
 
-void read_access(const Section& section, gcs::Queue& queue) {
-  queue.max_priority = static_cast<std::int32_t>(section.integer("max_priority", 0, INT32_MIN, INT32_MAX));
+const gcs::Queue* parent_of(const gcs::Queue& queue, const gcs::QueueTree& tree) {
+  // Only earlier queues are searched, because duplicate names have not been refused yet.
+  const gcs::Queue* parent = std::ranges::find(tree.queues.data(), &queue, queue.parent, &gcs::Queue::name);
+  return parent == &queue ? nullptr : parent;
+}
+
+void read_access(const Section& section, gcs::Queue& queue, const gcs::QueueTree& tree) {
+  queue.max_priority =
+      static_cast<std::int32_t>(section.integer("max_priority", queue.max_priority, INT32_MIN, INT32_MAX));
   auto is_members = [](const auto& pair) { return pair.first.text == "members"; };
   if (std::ranges::none_of(section.all().pairs, is_members)) return;
   const settings::YamlNode& members = section.node("members");
@@ -109,6 +116,12 @@ void read_access(const Section& section, gcs::Queue& queue) {
     if (auto valid = check_user_name(member.text); !valid)
       section.fail("members: " + valid.error().message, member);
     if (member.text == "everyone") section.fail("members: to admit everyone, leave out this key", member);
+    for (const auto* above = parent_of(queue, tree); above != nullptr; above = parent_of(*above, tree)) {
+      if (above->members && std::ranges::count(*above->members, member.text) == 0)
+        section.fail(
+            fmt::format("members must also be members of queue {}, got {}", above->name, member.text),
+            member);
+    }
     names.push_back(member.text);
   }
 }
@@ -117,18 +130,18 @@ void add_queues(const Section& above, const std::string& parent, gcs::QueueTree&
   if (!above.has("queues")) return;
   Section queues = above.section("queues", "queues");
   for (const auto& [name, settings] : queues.all().pairs) {
-    tree.queues.push_back({.name = name.text, .parent = parent});
+    gcs::Queue& queue = tree.queues.emplace_back(gcs::Queue{.name = name.text, .parent = parent});
+    if (const gcs::Queue* inherited = parent_of(queue, tree)) queue.max_priority = inherited->max_priority;
     if (settings.kind == settings::YamlNode::Kind::null) continue;
     Section section(settings, above.file(), "queue " + name.text);
     section.expect({"weight", "quota", "limit", "borrows", "default_time_limit", "max_time_limit", "members",
                     "max_priority", "queues"});
-    gcs::Queue& queue = tree.queues.back();
     queue.weight = section.number("weight", 1);
     queue.quota = read_bounds(section, "quota");
     queue.limit = read_bounds(section, "limit");
     queue.forbidden = read_forbidden(section, queue.limit);
     read_time_limits(section, queue);
-    read_access(section, queue);
+    read_access(section, queue, tree);
     queue.borrows = section.truth("borrows", true);
     add_queues(section, name.text, tree);
   }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <map>
 
 #include "core/base/ids.h"
 #include "core/text/units.h"
@@ -34,11 +35,12 @@ std::string time_limit_cell(std::int64_t milliseconds) {
 std::string show_queue_access(wire::Admin::QueuesResults::Reader from) {
   Table table({"QUEUE", "MAX PRIORITY", "MEMBERS"});
   bool has_rules = false;
-  for (auto view : from.getQueues()) {
+  std::map<std::string, std::string> members_of{{"", "(everybody)"}};
+  for (auto view : from.getQueues()) {  // Parents come before their children.
     auto queue = view.getQueue();
-    std::string members;
+    std::string& members = members_of[queue.getName()];
     for (auto name : queue.getMembers()) members += (members.empty() ? "" : ", ") + std::string(name.cStr());
-    if (members.empty()) members = queue.hasMembers() ? "(nobody)" : "-";
+    if (members.empty()) members = queue.hasMembers() ? "(nobody)" : members_of[queue.getParent()];
     has_rules = has_rules || queue.hasMembers() || queue.getMaxPriority() != 0;
     table.add({queue.getName().cStr(), std::to_string(queue.getMaxPriority()), members});
   }

@@ -77,7 +77,8 @@ Run add_audit(CLI::App& app) {
   add_integer(app, options->limit, {"--limit", "N", "maximum number of entries, counted from the latest"}, 1,
               gcs::AuditLog::kMaxRecent);
   app.add_flag("--json", options->json, "print one JSON object per entry");
-  set_help(app, {.notes = {"Only administrators see the actions of other users."},
+  set_help(app, {.notes = {"Only administrators see the actions of other users.",
+                           "After the head restarts, entries in rotated files are not shown."},
                  .examples = {"troupe audit", "troupe audit --user alice --json"}});
   return [options] { return show_audit_log(*options); };
 }
