@@ -168,16 +168,24 @@ class Accounts(Lab):
         self.shell("alice", f"mkdir m; echo {shlex.quote(model)} > m/model.py; troupe model push m m")
         url = re.search(r"http://[\w.]+:\d+", self.shell("alice", "troupe serve deploy m --port 0"))[0]
         self.shell("bob", "troupe serve deploy m --port 0", status=1)
-        self.shell("bob", "troupe serve delete m", status=1)
+        self.assertIn("you have no deployments", self.shell("bob", "troupe serve delete m", status=1))
+        for user in ("alice", "bob"):
+            self.assertNotIn("not listed", self.shell(user, "troupe serve status"))
         self.assertIn("permission denied", self.shell("bob", "troupe kill '~alice/troupe.serve'", status=1))
         request = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}]}
         with urllib.request.urlopen(f"{url}/v2/models/m/infer", json.dumps(request).encode()) as response:
             self.assertEqual(json.load(response)["outputs"][0]["data"], [42])
         self.assertIn(("alice", "deploy"), [(entry["user"], entry["action"]) for entry in self.audit_entries()])
+        job = re.search(r"deployments of alice are not listed.*troupe kill (job:\d+)", self.done("troupe", "serve", "status"))[1]
+        self.done("troupe", "kill", job)
+        self.soon(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")))
+        self.assertNotIn("alice", self.done("troupe", "serve", "status"))
 
     def test_a_missing_account_fails_the_job_and_names_the_remedy(self):
         self.done("troupe", "user", "update", "bob", "--account", "absent")
         self.assertIn("troupe user update bob --account", self.in_job("bob", "true", status=127))
+        doctor = self.start("troupe", "doctor", "--cluster")
+        self.assertEqual(self.says(doctor, r"warning +accounts +(.*)\n")[1], "the jobs of bob cannot start: the Unix account absent does not exist")
 
     def test_cgroups_confine_a_job(self):
         if "not confined" in self.done("troupe", "status"):

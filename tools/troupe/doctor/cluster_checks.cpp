@@ -1,6 +1,7 @@
 #include "tools/troupe/doctor/cluster_checks.h"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 #include <troupe/nodes.h>
 #include <troupe/troupe.h>
 
@@ -8,6 +9,7 @@
 #include <fstream>
 
 #include "core/config/host_id.h"
+#include "core/os/account.h"
 #include "core/os/network_interface.h"
 #include "runtime/process/process.h"
 #include "tools/troupe/command.h"
@@ -35,6 +37,18 @@ class NodeExaminer {
     facts.machine_id = host_id();
     return facts;
   }
+  std::vector<std::string> account_problems(int agent_pid,
+                                            const std::map<std::string, std::string>& accounts) {
+    // An agent that does not run as root ignores the accounts.
+    struct stat agent {};
+    if (::stat(("/proc/" + std::to_string(agent_pid)).c_str(), &agent) == 0 && agent.st_uid != 0) return {};
+    std::vector<std::string> problems;
+    for (const auto& [user, name] : accounts) {
+      if (auto account = find_account(name); !account)
+        problems.push_back(fmt::format("the jobs of {} cannot start: {}", user, account.error().message));
+    }
+    return problems;
+  }
   // Groups and links between actors use ephemeral ports too.
   int listen() { return listen_on_any_port(Process::get().tcp_host(), listener_); }
   std::vector<std::string> connect(const std::vector<std::pair<std::string, int>>& targets) {
@@ -54,7 +68,7 @@ inline constexpr auto troupe::actor<troupe::tools::NodeExaminer> =
     troupe::describe<troupe::tools::NodeExaminer>("troupe.NodeExaminer")
         .methods<&troupe::tools::NodeExaminer::facts, &troupe::tools::NodeExaminer::listen,
                  &troupe::tools::NodeExaminer::connect, &troupe::tools::NodeExaminer::send,
-                 &troupe::tools::NodeExaminer::receive>();
+                 &troupe::tools::NodeExaminer::receive, &troupe::tools::NodeExaminer::account_problems>();
 
 namespace troupe::tools {
 namespace {
@@ -82,13 +96,20 @@ CheckResult examiner_failure(const Failure& failure) {
           "reach, and that no firewall blocks its TCP ports"};
 }
 
-void collect_facts(ExaminedNode& node) {
+void collect_facts(ExaminedNode& node, const std::map<std::string, std::string>& accounts) {
   try {
     MachineFacts facts = node.pending_facts.get();
     node.port = node.pending_port.get();
     facts.offered_gpus = static_cast<int>(node.description.total.amount("gpu"));
     node.results = check_machine(facts);
     node.facts = std::move(facts);
+    if (accounts.empty()) return;
+    auto problems = node.examiner.with(examiner_call())
+                        .call<&NodeExaminer::account_problems>(node.description.pid, accounts);
+    for (const std::string& problem : problems.get())
+      node.results.push_back(
+          {"accounts", CheckResult::Status::warning, problem,
+           "create the account on this node, or run `troupe user update NAME --account ACCOUNT`"});
   } catch (const Failure& failure) {
     node.results.push_back(examiner_failure(failure));
   }
@@ -191,7 +212,8 @@ std::vector<CheckResult> check_bandwidth(const std::vector<ExaminedNode>& all) {
 
 void host_doctor_actors(int argc, char** argv) { Runtime worker(argc, argv, classes<NodeExaminer>); }
 
-std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head, bool tests_bandwidth) {
+std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head, bool tests_bandwidth,
+                                        const std::map<std::string, std::string>& accounts) {
   Runtime runtime(program_arguments().count, program_arguments().values, classes<NodeExaminer>,
                   RuntimeOptions().head(head.value_or("")).own_cluster(false));
   std::vector<ExaminedNode> all;
@@ -217,7 +239,7 @@ std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head, 
     return {{"",
              {{"nodes", CheckResult::Status::warning, "the cluster has no nodes",
                "add a node with `troupe node`"}}}};
-  for (ExaminedNode& node : all) collect_facts(node);
+  for (ExaminedNode& node : all) collect_facts(node, accounts);
   for (ExaminedNode& node : all) {
     if (node.facts) start_connecting(node, all);
   }

@@ -4,11 +4,13 @@
 
 #include <nlohmann/json.hpp>
 
+#include "gcs/head/user_wire.h"
 #include "runtime/agent/job_owner.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/doctor/cluster_checks.h"
+#include "tools/troupe/user/users_client.h"
 
 namespace troupe::tools {
 namespace {
@@ -67,7 +69,8 @@ constexpr const char* kIsolationFix =
 CheckResult check_machine_isolation() {
   std::string problem = describe_isolation_problem();
   if (!problem.empty())
-    return {"isolation", CheckResult::Status::skipped, "on a cluster with several users, " + problem};
+    return {"isolation", CheckResult::Status::skipped,
+            "if you start a node agent here for a cluster with several users: " + problem};
   return {"isolation", CheckResult::Status::ok,
           "a node can run users' jobs as their Unix accounts, confined by cgroups"};
 }
@@ -90,11 +93,24 @@ std::vector<CheckResult> check_cluster_security(const std::optional<std::string>
   return results;
 }
 
+std::map<std::string, std::string> accounts_of_users(const std::optional<std::string>& head) {
+  HeadClient client(head);
+  if (client.wait(client.admin().statusRequest().send()).getCluster().getUsers() == 0) return {};
+  std::map<std::string, std::string> accounts;
+  auto answer = ask_about_users(client, users_admin(client).listUsersRequest());
+  for (auto entry : answer.getUsers()) {
+    gcs::User user = gcs::read(entry);
+    if (!user.is_revoked && user.role != gcs::Role::viewer && !user.account.empty())
+      accounts[user.name] = user.account;
+  }
+  return accounts;
+}
+
 int run_doctor(const DoctorOptions& options) {
   bool is_cluster = options.cluster || options.network || options.head.has_value();
   std::vector<CheckedPlace> places;
   try {
-    places = is_cluster ? check_cluster(options.head, options.network)
+    places = is_cluster ? check_cluster(options.head, options.network, accounts_of_users(options.head))
                         : std::vector<CheckedPlace>{{"", check_machine(gather_machine_facts())}};
   } catch (const Failure& failure) {
     throw Failed(failure.error());

@@ -7,11 +7,13 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "core/auth/claim.h"
 #include "runtime/worker/heritage.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
+#include "tools/troupe/observe/questions.h"
 #include "tools/troupe/serve/live.h"
 #include "tools/troupe/user/users_client.h"
 #include "troupe/errors.h"
@@ -41,8 +43,16 @@ struct Visit {
     ::setenv(kHeritageVariable, "", 1);  // Gateways must not inherit the environment of this command.
     return RuntimeOptions().head(options.head.value_or("")).own_cluster(false);
   }
+  static Handle<Controller> find_controller() {
+    try {
+      return find<Controller>(serve::kControllerName);
+    } catch (const NotFound&) {
+      throw_failure(
+          Error(ErrorKind::not_found, "you have no deployments or gateways; see `troupe serve status`"));
+    }
+  }
   Runtime runtime;
-  Handle<Controller> controller = find<Controller>(serve::kControllerName);
+  Handle<Controller> controller = find_controller();
 };
 
 serve::VersionCounts counts_of(const serve::DeploymentStatus& of, std::uint32_t number, bool is_shadow) {
@@ -89,6 +99,31 @@ const char* state_of(const serve::DeploymentStatus& of) {
   return of.is_unavailable ? "unavailable" : "live";
 }
 
+// Each user has a controller, and this command asks only its own.
+void mention_other_users(const Options& options) {
+  HeadClient client(options.head);
+  if (client.wait(client.admin().statusRequest().send()).getCluster().getUsers() == 0) return;
+  auto self = ask_about_users(client, users_admin(client).whoAmIRequest());
+  if (self.getUser().getRole() != wire::Role::ADMINISTRATOR) return;
+  gcs::Query query;
+  query.words = serve::kControllerName;
+  auto found = find_actors(client, query);
+  for (auto actor : found.getActors()) {
+    auto view = actor.getView();
+    std::string_view name = view.getName().cStr();
+    std::size_t slash = name.starts_with('~') ? name.find('/') : std::string_view::npos;
+    bool has_prefix = slash != std::string_view::npos;
+    std::string_view owner = has_prefix ? name.substr(1, slash - 1) : kClusterUser;
+    if (name.substr(has_prefix ? slash + 1 : 0) != serve::kControllerName ||
+        owner == self.getUser().getName().cStr() || view.getState().getPhase() == wire::ActorPhase::DEAD)
+      continue;
+    fmt::print(stderr,
+               "The deployments of {} are not listed. The dashboard shows them, and `troupe kill job:{}` "
+               "stops them.\n",
+               owner, view.getJob());
+  }
+}
+
 int status(const Options& options) {
   ControllerView view;
   try {
@@ -96,6 +131,7 @@ int status(const Options& options) {
   } catch (const NotFound&) {
     // Nothing has been served yet.
   }
+  mention_other_users(options);
   if (options.json) {
     for (const auto& one : view.deployments) {
       ordered_json versions = ordered_json::array(), shadows = ordered_json::array(),
