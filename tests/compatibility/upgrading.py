@@ -18,6 +18,7 @@ PROGRAMS = {"troupe": "troupe", "accounts": "compatibility_accounts", "artifacts
 # Stored state contains absolute paths, such as those of executables, so it must be opened where it was written.
 # A lock makes concurrent runs take turns.
 ROOT = Path("/tmp/troupe-sample")
+# The deployment stores its port, so it is fixed. It is below the range from which the kernel assigns ports.
 GATEWAY_PORT = "28471"
 
 

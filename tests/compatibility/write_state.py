@@ -13,7 +13,6 @@ from pathlib import Path
 
 from upgrading import GATEWAY_PORT, ROOT, Upgrading
 
-# The deployment stores its port. This one is below the range from which the kernel assigns ports to other tests.
 STORED = ("expected.json", "home", "n2", "sweep", "trial", "trials.log", "attempts.log", "checkpoints")
 # Secrets of the cluster, and files that only describe running processes.
 OMITTED = {"token", "cluster", "redis.conf", "redis.log", "sockets", "objects"}

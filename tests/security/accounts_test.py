@@ -169,13 +169,14 @@ class Accounts(Lab):
         url = re.search(r"http://[\w.]+:\d+", self.shell("alice", "troupe serve deploy m --port 0"))[0]
         self.shell("bob", "troupe serve deploy m --port 0", status=1)
         self.assertIn("you have no deployments", self.shell("bob", "troupe serve delete m", status=1))
-        for user in ("alice", "bob"):
-            self.assertNotIn("not listed", self.shell(user, "troupe serve status"))
         self.assertIn("permission denied", self.shell("bob", "troupe kill '~alice/troupe.serve'", status=1))
         request = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}]}
         with urllib.request.urlopen(f"{url}/v2/models/m/infer", json.dumps(request).encode()) as response:
             self.assertEqual(json.load(response)["outputs"][0]["data"], [42])
         self.assertIn(("alice", "deploy"), [(entry["user"], entry["action"]) for entry in self.audit_entries()])
+        self.done("troupe", "user", "update", "alice", "--role", "administrator")
+        for user in ("alice", "bob"):
+            self.assertNotIn("not listed", self.shell(user, "troupe serve status"))
         job = re.search(r"deployments of alice are not listed.*troupe kill (job:\d+)", self.done("troupe", "serve", "status"))[1]
         self.done("troupe", "kill", job)
         self.soon(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")))

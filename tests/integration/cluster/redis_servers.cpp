@@ -17,7 +17,10 @@ namespace {
 constexpr const char* kMaster = "troupe";
 
 // The range is that of tests/ports.py, so the port is still free when a server restarts.
-int random_port() { return static_cast<int>(10'000 + std::random_device()() % 10'000); }
+int next_port() {
+  static std::uint64_t next = std::random_device()();
+  return static_cast<int>(10'000 + next++ % 10'000);
+}
 
 }  // namespace
 
@@ -31,7 +34,7 @@ RedisServer::RedisServer(Scene& scene, const std::string& name, Options options)
   std::filesystem::create_directories(folder_);
   // The port may be in use.
   for (int tries = 0; tries < 20; ++tries) {
-    port_ = random_port();
+    port_ = next_port();
     if (launch()) return;
   }
   ADD_FAILURE() << "no redis-server starts: " << process_.seen;

@@ -1,7 +1,6 @@
 #include "tools/troupe/doctor/cluster_checks.h"
 
 #include <fmt/format.h>
-#include <sys/stat.h>
 #include <troupe/nodes.h>
 #include <troupe/troupe.h>
 
@@ -40,8 +39,10 @@ class NodeExaminer {
   std::vector<std::string> account_problems(int agent_pid,
                                             const std::map<std::string, std::string>& accounts) {
     // An agent that does not run as root ignores the accounts.
-    struct stat agent {};
-    if (::stat(("/proc/" + std::to_string(agent_pid)).c_str(), &agent) == 0 && agent.st_uid != 0) return {};
+    std::ifstream status("/proc/" + std::to_string(agent_pid) + "/status");
+    for (std::string line; std::getline(status, line);) {
+      if (line.starts_with("Uid:") && !line.starts_with("Uid:\t0\t")) return {};
+    }
     std::vector<std::string> problems;
     for (const auto& [user, name] : accounts) {
       if (auto account = find_account(name); !account)

@@ -7,7 +7,6 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "core/auth/claim.h"
 #include "runtime/worker/heritage.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
@@ -110,17 +109,15 @@ void mention_other_users(const Options& options) {
   auto found = find_actors(client, query);
   for (auto actor : found.getActors()) {
     auto view = actor.getView();
-    std::string_view name = view.getName().cStr();
-    std::size_t slash = name.starts_with('~') ? name.find('/') : std::string_view::npos;
-    bool has_prefix = slash != std::string_view::npos;
-    std::string_view owner = has_prefix ? name.substr(1, slash - 1) : kClusterUser;
-    if (name.substr(has_prefix ? slash + 1 : 0) != serve::kControllerName ||
-        owner == self.getUser().getName().cStr() || view.getState().getPhase() == wire::ActorPhase::DEAD)
+    std::string_view name = view.getName().cStr();  // Another user's actor is named ~USER/NAME.
+    std::size_t slash = name.find('/');
+    if (!name.starts_with('~') || name.substr(slash + 1) != serve::kControllerName ||
+        view.getState().getPhase() == wire::ActorPhase::DEAD)
       continue;
     fmt::print(stderr,
                "The deployments of {} are not listed. The dashboard shows them, and `troupe kill job:{}` "
                "stops them.\n",
-               owner, view.getJob());
+               name.substr(1, slash - 1), view.getJob());
   }
 }
 
