@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cmath>
 #include <map>
 #include <set>
@@ -121,6 +122,24 @@ void check_range(const Section& from, const std::string& parameter, const std::s
         min, max, min + (max - min) / 10));
 }
 
+// Refuses arguments that are finite, but too extreme to compute the distribution's values.
+void check_magnitude(const Section& from, const std::string& parameter, const Distribution& distribution) {
+  constexpr double kMaxBetaShape = 1e9;
+  if (distribution.kind <= Kind::int_uniform) return;
+  if (distribution.kind == Kind::beta && std::max(distribution.low, distribution.high) > kMaxBetaShape) {
+    from.fail(fmt::format("parameter {}: a and b must be <= {:g}, got {:g} and {:g}", parameter,
+                          kMaxBetaShape, distribution.low, distribution.high));
+  }
+  for (double position : {0.0, std::nextafter(1.0, 0.0)}) {
+    double value = as_number(distribution.value(position)).value_or(0);
+    if (!std::isfinite(value)) {
+      from.fail(fmt::format(
+          "parameter {}: values must be finite, but this distribution can produce {}; use a narrower range{}",
+          parameter, value, distribution.q > 0 ? " or a larger q" : ""));
+    }
+  }
+}
+
 Distribution read_one(const Section& from, const std::string& parameter, Plan& plan) {
   from.expect({"value", "values", "probabilities", "distribution", "min", "max", "mu", "sigma", "q", "a", "b",
                "when"});
@@ -175,7 +194,10 @@ Distribution read_one(const Section& from, const std::string& parameter, Plan& p
   if (rounded || from.has("q")) out.q = from.number("q", 1);
   if (from.has("q") && out.q <= 0) from.fail(fmt::format("q must be > 0, got {}", out.q), from.node("q"));
   if (std::string fault = out.fault(); !fault.empty()) from.fail(fault);
-  if (plan.version >= 2) check_range(from, parameter, name, out, plan);
+  if (plan.version >= 2) {
+    check_range(from, parameter, name, out, plan);
+    check_magnitude(from, parameter, out);
+  }
   return out;
 }
 

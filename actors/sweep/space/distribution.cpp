@@ -36,7 +36,8 @@ double raw(const Distribution& of, double at) {
     case Kind::log_normal:
       return std::exp(of.low + of.high * normal_at(at));
     case Kind::beta:
-      return boost::math::ibeta_inv(of.low, of.high, at);
+      // Boost's root finder does not always converge far in the lower tail.
+      return at <= 0 ? 0 : boost::math::ibeta_inv(of.low, of.high, std::max(at, kEdge));
     default:
       return 0;
   }

@@ -71,5 +71,14 @@ TEST(Distribution, EndsOfTheIntervalAreFinite) {
   }
 }
 
+TEST(Distribution, LowerTailOfBetaIsComputed) {
+  Distribution beta;
+  beta.kind = Kind::beta;
+  beta.low = 3.6300502774608021;
+  beta.high = 0.92397027841558133;
+  EXPECT_NEAR(std::get<double>(beta.value(1.2731763588503148e-17)), 0, 1e-3);
+  EXPECT_EQ(beta.locate(0.0), 0.0);
+}
+
 }  // namespace
 }  // namespace troupe::sweep

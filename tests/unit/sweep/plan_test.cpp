@@ -189,6 +189,16 @@ TEST(SweepFile, SuspiciousRanges) {
               HasSubstr("no multiple of q (1)"));
 }
 
+TEST(SweepFile, RefusesDistributionsThatCannotBeComputed) {
+  EXPECT_THAT(error_of(with("  x: {distribution: beta, a: 2, b: 1e308}")),
+              HasSubstr("parameter x: a and b must be <= 1e+09, got 2 and 1e+308"));
+  for (std::string distribution :
+       {"{distribution: log_normal, mu: 1000}", "{distribution: normal, sigma: 1e308}",
+        "{min: -1e308, max: 1e308, distribution: uniform}", "{distribution: q_normal, mu: 5, q: 1e-310}"}) {
+    EXPECT_THAT(error_of(with("  x: " + distribution)), HasSubstr("must be finite")) << distribution;
+  }
+}
+
 TEST(SweepFile, MistakesInConditions) {
   EXPECT_THAT(error_of(with("  x: {value: 1, when: {optimiser: sgd}}")),
               HasSubstr("did you mean optimizer?"));
