@@ -73,6 +73,8 @@ early_terminate: {type: hyperband, max_iter: 27, s: 2, eta: 3}
 )"),
       file_input('s',
                  "program: train\nmethod: random\nparameters: {mix: {distribution: beta, a: 2, b: 1e308}}"),
+      file_input('s',
+                 "program: train\nmethod: random\nparameters: {mix: {distribution: beta, a: 2, b: 0.5}}"),
       file_input('s', R"(command: [train, "${args}"]
 method: grid
 metric: {name: loss}

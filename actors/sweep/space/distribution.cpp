@@ -22,6 +22,23 @@ double normal_at(double at) {
   return -std::sqrt(2.0) * boost::math::erfc_inv(2 * std::clamp(at, kEdge, 1 - kEdge));
 }
 
+double beta_at(double a, double b, double at) {
+  try {
+    return boost::math::ibeta_inv(a, b, at);
+  } catch (const boost::math::evaluation_error&) {
+    // Boost's root finder does not always converge in the tails, even for ordinary shapes. Bisection does.
+    double left = 0;
+    double right = 1;
+    for (int i = 0; i < 64; ++i) {
+      double middle = (left + right) / 2;
+      bool is_below =
+          at < 0.5 ? boost::math::ibeta(a, b, middle) < at : boost::math::ibetac(a, b, middle) > 1 - at;
+      (is_below ? left : right) = middle;
+    }
+    return left;
+  }
+}
+
 double raw(const Distribution& of, double at) {
   double between = of.low + at * (of.high - of.low);
   switch (of.kind) {
@@ -36,8 +53,7 @@ double raw(const Distribution& of, double at) {
     case Kind::log_normal:
       return std::exp(of.low + of.high * normal_at(at));
     case Kind::beta:
-      // Boost's root finder does not always converge far in the lower tail.
-      return at <= 0 ? 0 : boost::math::ibeta_inv(of.low, of.high, std::max(at, kEdge));
+      return beta_at(of.low, of.high, at);
     default:
       return 0;
   }

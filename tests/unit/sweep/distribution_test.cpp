@@ -71,12 +71,23 @@ TEST(Distribution, EndsOfTheIntervalAreFinite) {
   }
 }
 
-TEST(Distribution, LowerTailOfBetaIsComputed) {
+TEST(Distribution, TailsOfBetaAreComputed) {
   Distribution beta;
   beta.kind = Kind::beta;
+  for (double a : {0.1, 0.5, 1.0, 2.0, 5.0, 100.0}) {
+    for (double b : {0.1, 0.5, 1.0, 2.0, 5.0, 100.0}) {
+      beta.low = a;
+      beta.high = b;
+      for (int exponent = 1; exponent <= 53; ++exponent) {
+        double tail = std::ldexp(1, -exponent);
+        EXPECT_LE(std::get<double>(beta.value(tail)), std::get<double>(beta.value(1 - tail)));
+      }
+    }
+  }
+  // The expected value is from scipy.special.betaincinv.
   beta.low = 3.6300502774608021;
   beta.high = 0.92397027841558133;
-  EXPECT_NEAR(std::get<double>(beta.value(1.2731763588503148e-17)), 0, 1e-3);
+  EXPECT_NEAR(std::get<double>(beta.value(1.2731763588503148e-17)), 2.31443033975e-05, 1e-14);
   EXPECT_EQ(beta.locate(0.0), 0.0);
 }
 
