@@ -8,4 +8,5 @@ WEIGHTS = [random.normal(size=shape).astype(np.float32) for shape in ((64, 64), 
 
 
 def scores(pixels: NDArray[np.float32]) -> NDArray[np.float32]:
-    return np.maximum(pixels @ WEIGHTS[0], 0) @ WEIGHTS[1]
+    result: NDArray[np.float32] = np.maximum(pixels @ WEIGHTS[0], 0) @ WEIGHTS[1]
+    return result
