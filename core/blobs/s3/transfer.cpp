@@ -51,6 +51,11 @@ void set_method(const Curl& curl, CURL* handle, const char* name, std::string_vi
   }
 }
 
+bool has_dot_segment(const std::string& url) {
+  std::string path = url.substr(0, url.find('?')) + '/';
+  return path.find("/./") != std::string::npos || path.find("/../") != std::string::npos;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Transfer>> Transfer::create() {
@@ -80,7 +85,9 @@ Result<Answer> Transfer::perform(const HttpCall& call) {
   curl.set(handle_, CURLOPT_URL, call.url.c_str());
   curl.set(handle_, CURLOPT_HTTPHEADER, headers);
   curl.set(handle_, CURLOPT_NOSIGNAL, 1L);
-  curl.set(handle_, CURLOPT_PATH_AS_IS, 1L);
+  // A key may contain "." and ".." segments, which curl would otherwise resolve to another key. Recent
+  // versions of curl refuse to sign a request with this option, so it is set only where it is needed.
+  if (has_dot_segment(call.url)) curl.set(handle_, CURLOPT_PATH_AS_IS, 1L);
   curl.set(handle_, CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
   curl.set(handle_, CURLOPT_LOW_SPEED_LIMIT, 1L);
   curl.set(handle_, CURLOPT_LOW_SPEED_TIME, kSilenceSeconds);
