@@ -19,7 +19,9 @@ install_ecosystem() {
       exit 77
     fi
     echo "== installing third-party Python packages in $ecosystem (about 6 GB)"
-    "${pip[@]}" install --no-deps --no-compile --no-cache-dir --requirement "$requirements" || exit 1
+    # geventhttpclient has no wheel for Python 3.13, and GCC 14 treats a warning in its source as an error.
+    CFLAGS="${CFLAGS:-} -Wno-error=incompatible-pointer-types" \
+      "${pip[@]}" install --no-deps --no-compile --no-cache-dir --requirement "$requirements" || exit 1
     # This checks the installation, and compiles the small part of it that the tests use.
     PYTHONDONTWRITEBYTECODE="" "$ecosystem/bin/python" -c 'import hydra, lightning, wandb; from transformers import Trainer' || exit 1
     touch "$ecosystem/complete"
