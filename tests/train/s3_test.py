@@ -54,6 +54,15 @@ class Bucket(unittest.TestCase):
         self.assertLessEqual(self.checkpoints("1"), 3)
         self.assertEqual(self.store.refused, [])
 
+    def test_dot_segments_are_part_of_the_key(self) -> None:
+        earlier = set(self.store.objects())
+        for steps in ("20", "40"):
+            done = self.digits("--steps", steps, "--checkpoint", "s3://runs/a/../b/./c")
+            self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertGreater(self.checkpoints("a/../b/./c"), 0)
+        self.assertEqual([name for name in set(self.store.objects()) - earlier if not name.startswith("a/../b/./c/")], [])
+        self.assertEqual(self.store.refused, [])
+
     def test_a_resumed_training_checks_at_once_that_it_can_write(self) -> None:
         self.assertEqual(self.digits("--steps", "20", "--checkpoint", "s3://runs/x").returncode, 0)
         denied: list[Request] = []

@@ -9,6 +9,7 @@
 #include "core/blobs/s3/credential_fetch.h"
 #include "core/blobs/s3/environment.h"
 #include "core/blobs/s3/response.h"
+#include "core/blobs/s3/signature.h"
 
 namespace troupe::s3 {
 namespace {
@@ -79,13 +80,14 @@ Result<Answer> Client::send(const Request& request, const std::string& hash, con
   call.method = request.method;
   call.url = object_url(target_, request.key);
   if (!request.fields.empty()) call.url += "?" + query(request.fields);
-  call.headers = {"x-amz-content-sha256: " + hash};
-  if (!request.condition.empty()) call.headers.push_back(request.condition);
   call.body = request.body;
-  call.signer = &credentials;
-  call.region = target_.region;
   call.max_response_bytes = kMostAnswer;
-  auto answer = with_retries(retries_, [&] { return transfer_->perform(call); });
+  auto answer = with_retries(retries_, [&] {
+    // Each attempt gets a new signature, because signatures expire.
+    call.headers = signed_headers({call.method, call.url, hash, request.condition}, credentials,
+                                  target_.region, std::time(nullptr));
+    return transfer_->perform(call);
+  });
   if (answer) return answer;
   return Error(ErrorKind::unavailable, fmt::format("s3://{} at {} cannot be reached: {}", target_.bucket,
                                                    target_.endpoint, answer.error().message));

@@ -51,11 +51,6 @@ void set_method(const Curl& curl, CURL* handle, const char* name, std::string_vi
   }
 }
 
-bool has_dot_segment(const std::string& url) {
-  std::string path = url.substr(0, url.find('?')) + '/';
-  return path.find("/./") != std::string::npos || path.find("/../") != std::string::npos;
-}
-
 }  // namespace
 
 Result<std::unique_ptr<Transfer>> Transfer::create() {
@@ -74,20 +69,11 @@ Result<Answer> Transfer::perform(const HttpCall& call) {
   curl.reset(handle_);
   curl_slist* headers = nullptr;
   for (const std::string& header : call.headers) headers = curl.append(headers, header.c_str());
-  if (call.signer != nullptr) {
-    const Credentials& signer = *call.signer;
-    curl.set(handle_, CURLOPT_AWS_SIGV4, ("aws:amz:" + call.region + ":s3").c_str());
-    curl.set(handle_, CURLOPT_USERNAME, signer.key.c_str());
-    curl.set(handle_, CURLOPT_PASSWORD, signer.secret.c_str());
-    if (!signer.token.empty())
-      headers = curl.append(headers, ("x-amz-security-token: " + signer.token).c_str());
-  }
   curl.set(handle_, CURLOPT_URL, call.url.c_str());
   curl.set(handle_, CURLOPT_HTTPHEADER, headers);
   curl.set(handle_, CURLOPT_NOSIGNAL, 1L);
-  // A key may contain "." and ".." segments, which curl would otherwise resolve to another key. Recent
-  // versions of curl refuse to sign a request with this option, so it is set only where it is needed.
-  if (has_dot_segment(call.url)) curl.set(handle_, CURLOPT_PATH_AS_IS, 1L);
+  // A key may contain "." and ".." segments, which curl would otherwise resolve to another key.
+  curl.set(handle_, CURLOPT_PATH_AS_IS, 1L);
   curl.set(handle_, CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
   curl.set(handle_, CURLOPT_LOW_SPEED_LIMIT, 1L);
   curl.set(handle_, CURLOPT_LOW_SPEED_TIME, kSilenceSeconds);

@@ -13,18 +13,15 @@
 #include <vector>
 
 #include "core/base/error.h"
-#include "core/blobs/s3/credentials.h"
 
 namespace troupe::s3 {
 
-// The request borrows `body` and `signer`.
+// The request borrows `body`.
 struct HttpCall {
   const char* method = "GET";
   std::string url;
   std::vector<std::string> headers;
   std::string_view body;
-  const Credentials* signer = nullptr;  // If set, the request is signed for S3 in `region`.
-  std::string region;
   std::chrono::seconds limit{0};  // For the whole request, or 0 to allow any time while data moves.
   std::size_t max_response_bytes = std::size_t{1} << 20;
   bool bypasses_proxy = false;
