@@ -1,5 +1,6 @@
 // The rules for KJ inside Asio, one test each; every one of them fails, by a hang or a crash, when its rule
 // is broken.
+#include <capnp/common.h>
 #include <gtest/gtest.h>
 #include <kj/async.h>
 #include <kj/debug.h>
@@ -287,22 +288,37 @@ TEST(EventPort, DestructorsThatThrow) {
 }
 
 // An exception that leaves an event leaves the pump as well; the events behind it are still to run.
+// Promises catch their exceptions, so only a raw event can throw out of the loop in every version of KJ.
+class ThrowingEvent final : public kj::_::Event {
+ public:
+#if CAPNP_VERSION >= 1000000
+  ThrowingEvent() : Event(kj::SourceLocation()) {}
+#endif
+  void traceEvent(kj::_::TraceBuilder&) override {}
+
+  bool has_fired = false;
+
+ private:
+  kj::Maybe<kj::Own<Event>> fire() override {
+    has_fired = true;
+    kj::throwFatalException(KJ_EXCEPTION(FAILED, "leaves the loop"));
+  }
+};
+
 TEST(EventPort, Rule7EventsThatThrow) {
-  struct Throws final : kj::TaskSet::ErrorHandler {
-    void taskFailed(kj::Exception&& failure) override { kj::throwFatalException(kj::mv(failure)); }
-  } throws;
   ControlLoop loop;
   Watchdog watchdog(loop);
-  kj::TaskSet tasks(throws);
+  ThrowingEvent event;
   bool ran = false;
   loop.post([&] {
-    tasks.add(KJ_EXCEPTION(FAILED, "leaves the loop"));
+    event.armDepthFirst();
     loop.spawn("test", kj::evalLast([&] {
                  ran = true;
                  loop.stop();
                }));
   });
   loop.run();
+  EXPECT_TRUE(event.has_fired);
   EXPECT_TRUE(ran);
 }
 
