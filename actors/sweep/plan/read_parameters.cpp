@@ -125,7 +125,8 @@ void check_range(const Section& from, const std::string& parameter, const std::s
 // Refuses arguments that are finite, but too extreme to compute the distribution's values.
 void check_magnitude(const Section& from, const std::string& parameter, const Distribution& distribution) {
   constexpr double kMaxBetaShape = 1e9;
-  if (distribution.kind <= Kind::int_uniform) return;
+  for (Kind discrete : {Kind::constant, Kind::categorical, Kind::int_uniform})
+    if (distribution.kind == discrete) return;
   if (distribution.kind == Kind::beta && std::max(distribution.low, distribution.high) > kMaxBetaShape) {
     from.fail(fmt::format("parameter {}: a and b must be <= {:g}, got {:g} and {:g}", parameter,
                           kMaxBetaShape, distribution.low, distribution.high));

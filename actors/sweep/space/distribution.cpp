@@ -22,20 +22,26 @@ double normal_at(double at) {
   return -std::sqrt(2.0) * boost::math::erfc_inv(2 * std::clamp(at, kEdge, 1 - kEdge));
 }
 
+// Returns the lower end of the interval that remains after halving [0, right] `steps` times. Unlike Boost's
+// bisection, it accepts a target outside of the interval.
+template <typename Predicate>
+double bisect(double right, int steps, Predicate is_below_target) {
+  double left = 0;
+  for (int i = 0; i < steps; ++i) {
+    double middle = (left + right) / 2;
+    (is_below_target(middle) ? left : right) = middle;
+  }
+  return left;
+}
+
 double beta_at(double a, double b, double at) {
   try {
     return boost::math::ibeta_inv(a, b, at);
   } catch (const boost::math::evaluation_error&) {
     // Boost's root finder does not always converge in the tails, even for ordinary shapes. Bisection does.
-    double left = 0;
-    double right = 1;
-    for (int i = 0; i < 64; ++i) {
-      double middle = (left + right) / 2;
-      bool is_below =
-          at < 0.5 ? boost::math::ibeta(a, b, middle) < at : boost::math::ibetac(a, b, middle) > 1 - at;
-      (is_below ? left : right) = middle;
-    }
-    return left;
+    return bisect(1, 64, [&](double x) {
+      return at < 0.5 ? boost::math::ibeta(a, b, x) < at : boost::math::ibetac(a, b, x) > 1 - at;
+    });
   }
 }
 
@@ -132,12 +138,8 @@ std::optional<double> Distribution::locate(const Value& wanted) const {
   }
   // The value is monotonic in the coordinate.
   bool falls = kind == Kind::inv_log_uniform;
-  double left = 0;
-  double right = std::nextafter(1.0, 0.0);
-  for (int i = 0; i < 60; ++i) {
-    double middle = (left + right) / 2;
-    ((raw(*this, middle) < *number) != falls ? left : right) = middle;
-  }
+  double left =
+      bisect(std::nextafter(1.0, 0.0), 60, [&](double at) { return (raw(*this, at) < *number) != falls; });
   double error = std::abs(raw(*this, left) - *number);
   double scale = kind == Kind::uniform ? high - low : is_logarithmic() ? *number : 1;
   if (error > 1e-9 * std::max(scale, std::abs(*number))) return {};

@@ -84,11 +84,15 @@ TEST(Distribution, TailsOfBetaAreComputed) {
       }
     }
   }
-  // The expected value is from scipy.special.betaincinv.
+  // The expected values are from scipy.special.betaincinv.
   beta.low = 3.6300502774608021;
   beta.high = 0.92397027841558133;
   EXPECT_NEAR(std::get<double>(beta.value(1.2731763588503148e-17)), 2.31443033975e-05, 1e-14);
   EXPECT_EQ(beta.locate(0.0), 0.0);
+  beta.low = 2;
+  beta.high = 0.5;
+  EXPECT_NEAR(std::get<double>(beta.value(1 - 0x1p-16)), 0.9999999998965197, 1e-15);
+  EXPECT_NEAR(std::get<double>(beta.value(1 - 0x1p-40)), 1, 1e-15);
 }
 
 }  // namespace
