@@ -258,6 +258,10 @@ class Access(unittest.TestCase):
         self.assertIn("500 (InternalError)", self.bind(AWS_MAX_ATTEMPTS="2", **self.keys))
         self.assertEqual(len(self.store.requests), 2)
 
+    def test_a_conditional_write_needs_an_etag(self) -> None:
+        self.store.intercept = lambda request: (200, {}, b"") if request.target.endswith("/names/some/name") else None
+        self.assertIn("the store returned no ETag", self.bind(**self.keys))
+
     def test_an_empty_page_does_not_end_a_listing(self) -> None:
         def page(truncated: str, rest: str) -> Response:
             return 200, {}, f"<ListBucketResult><IsTruncated>{truncated}</IsTruncated>{rest}</ListBucketResult>".encode()

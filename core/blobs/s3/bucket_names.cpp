@@ -29,6 +29,10 @@ Result<void> Bucket::bind(const std::string& name, const std::string& blob,
     if ((now ? first_line(*now) : "") != *before)
       return Error(ErrorKind::already_exists,
                    fmt::format("{} was modified concurrently by another writer", name));
+    if (now && etag.empty())
+      return Error(
+          ErrorKind::unavailable,
+          fmt::format("cannot update {} safely, because the store returned no ETag header for it", name));
     condition = now ? "If-Match: " + etag : "If-None-Match: *";
   }
   std::string text;

@@ -56,6 +56,8 @@ Result<void> check_url(const Setting& url) {
   if (!has_scheme || url_host(text).empty() || has_control_characters(text) ||
       text.find_first_of(" \\") != std::string::npos)
     return invalid_setting(url, "a URL that starts with http:// or https://");
+  if (std::ranges::any_of(url_host(text), [](unsigned char c) { return c > 0x7f; }))
+    return invalid_setting(url, "a URL with an ASCII host (use the xn-- form of an international name)");
   return {};
 }
 

@@ -6,7 +6,6 @@
 #include <openssl/sha.h>
 
 #include <algorithm>
-#include <cctype>
 #include <map>
 #include <stdexcept>
 
@@ -27,9 +26,10 @@ Bytes hmac_sha256(const Bytes& key, std::string_view text) {
   return code;
 }
 
+// Unlike std::tolower, it does not depend on the locale of the user's program.
 std::string to_lower_case(std::string_view text) {
   std::string lower;
-  for (unsigned char c : text) lower += static_cast<char>(std::tolower(c));
+  for (char c : text) lower += c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
   return lower;
 }
 
@@ -40,11 +40,15 @@ std::string collapse_spaces(std::string_view value) {
   return collapsed;
 }
 
-// Omits the default port, as the AWS SDKs do, because proxies may remove it.
+// Omits the default port, as the AWS SDKs do, because proxies may remove it. Also omits the zone of an IPv6
+// address, which has meaning only on this machine.
 std::string host_header(std::string_view origin) {
   std::string_view default_port = origin.starts_with("https://") ? ":443" : ":80";
   if (origin.ends_with(default_port)) origin.remove_suffix(default_port.size());
-  return to_lower_case(origin.substr(origin.find("://") + 3));
+  std::string host = to_lower_case(origin.substr(origin.find("://") + 3));
+  if (std::size_t zone = host.find('%'); host.starts_with('[') && zone != std::string::npos)
+    host.erase(zone, host.find(']') - zone);
+  return host;
 }
 
 }  // namespace

@@ -46,5 +46,9 @@ TEST(S3Signature, OmitsOnlyTheDefaultPortOfTheScheme) {
             "aff84f73940f9356bfca4b9986fdf8bad2e7da2e78cc9c05a37c16bb3ec6a0d2");
 }
 
+TEST(S3Signature, OmitsTheZoneOfAnIpv6Address) {
+  EXPECT_EQ(sign("GET", "http://[fe80::1%25eth0]:9000/runs").front(), "host: [fe80::1]:9000");
+}
+
 }  // namespace
 }  // namespace troupe::s3

@@ -59,7 +59,7 @@ TEST(S3Address, IsVirtualHostedElsewhereOnlyOnRequest) {
   EXPECT_EQ(url("http://127.0.0.1:9", "virtual"), "http://127.0.0.1:9/runs/k");
   EXPECT_EQ(url("http://[::1]:9", "virtual"), "http://[::1]:9/runs/k");
   EXPECT_EQ(url("", "host"), "TROUPE_S3_ADDRESSING_STYLE must be auto, path or virtual, got \"host\"");
-  for (const char* wrong : {"store.test", "http://", "http://user:secret@store.test"}) {
+  for (const char* wrong : {"store.test", "http://", "http://user:secret@store.test", "http://müller.test"}) {
     EXPECT_TRUE(url(wrong, "").starts_with("AWS_ENDPOINT_URL must be a URL")) << wrong;
     EXPECT_EQ(url(wrong, "").find("secret"), std::string::npos);
   }
