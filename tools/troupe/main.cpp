@@ -1,7 +1,10 @@
 // The `troupe` command.
 #include <fmt/core.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 #include <optional>
@@ -163,6 +166,18 @@ void drop_separator(std::vector<std::string>& args, const CLI::App& app) {
   }
 }
 
+// Fails if a file did not receive the whole output, for example on a full disk. The reader of a pipe or a
+// terminal may leave early, and the output of a server is only its log.
+void require_complete_output(const std::string& command) {
+  if (command == "head" || command == "node" || command == "local") return;
+  struct stat output {};
+  if (::fstat(STDOUT_FILENO, &output) != 0 || S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode)) return;
+  if (::isatty(STDOUT_FILENO) != 0) return;
+  if (std::fflush(stdout) != 0) throw Failed(system_error(errno, "cannot write the output"));
+  if (std::ferror(stdout) != 0)
+    throw Failed(Error(ErrorKind::unavailable, "cannot write the output; check whether the disk is full"));
+}
+
 int run_command(int argc, char** argv) {
   CLI::App app("Troupe runs distributed C++ actors, jobs, sweeps and model serving on a cluster.", "troupe");
   app.set_help_flag("-h,--help", "print this help");
@@ -201,7 +216,9 @@ int run_command(int argc, char** argv) {
   for (auto& [sub, run] : runs) {
     if (!sub->parsed()) continue;
     try {
-      return run();
+      int status = run();
+      if (status == kOk) require_complete_output(sub->get_name());
+      return status;
     } catch (const UsageError& error) {
       return usage_error(selected_command(app), error.what());
     } catch (const Failed& error) {
