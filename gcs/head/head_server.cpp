@@ -2,6 +2,7 @@
 
 #include <chrono>
 
+#include "core/base/log.h"
 #include "gcs/head/head_state.h"
 #include "gcs/head/servants.h"
 
@@ -22,7 +23,13 @@ HeadServer::HeadServer(kj::Timer& timer, Store& store, Options options) {
 
 HeadServer::~HeadServer() noexcept(false) { state_->close(); }
 
-kj::Promise<void> HeadServer::start() { return state_->start(); }
+kj::Promise<void> HeadServer::start() {
+  return state_->start().then([this] {
+    if (state_->access().users().count_active() > 0 && !state_->options().requires_tls)
+      log(Level::warning,
+          "the cluster has users, and its connections are not encrypted; start the head with --tls");
+  });
+}
 
 wire::Head::Client HeadServer::bootstrap(const PeerIdentity& peer) {
   return kj::heap<HeadServant>(state_, peer);
@@ -38,7 +45,11 @@ void HeadServer::begin_fleet() {
 
 kj::Promise<void> HeadServer::shutdown_requested() { return state_->end().reached(); }
 
-void HeadServer::shut_down() { state_->end().with_cluster(false); }
+void HeadServer::shut_down() {
+  state_->access().audit({Role::administrator, ""},
+                         {"shut down", "cluster", "by a signal or the head's parent process"});
+  state_->end().with_cluster(false);
+}
 
 bool HeadServer::leaves() const { return state_->end().is_alone(); }
 

@@ -52,17 +52,6 @@ kj::Promise<bool> when_finished(const std::weak_ptr<HeadState>& weak, std::vecto
   });
 }
 
-// Returns "job 3" or "jobs 5-9" for each run of consecutive IDs.
-std::vector<std::string> describe_job_ranges(const std::vector<JobId>& sorted) {
-  std::vector<std::string> ranges;
-  for (std::size_t first = 0, last = 0; first < sorted.size(); first = ++last) {
-    while (last + 1 < sorted.size() && sorted[last + 1].value == sorted[last].value + 1) ++last;
-    ranges.push_back(first == last ? fmt::format("job {}", sorted[first].value)
-                                   : fmt::format("jobs {}-{}", sorted[first].value, sorted[last].value));
-  }
-  return ranges;
-}
-
 void write_tail(wire::LogChunk::Builder to, const LogTail& tail, std::uint64_t position) {
   std::uint64_t first = tail.size - tail.bytes.size();
   std::uint64_t start = std::max(position, first);

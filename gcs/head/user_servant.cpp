@@ -6,6 +6,7 @@
 #include "core/control/kj_error.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/user_wire.h"
+#include "gcs/head/views.h"
 #include "gcs/head/wire.h"
 
 namespace troupe::gcs {
@@ -107,9 +108,11 @@ kj::Promise<void> AdminServant::rotateToken(RotateTokenContext context) {
   User user = find_user(name);
   user.old_serial = user.serial;
   user.old_until = user.is_revoked ? 0 : head().now() + grace;
+  bool has_grace = !user.is_revoked && grace > 0;
   user.is_revoked = false;
   context.getResults().setToken(text(head().access().issue_token(user)));
-  audit("rotate token", "user " + name);
+  audit("rotate token", "user " + name,
+        has_grace ? fmt::format("grace period {} s", (grace + 999) / 1000) : "");
   return head().access().save(user);
 }
 
@@ -140,10 +143,13 @@ kj::Promise<void> AdminServant::revokeUser(RevokeUserContext context) {
     return ChangeJobs{
         request, ChangeJobs::Change::stop, {.owner = user.name}, caller().name() + ", who revoked its user"};
   };
-  done.add(head().ask(stop).then([context, stopped](kj::Own<Answer>&& answer) mutable {
+  done.add(head().ask(stop).then([this, context, stopped](kj::Own<Answer>&& answer) mutable {
     for (JobId id : std::get<JobsChanged>(*answer).jobs) stopped.push_back(id);
     auto list = context.getResults().initJobs(static_cast<unsigned>(stopped.size()));
     for (unsigned i = 0; i < list.size(); ++i) list.set(i, stopped[i].value);
+    std::sort(stopped.begin(), stopped.end());
+    for (const std::string& target : describe_job_ranges(stopped))
+      audit("stop", target, "its user was revoked");
   }));
   return kj::joinPromises(done.releaseAsArray());
 }
@@ -169,10 +175,21 @@ kj::Promise<void> AdminServant::share(ShareContext context) {
     return one.user == share.user && (one.job == share.job || (removes && !share.job));
   });
   std::string target = describe_shared_jobs(share, name);
+  auto keeps_access = [&] {
+    auto is_for_everyone = [](const Share& one) { return one.user == kEveryone; };
+    return share.job ? head().access().access({Role::user, share.user}, share.job) != Access::none
+                     : std::ranges::any_of(owner.shares, is_for_everyone);
+  };
   if (removes && replaced == 0)
+    return kj_exception(Error(
+        ErrorKind::not_found,
+        fmt::format(
+            "there is no share of {} with {}{}; see `troupe user list`", target, share.user,
+            share.user != name && keeps_access() ? ", who still has access through another share" : "")));
+  if (!removes && share.user == name)
     return kj_exception(
-        Error(ErrorKind::not_found,
-              fmt::format("there is no share of {} with {}; see `troupe user list`", target, share.user)));
+        Error(ErrorKind::invalid_argument,
+              fmt::format("the user to share with must differ from the owner, got {}", name)));
   if (!removes && owner.shares.size() >= kMaxShares)
     return kj_exception(
         Error(ErrorKind::invalid_argument, fmt::format("a user can have at most {} shares", kMaxShares)));
@@ -180,11 +197,7 @@ kj::Promise<void> AdminServant::share(ShareContext context) {
   audit(removes ? "unshare" : "share", target,
         "with " + share.user + (share.allows_calls ? ", including calls" : ""));
   auto saved = head().access().save(owner);
-  if (!removes) return saved;
-  auto is_for_everyone = [](const Share& one) { return one.user == kEveryone; };
-  bool keeps_access = share.job ? head().access().access({Role::user, share.user}, share.job) != Access::none
-                                : std::ranges::any_of(owner.shares, is_for_everyone);
-  context.getResults().setKeepsAccess(keeps_access);
+  if (removes) context.getResults().setKeepsAccess(keeps_access());
   return saved;
 }
 

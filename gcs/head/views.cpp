@@ -194,6 +194,16 @@ std::string describe_wait(const ControlStore& core, const ActorRecord& record) {
   return why;
 }
 
+std::vector<std::string> describe_job_ranges(const std::vector<JobId>& sorted) {
+  std::vector<std::string> ranges;
+  for (std::size_t first = 0, last = 0; first < sorted.size(); first = ++last) {
+    while (last + 1 < sorted.size() && sorted[last + 1].value == sorted[last].value + 1) ++last;
+    ranges.push_back(first == last ? fmt::format("job {}", sorted[first].value)
+                                   : fmt::format("jobs {}-{}", sorted[first].value, sorted[last].value));
+  }
+  return ranges;
+}
+
 std::string describe_job(const ControlStore& core, JobId id) {
   const std::string* owner = core.owner_of(id);
   bool is_unverified = owner != nullptr && owner->empty();

@@ -10,6 +10,8 @@ namespace troupe::gcs {
 std::string describe_wait(const ControlStore& core, const ActorRecord& record);
 // Returns the command of a job, and the name that a holder of the cluster token has given.
 std::string describe_job(const ControlStore& core, JobId id);
+// Returns "job 3" or "jobs 5-9" for each run of consecutive IDs.
+std::vector<std::string> describe_job_ranges(const std::vector<JobId>& sorted);
 void view_cluster(const HeadState& head, const Visibility& visibility, wire::ClusterView::Builder to);
 void view_node(const ControlStore& core, NodeId id, wire::NodeView::Builder to);
 // Returns the jobs of drivers, the running batch jobs, and a bounded number of waiting and finished ones.

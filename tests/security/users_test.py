@@ -52,6 +52,32 @@ class Users(Lab):
         for token in ("alice", "job"):
             self.run_as(token, "troupe", "status", status=1)
         self.soon(lambda: self.job(job)["state"] == "stopped")
+        stops = [(entry["user"], entry["detail"]) for entry in self.audit_entries() if entry["action"] == "stop"]
+        self.assertEqual(set(stops), {("admin", "its user was revoked")})
+
+    def test_only_the_latest_token_has_a_grace_period(self):
+        for name in ("first", "second"):
+            self.tokens[name] = self.tokens["alice"]
+            output = self.done("troupe", "user", "rotate", "alice", "--grace-period", "24h")
+            self.assertIn("Any older token is now invalid", output)
+            self.tokens["alice"] = output.splitlines()[0]
+        self.run_as("first", "troupe", "status", status=1)
+        self.run_as("second", "troupe", "status")
+        self.assertEqual(self.audit_entries()[-1]["detail"], "grace period 86400 s")
+
+    def test_lost_output_is_an_error(self):
+        for command in ("user add carol --account 61403", "user rotate carol"):
+            self.assertIn("troupe user rotate carol", self.done("sh", "-c", f"troupe {command} > /dev/full", status=1))
+        for command in ("audit --json", "user list", "status", "queue list", "list nodes", "version"):
+            self.assertIn("cannot write the output", self.done("sh", "-c", f"troupe {command} > /dev/full", status=1))
+
+    def test_a_restart_reports_the_signal_and_the_missing_encryption(self):
+        self.assertNotIn("not encrypted", self.the_head.said())
+        self.the_head.terminate()
+        self.the_head.wait(60)
+        self.start_cluster(nodes=())
+        self.says(self.the_head, "has users, and its connections are not encrypted")
+        self.assertIn("signal", next(entry["detail"] for entry in self.audit_entries() if entry["action"] == "shut down"))
 
     def test_the_token_of_a_job_expires_with_the_job(self):
         self.tokens["job"] = re.search(r"job~\S+", self.run_as("bob", "troupe", "job", "submit", "--wait", "--", "printenv", "TROUPE_TOKEN"))[0]
@@ -191,6 +217,14 @@ class Users(Lab):
         self.assertEqual(self.job(self.submit("bob", "true"))["queue"], "students")
         self.submit("alice", "true", "--priority", "5")
 
+    def test_removing_a_queue_with_jobs_gives_a_warning(self):
+        (self.folder / "queues.yaml").write_text(QUEUES)
+        self.assertNotIn("warning", self.done("troupe", "queue", "set", "queues.yaml"))
+        self.submit("bob", "true", "--hold")
+        (self.folder / "queues.yaml").write_text("queues:\n  open: {}\n")
+        output = self.done("troupe", "queue", "set", "queues.yaml")
+        self.assertEqual(re.findall(r"removed queue (\w+) has (\d+)", output), [("students", "1")])
+
     def test_a_user_without_a_queue_gets_an_open_one(self):
         (self.folder / "queues.yaml").write_text("queues:\n  research: {members: [alcie]}\n  open: {}\n")
         self.assertIn("must be users, got alcie", self.done("troupe", "queue", "set", "queues.yaml", status=1))
@@ -216,7 +250,9 @@ class Users(Lab):
             self.assertIn("--account", self.done("troupe", "user", "add", "carol", "--account", account, status=1))
         self.run_as("alice", "troupe", "user", "share", "everyone")
         self.run_as("alice", "troupe", "user", "share", "bob")
-        self.assertIn("still has access", self.run_as("alice", "troupe", "user", "unshare", "bob"))
+        for status in (0, 1):
+            self.assertIn("still has access", self.run_as("alice", "troupe", "user", "unshare", "bob", status=status))
+        self.assertIn("must differ from the owner", self.run_as("alice", "troupe", "user", "share", "alice", status=1))
         for command in (("troupe", "run", "hello"), ("hello",)):
             process = self.start_as("alice", *command, TROUPE_HEAD="", TROUPE_HOME=str(self.folder / "elsewhere"))
             self.says(process, "set TROUPE_HEAD")

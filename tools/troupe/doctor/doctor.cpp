@@ -83,6 +83,9 @@ std::vector<CheckResult> check_cluster_security(const std::optional<std::string>
   std::vector<CheckResult> results;
   for (auto problem : cluster.getIsolationProblems())
     results.push_back({"isolation", CheckResult::Status::warning, problem, kIsolationFix});
+  bool has_live_node = false;
+  for (auto node : cluster.getNodes()) has_live_node = has_live_node || node.getAlive();
+  if (!has_live_node) results.push_back({"isolation", CheckResult::Status::skipped, "no node is alive"});
   if (results.empty())
     results.push_back({"isolation", CheckResult::Status::ok,
                        "users' jobs run as their Unix accounts, confined by cgroups"});

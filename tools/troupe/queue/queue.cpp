@@ -1,4 +1,7 @@
 // troupe queue list, set
+#include <fmt/core.h>
+
+#include <algorithm>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
@@ -42,8 +45,7 @@ int list(const Options& options) {
   return kOk;
 }
 
-void send(const Options& options, const gcs::QueueTree& tree) {
-  HeadClient client(options.head);
+void send(HeadClient& client, const gcs::QueueTree& tree) {
   auto request = client.admin().setQueuesRequest();
   request.setHalfLifeMs(tree.half_life);
   auto queues = request.initQueues(static_cast<unsigned>(tree.queues.size()));
@@ -51,8 +53,36 @@ void send(const Options& options, const gcs::QueueTree& tree) {
   client.wait(request.send());
 }
 
+std::vector<std::string> find_removed_queues(HeadClient& client, const gcs::QueueTree& tree) {
+  std::vector<std::string> removed;
+  auto current = client.wait(client.admin().queuesRequest().send());
+  for (auto view : current.getQueues()) {
+    std::string name = view.getQueue().getName();
+    if (name != gcs::kDefaultQueue && std::ranges::count(tree.queues, name, &gcs::Queue::name) == 0)
+      removed.push_back(name);
+  }
+  return removed;
+}
+
+void warn_about_remaining_jobs(HeadClient& client, const std::string& queue) {
+  std::size_t count = count_jobs(client, {.states = {JobState::WAITING, JobState::RUNNING}, .queue = queue});
+  if (count == 0) return;
+  fmt::print(
+      stderr,
+      "warning: the removed queue {0} has {1}, to which the settings of the default queue now apply; see "
+      "`troupe job list --queue {0}`\n",
+      queue, count_of(count, "unfinished job", "unfinished jobs"));
+}
+
+void replace_queues(const Options& options, const gcs::QueueTree& tree) {
+  HeadClient client(options.head);
+  std::vector<std::string> removed = find_removed_queues(client, tree);
+  send(client, tree);
+  for (const std::string& queue : removed) warn_about_remaining_jobs(client, queue);
+}
+
 int set(const Options& options) {
-  send(options, read_queues(options.file));
+  replace_queues(options, read_queues(options.file));
   return list(options);
 }
 

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <map>
 #include <nlohmann/json.hpp>
 
@@ -58,7 +59,11 @@ std::string describe_shares(const gcs::User& user) {
 // The token is alone on standard output, so that it can be redirected to a file.
 void print_token(const std::string& name, capnp::Text::Reader token) {
   fmt::print("{}\n", token.cStr());
-  std::fflush(stdout);
+  if (std::fflush(stdout) != 0) {
+    Error error = system_error(errno, "cannot write the new token");
+    error.message += fmt::format("; an administrator can issue another with `troupe user rotate {}`", name);
+    throw Failed(error);
+  }
   fmt::print(stderr,
              "This is the token of {}, and it is shown only once. Set TROUPE_TOKEN to it, or save it as "
              "~/.troupe/token with mode 600.\n",
@@ -142,6 +147,10 @@ int rotate_token(const UserOptions& options) {
   request.setName(options.name);
   request.setGraceMs(options.grace.value_or(std::chrono::milliseconds(0)).count());
   print_token(options.name, ask_about_users(client, kj::mv(request)).getToken());
+  if (options.grace.value_or(std::chrono::milliseconds(0)).count() > 0)
+    fmt::print(
+        stderr,
+        "The grace period covers only the token that was just replaced. Any older token is now invalid.\n");
   return kOk;
 }
 
@@ -169,8 +178,9 @@ int change_share(const UserOptions& options, bool removes) {
   share.setJob(job.value);
   share.setAllowsCalls(options.allows_calls);
   auto answer = ask_about_users(client, kj::mv(request));
-  fmt::print("{} {} with {}\n", removes ? "stopped sharing" : "shared",
-             job ? "job " + to_string(job) : "all your jobs", options.name);
+  fmt::print("{} {} with {}{}\n", removes ? "stopped sharing" : "shared",
+             job ? "job " + to_string(job) : "all your jobs", options.name,
+             options.allows_calls ? ", including calls to the actors" : "");
   if (answer.getKeepsAccess())
     fmt::print(stderr, "warning: {} still has access through another share; see `troupe user list`\n",
                options.name);
