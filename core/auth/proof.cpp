@@ -2,12 +2,11 @@
 
 #include <fmt/core.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
 
 #include <algorithm>
 #include <cstring>
 
+#include "core/auth/hmac.h"
 #include "core/auth/random.h"
 
 namespace troupe {
@@ -23,14 +22,9 @@ std::optional<Mac> mac_of(const Token& token, const char* label, const ProofNonc
   message.append(reinterpret_cast<const char*>(server.data()), server.size());
   message.append(reinterpret_cast<const char*>(client.data()), client.size());
   message += token.claim() + binding;
-  Mac mac;
-  unsigned size = 0;
-  if (!HMAC(EVP_sha256(), token.bytes().data(), static_cast<int>(token.bytes().size()),
-            reinterpret_cast<const unsigned char*>(message.data()), message.size(), mac.data(), &size) ||
-      size != mac.size()) {
-    return std::nullopt;
-  }
-  return mac;
+  Result<HmacCode> mac = hmac_sha256(token.bytes(), message);
+  if (!mac) return std::nullopt;
+  return *mac;
 }
 
 bool equal(const std::optional<Mac>& mac, const char* bytes) {
@@ -199,10 +193,7 @@ Error ClientProof::interrupted() const {
 }
 
 void prepare_proofs() {
-  Mac mac{};
-  const unsigned char any[kProofMacBytes] = {};
-  HMAC(EVP_sha256(), any, sizeof any, any, sizeof any, mac.data(),
-       nullptr);  // a failure is told by a real one
+  (void)hmac_sha256(Mac{}, "prepare");  // The first real proof reports a failure.
 }
 
 }  // namespace troupe

@@ -3,8 +3,6 @@
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -12,6 +10,7 @@
 #include <stdexcept>
 
 #include "core/auth/claim.h"
+#include "core/auth/hmac.h"
 #include "core/auth/random.h"
 #include "core/os/fd.h"
 
@@ -86,10 +85,10 @@ Result<Token> Token::parse(std::string_view hex) {
 Token Token::derive(std::string claim) const {
   Token derived;
   derived.claim_ = std::move(claim);
-  std::string message = "claim " + derived.claim_;
-  if (HMAC(EVP_sha256(), bytes_.data(), kBytes, reinterpret_cast<const unsigned char*>(message.data()),
-           message.size(), derived.bytes_.data(), nullptr) == nullptr)
-    throw std::runtime_error("HMAC-SHA256 is not available in this OpenSSL");
+  Result<HmacCode> code = hmac_sha256(bytes_, "claim " + derived.claim_);
+  if (!code) throw std::runtime_error(code.error().message);
+  derived.bytes_ = *code;
+  OPENSSL_cleanse(code->data(), code->size());
   return derived;
 }
 

@@ -2,13 +2,12 @@
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>
-#include <openssl/hmac.h>
-#include <openssl/sha.h>
 
 #include <algorithm>
 #include <map>
 #include <stdexcept>
 
+#include "core/auth/hmac.h"
 #include "core/blobs/hash.h"
 #include "core/blobs/s3/endpoint.h"
 #include "core/blobs/s3/values.h"
@@ -18,12 +17,10 @@ namespace {
 
 using Bytes = std::vector<unsigned char>;
 
-Bytes hmac_sha256(const Bytes& key, std::string_view text) {
-  Bytes code(SHA256_DIGEST_LENGTH);
-  if (HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
-           reinterpret_cast<const unsigned char*>(text.data()), text.size(), code.data(), nullptr) == nullptr)
-    throw std::runtime_error("HMAC-SHA256 is not available in this OpenSSL");
-  return code;
+Bytes sign_text(const Bytes& key, std::string_view text) {
+  Result<HmacCode> code = hmac_sha256(key, text);
+  if (!code) throw std::runtime_error(code.error().message);
+  return {code->begin(), code->end()};
 }
 
 // Unlike std::tolower, it does not depend on the locale of the user's program.
@@ -85,8 +82,8 @@ std::vector<std::string> signed_headers(const UnsignedRequest& request, const Cr
 
   std::string secret = "AWS4" + credentials.secret;
   Bytes key(secret.begin(), secret.end());
-  for (const char* part : {day.c_str(), region.c_str(), "s3", "aws4_request"}) key = hmac_sha256(key, part);
-  Bytes signature = hmac_sha256(
+  for (const char* part : {day.c_str(), region.c_str(), "s3", "aws4_request"}) key = sign_text(key, part);
+  Bytes signature = sign_text(
       key, fmt::format("AWS4-HMAC-SHA256\n{}\n{}\n{}", timestamp, scope, hash_of(canonical_request)));
   headers.push_back(
       fmt::format("authorization: AWS4-HMAC-SHA256 Credential={}/{}, SignedHeaders={}, Signature={:02x}",
