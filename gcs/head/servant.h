@@ -25,6 +25,8 @@ class Servant {
   Visibility visibility() const { return head().access().visibility(caller_); }
 
   void authorize(std::uint64_t interface, std::uint16_t method);
+  // Sets the action that the audit log shows if the current request is refused. It must be a literal.
+  void name_action(const char* action) { request_ = action; }
   // These also add the refusal to the audit log.
   Error denial(const std::string& target, const std::string& why) const;
   [[noreturn]] void deny(const std::string& target, const std::string& why) const;

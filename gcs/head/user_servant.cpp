@@ -158,6 +158,8 @@ kj::Promise<void> AdminServant::share(ShareContext context) {
   head().refuse_if_overloaded();
   Share share = read(context.getParams().getShare());
   bool removes = context.getParams().getRemoves();
+  const char* action = removes ? "unshare" : "share";
+  name_action(action);
   if (share.user != kEveryone) (void)find_user(share.user);
   std::string name = caller().name();
   if (share.job) {
@@ -194,8 +196,7 @@ kj::Promise<void> AdminServant::share(ShareContext context) {
     return kj_exception(
         Error(ErrorKind::invalid_argument, fmt::format("a user can have at most {} shares", kMaxShares)));
   if (!removes) owner.shares.push_back(share);
-  audit(removes ? "unshare" : "share", target,
-        "with " + share.user + (share.allows_calls ? ", including calls" : ""));
+  audit(action, target, "with " + share.user + (share.allows_calls ? ", including calls" : ""));
   auto saved = head().access().save(owner);
   if (removes) context.getResults().setKeepsAccess(keeps_access());
   return saved;

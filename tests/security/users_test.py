@@ -33,6 +33,9 @@ class Users(Lab):
         actions = [(entry["user"], entry["action"], entry.get("denied", False)) for entry in self.audit_entries() if entry["target"] == f"job {job}"]
         self.assertEqual([action for action in actions if not action[2]], [("alice", "submit", False), ("alice", "stop", False)])
         self.assertIn(("bob", "stop", True), actions)
+        for command in ("share", "unshare"):
+            self.denied("bob", "troupe", "user", command, "everyone", "--job", job)
+            self.assertEqual(self.audit_entries()[-1]["action"], command)
 
     def test_the_token_and_not_a_variable_names_the_user(self):
         output = self.run_as("bob", "troupe", "job", "submit", "--wait", "--", "sh", "-c", "echo I am $TROUPE_USER", TROUPE_USER="alice")
@@ -68,8 +71,11 @@ class Users(Lab):
     def test_lost_output_is_an_error(self):
         for command in ("user add carol --account 61403", "user rotate carol"):
             self.assertIn("troupe user rotate carol", self.done("sh", "-c", f"troupe {command} > /dev/full", status=1))
-        for command in ("audit --json", "user list", "status", "queue list", "list nodes", "version"):
+        for command in ("audit --json", "user list", "status", "queue list", "list nodes", "version", "--version", "--help", "user --help"):
             self.assertIn("cannot write the output", self.done("sh", "-c", f"troupe {command} > /dev/full", status=1))
+
+    def test_a_write_that_failed_before_the_end_is_an_error(self):
+        self.assertIn("whether the disk is full", self.done("sh", "-c", "stdbuf -o0 troupe --version > /dev/full", status=1, ASAN_OPTIONS="verify_asan_link_order=0"))
 
     def test_a_restart_reports_the_signal_and_the_missing_encryption(self):
         self.assertNotIn("not encrypted", self.the_head.said())
@@ -78,6 +84,14 @@ class Users(Lab):
         self.start_cluster(nodes=())
         self.says(self.the_head, "has users, and its connections are not encrypted")
         self.assertIn("signal", next(entry["detail"] for entry in self.audit_entries() if entry["action"] == "shut down"))
+
+    def test_the_doctor_claims_no_isolation_without_nodes(self):
+        self.done("troupe", "down")
+        self.the_head.wait(60)
+        self.start_cluster(nodes=())
+        output = self.output_of("cluster", "troupe", "doctor", "--cluster")
+        self.assertIn("no node is alive", output)
+        self.assertNotIn("confined by cgroups", output)
 
     def test_the_token_of_a_job_expires_with_the_job(self):
         self.tokens["job"] = re.search(r"job~\S+", self.run_as("bob", "troupe", "job", "submit", "--wait", "--", "printenv", "TROUPE_TOKEN"))[0]
@@ -216,6 +230,14 @@ class Users(Lab):
         self.assertIn("students", self.run_as("bob", *submit, "--cpus", "2", "true", status=1))
         self.assertEqual(self.job(self.submit("bob", "true"))["queue"], "students")
         self.submit("alice", "true", "--priority", "5")
+
+    def test_a_user_without_any_queue_gets_no_resources(self):
+        (self.folder / "queues.yaml").write_text("queues:\n  research: {members: [alice]}\n")
+        self.done("troupe", "queue", "set", "queues.yaml")
+        self.assertIn("ask an administrator for a queue", self.denied("bob", "troupe", "job", "submit", "true"))
+        process = int(re.search(r"process = (\d+)", self.request_in_session("bob"))[1]) + 1
+        gang = f'gang = {(process << 24) + 1}, bundles = [(count = 1, resources = [(name = "cpu", units = 10000)])]'
+        self.assertIn("ask an administrator for a queue", self.request_in_session("bob", "Session.gangCreate", f"(gang = ({gang}))"))
 
     def test_removing_a_queue_with_jobs_gives_a_warning(self):
         (self.folder / "queues.yaml").write_text(QUEUES)

@@ -166,16 +166,26 @@ void drop_separator(std::vector<std::string>& args, const CLI::App& app) {
   }
 }
 
-// Fails if a file did not receive the whole output, for example on a full disk. The reader of a pipe or a
-// terminal may leave early, and the output of a server is only its log.
-void require_complete_output(const std::string& command) {
-  if (command == "head" || command == "node" || command == "local") return;
+// Returns the exit status of a successful command. It fails if a file did not receive the whole output, for
+// example on a full disk. The reader of a pipe or a terminal may leave early.
+int finish_output(const std::string& command) {
   struct stat output {};
-  if (::fstat(STDOUT_FILENO, &output) != 0 || S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode)) return;
-  if (::isatty(STDOUT_FILENO) != 0) return;
-  if (std::fflush(stdout) != 0) throw Failed(system_error(errno, "cannot write the output"));
-  if (std::ferror(stdout) != 0)
-    throw Failed(Error(ErrorKind::unavailable, "cannot write the output; check whether the disk is full"));
+  if (::fstat(STDOUT_FILENO, &output) != 0 || S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode))
+    return kOk;
+  if (::isatty(STDOUT_FILENO) != 0) return kOk;
+  if (std::fflush(stdout) != 0) {
+    std::fprintf(stderr, "%s: %s\n", command.c_str(),
+                 system_error(errno, "cannot write the output").message.c_str());
+    return kFailed;
+  }
+  if (std::ferror(stdout) == 0) return kOk;
+  std::fprintf(stderr, "%s: cannot write the output; check whether the disk is full\n", command.c_str());
+  return kFailed;
+}
+
+// The output of a server is only its log, so losing it is not a failure.
+bool is_server_command(const std::string& name) {
+  return name == "head" || name == "node" || name == "local";
 }
 
 int run_command(int argc, char** argv) {
@@ -209,16 +219,17 @@ int run_command(int argc, char** argv) {
     app.parse(args);
   } catch (const CLI::CallForVersion&) {
     std::printf("%s\n", troupe::version());
-    return kOk;
+    return finish_output("troupe");
   } catch (const CLI::ParseError& error) {
-    return parse_error(app, error);
+    int status = parse_error(app, error);
+    return status == kOk ? finish_output("troupe") : status;
   }
   for (auto& [sub, run] : runs) {
     if (!sub->parsed()) continue;
     try {
       int status = run();
-      if (status == kOk) require_complete_output(sub->get_name());
-      return status;
+      if (status != kOk || is_server_command(sub->get_name())) return status;
+      return finish_output("troupe " + sub->get_name());
     } catch (const UsageError& error) {
       return usage_error(selected_command(app), error.what());
     } catch (const Failed& error) {

@@ -145,9 +145,10 @@ int rotate_token(const UserOptions& options) {
   HeadClient client(options.head);
   auto request = users_admin(client).rotateTokenRequest();
   request.setName(options.name);
-  request.setGraceMs(options.grace.value_or(std::chrono::milliseconds(0)).count());
+  std::int64_t grace_ms = options.grace ? options.grace->count() : 0;
+  request.setGraceMs(grace_ms);
   print_token(options.name, ask_about_users(client, kj::mv(request)).getToken());
-  if (options.grace.value_or(std::chrono::milliseconds(0)).count() > 0)
+  if (grace_ms > 0)
     fmt::print(
         stderr,
         "The grace period covers only the token that was just replaced. Any older token is now invalid.\n");
