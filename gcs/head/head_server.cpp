@@ -45,9 +45,8 @@ void HeadServer::begin_fleet() {
 
 kj::Promise<void> HeadServer::shutdown_requested() { return state_->end().reached(); }
 
-void HeadServer::shut_down() {
-  state_->access().audit({Role::administrator, ""},
-                         {"shut down", "cluster", "by a signal or the head's parent process"});
+void HeadServer::shut_down(const std::string& cause) {
+  state_->access().audit({Role::administrator, ""}, {"shut down", "cluster", "not by a request: " + cause});
   state_->end().with_cluster(false);
 }
 

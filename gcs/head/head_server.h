@@ -72,7 +72,7 @@ class HeadServer {
   // store over.
   kj::Promise<void> shutdown_requested();
   // The same as Admin.shutdown, for a signal handler. shutdown_requested() tells when it is done.
-  void shut_down();
+  void shut_down(const std::string& cause);
   bool leaves() const;  // an Admin asked for the end of this head alone
 
   void set_address(std::string address);  // known after listening

@@ -177,7 +177,7 @@ class Accounts(Lab):
         self.done("troupe", "user", "update", "alice", "--role", "administrator")
         for user in ("alice", "bob"):
             self.assertNotIn("not listed", self.shell(user, "troupe serve status"))
-        job = re.search(r"deployments of alice are not listed.*troupe kill (job:\d+)", self.done("troupe", "serve", "status"))[1]
+        job = re.search(r"omits any deployments of alice.*troupe kill (job:\d+)", self.done("troupe", "serve", "status"))[1]
         self.done("troupe", "kill", job)
         self.soon(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")))
         self.assertNotIn("alice", self.done("troupe", "serve", "status"))

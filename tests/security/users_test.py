@@ -55,8 +55,8 @@ class Users(Lab):
         for token in ("alice", "job"):
             self.run_as(token, "troupe", "status", status=1)
         self.soon(lambda: self.job(job)["state"] == "stopped")
-        stops = [(entry["user"], entry["detail"]) for entry in self.audit_entries() if entry["action"] == "stop"]
-        self.assertEqual(set(stops), {("admin", "its user was revoked")})
+        stops = [(entry["user"], entry["target"], entry["detail"]) for entry in self.audit_entries() if entry["action"] == "stop"]
+        self.assertEqual(stops, [("admin", f"jobs {job}-{int(job) + 1}", "its user was revoked")])
 
     def test_only_the_latest_token_has_a_grace_period(self):
         for name in ("first", "second"):
@@ -75,7 +75,11 @@ class Users(Lab):
             self.assertIn("cannot write the output", self.done("sh", "-c", f"troupe {command} > /dev/full", status=1))
 
     def test_a_write_that_failed_before_the_end_is_an_error(self):
-        self.assertIn("whether the disk is full", self.done("sh", "-c", "stdbuf -o0 troupe --version > /dev/full", status=1, ASAN_OPTIONS="verify_asan_link_order=0"))
+        expected = {"--version": "whether the disk is full", "audit --json": "cannot write the output", "user rotate bob": "troupe user rotate bob"}
+        for command, message in expected.items():
+            # stdbuf preloads a library, which AddressSanitizer refuses by default.
+            output = self.done("sh", "-c", f"stdbuf -o0 troupe {command} > /dev/full", status=1, ASAN_OPTIONS="verify_asan_link_order=0")
+            self.assertIn(message, output)
 
     def test_a_restart_reports_the_signal_and_the_missing_encryption(self):
         self.assertNotIn("not encrypted", self.the_head.said())
@@ -83,7 +87,7 @@ class Users(Lab):
         self.the_head.wait(60)
         self.start_cluster(nodes=())
         self.says(self.the_head, "has users, and its connections are not encrypted")
-        self.assertIn("signal", next(entry["detail"] for entry in self.audit_entries() if entry["action"] == "shut down"))
+        self.assertIn("SIGTERM", next(entry["detail"] for entry in self.audit_entries() if entry["action"] == "shut down"))
 
     def test_the_doctor_claims_no_isolation_without_nodes(self):
         self.done("troupe", "down")
@@ -243,9 +247,12 @@ class Users(Lab):
         (self.folder / "queues.yaml").write_text(QUEUES)
         self.assertNotIn("warning", self.done("troupe", "queue", "set", "queues.yaml"))
         self.submit("bob", "true", "--hold")
+        process = int(re.search(r"process = (\d+)", self.request_in_session("alice"))[1]) + 1
+        gang = f'gang = {(process << 24) + 1}, name = "kept", detached = true, bundles = [(count = 1, resources = [(name = "cpu", units = 10000)])]'
+        self.assertRegex(self.request_in_session("alice", "Session.gangCreate", f"(gang = ({gang}))"), "^ok")
         (self.folder / "queues.yaml").write_text("queues:\n  open: {}\n")
         output = self.done("troupe", "queue", "set", "queues.yaml")
-        self.assertEqual(re.findall(r"removed queue (\w+) has (\d+)", output), [("students", "1")])
+        self.assertEqual(re.findall(r"removed queue (\w+) has ([^,]+)", output), [("research", "1 gang"), ("students", "1 unfinished job")])
 
     def test_a_user_without_a_queue_gets_an_open_one(self):
         (self.folder / "queues.yaml").write_text("queues:\n  research: {members: [alcie]}\n  open: {}\n")

@@ -119,6 +119,13 @@ class Alone(unittest.TestCase):
             deploy.send_signal(signal.SIGINT)
         self.assertIn(urllib.parse.urlsplit(address).port, range(20_000, 29_000))
 
+    def test_a_lost_address_is_an_error(self) -> None:
+        command = ["troupe", "serve", "deploy", support.python_plan("talker"), "--port", "0", "--json"]
+        with open("/dev/full", "w") as full:
+            deploy = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, timeout=120, check=False)
+        self.assertEqual(deploy.returncode, 1, deploy.stderr)
+        self.assertIn("No space left", deploy.stderr)
+
     def test_a_taken_port_is_named(self) -> None:
         with socket.create_server(("127.0.0.1", 0)) as taken:
             port = str(taken.getsockname()[1])

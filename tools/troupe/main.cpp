@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -172,14 +173,11 @@ int finish_output(const std::string& command) {
   struct stat output {};
   if (::fstat(STDOUT_FILENO, &output) != 0 || S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode))
     return kOk;
-  if (::isatty(STDOUT_FILENO) != 0) return kOk;
-  if (std::fflush(stdout) != 0) {
-    std::fprintf(stderr, "%s: %s\n", command.c_str(),
-                 system_error(errno, "cannot write the output").message.c_str());
-    return kFailed;
-  }
-  if (std::ferror(stdout) == 0) return kOk;
-  std::fprintf(stderr, "%s: cannot write the output; check whether the disk is full\n", command.c_str());
+  if (::isatty(STDOUT_FILENO) != 0 || errno == EIO) return kOk;  // EIO means a terminal that has hung up.
+  bool is_flushed = std::fflush(stdout) == 0;
+  if (is_flushed && std::ferror(stdout) == 0) return kOk;
+  std::fprintf(stderr, "%s: the command succeeded, but it cannot write the output: %s\n", command.c_str(),
+               is_flushed ? "check whether the disk is full" : std::strerror(errno));
   return kFailed;
 }
 
@@ -236,7 +234,9 @@ int run_command(int argc, char** argv) {
       std::fprintf(stderr, "troupe %s: %s\n", sub->get_name().c_str(), error.what());
       return kFailed;
     } catch (const std::exception& error) {
-      std::fprintf(stderr, "troupe %s: unexpected error: %s\n", sub->get_name().c_str(), error.what());
+      // fmt::print() throws if a write fails.
+      const char* kind = std::ferror(stdout) != 0 ? "cannot write the output" : "unexpected error";
+      std::fprintf(stderr, "troupe %s: %s: %s\n", sub->get_name().c_str(), kind, error.what());
       return kFailed;
     }
   }

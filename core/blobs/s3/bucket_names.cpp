@@ -31,7 +31,7 @@ Result<void> Bucket::bind(const std::string& name, const std::string& blob,
                    fmt::format("{} was modified concurrently by another writer", name));
     if (now && etag.empty())
       return Error(
-          ErrorKind::unavailable,
+          ErrorKind::mismatch,
           fmt::format("cannot update {} safely, because the store returned no ETag header for it", name));
     condition = now ? "If-Match: " + etag : "If-None-Match: *";
   }

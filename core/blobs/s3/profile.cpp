@@ -13,11 +13,7 @@ namespace {
 
 using Sections = std::map<std::string, Section>;
 
-std::string key_name(std::string_view text) {
-  std::string key(trim_space(text));
-  for (char& c : key) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return key;
-}
+std::string key_name(std::string_view text) { return to_lower_case(trim_space(text)); }
 
 // Removes quotes and repeated spaces: `profile  "a b"` becomes `profile a b`.
 std::string section_name(std::string_view header) {

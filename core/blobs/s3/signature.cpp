@@ -23,13 +23,6 @@ Bytes sign_text(const Bytes& key, std::string_view text) {
   return {code->begin(), code->end()};
 }
 
-// Unlike std::tolower, it does not depend on the locale of the user's program.
-std::string to_lower_case(std::string_view text) {
-  std::string lower;
-  for (char c : text) lower += c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return lower;
-}
-
 std::string collapse_spaces(std::string_view value) {
   std::string collapsed;
   for (char c : trim_space(value))

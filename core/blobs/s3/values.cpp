@@ -33,6 +33,12 @@ std::string_view trim_space(std::string_view text) {
   return text.substr(first, text.find_last_not_of(kSpace) - first + 1);
 }
 
+std::string to_lower_case(std::string_view text) {
+  std::string lower;
+  for (char c : text) lower += c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return lower;
+}
+
 std::string xml_text(std::string_view xml, const std::string& element) {
   std::size_t from = xml.find("<" + element + ">");
   if (from == std::string_view::npos) return {};

@@ -259,7 +259,7 @@ int head(Options options) {
   EndRequests requests(loop, options.lifeline, [&](const std::string& why) {
     log(Level::info, "shutting down: " + why);
     if (std::exchange(asked, true)) return force.fulfiller->fulfill();
-    server.shut_down();
+    server.shut_down(why);
     loop.spawn("ending", loop.timer().afterDelay(kLastPatience).then([&] { force.fulfiller->fulfill(); }));
   });
   try {

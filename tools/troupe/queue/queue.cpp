@@ -74,11 +74,27 @@ void warn_about_remaining_jobs(HeadClient& client, const std::string& queue) {
       queue, count_of(count, "unfinished job", "unfinished jobs"));
 }
 
+void warn_about_remaining_gangs(HeadClient& client, const std::string& queue) {
+  auto current = client.wait(client.admin().queuesRequest().send());
+  std::size_t count = 0;
+  for (auto gang : current.getGangs()) {
+    bool is_batch_job = gang.getSpec().getName().startsWith("job ");
+    if (!gang.getRemoved() && !is_batch_job && gang.getSpec().getQueue() == queue.c_str()) ++count;
+  }
+  if (count == 0) return;
+  fmt::print(stderr,
+             "warning: the removed queue {} has {}, to which the settings of the default queue now apply\n",
+             queue, count_of(count, "gang", "gangs"));
+}
+
 void replace_queues(const Options& options, const gcs::QueueTree& tree) {
   HeadClient client(options.head);
   std::vector<std::string> removed = find_removed_queues(client, tree);
   send(client, tree);
-  for (const std::string& queue : removed) warn_about_remaining_jobs(client, queue);
+  for (const std::string& queue : removed) {
+    warn_about_remaining_jobs(client, queue);
+    warn_about_remaining_gangs(client, queue);
+  }
 }
 
 int set(const Options& options) {

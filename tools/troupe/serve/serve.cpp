@@ -115,7 +115,7 @@ void mention_other_users(const Options& options) {
         view.getState().getPhase() == wire::ActorPhase::DEAD)
       continue;
     fmt::print(stderr,
-               "Any deployments of {} are not listed. The dashboard shows them, and `troupe kill job:{}` "
+               "This list omits any deployments of {}. The dashboard shows them, and `troupe kill job:{}` "
                "stops them.\n",
                name.substr(1, slash - 1), view.getJob());
   }

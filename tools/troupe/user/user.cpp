@@ -58,8 +58,7 @@ std::string describe_shares(const gcs::User& user) {
 
 // The token is alone on standard output, so that it can be redirected to a file.
 void print_token(const std::string& name, capnp::Text::Reader token) {
-  fmt::print("{}\n", token.cStr());
-  if (std::fflush(stdout) != 0) {
+  if (std::printf("%s\n", token.cStr()) < 0 || std::fflush(stdout) != 0) {
     Error error = system_error(errno, "cannot write the new token");
     error.message += fmt::format("; an administrator can issue another with `troupe user rotate {}`", name);
     throw Failed(error);
@@ -151,7 +150,8 @@ int rotate_token(const UserOptions& options) {
   if (grace_ms > 0)
     fmt::print(
         stderr,
-        "The grace period covers only the token that was just replaced. Any older token is now invalid.\n");
+        "The grace period covers only the token that was just replaced, and only if it was not revoked. "
+        "Any older token is now invalid.\n");
   return kOk;
 }
 
