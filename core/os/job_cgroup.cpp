@@ -124,12 +124,12 @@ Result<void> JobCgroup::limit_cpus(const CgroupLimits& limits) const {
   auto weighted = cpu_.is_unified ? write_cgroup_file(group + "/cpu.weight", weight(100, 10'000))
                                   : write_cgroup_file(group + "/cpu.shares", weight(1024, 262'144));
   if (!weighted || !limits.caps_cpus) return weighted;
-  auto quota = std::max<std::int64_t>(std::llround(limits.cpus * kCpuPeriodUs), kMinCpuQuotaUs);
+  double cap = limits.cpus > 0 ? limits.cpus : 1;  // A job without CPUs has the minimum weight instead.
+  auto quota = std::max<std::int64_t>(std::llround(cap * kCpuPeriodUs), kMinCpuQuotaUs);
   if (cpu_.is_unified)
     return write_cgroup_file(group + "/cpu.max", fmt::format("{} {}", quota, kCpuPeriodUs));
   // Version 1 refuses a quota above that of an ancestor, which applies anyway.
-  if (std::optional<double> inherited = ControlGroups().cpus(); inherited && *inherited <= limits.cpus)
-    return {};
+  if (std::optional<double> inherited = ControlGroups().cpus(); inherited && *inherited <= cap) return {};
   return write_cgroup_file(group + "/cpu.cfs_quota_us", std::to_string(quota));
 }
 

@@ -18,7 +18,7 @@ namespace troupe {
 
 struct CgroupLimits {
   double cpus = 0;           // The job's weight when the CPUs are contended.
-  bool caps_cpus = false;    // The job gets no more than `cpus`, even on an idle machine.
+  bool caps_cpus = false;    // The job gets at most `cpus`, or 1 for 0, even on an idle machine.
   std::uint64_t memory = 0;  // In bytes, or 0 for no limit.
   std::vector<dev_t> denied_devices = {};
 };

@@ -225,6 +225,13 @@ std::vector<NodeId> ControlStore::suspects_to_avoid(const BatchJob& job) const {
   for (const std::string& name : failures_.suspects_of(job.submission, job_of_gang(job.gang))) {
     if (NodeId id = node_named(name)) suspects.push_back(id);
   }
+  // The node may lack the job's account, working directory or program.
+  constexpr std::int32_t kCouldNotRunStatus = 127;
+  for (const Attempt& attempt : job.history) {
+    if (attempt.cause != AttemptCause::exited || attempt.status != kCouldNotRunStatus) continue;
+    NodeId id = node_named(attempt.failed_node);
+    if (id && std::ranges::count(suspects, id) == 0) suspects.push_back(id);
+  }
   const GangRecord* record = gang(job.gang);
   if (suspects.empty() || record == nullptr) return {};
   std::vector<NodeId> unusable = excluded_for_job(job.gang);

@@ -189,8 +189,7 @@ std::string ControlStore::reason_of(const BatchJob& job, Time now) const {
           std::ranges::any_of(nodes_, has_fault))
         reason += "; some nodes or GPUs are out of service (see `troupe list nodes`)";
       for (NodeId suspect : suspects_to_avoid(job))
-        reason += fmt::format("; it avoids node {}, on which several jobs have failed",
-                              nodes_.at(suspect).info.name);
+        reason += fmt::format("; it avoids node {}, on which it has failed", nodes_.at(suspect).info.name);
     }
   } else if (job.state == BatchState::running && reason.empty()) {
     reason = job.history.back().message;  // The attempt is ending.

@@ -20,6 +20,7 @@ namespace {
 
 using node_tasks::erase_variable;
 using node_tasks::find_variable;
+using node_tasks::replace_variable;
 
 Result<void> make_account_directory(const std::string& users, const std::string& path,
                                     const Account& account) {
@@ -36,11 +37,6 @@ Result<void> make_account_directory(const std::string& users, const std::string&
   if (::faccessat(AT_FDCWD, path.c_str(), X_OK, AT_EACCESS) == 0) return {};
   return Error(ErrorKind::invalid_argument,
                fmt::format("--users-dir must be accessible to all accounts, got {}", users));
-}
-
-void set_variable(std::vector<std::string>& environment, const char* name, const std::string& value) {
-  erase_variable(environment, name);
-  environment.push_back(fmt::format("{}={}", name, value));
 }
 
 // Returns whether the directory is writable, or can be created in its parent.
@@ -91,11 +87,11 @@ std::string describe_isolation_problem() {
 }
 
 void set_owner_variables(std::vector<std::string>& environment, const JobOwner& owner) {
-  set_variable(environment, "TROUPE_USER", owner.user);
+  replace_variable(environment, "TROUPE_USER", owner.user);
   std::string home = find_variable(environment, "TROUPE_HOME").value_or("");
   if (home.empty()) home = find_variable(environment, "HOME").value_or("/") + "/.troupe";
   FileAccessAs as_owner(owner.account);
-  if (!can_use_directory(home)) set_variable(environment, "TROUPE_HOME", owner.directory);
+  if (!can_use_directory(home)) replace_variable(environment, "TROUPE_HOME", owner.directory);
 }
 
 void inherit_machine_variables(std::vector<std::string>& environment) {
@@ -112,7 +108,7 @@ void inherit_machine_variables(std::vector<std::string>& environment) {
 void set_tls_variables(std::vector<std::string>& environment) {
   for (const char* name : {kTlsVariable, kTlsAuthorityVariable, kTlsCertificateVariable, kTlsKeyVariable})
     erase_variable(environment, name);
-  if (is_tls_required()) set_variable(environment, kTlsVariable, "1");
+  if (is_tls_required()) replace_variable(environment, kTlsVariable, "1");
 }
 
 }  // namespace troupe

@@ -294,6 +294,7 @@ void NodeAgent::head_lost(const Error& why, bool fenced) {
     return finish(kj_exception(why), "the head is unreachable");
   }
   log(Level::warning, fmt::format("{}; trying to reconnect", why.message));
+  refusal_.clear();
   auto until = loop_.timer().now() + state_->options().head_patience;
   if (!fenced) return look_for_head(why, until);
   std::weak_ptr<int> alive = alive_;
@@ -336,7 +337,11 @@ void NodeAgent::look_for_head(const Error& why, kj::TimePoint until) {
       });
   loop_.spawn("rejoining the cluster",
               attempt.catch_([this, alive, why, until, search](kj::Exception&& failure) -> kj::Promise<void> {
-                if (!alive.expired() && error_of(failure).kind == ErrorKind::mismatch)
+                Error error = error_of(failure);
+                if (!alive.expired() && error.kind == ErrorKind::unauthenticated &&
+                    std::exchange(refusal_, error.message) != error.message)
+                  log(Level::warning, "cannot reconnect: " + error.message);
+                if (!alive.expired() && error.kind == ErrorKind::mismatch)
                   finish(kj::mv(failure), "the head is of an incompatible release");
                 return loop_.timer().afterDelay(kRetry).then([this, alive, why, until, search] {
                   if (!alive.expired() && search == search_) look_for_head(why, until);

@@ -144,6 +144,7 @@ class NodeAgent {
   std::uint64_t connection_ = 0;           // number of the current one
   bool has_joined_ = false;                // once
   std::uint64_t search_ = 0;               // number of the newest attempt to find the head
+  std::string refusal_;                    // The last logged reason why a head could not be authenticated.
   int beats_ = 0;                          // not yet answered
   bool is_stopping_ = false;               // The node is stopping its tasks, or has done so.
   bool finishing_ = false;                 // It joins no more heads.

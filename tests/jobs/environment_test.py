@@ -62,6 +62,12 @@ class Environment(SharedClusterCase):
             option = "--" + key.replace("_", "-")
             self.assertRegex(self.cluster.text("job", "submit", option, number, "--", "true", status=2), f"unit.* {number}")
 
+    def test_a_job_always_has_a_temporary_directory(self):
+        new = str(self.cluster.work / "new")
+        for given, expected in (("", "/tmp"), (f"{new}/a/b", "/tmp"), ("/dev/null", "/tmp"), (new, new)):
+            output = self.output("--env", f"TMPDIR={given}", "--", "sh", "-c", 'cd "$TMPDIR" && echo "is $TMPDIR"')
+            self.assertEqual(output.splitlines()[-1].decode(), f"is {expected}")
+
     def test_a_job_has_the_submitters_umask(self):
         self.addCleanup(os.umask, os.umask(0o027))
         self.assertEqual(self.output("--output", "private", "--", "sh", "-c", "umask; env | grep SUBMITTE; :"), b"0027\n")

@@ -176,7 +176,7 @@ class Accounts(Lab):
         self.assertIn(("alice", "deploy"), [(entry["user"], entry["action"]) for entry in self.audit_entries()])
         self.done("troupe", "user", "update", "alice", "--role", "administrator")
         for user in ("alice", "bob"):
-            self.assertNotIn("not listed", self.shell(user, "troupe serve status"))
+            self.assertNotIn("omits", self.shell(user, "troupe serve status"))
         job = re.search(r"omits any deployments of alice.*troupe kill (job:\d+)", self.done("troupe", "serve", "status"))[1]
         self.done("troupe", "kill", job)
         self.soon(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")))
@@ -188,12 +188,51 @@ class Accounts(Lab):
         doctor = self.start("troupe", "doctor", "--cluster")
         self.assertEqual(self.says(doctor, r"warning +accounts +(.*)\n")[1], "the jobs of bob cannot start: the Unix account absent does not exist")
 
+    def test_a_retry_avoids_the_node_that_lacks_the_account(self):
+        (self.folder / "without_bob").write_text(re.sub(r"(?m)^bob:.*\n", "", Path("/etc/passwd").read_text()))
+        blocker = self.submit("alice", "echo started; sleep 3000", "--cpus", "16", "--workdir", "/")
+        self.log_says(blocker, "started")
+        self.start_node("b", prefix=("unshare", "--mount", "sh", "-c", 'mount --bind without_bob /etc/passwd && exec "$@"', "sh"))
+        job = self.submit("bob", "true", "--retries", "1", "--workdir", "/")
+        self.soon(lambda: "avoids node b" in self.done("troupe", "job", "status", job), lambda: self.done("troupe", "job", "status", job))
+        self.done("troupe", "job", "stop", blocker)
+        self.done("troupe", "job", "wait", job)
+
+    def test_a_job_from_another_machine_gets_a_home_and_keeps_its_umask(self):
+        (self.folder / "shared").mkdir()
+        (self.folder / "shared").chmod(0o777)
+        laptop = ("setpriv", "--reuid", "61450", "--regid", str(SHARED_GROUP), "--clear-groups", "env", "-C", "shared", "HOME=/Users/al", "USER=al")
+        script = "echo is $HOME $USER $LOGNAME $(umask) $(id -gn)"
+        expected = f"is {self.homes['alice']} alice alice 0077 alice"
+        output = self.run_as("alice", *laptop, "sh", "-c", f"umask 77; {self.troupe} job submit --wait -- sh -c '{script}'")
+        self.assertIn(expected, output)
+        self.assertIn("cannot write to /Users/al", output)
+        self.assertIn(expected, self.run_as("alice", *laptop, "sh", "-c", f"umask 77; {self.probe} shell '{script}'"))
+
+    def test_a_job_has_the_submitters_group_only_if_its_account_is_a_member(self):
+        for user, group in (("alice", "lab"), ("bob", "bob")):
+            home = self.homes[user]
+            become = ("setpriv", "--reuid", user, "--regid", "lab", "--clear-groups", "env", "-C", home, f"HOME={home}")
+            self.run_as(user, *become, self.troupe, "job", "submit", "--wait", "--output", "out", "--", "touch", "result")
+            self.assertEqual([(home / name).group() for name in ("out", "result")], [group, group])
+
+    def test_a_job_gets_a_temporary_directory_that_its_account_can_use(self):
+        own = self.homes["bob"] / "scratch"
+        for given, expected in ((own, own), (self.homes["alice"], "/tmp"), (self.homes["alice"] / "new", "/tmp")):
+            self.assertIn(f"is {expected}.", self.in_job("bob", "echo is $TMPDIR.", f"--env TMPDIR={given}"))
+        self.assertEqual((own.owner(), own.stat().st_mode & 0o777), ("bob", 0o700))
+        self.assertFalse((self.homes["alice"] / "new").exists())
+
     def test_cgroups_confine_a_job(self):
         if "not confined" in self.done("troupe", "status"):
             self.skipTest("the cgroup controllers are not writable")
         self.assertIn("memory", self.in_job("bob", "head -c 300m /dev/zero | tail", "--memory 64MiB", status=137))
         for run in (self.in_job, self.in_actor):
             self.assertIn("/troupe-", run("bob", "grep -E 'cpu[,:]|^0::' /proc/self/cgroup"))
+        files = "cpu.weight cpu.max cpu.shares cpu.cfs_quota_us"
+        groups = '$(grep -lx $$ $(find /sys/fs/cgroup -name cgroup.procs -path "*/troupe-*" 2>/dev/null) 2>/dev/null)'
+        limits = self.in_job("bob", f'echo is $(for list in {groups}; do cd "${{list%/*}}"; cat {files} 2>/dev/null; done).', "--cpus 0")
+        self.assertRegex(limits, r"is (10 100000 100000|102 100000)\.")
         # A process that leaves the job's process group ends with the job.
         self.in_job("bob", "setsid sh -c 'echo $$ > pid; exec sleep 3000' >/dev/null 2>&1 & until test -s pid; do sleep 0.1; done")
         status = Path("/proc", (self.homes["bob"] / "pid").read_text().strip(), "cmdline")

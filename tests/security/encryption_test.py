@@ -127,6 +127,15 @@ class Certificates(Lab):
         self.soon(lambda: self.dashboard_certificate() != before)
         self.soon(lambda: self.start("troupe", "status", TROUPE_TLS_CA=str(self.folder / "theirs.pem")).wait(60) == 0)
         self.says(self.the_head, "head.pem is not a current certificate of the authority in .*ours.pem")
+        self.assertIn("may refuse the head's TLS certificate", self.done("troupe", "status"))
+
+    def test_a_node_says_why_it_refuses_a_head_that_has_dropped_tls(self):
+        self.start_cluster("--tls", nodes=())
+        self.assertNotIn("may refuse", self.done("troupe", "status"))
+        node = self.start_node("a")
+        self.end_alone(self.the_head)
+        self.head("--port", self.the_head.address.split(":")[1])
+        self.says(node, "cannot reconnect: .*does not use TLS")
 
     def test_the_dashboard_uses_https(self):
         self.start_cluster(*self.certificate("head", "ours"), nodes=())

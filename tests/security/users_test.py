@@ -163,6 +163,11 @@ class Users(Lab):
             self.says(self.start_as("alice", *command, **variables), "set TROUPE_HEAD")
         self.assertFalse((self.folder / "ran").exists())
 
+    def test_a_new_viewer_with_jobs_gets_a_warning(self):
+        self.submit("bob", "true", "--hold")
+        self.assertNotIn("warning", self.done("troupe", "user", "update", "alice", "--role", "viewer"))
+        self.assertIn("bob has 1 unfinished job", self.done("troupe", "user", "update", "bob", "--role", "viewer"))
+
     def test_a_shared_account_gets_a_warning(self):
         self.assertNotIn("same Unix account", self.done("troupe", "user", "add", "carol", "--account", "61403"))
         self.assertIn("dan and carol have the same Unix account", self.done("troupe", "user", "add", "dan", "--account", "61403:7"))

@@ -93,10 +93,7 @@ Launch plan_attached_command(wire::Task::Reader task, wire::ExecRequest::Reader 
   for (auto argument : request.getCommand()) launch.command.push_back(bytes_of(argument));
   if (launch.command.empty())
     launch.command = {find_variable(launch.environment, "SHELL").value_or("/bin/sh")};
-  if (request.getTerm().size() > 0) {
-    erase_variable(launch.environment, "TERM");
-    launch.environment.push_back(fmt::format("TERM={}", request.getTerm().cStr()));
-  }
+  if (request.getTerm().size() > 0) replace_variable(launch.environment, "TERM", request.getTerm().cStr());
   return launch;
 }
 

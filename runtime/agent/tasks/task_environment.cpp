@@ -103,10 +103,7 @@ TaskEnvironment task_environment(wire::Task::Reader task, const NodeSettings& no
     out.processes.emplace_back();
   }
   own["TROUPE_JOB_VARIABLES"] = names;
-  for (const auto& [name, value] : own) {
-    erase_variable(out.shared, name);
-    out.shared.push_back(fmt::format("{}={}", name, value));
-  }
+  for (const auto& [name, value] : own) replace_variable(out.shared, name, value);
   return out;
 }
 
@@ -125,6 +122,11 @@ std::optional<std::string> find_variable(const std::vector<std::string>& environ
 
 void erase_variable(std::vector<std::string>& environment, std::string_view name) {
   std::erase_if(environment, [name](const std::string& entry) { return is_entry_of(entry, name); });
+}
+
+void replace_variable(std::vector<std::string>& environment, std::string_view name, std::string_view value) {
+  erase_variable(environment, name);
+  environment.push_back(fmt::format("{}={}", name, value));
 }
 
 }  // namespace troupe::node_tasks

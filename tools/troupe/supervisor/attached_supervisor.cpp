@@ -65,7 +65,7 @@ class AttachedSupervisor {
     if (launch_.has_terminal && ::ioctl(STDIN_FILENO, TIOCSCTTY, 0) != 0)
       return system_error(errno, "cannot set the controlling terminal");
     if (auto confined = confine_task(launch_); !confined) return confined;
-    if (auto text = drop_missing_tmpdir(launch_)) note(*text);
+    for (const std::string& text : adapt_directories(launch_)) note(text);
     auto program = locate_command(launch_);
     if (!program) return program.error();
     auto pid = start_job_process(launch_, *program, 0, {});

@@ -7,10 +7,10 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
-#include <filesystem>
 
 #include "core/os/job_cgroup.h"
 #include "core/os/process.h"
+#include "runtime/agent/job_directories.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_files.h"
 
@@ -51,22 +51,17 @@ bool is_script_without_interpreter(const Launch& launch, const std::string& prog
 
 Result<void> confine_task(const Launch& launch) {
   if (launch.cgroup.empty()) return {};
-  double cpus = launch.cpu_units > 0 ? static_cast<double>(launch.cpu_units) / Resources::kOne : 1;
+  double cpus = static_cast<double>(launch.cpu_units) / Resources::kOne;
   return JobCgroup(launch.cgroup)
       .apply({cpus, true, static_cast<std::uint64_t>(launch.memory_limit), launch.denied_devices});
 }
 
-std::optional<std::string> drop_missing_tmpdir(Launch& launch) {
-  auto directory = find_variable(launch.environment, "TMPDIR");
-  FileAccessAs as_owner(launch.account);
-  std::error_code ignored;
-  // A relative path refers to the working directory, and the job may create it there.
-  if (!directory || !directory->starts_with('/') || std::filesystem::is_directory(*directory, ignored))
-    return std::nullopt;
-  erase_variable(launch.environment, "TMPDIR");
-  return fmt::format(
-      "the directory in TMPDIR does not exist on node {}, so the job runs without that variable",
-      launch.node_name);
+std::vector<std::string> adapt_directories(Launch& launch) {
+  std::vector<std::string> notes;
+  if (auto note = replace_foreign_home(launch.environment, launch.account)) notes.push_back(*note);
+  if (auto note = provide_temporary_directory(launch.environment, launch.account, launch.node_name))
+    notes.push_back(*note);
+  return notes;
 }
 
 Result<std::string> locate_command(const Launch& launch) {

@@ -4,7 +4,6 @@
 
 #include <sys/types.h>
 
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,8 +15,8 @@ namespace troupe::node_tasks {
 // Creates the task's cgroups, if it has any.
 Result<void> confine_task(const Launch& launch);
 
-// Removes TMPDIR from the environment if it does not exist on this node, and returns a note that says so.
-std::optional<std::string> drop_missing_tmpdir(Launch& launch);
+// Replaces a HOME or a TMPDIR that the job cannot use on this node, and returns notes that say so.
+std::vector<std::string> adapt_directories(Launch& launch);
 
 // Enters the working directory, and returns the path of the program that a shell would run there.
 Result<std::string> locate_command(const Launch& launch);

@@ -47,16 +47,16 @@ std::string process_settings_entry() {
     ::getrlimit(resource, &limit);
     entry += fmt::format(" {}", limit.rlim_cur);
   }
-  return entry;
+  return entry + fmt::format(" {}", ::getgid());
 }
 
-void adopt_process_settings(std::vector<std::string>& environment, uid_t job_user) {
+void adopt_process_settings(std::vector<std::string>& environment, std::optional<Account>& account) {
   std::istringstream value = take_variable(environment, kSettingsVariable);
   uid_t user = 0;
   mode_t mask = 0;
   if (!(value >> user >> mask)) return;
   // The node agent must be able to read the supervisor's own files.
-  if (user == job_user) ::umask(mask & (S_IRWXG | S_IRWXO));
+  if (account || user == ::getuid()) ::umask(mask & (S_IRWXG | S_IRWXO));
   for (int resource : kInheritedLimits) {
     rlim_t wanted = 0;
     rlimit limit{};
@@ -64,6 +64,10 @@ void adopt_process_settings(std::vector<std::string>& environment, uid_t job_use
     limit.rlim_cur = std::clamp(wanted, limit.rlim_cur, limit.rlim_max);
     ::setrlimit(resource, &limit);
   }
+  // On a machine with other user IDs, the group ID has another meaning too.
+  gid_t group = 0;
+  if (value >> group && account && user == account->uid && std::ranges::count(account->groups, group) > 0)
+    account->gid = group;
 }
 
 std::optional<std::string> script_entry(const std::string& path) {

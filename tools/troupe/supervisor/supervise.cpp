@@ -54,8 +54,8 @@ std::optional<std::vector<UniqueFd>> receive_request() {
   auto launch = load_launch(descriptors[0].get());
   descriptors[0].reset();
   if (!launch) ::_exit(1);
+  adopt_process_settings(launch->environment, launch->account);
   const std::optional<Account>& account = launch->account;
-  adopt_process_settings(launch->environment, account ? account->uid : ::getuid());
   if (launch->is_attached) {
     erase_variable(launch->environment, kScriptVariable);
     for (int stream = 0; stream < 3; ++stream) {

@@ -126,6 +126,13 @@ int show_own_user(const UserOptions& options) {
   return kOk;
 }
 
+void warn_about_jobs_of_viewer(HeadClient& client, const std::string& name) {
+  std::size_t count = count_jobs(client, {.states = {JobState::WAITING, JobState::RUNNING}, .user = name});
+  if (count == 0) return;
+  fmt::print(stderr, "warning: {0} has {1}, which will still run; see `troupe job stop --user {0}`\n", name,
+             count_of(count, "unfinished job", "unfinished jobs"));
+}
+
 int update_user(const UserOptions& options) {
   if (options.role.empty() && options.account.empty()) throw UsageError("specify --role or --account");
   HeadClient client(options.head);
@@ -137,6 +144,7 @@ int update_user(const UserOptions& options) {
   gcs::User user = gcs::read(ask_about_users(client, kj::mv(request)).getUser());
   fmt::print("{} has the role {} and the account {}\n", user.name, gcs::to_string(user.role), user.account);
   if (!options.account.empty()) warn_about_shared_account(client, options.name);
+  if (!options.role.empty() && user.role == gcs::Role::viewer) warn_about_jobs_of_viewer(client, user.name);
   return kOk;
 }
 
