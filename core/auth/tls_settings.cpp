@@ -47,6 +47,8 @@ std::string version_of_files(const CertificateFiles& files) {
 }
 
 struct TlsSettings {
+  std::mutex problem_mutex;  // It guards only `problem`, and may be locked while `mutex` is held.
+  std::string problem;
   std::mutex mutex;
   std::optional<CertificateFiles> files;
   std::optional<Token> cluster;  // It is set if this process issues its own certificate.
@@ -129,11 +131,21 @@ Result<CertificateFiles> current_certificate_files() {
 
 void warn_about_certificate(const CertificateFiles& files) {
   if (files.certificate.empty() || files.authority.empty()) return;
-  if (std::string problem = find_certificate_problem(files.certificate, files.authority); !problem.empty())
+  std::string problem = find_certificate_problem(files.certificate, files.authority);
+  {
+    std::lock_guard lock(tls_settings().problem_mutex);
+    tls_settings().problem = problem;
+  }
+  if (!problem.empty())
     log(Level::warning,
         fmt::format("peers may refuse this process, because {} is not a current certificate of the "
                     "authority in {}: {}",
                     files.certificate, files.authority, problem));
+}
+
+std::string latest_certificate_problem() {
+  std::lock_guard lock(tls_settings().problem_mutex);
+  return tls_settings().problem;
 }
 
 Result<TlsContext> current_tls_context() {

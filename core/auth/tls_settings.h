@@ -32,6 +32,8 @@ Result<CertificateFiles> current_certificate_files();
 // Logs a warning if the certificate has expired or is not from the authority. Does nothing without both
 // files.
 void warn_about_certificate(const CertificateFiles& files);
+// Returns the problem that the latest such check has found, or an empty string.
+std::string latest_certificate_problem();
 // If changed files cannot be loaded, this logs a warning and returns the previous context.
 Result<TlsContext> current_tls_context();
 // The same, but with a temporary certificate if this process has no other.

@@ -3,7 +3,9 @@
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <signal.h>
+#include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -21,6 +23,16 @@ namespace {
 
 constexpr std::int64_t kCpuPeriodUs = 100'000;
 constexpr std::int64_t kMinCpuQuotaUs = 1'000;
+
+// The umask may be a user's. Nobody else may create groups here, and a job must be able to read its limits.
+// Returns false with errno set.
+bool create_group_directory(const std::filesystem::path& path) {
+  constexpr mode_t kMode = 0755;
+  if (::access(path.parent_path().c_str(), F_OK) != 0 && !create_group_directory(path.parent_path()))
+    return false;
+  if (::mkdir(path.c_str(), kMode) != 0) return errno == EEXIST;
+  return ::chmod(path.c_str(), kMode) == 0;
+}
 
 Result<void> write_cgroup_file(const std::string& path, const std::string& value) {
   UniqueFd file(::open(path.c_str(), O_WRONLY | O_TRUNC | O_CLOEXEC));
@@ -92,9 +104,8 @@ std::vector<std::string> JobCgroup::process_files() const {
 
 Result<void> JobCgroup::create() const {
   for (const std::string& directory : directories()) {
-    std::error_code error;
-    std::filesystem::create_directories(directory, error);
-    if (error) return system_error(error.value(), "cannot create the cgroup " + directory);
+    if (!create_group_directory(directory))
+      return system_error(errno, "cannot create the cgroup " + directory);
   }
   for (auto [place, controller] : {std::pair(&cpu_, "+cpu"), std::pair(&memory_, "+memory")}) {
     if (!place->is_unified) continue;
@@ -124,7 +135,7 @@ Result<void> JobCgroup::limit_cpus(const CgroupLimits& limits) const {
   auto weighted = cpu_.is_unified ? write_cgroup_file(group + "/cpu.weight", weight(100, 10'000))
                                   : write_cgroup_file(group + "/cpu.shares", weight(1024, 262'144));
   if (!weighted || !limits.caps_cpus) return weighted;
-  double cap = limits.cpus > 0 ? limits.cpus : 1;  // A job without CPUs has the minimum weight instead.
+  double cap = limits.cpus > 0 ? limits.cpus : 1;  // A job that requests no CPUs is capped at 1.
   auto quota = std::max<std::int64_t>(std::llround(cap * kCpuPeriodUs), kMinCpuQuotaUs);
   if (cpu_.is_unified)
     return write_cgroup_file(group + "/cpu.max", fmt::format("{} {}", quota, kCpuPeriodUs));

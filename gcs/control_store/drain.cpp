@@ -23,6 +23,8 @@ void ControlStore::on(NodeDrain& e, Actions& out) {
     persist(Table::nodes, id.value, out);
   }
   if (node.phase == NodePhase::alive) placement_.set_open(id, accepts_work(node));
+  nodes_changed_ = true;  // See suspects_to_avoid().
+  settled_changes_ = ~std::uint64_t{0};
   if (e.on && e.notice >= 0) drain(id, e.notice, out);
   reply(e.request, Done{"node " + e.name}, clears_faults ? turn_ : 0, out);
 }

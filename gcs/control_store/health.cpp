@@ -219,7 +219,8 @@ void ControlStore::report_task(const TaskStatus& status, Actions& out) {
   settled_changes_ = ~std::uint64_t{0};
 }
 
-// A retry on another node shows whether the job or the node is at fault.
+// A retry on another node shows whether the job or the node is at fault. The result depends on which nodes
+// are open, so closing a node must make settle_gangs() judge and decide again.
 std::vector<NodeId> ControlStore::suspects_to_avoid(const BatchJob& job) const {
   std::vector<NodeId> suspects;
   for (const std::string& name : failures_.suspects_of(job.submission, job_of_gang(job.gang))) {
@@ -239,11 +240,15 @@ std::vector<NodeId> ControlStore::suspects_to_avoid(const BatchJob& job) const {
   std::vector<Host> others = placement_.hosts();
   std::erase_if(others,
                 [&](const Host& host) { return std::count(unusable.begin(), unusable.end(), host.id) > 0; });
-  std::deque<NodeSlots> idle = make_hosts_idle(others);
   const Demand& demand = record->spec->demand;
-  if (!plan_in_topology(others, demand.bundles, demand.strategy, topology_levels(), demand.topology))
-    return {};
-  return suspects;
+  auto could_hold = [&](std::vector<Host> hosts) {
+    std::deque<NodeSlots> idle = make_hosts_idle(hosts);
+    return plan_in_topology(hosts, demand.bundles, demand.strategy, topology_levels(), demand.topology)
+        .has_value();
+  };
+  // All jobs of a large array may be here, and the first node usually settles the question.
+  bool fits_elsewhere = (!others.empty() && could_hold({others.front()})) || could_hold(others);
+  return fits_elsewhere ? suspects : std::vector<NodeId>();
 }
 
 }  // namespace troupe::gcs

@@ -23,6 +23,8 @@ void ControlStore::on(TasksReported& e, Actions& out) {
     node->second.is_closed = true;
     node->second.draining = true;
     placement_.set_open(e.node, false);
+    nodes_changed_ = true;  // See suspects_to_avoid().
+    settled_changes_ = ~std::uint64_t{0};
   }
   reply(e.request, Done{}, turn_, out);
 }

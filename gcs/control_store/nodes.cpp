@@ -82,6 +82,8 @@ void ControlStore::on(NodeReturnFailed& e, Actions&) {
   at->second.deadline = now_ + options_.grace;
   deadlines_.insert(at->second.deadline);
   placement_.set_open(e.node, false);
+  nodes_changed_ = true;  // See suspects_to_avoid().
+  settled_changes_ = ~std::uint64_t{0};
 }
 
 void ControlStore::on(NodeRemove& e, Actions& out) {

@@ -5,7 +5,6 @@
 
 #include <ctime>
 
-#include "core/auth/certificates.h"
 #include "core/auth/tls_settings.h"
 #include "core/base/labels.h"
 #include "core/control/kj_error.h"
@@ -48,19 +47,11 @@ std::vector<std::string> isolation_problems(const HeadState& head) {
   return lines;
 }
 
-std::string find_own_certificate_problem(const HeadState& head) {
-  if (!head.options().requires_tls) return "";
-  Result<CertificateFiles> files = current_certificate_files();
-  if (!files) return files.error().message;
-  if (files->certificate.empty() || files->authority.empty()) return "";
-  return find_certificate_problem(files->certificate, files->authority);
-}
-
 std::vector<std::string> warnings_of(const HeadState& head, const Visibility& visibility) {
   std::vector<std::string> all = isolation_problems(head);
   if (const std::string& problem = head.access().audit_log().problem(); !problem.empty())
     all.push_back(problem);
-  if (std::string problem = find_own_certificate_problem(head); !problem.empty())
+  if (std::string problem = latest_certificate_problem(); !problem.empty())
     all.push_back("nodes and clients may refuse the head's TLS certificate: " + problem);
   if (std::int64_t since = away_since(head); since != 0) {
     all.push_back(

@@ -9,7 +9,6 @@
 
 #include "core/cluster/release.h"
 #include "runtime/agent/job.h"
-#include "runtime/agent/job_directories.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/worker/other_folder.h"
 
@@ -30,7 +29,6 @@ std::vector<std::string> Job::environment() const {
     for (const std::string& name : own) node_tasks::erase_variable(environment, name);
     inherit_machine_variables(environment);
     set_owner_variables(environment, *description_.owner);
-    (void)replace_foreign_home(environment, description_.owner->account);
   } else {
     environment = overlay_environment(description_.environment, own);
   }

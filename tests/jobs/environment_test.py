@@ -62,11 +62,16 @@ class Environment(SharedClusterCase):
             option = "--" + key.replace("_", "-")
             self.assertRegex(self.cluster.text("job", "submit", option, number, "--", "true", status=2), f"unit.* {number}")
 
-    def test_a_job_always_has_a_temporary_directory(self):
-        new = str(self.cluster.work / "new")
-        for given, expected in (("", "/tmp"), (f"{new}/a/b", "/tmp"), ("/dev/null", "/tmp"), (new, new)):
-            output = self.output("--env", f"TMPDIR={given}", "--", "sh", "-c", 'cd "$TMPDIR" && echo "is $TMPDIR"')
-            self.assertEqual(output.splitlines()[-1].decode(), f"is {expected}")
+    def test_a_job_gets_a_usable_temporary_directory(self):
+        def directory_for(given):
+            output = self.output("--env", f"TMPDIR={given}", "--", "sh", "-c", 'cd "$TMPDIR" && touch file && echo "$TMPDIR"')
+            return output.splitlines()[-1].decode()
+
+        new = str(self.cluster.work / "not" / "yet")
+        self.assertEqual(directory_for(new), new)
+        substitute = directory_for("/dev/null/tmp")
+        self.assertRegex(substitute, r"^/tmp/troupe-job-\w{6}$")
+        self.assertFalse(os.path.exists(substitute))
 
     def test_a_job_has_the_submitters_umask(self):
         self.addCleanup(os.umask, os.umask(0o027))
@@ -166,7 +171,7 @@ class Environment(SharedClusterCase):
         shutil.rmtree(temporary)
         self.cluster.run("job", "release", number)
         self.cluster.run("job", "wait", number)
-        self.assertRegex(self.cluster.logs(number), b"(?s)TMPDIR.*\nhello\n$")
+        self.assertRegex(self.cluster.logs(number), b"(?s)created the directory in TMPDIR.*\nhello\n$")
 
 
 @unittest.skipUnless(os.geteuid() == 0, "only root can start processes as other users")

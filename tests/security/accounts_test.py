@@ -198,16 +198,14 @@ class Accounts(Lab):
         self.done("troupe", "job", "stop", blocker)
         self.done("troupe", "job", "wait", job)
 
-    def test_a_job_from_another_machine_gets_a_home_and_keeps_its_umask(self):
+    def test_a_job_from_another_machine_keeps_its_umask_and_gets_a_note_about_its_home(self):
         (self.folder / "shared").mkdir()
         (self.folder / "shared").chmod(0o777)
-        laptop = ("setpriv", "--reuid", "61450", "--regid", str(SHARED_GROUP), "--clear-groups", "env", "-C", "shared", "HOME=/Users/al", "USER=al")
-        script = "echo is $HOME $USER $LOGNAME $(umask) $(id -gn)"
-        expected = f"is {self.homes['alice']} alice alice 0077 alice"
-        output = self.run_as("alice", *laptop, "sh", "-c", f"umask 77; {self.troupe} job submit --wait -- sh -c '{script}'")
-        self.assertIn(expected, output)
-        self.assertIn("cannot write to /Users/al", output)
-        self.assertIn(expected, self.run_as("alice", *laptop, "sh", "-c", f"umask 77; {self.probe} shell '{script}'"))
+        laptop = ("setpriv", "--reuid", "61450", "--regid", str(SHARED_GROUP), "--clear-groups", "env", "-C", "shared", "HOME=/Users/al")
+        output = self.run_as("alice", *laptop, "sh", "-c", f"umask 77; {self.troupe} job submit --wait -- sh -c 'echo is $HOME $(umask) $(id -gn)'")
+        self.assertIn("is /Users/al 0077 alice", output)
+        self.assertIn("cannot write to HOME=/Users/al", output)
+        self.assertNotIn("cannot write", self.in_job("alice", "true", f"--env HOME={self.homes['alice']}/not/yet"))
 
     def test_a_job_has_the_submitters_group_only_if_its_account_is_a_member(self):
         for user, group in (("alice", "lab"), ("bob", "bob")):
@@ -217,10 +215,12 @@ class Accounts(Lab):
             self.assertEqual([(home / name).group() for name in ("out", "result")], [group, group])
 
     def test_a_job_gets_a_temporary_directory_that_its_account_can_use(self):
-        own = self.homes["bob"] / "scratch"
-        for given, expected in ((own, own), (self.homes["alice"], "/tmp"), (self.homes["alice"] / "new", "/tmp")):
-            self.assertIn(f"is {expected}.", self.in_job("bob", "echo is $TMPDIR.", f"--env TMPDIR={given}"))
+        own = self.homes["bob"] / "scratch" / "run"
+        script = "touch $TMPDIR/file && echo is $TMPDIR"
+        self.assertIn(f"is {own}\n", self.in_job("bob", script, f"--env TMPDIR={own}"))
         self.assertEqual((own.owner(), own.stat().st_mode & 0o777), ("bob", 0o700))
+        for given in (self.homes["alice"], self.homes["alice"] / "new"):
+            self.assertRegex(self.in_job("bob", script, f"--env TMPDIR={given}"), "is /tmp/troupe-job-")
         self.assertFalse((self.homes["alice"] / "new").exists())
 
     def test_cgroups_confine_a_job(self):
@@ -233,6 +233,9 @@ class Accounts(Lab):
         groups = '$(grep -lx $$ $(find /sys/fs/cgroup -name cgroup.procs -path "*/troupe-*" 2>/dev/null) 2>/dev/null)'
         limits = self.in_job("bob", f'echo is $(for list in {groups}; do cd "${{list%/*}}"; cat {files} 2>/dev/null; done).', "--cpus 0")
         self.assertRegex(limits, r"is (10 100000 100000|102 100000)\.")
+        for mask in ("0", "77"):
+            script = f'echo is $(for list in {groups}; do stat -c %a "${{list%/*}}"; done | sort -u).'
+            self.assertIn("is 755.", self.shell("bob", f"umask {mask}; troupe job submit --wait -- sh -c {shlex.quote(script)}"))
         # A process that leaves the job's process group ends with the job.
         self.in_job("bob", "setsid sh -c 'echo $$ > pid; exec sleep 3000' >/dev/null 2>&1 & until test -s pid; do sleep 0.1; done")
         status = Path("/proc", (self.homes["bob"] / "pid").read_text().strip(), "cmdline")

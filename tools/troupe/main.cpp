@@ -176,8 +176,8 @@ int finish_output(const std::string& command) {
   if (::isatty(STDOUT_FILENO) != 0 || errno == EIO) return kOk;  // EIO means a terminal that has hung up.
   bool is_flushed = std::fflush(stdout) == 0;
   if (is_flushed && std::ferror(stdout) == 0) return kOk;
-  std::fprintf(stderr, "%s: the command succeeded, but it cannot write the output: %s\n", command.c_str(),
-               is_flushed ? "check whether the disk is full" : std::strerror(errno));
+  std::fprintf(stderr, "%s: cannot write the output, although any changes were applied: %s\n",
+               command.c_str(), is_flushed ? "check whether the disk is full" : std::strerror(errno));
   return kFailed;
 }
 

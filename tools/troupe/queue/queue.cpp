@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "gcs/head/wire.h"
+#include "gcs/jobs/records.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
@@ -78,7 +79,7 @@ void warn_about_remaining_gangs(HeadClient& client, const std::string& queue) {
   auto current = client.wait(client.admin().queuesRequest().send());
   std::size_t count = 0;
   for (auto gang : current.getGangs()) {
-    bool is_batch_job = gang.getSpec().getName().startsWith("job ");
+    bool is_batch_job = gcs::job_of_gang({gang.getSpec().getGang()}).value != 0;
     if (!gang.getRemoved() && !is_batch_job && gang.getSpec().getQueue() == queue.c_str()) ++count;
   }
   if (count == 0) return;

@@ -28,7 +28,6 @@
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/cluster/local_cluster.h"
-#include "tools/troupe/job/presentation.h"
 #include "tools/troupe/serve/live.h"
 #include "tools/troupe/user/users_client.h"
 #include "troupe/errors.h"
@@ -337,7 +336,8 @@ int deploy(const DeployOptions& options) {
     ordered_json out = {{"name", deployment.name}, {"address", address}, {"versions", versions}};
     out["base_url"] = base_url;
     if (!grpc_address.empty()) out["grpc_address"] = grpc_address;
-    write_output(json_output, out.dump() + "\n");
+    if (std::fprintf(json_output, "%s\n", out.dump().c_str()) < 0 || std::fflush(json_output) != 0)
+      throw Failed(system_error(errno, "cannot write the output, although the model was deployed"));
   } else if (uses_engine) {
     std::printf("%s is serving at %s (the base_url for OpenAI clients)\n", deployment.name.c_str(),
                 base_url.c_str());

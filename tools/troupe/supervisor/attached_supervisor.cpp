@@ -15,6 +15,7 @@
 #include "runtime/agent/tasks/task_files.h"
 #include "tools/troupe/supervisor/descendants.h"
 #include "tools/troupe/supervisor/job_command.h"
+#include "tools/troupe/supervisor/job_directories.h"
 
 namespace troupe::node_tasks {
 namespace {
@@ -65,7 +66,7 @@ class AttachedSupervisor {
     if (launch_.has_terminal && ::ioctl(STDIN_FILENO, TIOCSCTTY, 0) != 0)
       return system_error(errno, "cannot set the controlling terminal");
     if (auto confined = confine_task(launch_); !confined) return confined;
-    for (const std::string& text : adapt_directories(launch_)) note(text);
+    for (const std::string& text : directories_.prepare(launch_)) note(text);
     auto program = locate_command(launch_);
     if (!program) return program.error();
     auto pid = start_job_process(launch_, *program, 0, {});
@@ -105,6 +106,7 @@ class AttachedSupervisor {
   }
 
   Launch launch_;
+  JobDirectories directories_;
   int agent_;
   ProcessWatcher watcher_;
   UniqueFd control_;

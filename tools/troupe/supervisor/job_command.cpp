@@ -10,7 +10,6 @@
 
 #include "core/os/job_cgroup.h"
 #include "core/os/process.h"
-#include "runtime/agent/job_directories.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_files.h"
 
@@ -54,14 +53,6 @@ Result<void> confine_task(const Launch& launch) {
   double cpus = static_cast<double>(launch.cpu_units) / Resources::kOne;
   return JobCgroup(launch.cgroup)
       .apply({cpus, true, static_cast<std::uint64_t>(launch.memory_limit), launch.denied_devices});
-}
-
-std::vector<std::string> adapt_directories(Launch& launch) {
-  std::vector<std::string> notes;
-  if (auto note = replace_foreign_home(launch.environment, launch.account)) notes.push_back(*note);
-  if (auto note = provide_temporary_directory(launch.environment, launch.account, launch.node_name))
-    notes.push_back(*note);
-  return notes;
 }
 
 Result<std::string> locate_command(const Launch& launch) {

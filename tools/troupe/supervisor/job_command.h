@@ -15,9 +15,6 @@ namespace troupe::node_tasks {
 // Creates the task's cgroups, if it has any.
 Result<void> confine_task(const Launch& launch);
 
-// Replaces a HOME or a TMPDIR that the job cannot use on this node, and returns notes that say so.
-std::vector<std::string> adapt_directories(Launch& launch);
-
 // Enters the working directory, and returns the path of the program that a shell would run there.
 Result<std::string> locate_command(const Launch& launch);
 

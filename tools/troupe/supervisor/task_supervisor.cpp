@@ -49,7 +49,7 @@ void TaskSupervisor::run() {
 
 void TaskSupervisor::prepare() {
   if (auto opened = output_.open_files(launch_); !opened) return fail(opened.error().message, 1);
-  for (const std::string& note : adapt_directories(launch_)) output_.note(note);
+  for (const std::string& note : directories_.prepare(launch_)) output_.note(note);
   auto check_as_owner = [this] {
     FileAccessAs as_owner(launch_.account);
     return check_script(launch_.environment);

@@ -14,6 +14,7 @@
 #include "runtime/agent/tasks/launch.h"
 #include "runtime/agent/tasks/task_files.h"
 #include "tools/troupe/supervisor/descendants.h"
+#include "tools/troupe/supervisor/job_directories.h"
 #include "tools/troupe/supervisor/task_output.h"
 #include "tools/troupe/supervisor/task_peers.h"
 #include "tools/troupe/supervisor/workdir_fetch.h"
@@ -56,6 +57,7 @@ class TaskSupervisor {
   void stop_processes(std::int64_t grace_ms);
 
   Launch launch_;
+  JobDirectories directories_;
   ProcessWatcher watcher_;
   MemoryMeter memory_;
   std::optional<JobCgroup> cgroup_;

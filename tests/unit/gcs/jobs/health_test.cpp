@@ -50,6 +50,41 @@ TEST_F(NodeFaults, AJobLeavesAFaultyGpuWithoutUsingARetry) {
   EXPECT_EQ(node_of(second), "a");
 }
 
+class MissingProgram : public NodeFaults {
+ protected:
+  // Returns a job that could not start on the node "bad", while the node "busy" is full.
+  JobId fail_on_bad_node() {
+    cluster.add_node("busy", 1);
+    blocker = cluster.submit(spec_of(1));
+    cluster.add_node("bad", 1);
+    JobSpec spec = spec_of(1);
+    spec.retries = 5;
+    JobId job = cluster.submit(spec);
+    cluster.exit("bad", job, 127);
+    cluster.advance(600'000);
+    EXPECT_EQ(node_of(job), "");
+    EXPECT_NE(cluster.reason(job).find("avoids node bad"), std::string::npos) << cluster.reason(job);
+    return job;
+  }
+
+  JobId blocker;
+};
+
+TEST_F(MissingProgram, ARetryTriesEveryNodeAndThenAny) {
+  JobId job = fail_on_bad_node();
+  cluster.exit("busy", blocker, 0);
+  ASSERT_EQ(node_of(job), "busy");
+  cluster.exit("busy", job, 127);
+  cluster.advance(600'000);
+  EXPECT_NE(node_of(job), "");
+}
+
+TEST_F(MissingProgram, ARetryReturnsWhenTheOtherNodeIsDrained) {
+  JobId job = fail_on_bad_node();
+  drain("busy", true);
+  EXPECT_EQ(node_of(job), "bad");
+}
+
 TEST_F(NodeFaults, AFaultOutlivesTheHeadAndTheAgent) {
   cluster.add_node("a", 4);
   report("a", {NodeFault::kWholeNode, "health_check", "no InfiniBand"});
