@@ -151,9 +151,13 @@ class Tokens(unittest.TestCase):
             theirs.pre_tokenizer = splitter
             theirs.decoder = decoder
             theirs.train_from_iterator([text], trainer(vocab_size=500, special_tokens=["[UNK]"], show_progress=False))
+            # Training is random, and the library sometimes breaks a Unigram tie differently after saving and loading.
+            path = self.folder / "tokenizer.json"
+            theirs.save(str(path))
+            theirs = tokenizers.Tokenizer.from_file(str(path))
             with unittest.mock.patch.dict(os.environ, PYTHONPATH=PACKAGES):
-                self.expect_equal(theirs, text)
-                streamed = probe("stream", str(self.folder / "tokenizer.json"), str(self.folder / "text"))
+                self.expect_equal(path, text)
+                streamed = probe("stream", str(path), str(self.folder / "text"))
             self.assertEqual(streamed, theirs.decode(theirs.encode(text).ids))
 
     def test_what_is_learnt_here_is_theirs_too(self) -> None:
