@@ -119,7 +119,7 @@ void receive_and_decrypt(int socket, std::span<unsigned char> target) {
 }  // namespace
 
 double tls_limit_gbps(std::size_t size, const std::string& far_namespace, const std::string& far_host) {
-  // Releasing this much memory would slow down the baseline that runs next.
+  // Later runs reuse these buffers.
   static std::vector<unsigned char> source;
   static std::vector<unsigned char> target;
   source.resize(size, 1);
