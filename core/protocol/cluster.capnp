@@ -218,6 +218,8 @@ interface Agent {
   logs @5 (job :UInt64, process :UInt64, lines :UInt32) -> (text :Text);
   flushOutput @6 (job :UInt64) -> ();
   # Answered when the head has been told all that the job's workers there have written.
+  checkProgram @7 (job :UInt64) -> (refusal :Common.Failure);
+  # Answered when the node has staged the job's program. The refusal is null unless the node cannot run it.
 }
 
 interface Session {

@@ -20,6 +20,13 @@ struct StartJob {
   NodeId node;
   JobId job;
 };
+// Asks whether a node of a gang can run the job's program. The answer is ProgramChecked.
+struct CheckProgram {
+  NodeId node;
+  JobId job;
+  GangId gang;
+  std::uint32_t epoch = 0;
+};
 struct PlaceActor {
   NodeId node;
   SpecPtr spec;
@@ -94,7 +101,7 @@ struct Reply {
 struct Action {
   Turn after;  // not before that turn's batch is durable; 0: at once
   std::variant<Persist, StartJob, PlaceActor, Destroy, EndJob, NodeGone, ShutdownNode, Warn, Notify, Reply,
-               RunTask, StopTask, DropUpload, JobNews>
+               RunTask, StopTask, DropUpload, JobNews, CheckProgram>
       what;
 };
 using Actions = std::vector<Action>;

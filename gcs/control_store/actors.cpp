@@ -259,6 +259,7 @@ void ControlStore::begin_incarnation(ActorRecord& record, Grant grant, Actions& 
   processes_.at(process).hosted.add(record);
   advance(record, Trigger::placed, out);
   start_job(record.node, record.job, out);
+  check_program(record, out);
   send_place(record, out);
 }
 
@@ -270,6 +271,7 @@ void ControlStore::start_job(NodeId node, JobId job, Actions& out) {
 }
 
 void ControlStore::send_place(const ActorRecord& record, Actions& out) {
+  if (awaits_program_check(record)) return;
   // In a gang, an actor that asks for no GPU of its own sees all of its bundle.
   const Part* part = placement_.bundles().part(record.spec->seat.gang, record.bundle);
   const GpuSlots& gpus = part != nullptr && record.gpus.empty() ? part->gpus : record.gpus;

@@ -139,6 +139,7 @@ class ControlStore {
   void on(ProcessEnded&, Actions&);
   void on(ActorDestroyed&, Actions&);
   void on(JobEndedOn&, Actions&);
+  void on(ProgramChecked&, Actions&);
   void on(Acknowledge&, Actions&);
   void on(Tick&, Actions&);
   void on(Shutdown&, Actions&);
@@ -260,6 +261,11 @@ class ControlStore {
   std::vector<NodeId> excluded_nodes(const ActorRecord& record) const;
   std::vector<NodeId> excluded_nodes(const GangRecord& record) const;
   bool can_move(const ActorRecord& record) const;
+  bool can_move(const GangRecord& gang) const;
+  void move_gang(GangRecord& gang, const Cause& why, Actions& out);
+  void check_program(const ActorRecord& member, Actions& out);
+  void ask_node_about_program(NodeId node, const GangRecord& gang, Actions& out);
+  bool awaits_program_check(const ActorRecord& record) const;
   void update_exclusions();
 
   // Processes, jobs, nodes.

@@ -195,6 +195,12 @@ struct JobEndedOn {
   JobId job;
   std::uint64_t order = 0;
 };  // EndJob was carried out
+struct ProgramChecked {
+  NodeId node;
+  GangId gang;
+  std::uint32_t epoch = 0;
+  Cause refusal;  // Null if the node can run the program, or cannot tell.
+};
 struct Acknowledge {
   RequestId request = 0;
 };  // answered when all that came before is durable
@@ -210,6 +216,6 @@ using Event =
                  JobEnd, SessionOpen, SessionClosed, Spawn, Resolve, Find, Kill, TakeOver, Lend, GangCreate,
                  GangAwait, GangRemove, SetQueues, SetInstance, Ready, ActorAlive, ActorFailed, ProcessEnded,
                  ActorDestroyed, JobEndedOn, Acknowledge, Tick, Shutdown, SubmitJob, ChangeJobs,
-                 TasksReported, ImportJobs, LegacyCommandEnded, FaultsReported>;
+                 TasksReported, ImportJobs, LegacyCommandEnded, FaultsReported, ProgramChecked>;
 
 }  // namespace troupe::gcs

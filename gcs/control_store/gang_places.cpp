@@ -154,6 +154,7 @@ void ControlStore::warn_gang(GangRecord& record, Time notice, std::string why, A
   record.phase = GangPhase::leaving;
   record.leave_by = now_ + notice;
   record.why = std::move(why);
+  record.unchecked_nodes.clear();
   placement_.close_gang(id);
   if (notice <= 0) return empty_gang(record, out);
   std::set<ProcessId> processes;

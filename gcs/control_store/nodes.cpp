@@ -173,6 +173,9 @@ void ControlStore::return_node(NodeId id, NodeRecord& node, NodeJoin& join, Acti
       }
     });
   }
+  for (const auto& [gang_id, gang] : gangs_) {
+    if (gang.unchecked_nodes.contains(id)) ask_node_about_program(id, gang, out);
+  }
 }
 
 void ControlStore::forget_awaited(Actions& out) {

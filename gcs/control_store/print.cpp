@@ -50,6 +50,9 @@ struct PrintAction {
   std::string operator()(const StartJob& a) const {
     return "start_job node=" + to_string(a.node) + " job=" + to_string(a.job);
   }
+  std::string operator()(const CheckProgram& a) const {
+    return "check_program node=" + to_string(a.node) + " job=" + to_string(a.job);
+  }
   std::string operator()(const PlaceActor& a) const {
     std::string text = "place " + of(a.spec->actor, a.incarnation) + " node=" + to_string(a.node) +
                        " process=" + to_string(a.process);

@@ -117,6 +117,9 @@ struct GangRecord {
   bool removed = false;     // and goes when its last actor has gone
   Chain<&ActorRecord::in_gang> actors;
   std::vector<Waiter> waiters;
+  // Its members start when all of its nodes have checked the program (refusals.cpp). This is not stored.
+  std::uint32_t checked_epoch = 0;
+  std::set<NodeId> unchecked_nodes;
 };
 
 struct ProcessRecord {
@@ -170,6 +173,7 @@ struct JobRecord {
   std::string reason;
   std::map<NodeId, OnNode> nodes;
   std::set<NodeId> refusing_nodes;  // They cannot run its program. The next head learns this again.
+  std::set<NodeId> capable_nodes;   // They have answered CheckProgram without a refusal.
   Chain<&ActorRecord::in_job> actors;
   std::uint32_t live = 0;   // actors that are not dead
   std::uint32_t heirs = 0;  // actors that are about to be its own

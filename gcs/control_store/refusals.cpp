@@ -2,7 +2,11 @@
 //
 // Such nodes are excluded only while another node could hold the work. Otherwise the work goes to one of
 // them and fails there with the reason, instead of waiting forever.
+//
+// A gang moves as a whole, which would cost a running member its state. So the members of a gang on several
+// nodes start only when each of those nodes has checked the program.
 #include <algorithm>
+#include <utility>
 
 #include "gcs/control_store/control_store.h"
 #include "gcs/placement/topology_plan.h"
@@ -51,10 +55,72 @@ std::vector<NodeId> ControlStore::excluded_nodes(const GangRecord& record) const
 bool ControlStore::can_move(const ActorRecord& record) const {
   const GangRecord* gang = this->gang(record.spec->seat.gang);
   if (gang == nullptr || record.spec->seat.elsewhere) return !excluded_nodes(record).empty();
-  if (gang->job != record.job) return false;
-  std::vector<NodeId> excluded = excluded_nodes(*gang);
+  return gang->job == record.job && can_move(*gang);
+}
+
+bool ControlStore::can_move(const GangRecord& gang) const {
+  std::vector<NodeId> excluded = excluded_nodes(gang);
   return std::any_of(excluded.begin(), excluded.end(),
-                     [&](NodeId id) { return jobs_.at(record.job).refusing_nodes.contains(id); });
+                     [&](NodeId id) { return jobs_.at(gang.job).refusing_nodes.contains(id); });
+}
+
+// Members that have not finished starting have no state to lose, so they move without using a restart.
+void ControlStore::move_gang(GangRecord& gang, const Cause& why, Actions& out) {
+  gang.actors.each([&](ActorRecord& member) {
+    if (member.phase == ActorPhase::starting) incarnation_over(member, why, Lease::held, true, out, false);
+  });
+  warn_gang(gang, 0, why->message, out);
+}
+
+// The first member of each placement starts the check. A program without a manifest is not shipped, and
+// after the driver has exited, a node may run another build of it.
+void ControlStore::check_program(const ActorRecord& member, Actions& out) {
+  if (member.bundle == kAnyBundle || member.spec->seat.elsewhere) return;
+  GangRecord& gang = gangs_.at(member.spec->seat.gang);
+  const JobRecord& job = jobs_.at(member.job);
+  if (gang.job != member.job || job.ended || job.info.manifest.files.empty()) return;
+  if (std::exchange(gang.checked_epoch, gang.epoch) == gang.epoch) return;
+  std::set<NodeId> nodes;
+  for (const Part& part : *placement_.bundles().parts(member.spec->seat.gang)) nodes.insert(part.node);
+  if (nodes.size() == 1) return;
+  std::erase_if(nodes, [&](NodeId node) { return job.capable_nodes.contains(node); });
+  gang.unchecked_nodes = std::move(nodes);
+  for (NodeId node : gang.unchecked_nodes) ask_node_about_program(node, gang, out);
+}
+
+// A node that is away is asked when it returns.
+void ControlStore::ask_node_about_program(NodeId node, const GangRecord& gang, Actions& out) {
+  if (nodes_.at(node).phase != NodePhase::alive) return;
+  if (const JobRecord* owner = job(gang.job); owner != nullptr && !owner->ended) {
+    nodes_.at(node).jobs.insert(gang.job);
+    start_job(node, gang.job, out);
+  }
+  out.push_back({turn_, CheckProgram{node, gang.job, gang.spec->demand.id, gang.epoch}});
+}
+
+bool ControlStore::awaits_program_check(const ActorRecord& record) const {
+  if (record.phase != ActorPhase::starting || record.bundle == kAnyBundle) return false;
+  return !gangs_.at(record.spec->seat.gang).unchecked_nodes.empty();
+}
+
+void ControlStore::on(ProgramChecked& e, Actions& out) {
+  auto found = gangs_.find(e.gang);
+  if (found == gangs_.end() || found->second.epoch != e.epoch) return;
+  GangRecord& gang = found->second;
+  if (gang.unchecked_nodes.erase(e.node) == 0) return;
+  auto job = jobs_.find(gang.job);
+  if (job != jobs_.end() && !e.refusal) job->second.capable_nodes.insert(e.node);
+  if (job != jobs_.end() && e.refusal) {
+    bool is_new = job->second.refusing_nodes.insert(e.node).second;
+    bool moves = !gang.removed && can_move(gang);
+    if (moves) move_gang(gang, e.refusal, out);
+    if (is_new) update_exclusions();
+    if (moves) return;
+  }
+  if (!gang.unchecked_nodes.empty()) return;
+  gang.actors.each([&](const ActorRecord& member) {
+    if (member.phase == ActorPhase::starting) send_place(member, out);
+  });
 }
 
 void ControlStore::on_refusal(ProcessId process, const Cause& why, Actions& out) {
@@ -69,13 +135,7 @@ void ControlStore::on_refusal(ProcessId process, const Cause& why, Actions& out)
   });
   process_over(process, why, out, true);
   for (GangId id : gangs) {
-    auto gang = gangs_.find(id);
-    if (gang == gangs_.end()) continue;
-    // Members that have not finished starting have no state to lose, so they move without using a restart.
-    gang->second.actors.each([&](ActorRecord& member) {
-      if (member.phase == ActorPhase::starting) incarnation_over(member, why, Lease::held, true, out, false);
-    });
-    warn_gang(gang->second, 0, why->message, out);
+    if (auto gang = gangs_.find(id); gang != gangs_.end()) move_gang(gang->second, why, out);
   }
   if (is_new) update_exclusions();
 }

@@ -121,6 +121,8 @@ void HeadState::carry_out(Action action) {
     const JobRecord* job = core_.job(start->job);
     NodeOutbox* peer = peers_.command(start->node);
     if (peer != nullptr && job != nullptr) peer->start_job(job->info);
+  } else if (auto* check = std::get_if<CheckProgram>(&action.what)) {
+    if (NodeOutbox* peer = peers_.command(check->node)) peer->check_program(*check);
   } else if (auto* destroy = std::get_if<Destroy>(&action.what)) {
     if (NodeOutbox* peer = peers_.command(destroy->node)) peer->destroy(*destroy);
   } else if (auto* end = std::get_if<EndJob>(&action.what)) {

@@ -41,6 +41,22 @@ void NodeOutbox::start_job(const JobInfo& info) {
   tasks_.add(request.send().ignoreResult());
 }
 
+// The agent limits the time for staging. An agent of an earlier release does not know the method, and
+// reports a refusal only when it gets an actor.
+void NodeOutbox::check_program(const CheckProgram& check) {
+  auto request = agent_.checkProgramRequest();
+  request.setJob(check.job.value);
+  auto answered = [this, check](Cause refusal) {
+    head_.apply_later(ProgramChecked{id_, check.gang, check.epoch, std::move(refusal)});
+  };
+  tasks_.add(request.send().then(
+      [answered](capnp::Response<wire::Agent::CheckProgramResults>&& response) {
+        answered(response.hasRefusal() ? std::make_shared<Error>(read_failure(response.getRefusal()))
+                                       : nullptr);
+      },
+      [answered](kj::Exception&&) { answered(nullptr); }));
+}
+
 void NodeOutbox::place(PlaceActor place) {
   if (auto ending = endings_.find(place.job); ending != endings_.end()) {
     give_up_later(place);

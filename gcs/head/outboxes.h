@@ -28,6 +28,7 @@ class NodeOutbox {
   NodeOutbox(HeadState& head, NodeId id, wire::Agent::Client agent);
 
   void start_job(const JobInfo& info);
+  void check_program(const CheckProgram& check);  // Its answer comes as ProgramChecked.
   void place(PlaceActor place);
   void destroy(Destroy destroy);
   void end_job(JobId job, std::uint64_t order);

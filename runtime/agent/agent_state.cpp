@@ -265,6 +265,12 @@ kj::Promise<void> AgentState::destroy(const std::vector<WorkerProcess::Placed>& 
   return kj::joinPromises(done.releaseAsArray());
 }
 
+kj::Promise<std::optional<Error>> AgentState::check_program(std::uint64_t id) {
+  auto at = jobs_.find(id);
+  if (at == jobs_.end()) return std::optional<Error>();
+  return at->second->check_program(name_);
+}
+
 kj::Promise<void> AgentState::end_job(std::uint64_t id) {
   auto at = jobs_.find(id);
   if (at == jobs_.end()) return kj::READY_NOW;

@@ -55,6 +55,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   kj::Promise<void> finish_endings();
 
   void start_job(JobDescription job);
+  kj::Promise<std::optional<Error>> check_program(std::uint64_t job);  // See Job::check_program().
   // These three are in agent_users.cpp.
   void set_owner(JobDescription& job, wire::Owner::Reader owner) const;
   bool runs_job_with(const std::string& claim) const;

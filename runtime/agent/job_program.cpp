@@ -72,6 +72,7 @@ void Job::prepare_program() {
   launching_ = Launching::staging;
   StageRequest request{description_.manifest, environment(), working_directory()};
   request.accepts_any_build =
+      checks_.empty() &&
       std::all_of(waiting_.begin(), waiting_.end(), [](const auto& worker) { return worker->shared; });
   request.job_started_unix_ms = description_.started_unix_ms;
   request.driver_exited = description_.driver_exited;
@@ -106,17 +107,35 @@ kj::Duration Job::time_since_staging() const {
   return launching_ == Launching::staging ? 0 * kj::SECONDS : loop_.timer().now() - staged_at_;
 }
 
-// The head moves the actors of these workers to other nodes.
+kj::Promise<std::optional<Error>> Job::check_program(const std::string& node_name) {
+  if (ended_ || launching_ == Launching::coming || launching_ == Launching::ready)
+    return std::optional<Error>();
+  auto check = kj::newPromiseAndFulfiller<std::optional<Error>>();
+  checks_.push_back({node_name, kj::mv(check.fulfiller)});
+  pump();
+  return kj::mv(check.promise);
+}
+
+void Job::pass_checks() {
+  for (ProgramCheck& check : std::exchange(checks_, {})) check.answer->fulfill(std::nullopt);
+}
+
+// The head moves the actors of these workers, and the gangs of these checks, to other nodes.
 void Job::refuse_waiting(const Error& why) {
+  for (ProgramCheck& check : std::exchange(checks_, {}))
+    check.answer->fulfill(report_refusal(check.node_name, why));
   for (auto& worker : std::exchange(waiting_, {})) {
-    Error refusal = why;
-    refusal.message = fmt::format("node {} cannot run {}: {}", hooks_.parameters(*worker).node_name,
-                                  description_.name, why.message);
-    if (std::exchange(last_refusal_, refusal.message) != refusal.message)
-      hooks_.output(*this, refusal.message, true);
     worker->is_refused = true;
-    worker->could_not_start(std::move(refusal));
+    worker->could_not_start(report_refusal(hooks_.parameters(*worker).node_name, why));
   }
+}
+
+Error Job::report_refusal(const std::string& node_name, const Error& why) {
+  Error refusal = why;
+  refusal.message = fmt::format("node {} cannot run {}: {}", node_name, description_.name, why.message);
+  if (std::exchange(last_refusal_, refusal.message) != refusal.message)
+    hooks_.output(*this, refusal.message, true);
+  return refusal;
 }
 
 // Only a worker of release f7f83ad exits with status 2 right after the fork: it cannot read its parameters.

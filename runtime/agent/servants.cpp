@@ -61,6 +61,15 @@ kj::Promise<void> AgentServant::startJob(StartJobContext context) {
   });
 }
 
+kj::Promise<void> AgentServant::checkProgram(CheckProgramContext context) {
+  return locked(state_)->in_order(head_, [this, context]() mutable {
+    auto checked = locked(state_)->check_program(context.getParams().getJob());
+    return checked.then([context](std::optional<Error> refusal) mutable {
+      if (refusal) write_failure(context.getResults().initRefusal(), *refusal);
+    });
+  });
+}
+
 kj::Promise<void> AgentServant::place(PlaceContext context) {
   return locked(state_)->in_order(head_, [this, context]() mutable {
     locked(state_)->place(context.getParams().getPlacements());

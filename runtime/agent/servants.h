@@ -21,6 +21,7 @@ class AgentServant final : public wire::TaskAgent::Server {
   AgentServant(std::weak_ptr<AgentState> state, std::uint64_t head, Shutdown shutdown)
       : state_(std::move(state)), head_(head), shutdown_(std::move(shutdown)) {}
   kj::Promise<void> startJob(StartJobContext context) override;
+  kj::Promise<void> checkProgram(CheckProgramContext context) override;
   kj::Promise<void> place(PlaceContext context) override;
   kj::Promise<void> destroy(DestroyContext context) override;
   kj::Promise<void> endJob(EndJobContext context) override;

@@ -83,13 +83,12 @@ void anywhere() {
 
 void in_a_gang() {
   troupe::Gang gang(2, troupe::Bundle().cpus(1), troupe::GangOptions().strict_spread());
-  // A member that is alive before another node refuses the program is restarted when the gang moves.
-  std::vector members = {troupe::spawn<Reporter>(gang.bundle(0).max_restarts(1)),
-                         troupe::spawn<Reporter>(gang.bundle(1).max_restarts(1))};
-  // The first round of calls waits for the gang to move. The second round reconnects to restarted members.
-  for (int round = 0; round < 2; ++round) {
-    for (const auto& member : members)
-      member.with(troupe::CallOptions().retries(2)).call<&Reporter::report>().get();
+  // The members have no restarts, so neither may start before the gang has left a node that refuses the
+  // program. Each is called before the next is spawned.
+  std::vector<troupe::Handle<Reporter>> members;
+  for (int bundle = 0; bundle < 2; ++bundle) {
+    members.push_back(troupe::spawn<Reporter>(gang.bundle(bundle)));
+    members.back().call<&Reporter::report>().get();
   }
   print_reports(members);
 }

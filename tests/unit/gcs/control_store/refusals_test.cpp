@@ -93,5 +93,72 @@ TEST_F(Refusals, AnActorLeavesTheReservationOfItsSubmittedJob) {
   EXPECT_EQ(node_of("1.2"), "good");
 }
 
+// A gang on the nodes 1 (bad) and 2 (good), of a job whose program is shipped.
+class ProgramCheck : public testing::Test {
+ protected:
+  void SetUp() override {
+    script::run(core_, "> join bad cpu=4\n> join good cpu=4");
+    JobOpen open{1, {}};
+    open.info.manifest.files.emplace_back();
+    apply(open);
+    transcript_ = script::run(
+        core_, "> gang 1 1.1 bundles=2 cpu=3\n> spawn 1: 1.2 gang=1.1 bundle=0; 1.3 gang=1.1 bundle=1");
+  }
+
+  // Returns the number of actors that are sent to their nodes.
+  std::ptrdiff_t apply(Event event) {
+    Actions actions;
+    core_.apply(std::move(event), 0, actions);
+    EXPECT_EQ(core_.check(), "");
+    return std::count_if(actions.begin(), actions.end(), [](const Action& action) {
+      return std::holds_alternative<PlaceActor>(action.what);
+    });
+  }
+  std::ptrdiff_t answer(std::uint64_t node, std::uint32_t epoch, bool refuses = false) {
+    Cause refusal = refuses ? std::make_shared<Error>(ErrorKind::invalid_argument, "wrong machine") : nullptr;
+    return apply(ProgramChecked{{node}, {parse_actor_id("1.1").value}, epoch, refusal});
+  }
+
+  ControlStore core_;
+  std::string transcript_;
+};
+
+TEST_F(ProgramCheck, MembersStartWhenEveryNodeHasAnswered) {
+  EXPECT_THAT(transcript_, HasSubstr("check_program node=1"));
+  EXPECT_THAT(transcript_, HasSubstr("check_program node=2"));
+  EXPECT_THAT(transcript_, Not(HasSubstr("place 1.")));
+  EXPECT_EQ(answer(2, 1), 0);
+  EXPECT_EQ(answer(2, 1), 0);
+  EXPECT_EQ(answer(1, 1), 2);
+}
+
+TEST_F(ProgramCheck, ARefusalMovesTheGangBeforeAnyMemberHasStarted) {
+  script::run(core_, "> join other cpu=4");
+  EXPECT_EQ(answer(2, 1), 0);
+  EXPECT_EQ(answer(1, 1, true), 0);
+  std::string transcript;
+  for (const char* id : {"1.2", "1.3"}) {
+    transcript += script::run(
+        core_, "> destroyed " + to_string(core_.actor(parse_actor_id(id))->node) + " " + id + "#1");
+  }
+  EXPECT_THAT(transcript, HasSubstr("check_program node=3"));
+  EXPECT_THAT(transcript, Not(HasSubstr("check_program node=2")));
+  EXPECT_EQ(answer(3, 1), 0);  // It is about the previous placement.
+  EXPECT_EQ(answer(3, 2), 2);
+  EXPECT_EQ(core_.actor(parse_actor_id("1.2"))->restarts, 0U);
+}
+
+TEST_F(ProgramCheck, AGangThatCannotMoveStartsAndFailsOnTheRefusingNode) {
+  EXPECT_EQ(answer(1, 1, true), 0);
+  EXPECT_EQ(answer(2, 1), 2);
+}
+
+TEST_F(ProgramCheck, TheLossOfANodeEndsTheWait) {
+  script::run(core_, "> lost 1");
+  EXPECT_EQ(core_.actor(parse_actor_id("1.2"))->phase, ActorPhase::dead);
+  EXPECT_EQ(core_.actor(parse_actor_id("1.3"))->phase, ActorPhase::dead);
+  EXPECT_EQ(answer(2, 1), 0);
+}
+
 }  // namespace
 }  // namespace troupe::gcs
