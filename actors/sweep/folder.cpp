@@ -1,16 +1,27 @@
 #include "actors/sweep/folder.h"
 
+#include <fcntl.h>
 #include <fmt/core.h>
+#include <sys/file.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
+#include <thread>
 
 #include "actors/sweep/state/record.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {
+namespace {
+
+constexpr std::chrono::seconds kObserverTimeout{10};
+
+}  // namespace
 
 std::string folder_of(const std::string& folder, std::uint32_t trial) {
   char number[16];
@@ -69,24 +80,30 @@ std::string plan_record(const std::string& folder) {
 }
 
 RecordFile lock_sweep(const std::string& folder) {
-  try {
-    return {folder + "/driver", "troupe sweep driver 1", {}};
-  } catch (const AlreadyExists&) {
-    throw_failure(Error(ErrorKind::already_exists,
-                        fmt::format("another program is running this sweep; check it with `troupe sweep "
-                                    "status {0}`, or stop it with `troupe sweep stop {0}`",
-                                    folder)));
+  auto deadline = std::chrono::steady_clock::now() + kObserverTimeout;
+  for (;; std::this_thread::sleep_for(std::chrono::milliseconds(1))) {
+    try {
+      return {folder + "/driver", "troupe sweep driver 1", {}};
+    } catch (const AlreadyExists&) {
+      // The holder may be is_driven() in another program, which releases the lock at once.
+      if (!is_driven(folder) && std::chrono::steady_clock::now() < deadline) continue;
+      throw_failure(Error(ErrorKind::already_exists,
+                          fmt::format("another program is running this sweep; check it with `troupe sweep "
+                                      "status {0}`, or stop it with `troupe sweep stop {0}`",
+                                      folder)));
+    }
   }
 }
 
+// The lock is shared, so that observers do not take each other for a driver.
 bool is_driven(const std::string& folder) {
-  if (!std::filesystem::exists(folder + "/driver")) return false;
-  try {
-    (void)lock_sweep(folder);
-    return false;
-  } catch (const AlreadyExists&) {
-    return true;
-  }
+  std::string path = folder + "/driver";
+  int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  int error = file >= 0 && ::flock(file, LOCK_SH | LOCK_NB) == 0 ? 0 : errno;
+  if (file >= 0) ::close(file);
+  if (error != 0 && error != ENOENT && error != EWOULDBLOCK)
+    throw_failure(system_error(error, "cannot check the lock " + path));
+  return error == EWOULDBLOCK;
 }
 
 bool ask_to_stop(const std::string& folder) {
