@@ -100,8 +100,8 @@ class Life(unittest.TestCase):
             return support.ask(address + "/infer", {"inputs": [one]})[0]
 
         self.assertEqual([say(what) for what in ("x", "die", "x", "refuse", "x")], [200, 500, 200, 400, 200])
-        # On a busy machine, any request can exceed this timeout, so only the request that hangs has a fixed result.
-        support.deploy(support.python_plan("sleeper", "timeout: 2s", "replicas: 2"))
+        # On a busy machine, any request can exceed this timeout, also a replayed one. Only the request that hangs has a fixed result.
+        support.deploy(support.python_plan("sleeper", "timeout: 2s", "replicas: 2", "replay: none"))
         self.assertEqual(say("hang"), 504)
         self.assertTrue(support.eventually(lambda: say("x") == 200))
 
