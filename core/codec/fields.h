@@ -58,6 +58,16 @@ constexpr std::size_t count() {
     return 1 + count<T, Total, At + initialisers_at<T, Total, At>()>();
 }
 
+// count() needs a number of probes that is quadratic in the fields. Initialization with parentheses allows no
+// brace elision, so it succeeds only if T has no C array, and then one probe is enough.
+template <class T, std::size_t... I>
+constexpr std::size_t count_fields(std::index_sequence<I...>) {
+  if constexpr (sizeof...(I) > 1 && std::is_constructible_v<T, Repeat<Any<T>, I>...>)
+    return sizeof...(I);
+  else
+    return count<T, sizeof...(I)>();
+}
+
 template <std::size_t Fields, class T, class F>
 constexpr void each(T& value, F&& f) {
   auto all = [&f](auto&... field) { (f(field), ...); };
@@ -112,7 +122,7 @@ constexpr void for_each_field(T& value, F&& f) {
   static_assert(kTotal <= 512,
                 "a struct with a C array can have at most 512 elements: use std::array, or define `template "
                 "<class A> void serialize(A& archive)`");
-  constexpr std::size_t kFields = fields_internal::count<Plain, kTotal>();
+  constexpr std::size_t kFields = fields_internal::count_fields<Plain>(std::make_index_sequence<kTotal>());
   if constexpr (kFields == kTotal)
     fields_internal::each_by_pfr(value, std::forward<F>(f), std::make_index_sequence<kFields>());
   else
