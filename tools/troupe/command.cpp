@@ -10,7 +10,7 @@ ProgramArguments& program_arguments() {
   return all;
 }
 
-std::string similar_option(const CLI::App& app, const std::string& wrong) {
+std::string similar_option(const App& app, const std::string& wrong) {
   return settings::suggestion(wrong, documented_options(app));
 }
 

@@ -2,13 +2,13 @@
 // main.cpp.
 #pragma once
 
-#include <CLI/CLI.hpp>
-
 #include <functional>
 #include <span>
+#include <stdexcept>
 #include <string>
 
 #include "core/base/error.h"
+#include "tools/troupe/cli/app.h"
 
 namespace troupe::tools {
 
@@ -20,7 +20,7 @@ using Run = std::function<int()>;
 struct Command {
   const char* name;
   const char* help;
-  Run (*add)(CLI::App& app);  // adds its options to `app`, the subcommand
+  Run (*add)(App& app);  // adds its options to `app`, the subcommand
 };
 
 // One clear line, exit status 1.
@@ -42,39 +42,39 @@ struct ProgramArguments {
 ProgramArguments& program_arguments();
 
 // "; did you mean --cpus?", or nothing where no option of `app` is like it.
-std::string similar_option(const CLI::App& app, const std::string& wrong);
+std::string similar_option(const App& app, const std::string& wrong);
 
-Run add_head(CLI::App& app);
-Run add_dashboard(CLI::App& app);
-Run add_node(CLI::App& app);
-Run add_run(CLI::App& app);
-Run add_local(CLI::App& app);
-Run add_status(CLI::App& app);
-Run add_list(CLI::App& app);
-Run add_memory(CLI::App& app);
-Run add_logs(CLI::App& app);
-Run add_kill(CLI::App& app);
-Run add_down(CLI::App& app);
-Run add_completion(CLI::App& app);
-Run add_version(CLI::App& app);
-Run add_bench(CLI::App& app);
-Run add_sweep(CLI::App& app);
-Run add_data(CLI::App& app);
-Run add_train(CLI::App& app);
-Run add_plan(CLI::App& app);
-Run add_workflow(CLI::App& app);
-Run add_checkpoint(CLI::App& app);
-Run add_model(CLI::App& app);
-Run add_serve(CLI::App& app);
-Run add_job(CLI::App& app);
-Run add_queue(CLI::App& app);
-Run add_user(CLI::App& app);
-Run add_audit(CLI::App& app);
-Run add_drain(CLI::App& app);
-Run add_doctor(CLI::App& app);
-Run add_simulate(CLI::App& app);
+Run add_head(App& app);
+Run add_dashboard(App& app);
+Run add_node(App& app);
+Run add_run(App& app);
+Run add_local(App& app);
+Run add_status(App& app);
+Run add_list(App& app);
+Run add_memory(App& app);
+Run add_logs(App& app);
+Run add_kill(App& app);
+Run add_down(App& app);
+Run add_completion(App& app);
+Run add_version(App& app);
+Run add_bench(App& app);
+Run add_sweep(App& app);
+Run add_data(App& app);
+Run add_train(App& app);
+Run add_plan(App& app);
+Run add_workflow(App& app);
+Run add_checkpoint(App& app);
+Run add_model(App& app);
+Run add_serve(App& app);
+Run add_job(App& app);
+Run add_queue(App& app);
+Run add_user(App& app);
+Run add_audit(App& app);
+Run add_drain(App& app);
+Run add_doctor(App& app);
+Run add_simulate(App& app);
 
 // A command that has commands of its own, which throw Failure too.
-Run add_family(CLI::App& app, std::span<const Command> commands);
+Run add_family(App& app, std::span<const Command> commands);
 
 }  // namespace troupe::tools

@@ -28,7 +28,7 @@ std::string script_of_case(const std::string& name) {
 
 }  // namespace
 
-Run add_bench(CLI::App& app) {
+Run add_bench(App& app) {
   struct Options {
     std::vector<std::string> cases;
     bool json = false, list = false;

@@ -149,20 +149,20 @@ int export_checkpoint(const CheckpointOptions& options) {
   return kOk;
 }
 
-std::shared_ptr<CheckpointOptions> add_directory_argument(CLI::App& app) {
+std::shared_ptr<CheckpointOptions> add_directory_argument(App& app) {
   auto options = std::make_shared<CheckpointOptions>();
   app.add_option("DIR", options->directory, "checkpoint directory, or s3://BUCKET/PREFIX")->required();
   return options;
 }
 
-Run add_checkpoint_list(CLI::App& app) {
+Run add_checkpoint_list(App& app) {
   auto options = add_directory_argument(app);
   app.add_flag("--json", options->json, "print one JSON object per checkpoint");
   set_help(app, {.examples = {"troupe checkpoint list runs/baseline"}});
   return [options] { return list_checkpoints(*options); };
 }
 
-Run add_checkpoint_export(CLI::App& app) {
+Run add_checkpoint_export(App& app) {
   auto options = add_directory_argument(app);
   app.add_option("FILE", options->output, "safetensors file to write")->required();
   add_integer(app, options->step, {"--step", "N", "step of the checkpoint", "the latest"}, 0);
@@ -178,7 +178,7 @@ Run add_checkpoint_export(CLI::App& app) {
 
 }  // namespace
 
-Run add_checkpoint(CLI::App& app) {
+Run add_checkpoint(App& app) {
   constexpr Command kCommands[] = {
       {"list", "list the checkpoints of a training", add_checkpoint_list},
       {"export", "write the model of a checkpoint to a safetensors file", add_checkpoint_export},

@@ -8,7 +8,7 @@
 namespace troupe::tools {
 namespace {
 
-std::string words_of(const CLI::App& app) {
+std::string words_of(const App& app) {
   std::string words;
   for (const auto* sub : subcommands_of(app)) words += " " + sub->get_name();
   for (const auto& name : documented_options(app)) words += " " + name;
@@ -18,7 +18,7 @@ std::string words_of(const CLI::App& app) {
   return words.empty() ? words : words.substr(1);
 }
 
-void print_bash(const CLI::App& root) {
+void print_bash(const App& root) {
   std::string commands, cases, nested_cases;
   for (const auto* sub : subcommands_of(root)) {
     commands += (commands.empty() ? "" : " ") + sub->get_name();
@@ -45,7 +45,7 @@ void print_bash(const CLI::App& root) {
 
 }  // namespace
 
-Run add_completion(CLI::App& app) {
+Run add_completion(App& app) {
   auto shell = std::make_shared<std::string>();
   limit_to(app.add_option("SHELL", *shell, "shell to generate the script for"), {"bash"})->required();
   set_help(app, {.examples = {"troupe completion bash > ~/.troupe-completion.bash"}});

@@ -10,10 +10,10 @@
 
 namespace troupe::tools {
 
-Run add_family(CLI::App& app, std::span<const Command> commands) {
-  auto runs = std::make_shared<std::vector<std::pair<CLI::App*, Run>>>();
+Run add_family(App& app, std::span<const Command> commands) {
+  auto runs = std::make_shared<std::vector<std::pair<App*, Run>>>();
   for (const Command& command : commands) {
-    auto* sub = app.add_subcommand(command.name, command.help);
+    auto* sub = &app.add_subcommand(command.name, command.help);
     runs->emplace_back(sub, command.add(*sub));
   }
   return [runs, &app] {

@@ -1,6 +1,7 @@
 #include "tools/troupe/cli/help.h"
 
 #include <fmt/core.h>
+#include <CLI/CLI.hpp>
 
 #include <algorithm>
 #include <sstream>
@@ -77,30 +78,30 @@ std::string description_of(const CLI::Option& option) {
   return fmt::format("{} (default: {})", option.get_description(), option.get_default_str());
 }
 
-std::string usage_line(const CLI::App& app, const CommandHelp& help) {
+std::string usage_line(const App& app, const CommandHelp& help) {
   std::string out = fmt::format("Usage: {} [OPTIONS]", command_path(app));
   if (!help.arguments.empty()) return out + " " + help.arguments;
   if (!subcommands_of(app).empty()) return out + " SUBCOMMAND";
-  for (const CLI::Option* option : app.get_options()) {
+  for (const CLI::Option* option : app.native().get_options()) {
     if (!option->get_positional()) continue;
     out += option->get_required() ? " " + synopsis(*option) : " [" + synopsis(*option) + "]";
   }
   return out;
 }
 
-std::string format_help(const CLI::App& app, const CommandHelp& help) {
+std::string format_help(const App& app, const CommandHelp& help) {
   std::string positionals;
   std::string options;
-  for (const CLI::Option* option : app.get_options()) {
+  for (const CLI::Option* option : app.native().get_options()) {
     if (is_internal(*option)) continue;
     std::string& list = option->get_positional() ? positionals : options;
     list += format_entry(synopsis(*option), description_of(*option));
   }
   std::string subcommands;
-  for (const CLI::App* sub : subcommands_of(app))
-    subcommands += format_entry(sub->get_name(), sub->get_description());
+  for (const App* sub : subcommands_of(app))
+    subcommands += format_entry(sub->get_name(), sub->native().get_description());
 
-  std::string out = wrap_words(app.get_description(), 0) + "\n" + usage_line(app, help) + "\n";
+  std::string out = wrap_words(app.native().get_description(), 0) + "\n" + usage_line(app, help) + "\n";
   if (!subcommands.empty()) out += "\nSubcommands:\n" + subcommands;
   if (!positionals.empty()) out += "\nPositionals:\n" + positionals;
   out += "\nOptions:\n" + options;
@@ -113,24 +114,28 @@ std::string format_help(const CLI::App& app, const CommandHelp& help) {
 
 }  // namespace
 
-void set_help(CLI::App& app, CommandHelp help) {
-  app.formatter_fn([help = std::move(help)](const CLI::App* command, const std::string&, CLI::AppFormatMode) {
-    return format_help(*command, help);
-  });
+void set_help(App& app, CommandHelp help) {
+  app.native().formatter_fn(
+      [&app, help = std::move(help)](const CLI::App*, const std::string&, CLI::AppFormatMode) {
+        return format_help(app, help);
+      });
 }
 
-std::string command_path(const CLI::App& app) {
-  const CLI::App* parent = app.get_parent();
+std::string command_path(const App& app) {
+  const App* parent = app.get_parent();
   return parent == nullptr ? app.get_name() : command_path(*parent) + " " + app.get_name();
 }
 
-std::vector<const CLI::App*> subcommands_of(const CLI::App& app) {
-  return app.get_subcommands([](const CLI::App* sub) { return !sub->get_group().empty(); });
+std::vector<const App*> subcommands_of(const App& app) {
+  std::vector<const App*> visible;
+  for (const auto& sub : app.subcommands())
+    if (!sub->native().get_group().empty()) visible.push_back(sub.get());
+  return visible;
 }
 
-std::vector<std::string> documented_options(const CLI::App& app) {
+std::vector<std::string> documented_options(const App& app) {
   std::vector<std::string> names;
-  for (const CLI::Option* option : app.get_options()) {
+  for (const CLI::Option* option : app.native().get_options()) {
     if (is_internal(*option)) continue;
     for (std::string& name : long_names(*option)) names.push_back(std::move(name));
   }

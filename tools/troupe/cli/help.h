@@ -4,10 +4,10 @@
 // column in which descriptions start. Thread: main.
 #pragma once
 
-#include <CLI/CLI.hpp>
-
 #include <string>
 #include <vector>
+
+#include "tools/troupe/cli/app.h"
 
 namespace troupe::tools {
 
@@ -20,13 +20,13 @@ struct CommandHelp {
   std::vector<std::string> examples;
 };
 // Every command calls this once. For options, the help shows option_text() and default_str().
-void set_help(CLI::App& app, CommandHelp help);
+void set_help(App& app, CommandHelp help);
 
 // Returns, for example, "troupe job submit".
-std::string command_path(const CLI::App& app);
+std::string command_path(const App& app);
 // Returns all subcommands except aliases, whether or not they are on the command line.
-std::vector<const CLI::App*> subcommands_of(const CLI::App& app);
+std::vector<const App*> subcommands_of(const App& app);
 // Returns the long options with their dashes, except for internal options and old names.
-std::vector<std::string> documented_options(const CLI::App& app);
+std::vector<std::string> documented_options(const App& app);
 
 }  // namespace troupe::tools

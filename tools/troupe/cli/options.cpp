@@ -1,6 +1,7 @@
 #include "tools/troupe/cli/options.h"
 
 #include <fmt/core.h>
+#include <CLI/CLI.hpp>
 
 #include <algorithm>
 #include <cmath>
@@ -24,7 +25,7 @@ std::string exact_duration(milliseconds duration) {
 
 Result<milliseconds> parse_duration_option(const std::string& input, const DurationRule& rule) {
   double count = 0;
-  bool is_plain = rule.plain_number_unit && CLI::detail::lexical_cast(input, count);
+  bool is_plain = rule.plain_number_unit && parse_option_value(input, count);
   if (is_plain) {
     count *= static_cast<double>(rule.plain_number_unit->count());
   } else {
@@ -43,38 +44,36 @@ Result<milliseconds> parse_duration_option(const std::string& input, const Durat
 
 }  // namespace
 
-CLI::Validator integer_in(std::int64_t min, std::int64_t max, bool may_be_empty) {
-  auto check = [=](const std::string& input) -> std::string {
+ValueCheck integer_in(std::int64_t min, std::int64_t max, bool may_be_empty) {
+  return [=](const std::string& input) -> std::string {
     std::int64_t value = 0;
-    if (input.empty() ? may_be_empty
-                      : CLI::detail::lexical_cast(input, value) && value >= min && value <= max)
+    if (input.empty() ? may_be_empty : parse_option_value(input, value) && value >= min && value <= max)
       return {};
     if (max == std::numeric_limits<std::int64_t>::max())
       return fmt::format("expected an integer >= {}, got \"{}\"", min, input);
     return fmt::format("expected an integer from {} to {}, got \"{}\"", min, max, input);
   };
-  return {check, ""};
 }
 
-CLI::Option* add_amount(CLI::App& app, double& to, const OptionSpec& spec, double max) {
+Option* add_amount(App& app, double& to, const OptionSpec& spec, double max) {
   return add_value(app, to, spec)->check([max](const std::string& input) -> std::string {
     double value = 0;
-    if (input.empty() || (CLI::detail::lexical_cast(input, value) && value >= 0 && value <= max)) return {};
+    if (input.empty() || (parse_option_value(input, value) && value >= 0 && value <= max)) return {};
     if (max == std::numeric_limits<double>::max())
       return fmt::format("expected a finite number >= 0, got \"{}\"", input);
     return fmt::format("expected a number from 0 to {:.0f}, got \"{}\"", max, input);
   });
 }
 
-CLI::Option* add_repeated(CLI::App& app, std::vector<std::string>& to, const OptionSpec& spec) {
+Option* add_repeated(App& app, std::vector<std::string>& to, const OptionSpec& spec) {
   return add_value(app, to, spec)
       ->description(fmt::format("{}; may be repeated", spec.help))
       ->default_str(spec.default_text != nullptr ? spec.default_text : "none")
       ->allow_extra_args(false);
 }
 
-CLI::Option* add_duration(CLI::App& app, std::optional<milliseconds>& to, const OptionSpec& spec,
-                          const DurationRule& rule) {
+Option* add_duration(App& app, std::optional<milliseconds>& to, const OptionSpec& spec,
+                     const DurationRule& rule) {
   auto check = [rule](const std::string& input) -> std::string {
     if (input.empty()) return {};
     Result<milliseconds> duration = parse_duration_option(input, rule);
@@ -83,13 +82,13 @@ CLI::Option* add_duration(CLI::App& app, std::optional<milliseconds>& to, const 
   auto store = [&to, rule](const std::string& input) {
     if (!input.empty()) to = *parse_duration_option(input, rule);
   };
-  return app.add_option_function<std::string>(spec.names, store, spec.help)
+  return app.add_option_function(spec.names, store, spec.help)
       ->check(check)
       ->option_text(spec.metavar)
       ->default_str(spec.default_text);
 }
 
-CLI::Option* limit_to(CLI::Option* option, const std::vector<std::string>& choices) {
+Option* limit_to(Option* option, const std::vector<std::string>& choices) {
   option->description(fmt::format("{}: {}", option->get_description(), list_choices(choices)));
   return option->check([choices](const std::string& input) -> std::string {
     if (std::ranges::find(choices, input) != choices.end()) return {};
@@ -106,7 +105,7 @@ std::int64_t parse_size_option(const char* option, const std::string& value) {
 
 std::string describe_missing_time_unit(const std::string& field, const std::string& duration) {
   double number = 0;
-  if (!CLI::detail::lexical_cast(CLI::detail::trim_copy(duration), number) || number == 0) return "";
+  if (!parse_option_value(CLI::detail::trim_copy(duration), number) || number == 0) return "";
   return fmt::format("{0}: expected a duration with a unit, such as {1}s or {1}min, got \"{1}\"", field,
                      duration);
 }

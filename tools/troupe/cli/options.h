@@ -5,8 +5,6 @@
 // plain numbers and as absent for durations and std::optional. Thread: main.
 #pragma once
 
-#include <CLI/CLI.hpp>
-
 #include <chrono>
 #include <cstdint>
 #include <limits>
@@ -14,6 +12,8 @@
 #include <string>
 #include <type_traits>
 #include <vector>
+
+#include "tools/troupe/cli/app.h"
 
 namespace troupe::tools {
 
@@ -33,12 +33,12 @@ struct DurationRule {
 };
 
 // Returns a validator for add_integer.
-CLI::Validator integer_in(std::int64_t min, std::int64_t max, bool may_be_empty);
+ValueCheck integer_in(std::int64_t min, std::int64_t max, bool may_be_empty);
 
-// T is a type that CLI11 can assign to. Use the functions below for numbers.
+// T is a type that App::add_option() accepts. Use the functions below for numbers.
 template <class T>
-CLI::Option* add_value(CLI::App& app, T& to, const OptionSpec& spec) {
-  CLI::Option* option = app.add_option(spec.names, to, spec.help)->option_text(spec.metavar);
+Option* add_value(App& app, T& to, const OptionSpec& spec) {
+  Option* option = app.add_option(spec.names, to, spec.help)->option_text(spec.metavar);
   if (spec.default_text != nullptr) return option->default_str(spec.default_text);
   if constexpr (std::is_arithmetic_v<T> || std::is_same_v<T, std::string>) option->capture_default_str();
   return option;
@@ -46,21 +46,21 @@ CLI::Option* add_value(CLI::App& app, T& to, const OptionSpec& spec) {
 
 // T is an integer type, or an optional of one. It must hold every value from min to max.
 template <class T>
-CLI::Option* add_integer(CLI::App& app, T& to, const OptionSpec& spec, std::int64_t min,
-                         std::int64_t max = std::numeric_limits<std::int64_t>::max()) {
+Option* add_integer(App& app, T& to, const OptionSpec& spec, std::int64_t min,
+                    std::int64_t max = std::numeric_limits<std::int64_t>::max()) {
   return add_value(app, to, spec)->check(integer_in(min, max, !std::is_integral_v<T> || min <= 0));
 }
 
 // Accepts a finite number from 0 to max.
-CLI::Option* add_amount(CLI::App& app, double& to, const OptionSpec& spec,
-                        double max = std::numeric_limits<double>::max());
+Option* add_amount(App& app, double& to, const OptionSpec& spec,
+                   double max = std::numeric_limits<double>::max());
 // Takes one value each time that the option occurs.
-CLI::Option* add_repeated(CLI::App& app, std::vector<std::string>& to, const OptionSpec& spec);
+Option* add_repeated(App& app, std::vector<std::string>& to, const OptionSpec& spec);
 // The spec must have a default_text.
-CLI::Option* add_duration(CLI::App& app, std::optional<std::chrono::milliseconds>& to, const OptionSpec& spec,
-                          const DurationRule& rule = {});
+Option* add_duration(App& app, std::optional<std::chrono::milliseconds>& to, const OptionSpec& spec,
+                     const DurationRule& rule = {});
 // Appends the choices to the option's help and restricts its values to them.
-CLI::Option* limit_to(CLI::Option* option, const std::vector<std::string>& choices);
+Option* limit_to(Option* option, const std::vector<std::string>& choices);
 
 // Returns bytes. Throws UsageError, which names the option.
 std::int64_t parse_size_option(const char* option, const std::string& value);

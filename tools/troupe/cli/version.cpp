@@ -7,7 +7,7 @@
 
 namespace troupe::tools {
 
-Run add_version(CLI::App& app) {
+Run add_version(App& app) {
   set_help(app, {.examples = {"troupe version"}});
   return [] {
     std::printf("troupe %s\n", troupe::version());

@@ -45,7 +45,7 @@ bool HeadClient::wait_for_end(kj::Duration patience) {
       .wait(loop_.scope());
 }
 
-void add_head_option(CLI::App& app, std::optional<std::string>& head) {
+void add_head_option(App& app, std::optional<std::string>& head) {
   add_value(app, head,
             {"--head", "ADDRESS",
              "address of the head as HOST:PORT, or a comma-separated list that includes its standbys",

@@ -68,6 +68,6 @@ class HeadClient {
 };
 
 // Adds --head to a command.
-void add_head_option(CLI::App& app, std::optional<std::string>& head);
+void add_head_option(App& app, std::optional<std::string>& head);
 
 }  // namespace troupe::tools

@@ -22,7 +22,7 @@ void require_cluster_token(const Token& token, const char* role) {
                   role));
 }
 
-void add_certificate_options(CLI::App& app, CertificateFiles& files) {
+void add_certificate_options(App& app, CertificateFiles& files) {
   add_value(app, files.certificate,
             {"--tls-cert", "FILE", "PEM file with this machine's certificate chain",
              "$TROUPE_TLS_CERT, or a certificate of the cluster's own authority"});

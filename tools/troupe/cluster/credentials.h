@@ -2,8 +2,6 @@
 // Failed or UsageError.
 #pragma once
 
-#include <CLI/CLI.hpp>
-
 #include <string>
 #include <vector>
 
@@ -11,13 +9,14 @@
 #include "core/auth/token.h"
 #include "core/control/loop.h"
 #include "core/http/server.h"
+#include "tools/troupe/cli/app.h"
 
 namespace troupe::tools {
 
 // `role` is "head" or "node".
 void require_cluster_token(const Token& token, const char* role);
 
-void add_certificate_options(CLI::App& app, CertificateFiles& files);
+void add_certificate_options(App& app, CertificateFiles& files);
 // Fills in the environment variables. Returns whether the operator has supplied a certificate.
 bool complete_certificate_options(CertificateFiles& files);
 // Without the operator's files, the process gets a certificate for `hosts` from the cluster's own authority.

@@ -50,7 +50,7 @@ int down(const Options& options) {
 
 }  // namespace
 
-Run add_down(CLI::App& app) {
+Run add_down(App& app) {
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
   auto* forget = app.add_flag("--forget", options->forget,

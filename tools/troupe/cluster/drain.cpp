@@ -14,7 +14,7 @@
 namespace troupe::tools {
 namespace {
 
-struct Options {
+struct DrainOptions {
   std::optional<std::string> head;
   std::string node;
   std::optional<std::chrono::milliseconds> in;
@@ -29,7 +29,7 @@ std::optional<unsigned> actors_on(HeadClient& client, const std::string& name) {
   return std::nullopt;
 }
 
-int drain(const Options& options) {
+int drain(const DrainOptions& options) {
   std::int64_t notice = options.in ? options.in->count() : -1;
   HeadClient client(options.head);
   auto request = client.admin().drainRequest();
@@ -68,8 +68,8 @@ int drain(const Options& options) {
 
 }  // namespace
 
-Run add_drain(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_drain(App& app) {
+  auto options = std::make_shared<DrainOptions>();
   app.add_option("NODE", options->node, "name of the node")->required();
   add_duration(app, options->in,
                {"--in", "DURATION",

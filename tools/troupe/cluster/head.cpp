@@ -168,7 +168,7 @@ void choose_tls(Options& options) {
 
 gcs::TopologyLevels parse_topology_levels(const std::string& text) {
   gcs::TopologyLevels levels;
-  for (const std::string& level : CLI::detail::split(text, ',')) {
+  for (const std::string& level : split_option_list(text)) {
     if (!fault_of_label(level + "=x").empty() || std::ranges::count(levels, level) > 0)
       throw UsageError(fmt::format(
           "--topology-levels: expected distinct label keys other than node, such as zone,rack, got \"{}\"",
@@ -292,7 +292,7 @@ int head(Options options) {
 
 }  // namespace
 
-Run add_head(CLI::App& app) {
+Run add_head(App& app) {
   auto options = std::make_shared<Options>();
   add_value(app, options->host, {"--host", "HOST", "address to listen on"});
   add_integer(app, options->port, {"--port", "PORT", "port to listen on; 0 selects a free port"}, 0, 65535);
@@ -336,7 +336,7 @@ Run add_head(CLI::App& app) {
                "encrypt all connections of the cluster; --tls-cert and TROUPE_TLS=1 imply it");
   add_certificate_options(app, options->certificates);
   app.add_option("--lifeline", options->lifeline, "descriptor of a pipe; the head exits when it closes")
-      ->group("");
+      ->hide();
   set_help(app,
            {.notes = {"A Redis URL has one of these forms:", "redis://[:password@]host[:port][/db]",
                       "redis+sentinel://host[:port][,host[:port]...]/master",

@@ -26,7 +26,7 @@ int kill(const Options& options) {
 
 }  // namespace
 
-Run add_kill(CLI::App& app) {
+Run add_kill(App& app) {
   auto options = std::make_shared<Options>();
   app.add_option("TARGET", options->target, "actor ID, actor name, job:NUMBER or node:NAME")->required();
   app.add_flag("--no-restart", options->no_restart, "do not restart the actor");

@@ -19,7 +19,7 @@ namespace troupe::tools {
 namespace {
 
 // Until the input ends, a signal asks for the end, or the cluster can do no more.
-int attend(LocalCluster& cluster, int signals) {
+int wait_until_released(LocalCluster& cluster, int signals) {
   for (;;) {
     pollfd waits[2] = {{signals, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
     if (::poll(waits, 2, -1) < 0 && errno != EINTR) return kFailed;
@@ -36,7 +36,7 @@ int attend(LocalCluster& cluster, int signals) {
   }
 }
 
-int run(int nodes, const ResourceOptions& resources) {
+int run_local_cluster(int nodes, const ResourceOptions& resources) {
   (void)resources.resources();  // bad ones are reported before anything starts
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   sigset_t set;
@@ -48,12 +48,12 @@ int run(int nodes, const ResourceOptions& resources) {
   LocalCluster cluster(nodes, resources.arguments());
   std::printf("TROUPE_HEAD=%s\nTROUPE_TOKEN=%s\n", cluster.address().c_str(), cluster.token().hex().c_str());
   std::fflush(stdout);
-  return attend(cluster, signals.get());
+  return wait_until_released(cluster, signals.get());
 }
 
 }  // namespace
 
-Run add_local(CLI::App& app) {
+Run add_local(App& app) {
   auto nodes = std::make_shared<int>(1);
   auto resources = std::make_shared<ResourceOptions>();
   set_help(app, {.notes = {"The command prints TROUPE_HEAD and TROUPE_TOKEN for the new cluster.",
@@ -61,7 +61,7 @@ Run add_local(CLI::App& app) {
                  .examples = {"troupe local --nodes 2 --cpus 4"}});
   add_integer(app, *nodes, {"--nodes", "N", "number of nodes"}, 1, 1000);
   resources->add_to(app);
-  return [nodes, resources] { return run(*nodes, *resources); };
+  return [nodes, resources] { return run_local_cluster(*nodes, *resources); };
 }
 
 }  // namespace troupe::tools

@@ -342,7 +342,7 @@ int node(Options options) {
 
 }  // namespace
 
-Run add_node(CLI::App& app) {
+Run add_node(App& app) {
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
   add_value(app, options->name, {"--name", "NAME", "name of the node", "chosen by the head"});
@@ -397,7 +397,7 @@ Run add_node(CLI::App& app) {
              "/var/lib/troupe-users for root, or else $TROUPE_HOME/users"});
   add_certificate_options(app, options->certificates);
   app.add_option("--lifeline", options->lifeline, "descriptor of a pipe; the node exits when it closes")
-      ->group("");
+      ->hide();
   set_help(app,
            {.notes = {"SIGTERM or SIGINT stops batch jobs with their grace periods. Another one kills them.",
                       "SIGUSR1 makes the node exit and leave its batch jobs running for a restarted node."},

@@ -23,7 +23,7 @@ double amount_of(const char* option, const std::string& text) {
 
 }  // namespace
 
-void ResourceOptions::add_to(CLI::App& app) {
+void ResourceOptions::add_to(App& app) {
   add_value(app, cpus, {"--cpus", "N", "number of CPUs of the node", "the CPUs available to this process"});
   add_value(app, gpus,
             {"--gpus", "N", "number of GPUs of the node; for tests, it may exceed the real number",

@@ -15,7 +15,7 @@ struct ResourceOptions {
   std::optional<std::string> object_memory, object_disk;  // of the node's object store, no resources
   std::vector<std::string> others;
 
-  void add_to(CLI::App& app);
+  void add_to(App& app);
   // What the machine has, overridden by what was given; throws UsageError.
   Resources resources() const;
   bool given() const { return cpus || gpus || memory || object_memory || object_disk || !others.empty(); }

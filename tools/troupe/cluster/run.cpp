@@ -180,7 +180,7 @@ int work(const Options& options, const std::string& path, std::optional<Cluster>
   return exit_status(status);
 }
 
-int run(Options options, const CLI::App& app) {
+int run(Options options, const App& app) {
   options.program = app.remaining();
   if (!options.program.empty() && options.program[0].rfind("-", 0) == 0) {
     std::string name = options.program[0].substr(0, options.program[0].find('='));
@@ -210,7 +210,7 @@ int run(Options options, const CLI::App& app) {
 
 }  // namespace
 
-Run add_run(CLI::App& app) {
+Run add_run(App& app) {
   auto options = std::make_shared<Options>();
   app.prefix_command();
   set_help(app, {.arguments = "PROGRAM [ARG...]",

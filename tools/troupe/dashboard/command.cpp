@@ -43,7 +43,7 @@ int show(const std::optional<std::string>& head, bool opens) {
 
 }  // namespace
 
-Run add_dashboard(CLI::App& app) {
+Run add_dashboard(App& app) {
   struct Options {
     std::optional<std::string> head;
     bool opens = false;

@@ -7,8 +7,8 @@
 
 namespace troupe::tools {
 
-Run add_data_prepare(CLI::App& app);
-Run add_data_export(CLI::App& app);
+Run add_data_prepare(App& app);
+Run add_data_export(App& app);
 
 // Returns the name, id, path, size, rows and length of a dataset, followed by its metadata.
 data::Record describe_dataset(const data::PinnedDataset& dataset);

@@ -95,14 +95,14 @@ int show_dataset(const DatasetOptions& options) {
   return kOk;
 }
 
-Run add_data_list(CLI::App& app) {
+Run add_data_list(App& app) {
   auto options = std::make_shared<DatasetOptions>();
   app.add_flag("--json", options->json, "print one JSON object per split");
   set_help(app, {.examples = {"troupe data list"}});
   return [options] { return list_datasets(options->json); };
 }
 
-Run add_data_show(CLI::App& app) {
+Run add_data_show(App& app) {
   auto options = std::make_shared<DatasetOptions>();
   app.add_option("NAME", options->name, "dataset, or DATASET/SPLIT")->required();
   add_integer(app, options->row, {"--row", "N", "row to decode, with its loss mask", "none"}, 0);
@@ -111,7 +111,7 @@ Run add_data_show(CLI::App& app) {
   return [options] { return show_dataset(*options); };
 }
 
-Run add_data_delete(CLI::App& app) {
+Run add_data_delete(App& app) {
   auto options = std::make_shared<DatasetOptions>();
   app.add_option("NAME", options->name, "dataset, or DATASET/SPLIT")->required();
   set_help(app, {.examples = {"troupe data delete chat"}});
@@ -124,7 +124,7 @@ Run add_data_delete(CLI::App& app) {
   };
 }
 
-Run add_data_reader(CLI::App& app) {
+Run add_data_reader(App& app) {
   set_help(app, {.examples = {"troupe data reader > troupe_data.py"}});
   return [] {
     fmt::print("{}", data::python_files().at("troupe_data.py"));
@@ -163,7 +163,7 @@ Record describe_row(const data::Prepared& dataset, std::uint64_t row, bool is_pa
   return described;
 }
 
-Run add_data(CLI::App& app) {
+Run add_data(App& app) {
   constexpr Command kCommands[] = {
       {"prepare", "run a pipeline file to create token rows or cleaned files", add_data_prepare},
       {"list", "list the prepared datasets on this machine", add_data_list},

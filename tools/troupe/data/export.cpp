@@ -88,7 +88,7 @@ int export_datasets(const DataExportOptions& options) {
 
 }  // namespace
 
-Run add_data_export(CLI::App& app) {
+Run add_data_export(App& app) {
   auto options = std::make_shared<DataExportOptions>();
   app.add_option("NAME", options->name, "dataset, or DATASET/SPLIT")->required();
   app.add_option("DIR", options->directory, "directory to write")->required();

@@ -129,7 +129,7 @@ int run_interruptibly(const Run& work) {
   }
 }
 
-Run add_data_prepare(CLI::App& app) {
+Run add_data_prepare(App& app) {
   auto options = std::make_shared<PrepareOptions>();
   app.add_option("FILE", options->file, "pipeline file (YAML)")->required();
   add_value(app, options->name, {"--name", "NAME", "name of the dataset", "from the file"});

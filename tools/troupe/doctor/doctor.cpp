@@ -130,7 +130,7 @@ int run_doctor(const DoctorOptions& options) {
 
 }  // namespace
 
-Run add_doctor(CLI::App& app) {
+Run add_doctor(App& app) {
   auto options = std::make_shared<DoctorOptions>();
   app.add_flag(
       "--cluster", options->cluster,

@@ -24,7 +24,7 @@
 namespace troupe::tools {
 namespace {
 
-constexpr auto kPatience = 5 * kj::SECONDS;
+constexpr auto kProviderTimeout = 5 * kj::SECONDS;
 
 kj::Promise<std::uint64_t> vacate(ControlLoop& loop, const Token& token, const gcs::NodeInfo& node) {
   Address address;
@@ -34,7 +34,7 @@ kj::Promise<std::uint64_t> vacate(ControlLoop& loop, const Token& token, const g
     auto request = connection->bootstrap().castAs<wire::OtherStore>().vacateRequest();
     return request.send().then([](auto&& answer) { return answer.getLeft(); }).attach(kj::mv(connection));
   });
-  auto late = loop.timer().afterDelay(kPatience).then([]() -> std::uint64_t {
+  auto late = loop.timer().afterDelay(kProviderTimeout).then([]() -> std::uint64_t {
     kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the node's object store did not respond"));
   });
   return count.exclusiveJoin(kj::mv(late));

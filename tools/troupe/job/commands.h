@@ -5,16 +5,16 @@
 
 namespace troupe::tools {
 
-Run add_job_submit(CLI::App& app);
-Run add_job_list(CLI::App& app);
-Run add_job_status(CLI::App& app);
-Run add_job_logs(CLI::App& app);
-Run add_job_wait(CLI::App& app);
-Run add_job_stop(CLI::App& app);
-Run add_job_hold(CLI::App& app);
-Run add_job_release(CLI::App& app);
-Run add_job_exec(CLI::App& app);
-Run add_job_shell(CLI::App& app);
-Run add_job_usage(CLI::App& app);
+Run add_job_submit(App& app);
+Run add_job_list(App& app);
+Run add_job_status(App& app);
+Run add_job_logs(App& app);
+Run add_job_wait(App& app);
+Run add_job_stop(App& app);
+Run add_job_hold(App& app);
+Run add_job_release(App& app);
+Run add_job_exec(App& app);
+Run add_job_shell(App& app);
+Run add_job_usage(App& app);
 
 }  // namespace troupe::tools

@@ -96,7 +96,7 @@ int run_release(JobSession& session, const JobFilter& filter, bool /*is_by_numbe
   return kOk;
 }
 
-Run add_control(CLI::App& app, int (*action)(JobSession&, const JobFilter&, bool)) {
+Run add_control(App& app, int (*action)(JobSession&, const JobFilter&, bool)) {
   auto options = std::make_shared<ControlOptions>();
   app.add_option("JOB", options->jobs, "job or array numbers");
   add_head_option(app, options->head);
@@ -129,8 +129,8 @@ Run add_control(CLI::App& app, int (*action)(JobSession&, const JobFilter&, bool
 
 }  // namespace
 
-Run add_job_stop(CLI::App& app) { return add_control(app, run_stop); }
-Run add_job_hold(CLI::App& app) { return add_control(app, run_hold); }
-Run add_job_release(CLI::App& app) { return add_control(app, run_release); }
+Run add_job_stop(App& app) { return add_control(app, run_stop); }
+Run add_job_hold(App& app) { return add_control(app, run_hold); }
+Run add_job_release(App& app) { return add_control(app, run_release); }
 
 }  // namespace troupe::tools

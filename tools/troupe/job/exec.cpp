@@ -17,7 +17,7 @@ struct ExecOptions {
   AttachRequest request;
 };
 
-int run_exec(const CLI::App& app, const ExecOptions& options) {
+int run_exec(const App& app, const ExecOptions& options) {
   AttachRequest request = options.request;
   request.command = command_after_options(app);
   JobName name = parse_job_names({options.job}).front();
@@ -29,12 +29,13 @@ int run_exec(const CLI::App& app, const ExecOptions& options) {
 
 }  // namespace
 
-Run add_job_exec(CLI::App& app) {
+Run add_job_exec(App& app) {
   auto options = std::make_shared<ExecOptions>();
   app.add_option("JOB", options->job, "job number, or ARRAY_INDEX for one job of an array")->required();
   // CLI11 leaves a subcommand at "--" unless a positional argument is unfilled, and it splits values such as
   // "[a,b]". This argument therefore accepts nothing, and the command's words stay unchanged in remaining().
-  app.prefix_command()->validate_positionals();
+  app.prefix_command();
+  app.validate_positionals();
   app.add_option("COMMAND", options->unused, "program to run, with its arguments")
       ->default_str("$SHELL on a terminal")
       ->check([](const std::string&) -> std::string { return "is read from the remaining arguments"; });

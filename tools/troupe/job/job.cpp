@@ -4,7 +4,7 @@
 
 namespace troupe::tools {
 
-Run add_job(CLI::App& app) {
+Run add_job(App& app) {
   constexpr Command kCommands[] = {
       {"submit", "submit a command to run on the cluster", add_job_submit},
       {"list", "list submitted jobs and their states (alias: ls)", add_job_list},
@@ -24,9 +24,9 @@ Run add_job(CLI::App& app) {
   };
   set_help(app,
            {.examples = {"troupe job submit --gpus 1 -- python3 train.py", "troupe job logs --follow 7"}});
-  app.require_subcommand(0, 1);  // In `troupe job submit ls`, "ls" is the user's program.
+  app.allow_one_subcommand();  // In `troupe job submit ls`, "ls" is the user's program.
   Run run = add_family(app, kCommands);
-  for (const char* alias : {"ls", "describe", "cancel"}) app.get_subcommand(alias)->group("");
+  for (const char* alias : {"ls", "describe", "cancel"}) app.get_subcommand(alias).hide();
   return run;
 }
 

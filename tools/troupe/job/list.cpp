@@ -41,7 +41,7 @@ int run_list(const ListOptions& options) {
 
 }  // namespace
 
-Run add_job_list(CLI::App& app) {
+Run add_job_list(App& app) {
   auto options = std::make_shared<ListOptions>();
   app.add_option("JOB", options->jobs, "job or array numbers");
   add_head_option(app, options->head);

@@ -45,7 +45,7 @@ void print_unless_succeeded(const BatchJob& job) {
   }
 }
 
-int run_logs(const CLI::App& app, const LogsOptions& options) {
+int run_logs(const App& app, const LogsOptions& options) {
   if (options.all && app.count("--lines") > 0) throw UsageError("--all and --lines cannot be combined");
   JobName name = parse_job_names({options.job}).front();
   LogSelection selection = options.selection;
@@ -84,7 +84,7 @@ void print_job_log(JobSession& session, std::uint64_t id, const LogSelection& se
   print_unless_succeeded(stream_job_log(session, id, selection).job);
 }
 
-Run add_job_logs(CLI::App& app) {
+Run add_job_logs(App& app) {
   auto options = std::make_shared<LogsOptions>();
   app.add_option("JOB", options->job, "job number, or ARRAY_INDEX for one job of an array")->required();
   add_head_option(app, options->head);

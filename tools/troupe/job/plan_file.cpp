@@ -1,6 +1,7 @@
 #include "tools/troupe/job/plan_file.h"
 
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <cmath>
 #include <cstdint>
@@ -78,7 +79,7 @@ std::vector<std::string> read_values(const Section& all, const char* key) {
 
 std::string read_array(const Section& all) {
   if (!all.has("array")) return "";
-  std::string indexes = CLI::detail::join(read_values(all, "array"), ",");
+  std::string indexes = fmt::to_string(fmt::join(read_values(all, "array"), ","));
   if (auto parsed = parse_array_spec(indexes); !parsed)
     all.fail("array: " + parsed.error().message, all.node("array"));
   return indexes;

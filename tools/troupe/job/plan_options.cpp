@@ -17,17 +17,14 @@ namespace {
 // What follows "=" may be the value of an environment variable.
 std::string without_value(const std::string& word) { return word.substr(0, word.find('=')); }
 
-std::string unknown_option_hint(const CLI::App& app, const std::string& name) {
+std::string unknown_option_hint(const App& app, const std::string& name) {
   std::string equivalent = slurm_equivalent(name.starts_with("--") ? name : name.substr(0, 2), "");
-  bool applies = app.get_option_no_throw(equivalent.substr(0, equivalent.find(' '))) != nullptr;
+  bool applies = app.has_option(equivalent.substr(0, equivalent.find(' ')));
   if (!equivalent.empty() && (applies || app.get_name() == "submit"))
     return "; the equivalent of this Slurm option is " + equivalent;
   // If the closest name is an undocumented alias, the closest documented one is unrelated.
-  std::vector<std::string> names;
-  for (const CLI::Option* option : app.get_options())
-    for (const std::string& one : option->get_lnames()) names.push_back("--" + one);
   std::string hint = similar_option(app, name);
-  return hint == settings::suggestion(name, names) ? hint : "";
+  return hint == settings::suggestion(name, app.option_names()) ? hint : "";
 }
 
 // The parser does not record which of an option's names was used.
@@ -40,7 +37,7 @@ bool has_time_spelling(std::size_t command_size) {
 
 }  // namespace
 
-void add_allocation_options(CLI::App& app, PlanOptions& options) {
+void add_allocation_options(App& app, PlanOptions& options) {
   JobPlan& plan = options.plan;
   add_value(app, plan.name, {"--name", "NAME", "name of the job", "the name of the program or job file"});
   add_value(app, plan.workdir,
@@ -92,7 +89,7 @@ void add_allocation_options(CLI::App& app, PlanOptions& options) {
                 "unknown"});
 }
 
-void add_batch_options(CLI::App& app, JobPlan& plan) {
+void add_batch_options(App& app, JobPlan& plan) {
   limit_to(add_value(app, plan.launch,
                      {"--launch", "MODE",
                       "run the command once per node or once per GPU, on distinct nodes and with PyTorch's "
@@ -124,7 +121,7 @@ void add_batch_options(CLI::App& app, JobPlan& plan) {
   app.add_flag("--hold", plan.hold, "do not start the job until `troupe job release`");
 }
 
-std::vector<std::string> command_after_options(const CLI::App& app) {
+std::vector<std::string> command_after_options(const App& app) {
   std::vector<std::string> command = app.remaining();
   if (!command.empty() && command.front() == "--") command.erase(command.begin());
   if (command.empty()) return command;
@@ -136,7 +133,7 @@ std::vector<std::string> command_after_options(const CLI::App& app) {
   return command;
 }
 
-JobPlan parsed_plan(const CLI::App& app, const PlanOptions& options) {
+JobPlan parsed_plan(const App& app, const PlanOptions& options) {
   JobPlan plan = options.plan;
   plan.command = command_after_options(app);
   if (!options.memory.empty()) {
@@ -147,7 +144,7 @@ JobPlan parsed_plan(const CLI::App& app, const PlanOptions& options) {
     throw UsageError("--require-topology: expected a level, such as rack, got an empty value");
   for (const char* option : {"--time-limit", "--estimate"}) {
     if (app.count(option) == 0) continue;
-    std::string problem = describe_missing_time_unit(option, app.get_option(option)->results().back());
+    std::string problem = describe_missing_time_unit(option, app.results(option).back());
     if (!problem.empty()) throw UsageError(problem);
   }
   if (plan.estimate && !plan.time_limit && has_time_spelling(plan.command.size()))
@@ -156,7 +153,7 @@ JobPlan parsed_plan(const CLI::App& app, const PlanOptions& options) {
   return plan;
 }
 
-void merge_job_file(const CLI::App& app, JobPlan& plan) {
+void merge_job_file(const App& app, JobPlan& plan) {
   const std::string path = plan.command.front();
   if (plan.command.size() > 1)
     throw UsageError(fmt::format("options must come before the job file {}, got \"{}\" after it", path,

@@ -1,6 +1,7 @@
 #include "tools/troupe/job/presentation.h"
 
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 #include <poll.h>
 #include <unistd.h>
 
@@ -42,7 +43,7 @@ std::string or_dash(const std::string& cell) { return cell.empty() ? "-" : cell;
 std::string nodes_cell(const std::vector<std::string>& nodes) {
   constexpr std::size_t kMaxNames = 3;
   if (nodes.size() > kMaxNames) return fmt::format("{}+{}", nodes.front(), nodes.size() - 1);
-  return or_dash(CLI::detail::join(nodes, ","));
+  return or_dash(fmt::to_string(fmt::join(nodes, ",")));
 }
 
 ordered_json attempt_json(const JobAttempt& attempt) {

@@ -1,5 +1,6 @@
 // troupe job shell
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -47,7 +48,7 @@ int attach_when_running(HeadClient& client, const AttachRequest& request, const 
     if (!deadline) {
       deadline = std::chrono::steady_clock::now() + kAttachTimeout;
       fmt::print(stderr, "job {} is running on {}\n", job.id,
-                 one_line(CLI::detail::join(current_nodes(job), ", ")));
+                 one_line(fmt::to_string(fmt::join(current_nodes(job), ", "))));
     }
     try {
       return run_attached(client, request, interruption);
@@ -73,7 +74,7 @@ void end_allocation(HeadClient& client, std::uint64_t id, bool has_command_exite
   }
 }
 
-int run_shell(const CLI::App& app, const ShellOptions& options) {
+int run_shell(const App& app, const ShellOptions& options) {
   JobPlan plan = parsed_plan(app, options.job);
   bool is_on_terminal = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0;
   AttachRequest request{.command = std::exchange(plan.command, {}),
@@ -99,7 +100,7 @@ int run_shell(const CLI::App& app, const ShellOptions& options) {
 
 }  // namespace
 
-Run add_job_shell(CLI::App& app) {
+Run add_job_shell(App& app) {
   auto options = std::make_shared<ShellOptions>();
   app.prefix_command();
   add_head_option(app, options->head);

@@ -1,5 +1,6 @@
 // troupe job status
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <ctime>
 #include <memory>
@@ -57,7 +58,7 @@ std::string describe_spec(const JobSpec& spec) {
   out += field_line("Estimate", duration_or_empty(spec.estimate_ms));
   out += field_line("Output", spec.output);
   out += field_line("Error", spec.error);
-  out += field_line("After", CLI::detail::join(spec.after, ", "));
+  out += field_line("After", fmt::to_string(fmt::join(spec.after, ", ")));
   return out;
 }
 
@@ -69,7 +70,7 @@ std::string describe_history(const BatchJob& job) {
         attempt.ended_ms == 0
             ? show_age(attempt.started_ms / 1000)
             : text::format_duration(static_cast<double>(attempt.ended_ms - attempt.started_ms) / 1000);
-    table.add({std::to_string(attempt.number), CLI::detail::join(distinct_nodes(attempt.nodes), ","),
+    table.add({std::to_string(attempt.number), fmt::to_string(fmt::join(distinct_nodes(attempt.nodes), ",")),
                local_time(attempt.started_ms), time, attempt_cause_name(attempt.cause),
                attempt.status < 0 ? "-" : std::to_string(attempt.status), attempt.message});
   }
@@ -88,7 +89,7 @@ std::string describe_job(const BatchJob& job) {
   out += field_line("Reason", job.reason);
   if (job.status >= 0) out += field_line("Exit status", std::to_string(job.status));
   out += describe_spec(*job.spec);
-  out += field_line("Nodes", CLI::detail::join(current_nodes(job), ", "));
+  out += field_line("Nodes", fmt::to_string(fmt::join(current_nodes(job), ", ")));
   out += field_line("Submitted", local_time(job.submitted_ms));
   out += field_line("Started", local_time(job.began_ms));
   out += field_line("Ended", local_time(job.ended_ms));
@@ -138,7 +139,7 @@ int run_status(const StatusOptions& options) {
 
 }  // namespace
 
-Run add_job_status(CLI::App& app) {
+Run add_job_status(App& app) {
   auto options = std::make_shared<StatusOptions>();
   app.add_option("JOB", options->job, "job or array number, or ARRAY_INDEX for one job of an array")
       ->required();

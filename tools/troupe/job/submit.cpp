@@ -1,5 +1,6 @@
 // troupe job submit
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <filesystem>
 #include <memory>
@@ -28,7 +29,7 @@ struct SubmitOptions {
   bool waits = false;
 };
 
-JobPlan plan_to_submit(const CLI::App& app, const SubmitOptions& options) {
+JobPlan plan_to_submit(const App& app, const SubmitOptions& options) {
   JobPlan plan = parsed_plan(app, options.job);
   if (plan.command.empty())
     throw UsageError("a command or a job file is required, as in `troupe job submit -- python3 train.py`");
@@ -40,7 +41,7 @@ JobPlan plan_to_submit(const CLI::App& app, const SubmitOptions& options) {
 void prepare_command(const JobPlan& plan, JobSpec& spec) {
   ResolvedCommand command = resolve_script(plan, spec.workdir);
   spec.command = command.words;
-  std::string text = CLI::detail::join(command.words, " ") + "\n";
+  std::string text = fmt::to_string(fmt::join(command.words, " ")) + "\n";
   if (!command.script_path.ends_with(".py")) text += command.script;
   std::fputs(launcher_warning(text, plan).c_str(), stderr);
   if (command.script_path.empty() || plan.uploads) return;
@@ -84,7 +85,7 @@ int relay_output(JobSession& session, std::uint64_t id) {
   return report_job_end(log.job);
 }
 
-int run_submit(const CLI::App& app, const SubmitOptions& options) {
+int run_submit(const App& app, const SubmitOptions& options) {
   JobPlan plan = plan_to_submit(app, options);
   JobSpec spec = make_job_spec(plan);
   std::vector<JobName> dependencies = parse_job_names(plan.after, "--after");
@@ -119,7 +120,7 @@ int run_submit(const CLI::App& app, const SubmitOptions& options) {
 
 }  // namespace
 
-Run add_job_submit(CLI::App& app) {
+Run add_job_submit(App& app) {
   auto options = std::make_shared<SubmitOptions>();
   app.prefix_command();
   set_help(app,

@@ -64,7 +64,7 @@ int run_usage(const UsageOptions& options) {
 
 }  // namespace
 
-Run add_job_usage(CLI::App& app) {
+Run add_job_usage(App& app) {
   auto options = std::make_shared<UsageOptions>();
   add_head_option(app, options->head);
   limit_to(add_value(app, options->by, {"--by", "KEY", "key to group by", "both"}), {"user", "queue"});

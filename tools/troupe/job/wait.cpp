@@ -113,7 +113,7 @@ int wait_for_jobs(JobSession& session, const JobIds& ids, Expected expected) {
   return report_summary(session, jobs, expected);
 }
 
-Run add_job_wait(CLI::App& app) {
+Run add_job_wait(App& app) {
   auto options = std::make_shared<WaitOptions>();
   app.add_option("JOB", options->jobs, "job or array numbers")->required();
   add_head_option(app, options->head);

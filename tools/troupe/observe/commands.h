@@ -5,10 +5,10 @@
 
 namespace troupe::tools {
 
-Run add_events(CLI::App& app);
-Run add_top(CLI::App& app);
-Run add_timeline(CLI::App& app);
-Run add_stack(CLI::App& app);
+Run add_events(App& app);
+Run add_top(App& app);
+Run add_timeline(App& app);
+Run add_stack(App& app);
 
 // What the head has from there on, once the processes have told it. Job 0: all. They throw Failed.
 std::uint64_t end_of_timeline(HeadClient& client);

@@ -1,4 +1,6 @@
 // troupe events
+#include <fmt/ranges.h>
+
 #include <ctime>
 
 #include "tools/troupe/cli/help.h"
@@ -37,7 +39,7 @@ void print_event(const nlohmann::json& event) {
 }
 
 int show_events(EventOptions options) {
-  options.wanted.words = CLI::detail::join(options.words, " ");
+  options.wanted.words = fmt::to_string(fmt::join(options.words, " "));
   if (options.failed) options.wanted.state = "failed";
   if (options.since) options.wanted.since = std::time(nullptr) - options.since->count() / 1000;
   HeadClient client(options.head);
@@ -53,7 +55,7 @@ int show_events(EventOptions options) {
 
 }  // namespace
 
-Run add_events(CLI::App& app) {
+Run add_events(App& app) {
   auto options = std::make_shared<EventOptions>();
   add_head_option(app, options->head);
   app.add_option("WORD", options->words, "search terms, such as a user, a class or a cause");

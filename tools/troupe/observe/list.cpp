@@ -186,7 +186,7 @@ int list(const Options& options) {
 
 }  // namespace
 
-Run add_list(CLI::App& app) {
+Run add_list(App& app) {
   auto options = std::make_shared<Options>();
   limit_to(app.add_option("KIND", options->what, "kind of item to list"),
            {"nodes", "actors", "jobs", "objects"})

@@ -89,7 +89,7 @@ int logs(const Options& options) {
 
 }  // namespace
 
-Run add_logs(CLI::App& app) {
+Run add_logs(App& app) {
   auto options = std::make_shared<Options>();
   app.add_option("TARGET", options->target, "actor ID, actor name or job:NUMBER")->required();
   add_integer(app, options->lines, {"-n,--lines", "N", "number of recent lines to show per node"}, 1,

@@ -60,7 +60,7 @@ int memory(const Options& options) {
 
 }  // namespace
 
-Run add_memory(CLI::App& app) {
+Run add_memory(App& app) {
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
   app.add_flag("--json", options->json, "print JSON, with sizes in bytes");

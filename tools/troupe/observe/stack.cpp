@@ -29,7 +29,7 @@ int print_stacks(const StackOptions& options) {
 
 }  // namespace
 
-Run add_stack(CLI::App& app) {
+Run add_stack(App& app) {
   auto options = std::make_shared<StackOptions>();
   app.add_option("TARGET", options->target, "actor ID, actor name, or job:NUMBER for a driver")->required();
   add_head_option(app, options->head);

@@ -70,7 +70,7 @@ int status(const Options& options) {
 
 }  // namespace
 
-Run add_status(CLI::App& app) {
+Run add_status(App& app) {
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
   app.add_flag("--json", options->json, "print JSON");

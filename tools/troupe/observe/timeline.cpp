@@ -61,8 +61,7 @@ Tracks read_tracks(HeadClient& client, std::uint64_t job, std::uint64_t from) {
 int show_timeline(const TimelineOptions& options) {
   std::uint64_t job = 0, from = 0;
   if (!options.job.empty() &&
-      (!CLI::detail::lexical_cast(options.job.substr(options.job.starts_with("job:") ? 4 : 0), job) ||
-       job == 0))
+      (!parse_option_value(options.job.substr(options.job.starts_with("job:") ? 4 : 0), job) || job == 0))
     throw UsageError(
         fmt::format("JOB: expected a job number from `troupe list jobs`, got \"{}\"", options.job));
   auto time = options.record.value_or(std::chrono::milliseconds(0));
@@ -101,7 +100,7 @@ void write_timeline(HeadClient& client, const std::string& file, std::uint64_t j
 
 std::uint64_t end_of_timeline(HeadClient& client) { return ask_slices(client, 0, UINT64_MAX)["end"]; }
 
-Run add_timeline(CLI::App& app) {
+Run add_timeline(App& app) {
   auto options = std::make_shared<TimelineOptions>();
   add_head_option(app, options->head);
   add_value(app, options->job, {"JOB", "", "number of the job to export", "all jobs"});

@@ -74,7 +74,7 @@ int show_top(TopOptions options) {
 
 }  // namespace
 
-Run add_top(CLI::App& app) {
+Run add_top(App& app) {
   auto options = std::make_shared<TopOptions>();
   add_head_option(app, options->head);
   limit_to(add_value(app, options->wanted.sort, {"--sort", "KEY", "sort key for actors, highest first"}),

@@ -5,9 +5,9 @@
 
 namespace troupe::tools {
 
-Run add_plan_train(CLI::App& app);
-Run add_plan_calibrate(CLI::App& app);
-Run add_plan_flexsp(CLI::App& app);
-Run add_plan_cost(CLI::App& app);
+Run add_plan_train(App& app);
+Run add_plan_calibrate(App& app);
+Run add_plan_flexsp(App& app);
+Run add_plan_cost(App& app);
 
 }  // namespace troupe::tools

@@ -92,7 +92,7 @@ void print_costs(const Json& costs, const CostOptions& options) {
 
 }  // namespace
 
-Run add_plan_cost(CLI::App& app) {
+Run add_plan_cost(App& app) {
   constexpr double kMax = 1e12;
   auto options = std::make_shared<CostOptions>();
   add_amount(app, options->hours, {"--hours", "N", "hours of each run", ""}, kMax)->required();

@@ -123,7 +123,7 @@ int compare_groups(const FlexspOptions& options) {
 
 }  // namespace
 
-Run add_plan_flexsp(CLI::App& app) {
+Run add_plan_flexsp(App& app) {
   auto options = std::make_shared<FlexspOptions>();
   add_value(app, options->lengths,
             {"--lengths", "FILE", "sequence lengths, one per line, optionally with gzip"})

@@ -232,7 +232,7 @@ int print_calibration(const LayoutOptions& options) {
 
 }  // namespace
 
-Run add_plan_train(CLI::App& app) {
+Run add_plan_train(App& app) {
   auto options = std::make_shared<LayoutOptions>();
   app.add_option("FILE", options->file, "training file (YAML)")->required();
   app.add_option("SETTING", options->overrides, "settings that override those of the file")
@@ -257,7 +257,7 @@ Run add_plan_train(CLI::App& app) {
   };
 }
 
-Run add_plan_calibrate(CLI::App& app) {
+Run add_plan_calibrate(App& app) {
   auto options = std::make_shared<LayoutOptions>();
   app.add_option("DIR", options->runs, "output directories of finished trainings")->required();
   add_value(app, options->cluster,

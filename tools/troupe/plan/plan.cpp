@@ -40,7 +40,7 @@ int print_state_memory(const StateOptions& options) {
   return kOk;
 }
 
-Run add_plan_memory(CLI::App& app) {
+Run add_plan_memory(App& app) {
   auto options = std::make_shared<StateOptions>();
   add_amount(app, options->parameters, {"--parameters", "N", "number of parameters, such as 7.5e9", ""}, 1e15)
       ->required();
@@ -55,7 +55,7 @@ Run add_plan_memory(CLI::App& app) {
 
 }  // namespace
 
-Run add_plan(CLI::App& app) {
+Run add_plan(App& app) {
   constexpr Command kCommands[] = {
       {"memory", "compute the memory of the model state under ZeRO", add_plan_memory},
       {"train", "list the parallel layouts of a training that fit a cluster", add_plan_train},

@@ -20,13 +20,13 @@ namespace {
 
 using nlohmann::ordered_json;
 
-struct Options {
+struct QueueOptions {
   std::optional<std::string> head;
   std::string file;
   bool json = false;
 };
 
-int list(const Options& options) {
+int list(const QueueOptions& options) {
   HeadClient client(options.head);
   auto answer = client.wait(client.admin().queuesRequest().send());
   if (options.json) {
@@ -88,7 +88,7 @@ void warn_about_remaining_gangs(HeadClient& client, const std::string& queue) {
              queue, count_of(count, "gang", "gangs"));
 }
 
-void replace_queues(const Options& options, const gcs::QueueTree& tree) {
+void replace_queues(const QueueOptions& options, const gcs::QueueTree& tree) {
   HeadClient client(options.head);
   std::vector<std::string> removed = find_removed_queues(client, tree);
   send(client, tree);
@@ -98,16 +98,16 @@ void replace_queues(const Options& options, const gcs::QueueTree& tree) {
   }
 }
 
-int set(const Options& options) {
+int set_queues(const QueueOptions& options) {
   replace_queues(options, read_queues(options.file));
   return list(options);
 }
 
-template <int (*F)(const Options&)>
-Run add_one(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+template <int (*F)(const QueueOptions&)>
+Run add_one(App& app) {
+  auto options = std::make_shared<QueueOptions>();
   add_head_option(app, options->head);
-  if (F == set) {
+  if (F == set_queues) {
     app.add_option("FILE", options->file,
                    "YAML file that defines all queues, with their weights, quotas, limits and time limits")
         ->required();
@@ -121,11 +121,11 @@ Run add_one(CLI::App& app) {
 
 }  // namespace
 
-Run add_queue(CLI::App& app) {
+Run add_queue(App& app) {
   constexpr Command kCommands[] = {
       {"list", "list the queues, their shares and limits, and the reasons why jobs are waiting",
        add_one<list>},
-      {"set", "replace the cluster's queues with those in a file", add_one<set>},
+      {"set", "replace the cluster's queues with those in a file", add_one<set_queues>},
   };
   set_help(app, {.examples = {"troupe queue set queues.yaml", "troupe queue list"}});
   return add_family(app, kCommands);

@@ -364,7 +364,7 @@ int deploy(const DeployOptions& options) {
 
 }  // namespace
 
-Run add_deploy(CLI::App& app) {
+Run add_deploy(App& app) {
   auto options = std::make_shared<DeployOptions>();
   app.add_option("SOURCE", options->what,
                  "deployment file, or model version: NAME, NAME@VERSION or NAME@LABEL")

@@ -23,6 +23,6 @@ serve::ControllerView wait_until_live(const Handle<serve::Controller>& controlle
 
 std::string model_address(const std::string& gateway, const std::string& name);
 
-Run add_deploy(CLI::App& app);
+Run add_deploy(App& app);
 
 }  // namespace troupe::tools

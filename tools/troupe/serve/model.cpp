@@ -22,7 +22,7 @@ namespace {
 
 using nlohmann::ordered_json;
 
-struct Options {
+struct ModelOptions {
   std::string model, path, label;
   std::vector<std::string> facts, labels;
   bool json = false;
@@ -90,7 +90,7 @@ void print_recognition(const serve::ModelVersion& version, const serve::Recognit
     std::printf("requirements.txt is installed when the model is deployed\n");
 }
 
-int push(const Options& options) {
+int push(const ModelOptions& options) {
   Blobs blobs;
   serve::Registry registry(blobs);
   auto version = registry.push(options.model, options.path, read_facts(options.facts));
@@ -127,7 +127,7 @@ int push(const Options& options) {
   return kOk;
 }
 
-int list(const Options& options) {
+int list(const ModelOptions& options) {
   Blobs blobs;
   serve::Registry registry(blobs);
   Table table({"MODEL", "VERSION", "ID", "FORMAT", "BYTES", "AGE", "LABELS", "METADATA"});
@@ -149,7 +149,7 @@ int list(const Options& options) {
   return kOk;
 }
 
-int show(const Options& options) {
+int show(const ModelOptions& options) {
   Blobs blobs;
   auto version = serve::Registry(blobs).find(options.model);
   ordered_json lineage = read_lineage(version, blobs);
@@ -168,7 +168,7 @@ int show(const Options& options) {
   return kOk;
 }
 
-int promote(const Options& options) {
+int promote(const ModelOptions& options) {
   Blobs blobs;
   serve::Registry registry(blobs);
   auto version = registry.find(options.model);
@@ -177,7 +177,7 @@ int promote(const Options& options) {
   return kOk;
 }
 
-int remove(const Options& options) {
+int remove(const ModelOptions& options) {
   Blobs blobs;
   serve::Registry registry(blobs);
   if (options.model.find('@') == options.model.npos)
@@ -191,7 +191,7 @@ int remove(const Options& options) {
   return kOk;
 }
 
-int pull(const Options& options) {
+int pull(const ModelOptions& options) {
   Blobs blobs;
   serve::Registry registry(blobs);
   auto version = registry.find(options.model);
@@ -203,8 +203,8 @@ int pull(const Options& options) {
 constexpr const char* kWhich =
     "model version: NAME (the last one pushed), NAME@VERSION, NAME@LABEL or NAME@ID";
 
-Run add_push(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_push(App& app) {
+  auto options = std::make_shared<ModelOptions>();
   app.add_option("NAME", options->model, "name of the model")->required();
   app.add_option("PATH", options->path, "model file, or directory with all of the model's files")->required();
   add_repeated(app, options->facts, {"--metadata,--fact", "KEY=VALUE", "metadata to store with the version"});
@@ -214,24 +214,24 @@ Run add_push(CLI::App& app) {
   return [options] { return push(*options); };
 }
 
-Run add_listing(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_listing(App& app) {
+  auto options = std::make_shared<ModelOptions>();
   add_value(app, options->model, {"NAME", "", "model to list", "all models"});
   app.add_flag("--json", options->json, "print one JSON object per version");
   set_help(app, {.examples = {"troupe model list", "troupe model list digits"}});
   return [options] { return list(*options); };
 }
 
-Run add_show(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_show(App& app) {
+  auto options = std::make_shared<ModelOptions>();
   app.add_option("MODEL", options->model, kWhich)->required();
   app.add_flag("--json", options->json, "print JSON");
   set_help(app, {.examples = {"troupe model show digits@3"}});
   return [options] { return show(*options); };
 }
 
-Run add_promote(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_promote(App& app) {
+  auto options = std::make_shared<ModelOptions>();
   app.add_option("MODEL", options->model, kWhich)->required();
   app.add_option("LABEL", options->label,
                  "label, such as stable or canary; it is removed from any other version")
@@ -240,15 +240,15 @@ Run add_promote(CLI::App& app) {
   return [options] { return promote(*options); };
 }
 
-Run add_delete(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_delete(App& app) {
+  auto options = std::make_shared<ModelOptions>();
   app.add_option("MODEL", options->model, "model version: NAME@VERSION, NAME@LABEL or NAME@ID")->required();
   set_help(app, {.examples = {"troupe model delete digits@1"}});
   return [options] { return remove(*options); };
 }
 
-Run add_pull(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_pull(App& app) {
+  auto options = std::make_shared<ModelOptions>();
   app.add_option("MODEL", options->model, kWhich)->required();
   app.add_option("DIR", options->path, "destination directory")->required();
   set_help(app, {.examples = {"troupe model pull digits@stable ./digits"}});
@@ -257,7 +257,7 @@ Run add_pull(CLI::App& app) {
 
 }  // namespace
 
-Run add_model(CLI::App& app) {
+Run add_model(App& app) {
   constexpr Command kCommands[] = {
       {"push", "register a file or directory as a new version of a model", add_push},
       {"list", "list models and their versions", add_listing},

@@ -25,7 +25,7 @@ using nlohmann::ordered_json;
 using serve::Controller;
 using serve::ControllerView;
 
-struct Options {
+struct ServeOptions {
   std::optional<std::string> head;
   std::string name, node;
   std::uint32_t replicas = 1;
@@ -34,11 +34,11 @@ struct Options {
 
 // For commands that look at what is there: without a cluster there is nothing.
 struct Visit {
-  explicit Visit(const Options& options)
+  explicit Visit(const ServeOptions& options)
       : runtime(program_arguments().count, program_arguments().values, {}, runtime_options(options)) {
     connect_to(controller);
   }
-  static RuntimeOptions runtime_options(const Options& options) {
+  static RuntimeOptions runtime_options(const ServeOptions& options) {
     ::setenv(kHeritageVariable, "", 1);  // Gateways must not inherit the environment of this command.
     return RuntimeOptions().head(options.head.value_or("")).own_cluster(false);
   }
@@ -99,7 +99,7 @@ const char* state_of(const serve::DeploymentStatus& of) {
 }
 
 // Each user has a controller, and this command asks only its own.
-void mention_other_users(const Options& options) {
+void mention_other_users(const ServeOptions& options) {
   HeadClient client(options.head);
   if (client.wait(client.admin().statusRequest().send()).getCluster().getUsers() == 0) return;
   auto self = ask_about_users(client, users_admin(client).whoAmIRequest());
@@ -121,7 +121,7 @@ void mention_other_users(const Options& options) {
   }
 }
 
-int status(const Options& options) {
+int status(const ServeOptions& options) {
   ControllerView view;
   try {
     view = Visit(options).controller.call<&Controller::view>().get();
@@ -185,7 +185,7 @@ int status(const Options& options) {
   return kOk;
 }
 
-int scale(const Options& options) {
+int scale(const ServeOptions& options) {
   Visit visit(options);
   for (auto& one : visit.controller.call<&Controller::view>().get().deployments) {
     if (one.deployment.name != options.name) continue;
@@ -200,7 +200,7 @@ int scale(const Options& options) {
   throw Failed(fmt::format("deployment {} not found; see `troupe serve status`", options.name));
 }
 
-int roll_back(const Options& options) {
+int roll_back(const ServeOptions& options) {
   Visit visit(options);
   auto generation = visit.controller.call<&Controller::roll_back>(options.name).get();
   record_action(options.head, "roll back", "deployment " + options.name);
@@ -209,7 +209,7 @@ int roll_back(const Options& options) {
   return kOk;
 }
 
-int remove(const Options& options) {
+int remove(const ServeOptions& options) {
   Visit visit(options);
   visit.controller.call<&Controller::remove>(options.name).get();
   record_action(options.head, "delete", "deployment " + options.name);
@@ -217,7 +217,7 @@ int remove(const Options& options) {
   return kOk;
 }
 
-int stop(const Options& options) {
+int stop(const ServeOptions& options) {
   Visit visit(options);
   for (const auto& gateway : visit.controller.call<&Controller::view>().get().gateways)
     if (options.node.empty() || gateway.node == options.node)
@@ -227,17 +227,17 @@ int stop(const Options& options) {
   return kOk;
 }
 
-template <int (*F)(const Options&)>
-Run add_named(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+template <int (*F)(const ServeOptions&)>
+Run add_named(App& app) {
+  auto options = std::make_shared<ServeOptions>();
   app.add_option("NAME", options->name, "name of the deployment")->required();
   add_head_option(app, options->head);
   set_help(app, {.examples = {command_path(app) + " digits"}});
   return [options] { return F(*options); };
 }
 
-Run add_scale(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_scale(App& app) {
+  auto options = std::make_shared<ServeOptions>();
   app.add_option("NAME", options->name, "name of the deployment")->required();
   add_integer(app, options->replicas, {"REPLICAS", "", "number of replicas per gateway"}, 1, 1000)
       ->required();
@@ -246,16 +246,16 @@ Run add_scale(CLI::App& app) {
   return [options] { return scale(*options); };
 }
 
-Run add_serve_status(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_serve_status(App& app) {
+  auto options = std::make_shared<ServeOptions>();
   add_head_option(app, options->head);
   app.add_flag("--json", options->json, "print one JSON object per deployment");
   set_help(app, {.examples = {"troupe serve status"}});
   return [options] { return status(*options); };
 }
 
-Run add_stop(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_stop(App& app) {
+  auto options = std::make_shared<ServeOptions>();
   add_head_option(app, options->head);
   add_value(app, options->node, {"--node", "NAME", "node whose gateway is stopped", "all nodes"});
   set_help(app, {.examples = {"troupe serve stop", "troupe serve stop --node gpu-3"}});
@@ -264,7 +264,7 @@ Run add_stop(CLI::App& app) {
 
 }  // namespace
 
-Run add_serve(CLI::App& app) {
+Run add_serve(App& app) {
   constexpr Command kCommands[] = {
       {"deploy", "deploy a model or update a deployment", add_deploy},
       {"status", "show the deployments and the gateway addresses", add_serve_status},

@@ -15,7 +15,7 @@
 namespace troupe::tools {
 namespace {
 
-struct Options {
+struct SimulateOptions {
   std::string cluster, trace, chart;
   std::vector<std::string> policies{"fair"};
   std::optional<std::chrono::milliseconds> grace_period, topology_wait;
@@ -81,7 +81,7 @@ void print_rest(const gcs::Replay& replay, const std::vector<gcs::TraceJob>& tra
   }
 }
 
-int simulate(const Options& options) {
+int simulate(const SimulateOptions& options) {
   ClusterPlan cluster = read_cluster(options.cluster);
   auto trace = gcs::read_trace(read_text(options.trace), options.trace);
   if (!trace) throw Failed(trace.error());
@@ -124,8 +124,8 @@ int simulate(const Options& options) {
 
 }  // namespace
 
-Run add_simulate(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_simulate(App& app) {
+  auto options = std::make_shared<SimulateOptions>();
   add_value(app, options->cluster,
             {"--cluster", "FILE", "YAML file with the nodes and, optionally, the queues"})
       ->required();

@@ -16,7 +16,7 @@
 namespace troupe::tools {
 namespace {
 
-struct Options {
+struct AskOptions {
   std::string folder, file, state = "complete";
   std::uint32_t number = 0;
   std::vector<double> values;
@@ -34,7 +34,7 @@ RecordFile lock_when_free(const std::string& folder) {
   return sweep::lock_sweep(folder);
 }
 
-int ask(const Options& options) {
+int ask(const AskOptions& options) {
   if (options.file.empty() && !std::filesystem::exists(sweep::journal_of(options.folder)))
     throw Failed(
         fmt::format("no sweep found in {}; pass a sweep file with --file to start one", options.folder));
@@ -55,7 +55,7 @@ int ask(const Options& options) {
   return kOk;
 }
 
-int tell(const Options& options) {
+int tell(const AskOptions& options) {
   RecordFile lock = lock_when_free(options.folder);
   sweep::Conductor conductor(options.folder, true);
   const auto& trials = conductor.state().trials();
@@ -92,23 +92,23 @@ int tell(const Options& options) {
 
 }  // namespace
 
-Run add_sweep_ask(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_sweep_ask(App& app) {
+  auto options = std::make_shared<AskOptions>();
   app.add_option("DIR", options->folder, "directory of the sweep")->required();
   add_value(app, options->file, {"--file", "FILE", "sweep file, required if DIR has no sweep yet", "none"});
   set_help(app, {.examples = {"troupe sweep ask my_sweep --file sweep.yaml"}});
   return [options] { return ask(*options); };
 }
 
-Run add_sweep_tell(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_sweep_tell(App& app) {
+  auto options = std::make_shared<AskOptions>();
   app.add_option("DIR", options->folder, "directory of the sweep")->required();
   add_integer(app, options->number, {"NUMBER", "", "trial number from `troupe sweep ask`"}, 0, UINT32_MAX)
       ->required();
   app.add_option("VALUE", options->values, "value of each metric, for one or more steps")
       ->check([](const std::string& input) -> std::string {
         double value = 0;
-        if (input.empty() || CLI::detail::lexical_cast(input, value)) return {};
+        if (input.empty() || parse_option_value(input, value)) return {};
         return fmt::format("expected a number, got \"{}\"", input);
       });
   limit_to(add_value(app, options->state, {"--state", "STATE", "final state of the trial"}),

@@ -36,22 +36,22 @@ std::string json_of(const sweep::Onlooker& all, const sweep::TrialState& trial) 
   return out + ",\"values\":[" + values + "]}";
 }
 
-struct Options {
+struct InspectOptions {
   std::string folder, model;
   std::vector<std::string> facts;
   bool json = false, watch = false;
   std::size_t most = 0;
 };
 
-std::shared_ptr<Options> options_of(CLI::App& app, bool has_json = true) {
-  auto options = std::make_shared<Options>();
+std::shared_ptr<InspectOptions> options_of(App& app, bool has_json = true) {
+  auto options = std::make_shared<InspectOptions>();
   add_value(app, options->folder, kSweepDirectory);
   if (has_json) app.add_flag("--json", options->json, "print JSON");
   set_help(app, {.examples = {command_path(app), command_path(app) + " sweeps/train"}});
   return options;
 }
 
-int status(const Options& options) {
+int status(const InspectOptions& options) {
   std::string folder = sweep_folder(options.folder);
   sweep::Onlooker all(folder);
   sweep::View view = all.view();
@@ -83,7 +83,7 @@ int status(const Options& options) {
 }
 
 // What it has saved becomes a model's next version, with where it comes from.
-void push(const Options& options, const sweep::Onlooker& all, const sweep::TrialState& trial,
+void push(const InspectOptions& options, const sweep::Onlooker& all, const sweep::TrialState& trial,
           const std::string& folder) {
   fs::path files = fs::path(sweep::folder_of(folder, trial.number)) / "files";
   std::error_code none;
@@ -106,7 +106,7 @@ void push(const Options& options, const sweep::Onlooker& all, const sweep::Trial
               options.model.c_str());
 }
 
-int best(const Options& options) {
+int best(const InspectOptions& options) {
   std::string folder = sweep_folder(options.folder);
   sweep::Onlooker all(folder);
   const sweep::TrialState* found = all.state().best();
@@ -136,7 +136,7 @@ int best(const Options& options) {
   return kOk;
 }
 
-int trials(const Options& options) {
+int trials(const InspectOptions& options) {
   sweep::Onlooker all(sweep_folder(options.folder));
   Table table({"TRIAL", "STATE", all.plan().ranks_by_last ? "LAST" : "BEST", "STEP", "TIME", "PARAMETERS"});
   for (const auto& trial : all.state().trials()) {
@@ -154,7 +154,7 @@ int trials(const Options& options) {
   return kOk;
 }
 
-int stop(const Options& options) {
+int stop(const InspectOptions& options) {
   std::string folder = sweep_folder(options.folder);
   if (!sweep::ask_to_stop(folder)) throw Failed(fmt::format("the sweep in {} is not running", folder));
   // Its trials have their time to end, so that it can be gone on with at once.
@@ -189,12 +189,12 @@ std::string sweep_folder(const std::string& named) {
   return newest;
 }
 
-Run add_sweep_status(CLI::App& app) {
+Run add_sweep_status(App& app) {
   auto options = options_of(app);
   app.add_flag("--watch", options->watch, "refresh until the sweep finishes");
   return [options] { return status(*options); };
 }
-Run add_sweep_best(CLI::App& app) {
+Run add_sweep_best(App& app) {
   auto options = options_of(app);
   add_value(app, options->model,
             {"--push", "MODEL", "model that receives the best trial's files as a new version", "none"});
@@ -203,10 +203,10 @@ Run add_sweep_best(CLI::App& app) {
       ->needs("--push");
   return [options] { return best(*options); };
 }
-Run add_sweep_trials(CLI::App& app) {
+Run add_sweep_trials(App& app) {
   return [options = options_of(app)] { return trials(*options); };
 }
-Run add_sweep_stop(CLI::App& app) {
+Run add_sweep_stop(App& app) {
   return [options = options_of(app, false)] { return stop(*options); };
 }
 

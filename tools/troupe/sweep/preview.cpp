@@ -104,7 +104,7 @@ int preview(const std::string& file, const std::vector<std::string>& changes) {
 
 }  // namespace
 
-Run add_sweep_preview(CLI::App& app) {
+Run add_sweep_preview(App& app) {
   auto file = std::make_shared<std::string>();
   auto changes = std::make_shared<std::vector<std::string>>();
   app.add_option("FILE", *file, "sweep file")->required();

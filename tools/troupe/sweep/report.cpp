@@ -11,7 +11,7 @@
 
 namespace troupe::tools {
 
-Run add_sweep_report(CLI::App& app) {
+Run add_sweep_report(App& app) {
   auto folder = std::make_shared<std::string>();
   auto tensorboard = std::make_shared<bool>(false);
   add_value(app, *folder, kSweepDirectory);

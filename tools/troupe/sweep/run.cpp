@@ -27,7 +27,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-std::string read_file(const std::string& path) {
+std::string read_sweep_file(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
   std::ostringstream text;
   if (!in || fs::is_directory(path)) throw Failed(fmt::format("cannot read the sweep file {}", path));
@@ -48,7 +48,7 @@ std::string folder_for(const std::string& file, const std::string& program) {
   return !program.empty() && fs::exists(beside / program) ? beside.string() : fs::current_path().string();
 }
 
-struct Options {
+struct SweepRunOptions {
   std::optional<std::string> head;
   std::vector<std::string> what;
   std::string out, metric, goal, searcher;
@@ -74,7 +74,7 @@ bool is_sweep_file(const std::string& name) {
   return ending == ".yaml" || ending == ".yml" || ending == ".json";
 }
 
-sweep::PlanSource source_of_options(const Options& options) {
+sweep::PlanSource source_of_options(const SweepRunOptions& options) {
   std::vector<std::string> changes = options.changes;
   if (options.trials) changes.push_back("run_cap=" + std::to_string(*options.trials));
   if (options.concurrency) changes.push_back("troupe.concurrency=" + std::to_string(*options.concurrency));
@@ -139,7 +139,7 @@ int resume(const ResumeOptions& options) {
   return options.detaches ? detach(folder, options.head) : conduct(folder, options.head);
 }
 
-int run(const Options& options) {
+int run(const SweepRunOptions& options) {
   sweep::PlanSource source = source_of_options(options);
   sweep::Plan plan = sweep::read_plan(source);
   if (plan.program.empty() && plan.command.empty())
@@ -178,13 +178,13 @@ void print_warnings(const sweep::Plan& plan) {
 
 sweep::PlanSource source_of(const std::string& file, std::vector<std::string> changes) {
   // The journal stores the text as JSON, which cannot hold other encodings.
-  sweep::PlanSource source{file, text::to_utf8(read_file(file)), "", std::move(changes)};
+  sweep::PlanSource source{file, text::to_utf8(read_sweep_file(file)), "", std::move(changes)};
   source.folder = folder_for(file, sweep::read_plan(source).program);
   return source;
 }
 
-Run add_sweep_run(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+Run add_sweep_run(App& app) {
+  auto options = std::make_shared<SweepRunOptions>();
   app.add_option("ARG", options->what, "sweep file, or program followed by its parameters as NAME=VALUES")
       ->required();
   add_head_option(app, options->head);
@@ -217,7 +217,7 @@ Run add_sweep_run(CLI::App& app) {
   return [options] { return run(*options); };
 }
 
-Run add_sweep_resume(CLI::App& app) {
+Run add_sweep_resume(App& app) {
   auto options = std::make_shared<ResumeOptions>();
   add_value(app, options->directory, kSweepDirectory);
   add_head_option(app, options->head);

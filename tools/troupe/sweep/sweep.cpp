@@ -4,7 +4,7 @@
 
 namespace troupe::tools {
 
-Run add_sweep(CLI::App& app) {
+Run add_sweep(App& app) {
   constexpr Command kCommands[] = {
       {"run", "start a sweep", add_sweep_run},
       {"resume", "resume an interrupted sweep, or extend a finished one", add_sweep_resume},

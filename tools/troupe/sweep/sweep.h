@@ -15,16 +15,16 @@ inline constexpr OptionSpec kSweepDirectory{"DIR", "", "directory of the sweep",
 inline constexpr OptionSpec kSweepOverrides{"--set", "KEY=VALUE...",
                                             "overrides for the sweep file, such as troupe.retries=2", "none"};
 
-Run add_sweep_run(CLI::App& app);
-Run add_sweep_resume(CLI::App& app);
-Run add_sweep_status(CLI::App& app);
-Run add_sweep_best(CLI::App& app);
-Run add_sweep_trials(CLI::App& app);
-Run add_sweep_stop(CLI::App& app);
-Run add_sweep_preview(CLI::App& app);
-Run add_sweep_report(CLI::App& app);
-Run add_sweep_ask(CLI::App& app);
-Run add_sweep_tell(CLI::App& app);
+Run add_sweep_run(App& app);
+Run add_sweep_resume(App& app);
+Run add_sweep_status(App& app);
+Run add_sweep_best(App& app);
+Run add_sweep_trials(App& app);
+Run add_sweep_stop(App& app);
+Run add_sweep_preview(App& app);
+Run add_sweep_report(App& app);
+Run add_sweep_ask(App& app);
+Run add_sweep_tell(App& app);
 
 // What a sweep in that file is made from. Throws Failed, Failure.
 sweep::PlanSource source_of(const std::string& file, std::vector<std::string> changes);

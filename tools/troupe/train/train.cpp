@@ -124,7 +124,7 @@ int start_training(const TrainOptions& options, std::vector<std::string> overrid
 
 }  // namespace
 
-Run add_train(CLI::App& app) {
+Run add_train(App& app) {
   auto options = std::make_shared<TrainOptions>();
   app.allow_extras();
   app.add_option("FILE", options->file, "training file (YAML)")->required();

@@ -70,7 +70,7 @@ void record_action(const std::optional<std::string>& head, const std::string& ac
   }
 }
 
-Run add_audit(CLI::App& app) {
+Run add_audit(App& app) {
   auto options = std::make_shared<AuditOptions>();
   add_head_option(app, options->head);
   add_value(app, options->user, {"--user", "NAME", "user whose actions are shown", "all users"});

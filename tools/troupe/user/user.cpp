@@ -196,7 +196,7 @@ int change_share(const UserOptions& options, bool removes) {
   return kOk;
 }
 
-std::shared_ptr<UserOptions> add_user_options(CLI::App& app, const char* name_help) {
+std::shared_ptr<UserOptions> add_user_options(App& app, const char* name_help) {
   auto options = std::make_shared<UserOptions>();
   add_head_option(app, options->head);
   if (name_help != nullptr)
@@ -206,7 +206,7 @@ std::shared_ptr<UserOptions> add_user_options(CLI::App& app, const char* name_he
   return options;
 }
 
-void add_role_options(CLI::App& app, UserOptions& options, bool is_new) {
+void add_role_options(App& app, UserOptions& options, bool is_new) {
   limit_to(
       add_value(app, options.role, {"--role", "ROLE", "role of the user", is_new ? "user" : "unchanged"}),
       {"administrator", "user", "viewer"});
@@ -216,7 +216,7 @@ void add_role_options(CLI::App& app, UserOptions& options, bool is_new) {
 }
 
 // An empty value or 0 would otherwise share all jobs.
-void add_shared_job_option(CLI::App& app, UserOptions& options) {
+void add_shared_job_option(App& app, UserOptions& options) {
   auto check = [](const std::string& value) -> std::string {
     std::optional<JobName> name = try_parse_job_name(value);
     return name && name->id != 0
@@ -226,33 +226,33 @@ void add_shared_job_option(CLI::App& app, UserOptions& options) {
   add_value(app, options.job, {"--job", "ID", "job or array", "all your jobs"})->check(check);
 }
 
-Run add_user_add(CLI::App& app) {
+Run add_user_add(App& app) {
   auto options = add_user_options(app, "name of the new user");
   add_role_options(app, *options, true);
   set_help(app, {.examples = {"troupe user add alice", "troupe user add grafana --role viewer"}});
   return [options] { return create_user(*options); };
 }
 
-Run add_user_list(CLI::App& app) {
+Run add_user_list(App& app) {
   auto options = add_user_options(app, nullptr);
   set_help(app, {.examples = {"troupe user list"}});
   return [options] { return list_users(*options); };
 }
 
-Run add_user_whoami(CLI::App& app) {
+Run add_user_whoami(App& app) {
   auto options = add_user_options(app, nullptr);
   set_help(app, {.examples = {"troupe user whoami"}});
   return [options] { return show_own_user(*options); };
 }
 
-Run add_user_update(CLI::App& app) {
+Run add_user_update(App& app) {
   auto options = add_user_options(app, "name of the user");
   add_role_options(app, *options, false);
   set_help(app, {.examples = {"troupe user update alice --role administrator"}});
   return [options] { return update_user(*options); };
 }
 
-Run add_user_rotate(CLI::App& app) {
+Run add_user_rotate(App& app) {
   auto options = add_user_options(app, "name of the user");
   add_duration(app, options->grace,
                {"--grace-period", "DURATION", "time for which the old token stays valid", "0s"},
@@ -266,14 +266,14 @@ Run add_user_rotate(CLI::App& app) {
   return [options] { return rotate_token(*options); };
 }
 
-Run add_user_revoke(CLI::App& app) {
+Run add_user_revoke(App& app) {
   auto options = add_user_options(app, "name of the user");
   set_help(app, {.notes = {"To replace a token and keep the jobs running, use `troupe user rotate`."},
                  .examples = {"troupe user revoke alice"}});
   return [options] { return revoke_user(*options); };
 }
 
-Run add_user_share(CLI::App& app) {
+Run add_user_share(App& app) {
   auto options = add_user_options(app, "user who gets access, or everyone");
   add_shared_job_option(app, *options);
   app.add_flag("--calls", options->allows_calls, "also allow calls to the actors");
@@ -281,7 +281,7 @@ Run add_user_share(CLI::App& app) {
   return [options] { return change_share(*options, false); };
 }
 
-Run add_user_unshare(CLI::App& app) {
+Run add_user_unshare(App& app) {
   auto options = add_user_options(app, "user who loses access, or everyone");
   add_shared_job_option(app, *options);
   set_help(app, {.examples = {"troupe user unshare bob"}});
@@ -290,7 +290,7 @@ Run add_user_unshare(CLI::App& app) {
 
 }  // namespace
 
-Run add_user(CLI::App& app) {
+Run add_user(App& app) {
   static constexpr Command kCommands[] = {
       {"add", "add a user and print their token", add_user_add},
       {"list", "list the users and what they share", add_user_list},

@@ -1,5 +1,6 @@
 // troupe workflow run, resume, status, stop
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -95,8 +96,7 @@ void stop_and_wait(JobSession& session, const JobIds& ids) {
   if (ids.empty()) return;
   session.retry([&](HeadClient& client) { return stop_jobs(client, {.ids = ids}); });
   auto have_ended = [&](HeadClient& client) { return await_jobs(client, ids, std::chrono::seconds(15)); };
-  while (!session.retry(have_ended))
-    fmt::print(stderr, "waiting for job {} to stop\n", CLI::detail::join(ids, ", "));
+  while (!session.retry(have_ended)) fmt::print(stderr, "waiting for job {} to stop\n", fmt::join(ids, ", "));
 }
 
 Controller attach_or_submit(JobSession& session, const WorkflowFile& file, const std::string& name) {
@@ -249,7 +249,7 @@ int stop_workflow(const WorkflowOptions& options) {
   return kOk;
 }
 
-std::shared_ptr<WorkflowOptions> add_workflow_options(CLI::App& app, std::vector<std::string> notes = {}) {
+std::shared_ptr<WorkflowOptions> add_workflow_options(App& app, std::vector<std::string> notes = {}) {
   auto options = std::make_shared<WorkflowOptions>();
   app.add_option("FILE", options->file, "workflow file (YAML)")->required();
   add_head_option(app, options->head);
@@ -258,7 +258,7 @@ std::shared_ptr<WorkflowOptions> add_workflow_options(CLI::App& app, std::vector
 }
 
 template <bool kResumes>
-Run add_workflow_run(CLI::App& app) {
+Run add_workflow_run(App& app) {
   auto options = add_workflow_options(
       app, {"Steps that are up to date do not run again.",
             "On a running cluster, the workflow continues after Ctrl-C; `troupe workflow stop` stops it."});
@@ -270,20 +270,20 @@ Run add_workflow_run(CLI::App& app) {
   return [options] { return run_workflow(*options, kResumes); };
 }
 
-Run add_workflow_status(CLI::App& app) {
+Run add_workflow_status(App& app) {
   auto options = add_workflow_options(app);
   app.add_flag("--json", options->json, "print one JSON object per step");
   return [options] { return show_workflow(*options); };
 }
 
-Run add_workflow_stop(CLI::App& app) {
+Run add_workflow_stop(App& app) {
   auto options = add_workflow_options(app);
   return [options] { return stop_workflow(*options); };
 }
 
 }  // namespace
 
-Run add_workflow(CLI::App& app) {
+Run add_workflow(App& app) {
   constexpr Command kCommands[] = {
       {"run", "run the steps of a workflow that are not up to date", add_workflow_run<false>},
       {"resume", "continue a workflow that failed or was interrupted", add_workflow_run<true>},
