@@ -8,9 +8,12 @@ target_compile_features(troupe_core PUBLIC cxx_std_20)
 target_include_directories(troupe_core SYSTEM PUBLIC ${ASIO_INCLUDE} ${CEREAL_INCLUDE} ${XXHASH_INCLUDE}
                            $<BUILD_INTERFACE:${PFR_INCLUDE}>)  # installations have it among our own headers
 target_include_directories(troupe_core SYSTEM PRIVATE ${DLPACK_INCLUDE} ${NLOHMANN_INCLUDE})
-target_compile_definitions(troupe_core PUBLIC ASIO_STANDALONE ASIO_NO_DEPRECATED
-  # Otherwise Asio chooses its allocator by which standard headers came before it, differently in each file.
-  ASIO_DISABLE_STD_ALIGNED_ALLOC)
+target_compile_definitions(troupe_core PUBLIC ${TROUPE_ASIO_DEFINITIONS})
 set_source_files_properties(base/version.cpp PROPERTIES COMPILE_DEFINITIONS TROUPE_VERSION="${troupe_VERSION}"
                             SKIP_PRECOMPILE_HEADERS ON)
-troupe_batches(troupe_core)
+troupe_batch(troupe_core data FILES base/* codec/* link/* telemetry/* tensor/* text/*
+             EXCEPT codec/json_instances.cpp)  # Programs that read no JSON do not link it.
+troupe_batch(troupe_core control FILES auth/* control/*)
+troupe_batch(troupe_core http FILES http/*)
+troupe_batch(troupe_core system LIGHT FILES cluster/* config/* os/* programs/*)
+troupe_batch(troupe_core blobs LIGHT FILES blobs/*)

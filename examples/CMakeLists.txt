@@ -7,6 +7,7 @@ endfunction()
 troupe_example(hello hello/main.cpp)
 foreach(program halo_exchange monte_carlo order publish_subscribe tree_reduction warehouse word_count)
   troupe_example(${program} programs/${program}.cpp)
+  target_compile_options(${program} PRIVATE ${TROUPE_LIGHT_OPTIONS})
 endforeach()
 troupe_example(digits digits/main.cpp digits/dataset.cpp digits/network.cpp)
 target_link_libraries(digits PRIVATE troupe::serve troupe::train TBB::tbb ZLIB::ZLIB)
@@ -20,7 +21,7 @@ target_link_libraries(pbt_digits PRIVATE troupe::serve troupe::sweep TBB::tbb ZL
 troupe_paths(pbt_digits "kDigitsFile=${CMAKE_CURRENT_SOURCE_DIR}/data/digits.csv.gz")
 
 if(TROUPE_HAS_TORCH)
-  troupe_example(conv conv/main.cpp digits/dataset.cpp)
-  target_link_libraries(conv PRIVATE troupe::torch troupe::train TBB::tbb ZLIB::ZLIB)
+  # It spends its time in libtorch, so it needs no optimization.
+  troupe_test_program(conv SOURCES conv/main.cpp digits/dataset.cpp DEPENDS troupe_torch troupe_train TBB::tbb ZLIB::ZLIB)
   troupe_paths(conv "kDigitsFile=${CMAKE_CURRENT_SOURCE_DIR}/data/digits.csv.gz")
 endif()

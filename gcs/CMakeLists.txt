@@ -1,4 +1,10 @@
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
-troupe_library(troupe_gcs SOURCES ${sources} DEPENDS troupe_core PRIVATE PkgConfig::HIREDIS)
-target_include_directories(troupe_gcs SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
-troupe_batches(troupe_gcs)
+# The macros of hiredis's pkg-config file would not match those of the precompiled header.
+troupe_library(troupe_gcs SOURCES ${sources} DEPENDS troupe_core PRIVATE $<LINK_ONLY:PkgConfig::HIREDIS>)
+target_include_directories(troupe_gcs SYSTEM PRIVATE ${HIREDIS_INCLUDE_DIRS} ${NLOHMANN_INCLUDE})
+troupe_batch(troupe_gcs control_store FILES control_store/* groups/* jobs/*)
+troupe_batch(troupe_gcs scheduling FILES placement/* queue/*)
+troupe_batch(troupe_gcs store LIGHT FILES store/* EXCEPT store/redis_dialer.cpp)
+troupe_batch(troupe_gcs servants LIGHT FILES head/*servant* head/access_control.cpp head/asks.cpp head/connections.cpp)
+troupe_batch(troupe_gcs head LIGHT FILES head/*)
+troupe_batch(troupe_gcs operations LIGHT FILES access/* autoscaler/* observer/* providers/* store/*)

@@ -17,4 +17,12 @@ if(TROUPE_HAS_CUDA)
     group/cuda/nccl_end.cpp group/cuda/nccl_inventory.cpp device/cuda/cuda_driver.cpp PROPERTIES
     COMPILE_OPTIONS "-isystem;${CUDA_INCLUDE};-isystem;${NCCL_INCLUDE}" SKIP_PRECOMPILE_HEADERS ON)
 endif()
-troupe_batches(troupe_runtime)
+troupe_batch(troupe_runtime calls FILES call/* lane/*)
+troupe_batch(troupe_runtime state FILES device/* durable/* objects/transfer/* objects/shared_tensors.cpp
+             EXCEPT durable/journal_file.cpp)
+troupe_batch(troupe_runtime objects FILES objects/*)
+troupe_batch(troupe_runtime group FILES group/* EXCEPT group/check.cpp)
+troupe_batch(troupe_runtime worker LIGHT FILES worker/* process/store_journal.cpp)
+troupe_batch(troupe_runtime process LIGHT FILES process/*)
+troupe_batch(troupe_runtime tasks LIGHT FILES agent/tasks/* agent/program_* agent/stage_* agent/job.cpp)
+troupe_batch(troupe_runtime agent LIGHT FILES agent/*)

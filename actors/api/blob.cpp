@@ -16,7 +16,7 @@ T value(Result<T> result) {
   return std::move(*result);
 }
 
-void check(const Result<void>& result) {
+void throw_if_failed(const Result<void>& result) {
   if (!result) throw_failure(result.error());
 }
 
@@ -36,7 +36,7 @@ std::string Blobs::path(const std::string& blob) {
   if (far_) return folder_.path_of(value(folder_.add(value(far_->read(blob)))));
   if (!Process::running())
     throw_failure(Error(ErrorKind::not_found, fmt::format("blob {} not found on this machine", blob)));
-  check(ClusterBlobs(folder_).fetch(blob));
+  throw_if_failed(ClusterBlobs(folder_).fetch(blob));
   return folder_.path_of(blob);
 }
 
@@ -49,18 +49,18 @@ std::string Blobs::read(const std::string& blob) {
 void Blobs::share(const std::string& name, const std::vector<std::string>& blobs) {
   if (far_)
     for (const std::string& blob : blobs) (void)path(blob);
-  check(ClusterBlobs(folder_).share(name, blobs));
+  throw_if_failed(ClusterBlobs(folder_).share(name, blobs));
 }
-void Blobs::unshare(const std::string& name) { check(ClusterBlobs(folder_).unshare(name)); }
+void Blobs::unshare(const std::string& name) { throw_if_failed(ClusterBlobs(folder_).unshare(name)); }
 
 void Blobs::bind(const std::string& name, const std::string& blob, const std::optional<std::string>& before,
                  const std::vector<std::string>& needed) {
-  check(store().bind(name, blob, before, needed));
+  throw_if_failed(store().bind(name, blob, before, needed));
 }
 std::uint64_t Blobs::collect(const std::vector<std::string>& at_once) {
   return value(store().collect(at_once));
 }
-void Blobs::unbind(const std::string& name) { check(store().unbind(name)); }
+void Blobs::unbind(const std::string& name) { throw_if_failed(store().unbind(name)); }
 std::string Blobs::find(const std::string& name) { return value(store().find(name)); }
 std::vector<std::pair<std::string, std::string>> Blobs::list(const std::string& folder) {
   return value(store().list(folder));

@@ -17,7 +17,7 @@
 namespace troupe {
 namespace {
 
-void refuse(const std::string& why) { throw_failure(Error(ErrorKind::invalid_argument, why)); }
+void refuse_gang(const std::string& why) { throw_failure(Error(ErrorKind::invalid_argument, why)); }
 
 }  // namespace
 
@@ -64,7 +64,7 @@ Gang::Gang(const std::vector<Bundle>& bundles, const GangOptions& options)
 
 Gang::Gang(GangRequest request, std::vector<std::pair<Resources, std::uint32_t>> bundles) {
   for (const auto& [resources, count] : bundles) size_ += static_cast<int>(count);
-  if (size_ == 0) refuse("a gang needs at least one bundle");
+  if (size_ == 0) refuse_gang("a gang needs at least one bundle");
   request.bundles = std::move(bundles);
   request.owner = detail::running_actor();
   auto held = std::make_shared<Held>();
@@ -108,7 +108,7 @@ GangId Gang::id() const { return held_ ? held_->id : GangId{}; }
 
 ActorOptions Gang::seat(int bundle) const {
   if (bundle < 0 || bundle >= size_)
-    refuse(fmt::format("the bundle index must be 0 to {}, got {}", size_ - 1, bundle));
+    refuse_gang(fmt::format("the bundle index must be 0 to {}, got {}", size_ - 1, bundle));
   ActorOptions options;
   auto place = static_cast<std::uint32_t>(bundle) + 1;
   if (!held_->seats.empty()) {
@@ -122,14 +122,14 @@ ActorOptions Gang::seat(int bundle) const {
 }
 
 ActorOptions Gang::seat() const {
-  if (size_ == 0) refuse("this gang has no bundles");
+  if (size_ == 0) refuse_gang("this gang has no bundles");
   ActorOptions options;
   options.seat_ = {id(), 0, false};
   return options;
 }
 
 Future<GangNews> Gang::news(std::optional<std::uint32_t> after) const {
-  if (!held_) refuse("this gang has no bundles");
+  if (!held_) refuse_gang("this gang has no bundles");
   return detail::answered<GangNews>([&](Answer<GangNews> answer) {
     auto told = [refused = held_->refused, answer = std::move(answer)](Result<GangNews> found) {
       answer(!found && *refused ? Result<GangNews>(**refused) : std::move(found));

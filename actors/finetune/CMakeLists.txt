@@ -6,4 +6,5 @@ target_include_directories(troupe_finetune SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${
 target_link_libraries(troupe_finetune PUBLIC troupe_train troupe_data PRIVATE troupe_serve troupe_settings OpenSSL::Crypto)
 set_target_properties(troupe_finetune PROPERTIES EXPORT_NAME finetune)
 add_library(troupe::finetune ALIAS troupe_finetune)
-troupe_batches(troupe_finetune)
+troupe_use_precompiled(troupe_precompiled_json troupe_finetune)
+troupe_batch(troupe_finetune all LIGHT FILES *)

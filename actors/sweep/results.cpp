@@ -34,7 +34,7 @@ std::set<std::uint32_t> front_of(const SweepState& state) {
   return {front.begin(), front.end()};
 }
 
-double value_of(const TrialState& trial, std::size_t name) {
+double metric_value(const TrialState& trial, std::size_t name) {
   for (const auto& [id, value] : trial.metrics)
     if (id == name) return value;
   return std::nan("");
@@ -83,7 +83,8 @@ std::string Results::csv(const SweepState& state) const {
     }
     if (!plan_.metric.name.empty()) out += "," + number_or_none(trial.best);
     out += "," + std::to_string(trial.step);
-    for (std::size_t i = 0; i < state.names().size(); ++i) out += "," + number_or_none(value_of(trial, i));
+    for (std::size_t i = 0; i < state.names().size(); ++i)
+      out += "," + number_or_none(metric_value(trial, i));
     if (plan_.pbt) out += trial.parent == 0 ? "," : "," + std::to_string(trial.parent);
     if (!plan_.other_metrics.empty()) out += front.contains(trial.number) ? ",True" : ",False";
     out += "," + show_number(std::round(trial.took * 1000) / 1000) + "," + csv_text(trial.note) + "\n";

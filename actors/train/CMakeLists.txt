@@ -6,4 +6,6 @@ target_include_directories(troupe_train SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${ZST
 target_link_libraries(troupe_train PUBLIC troupe_actors PRIVATE ${ZSTD_LIBRARY})
 set_target_properties(troupe_train PROPERTIES EXPORT_NAME train)
 add_library(troupe::train ALIAS troupe_train)
-troupe_batches(troupe_train)
+troupe_use_precompiled(troupe_precompiled_json troupe_train)
+troupe_batch(troupe_train rank FILES checkpoint/* parameter_server/* rank/*)
+troupe_batch(troupe_train run LIGHT FILES *)

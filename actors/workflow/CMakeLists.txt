@@ -6,4 +6,5 @@ target_include_directories(troupe_workflow SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${
 target_link_libraries(troupe_workflow PUBLIC troupe_actors troupe_settings)
 set_target_properties(troupe_workflow PROPERTIES EXPORT_NAME workflow)
 add_library(troupe::workflow ALIAS troupe_workflow)
-troupe_batches(troupe_workflow)
+troupe_use_precompiled(troupe_precompiled_json troupe_workflow)
+troupe_batch(troupe_workflow all LIGHT FILES *)

@@ -8,17 +8,17 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr std::size_t kMostBundles = 20'000, kLongestName = 256;
+constexpr std::size_t kMostBundles = 20'000, kMaxGangNameBytes = 256;
 
-Result<void> check_spec(const GangSpec& spec) {
+Result<void> check_gang_spec(const GangSpec& spec) {
   auto refuse = [](std::string why) { return Error(ErrorKind::invalid_argument, std::move(why)); };
   if (spec.demand.bundles.empty()) return refuse("a gang needs at least one bundle");
   if (spec.demand.bundles.size() > kMostBundles)
     return refuse(
         fmt::format("a gang can have at most {} bundles, got {}", kMostBundles, spec.demand.bundles.size()));
-  if (spec.name.size() > kLongestName)
+  if (spec.name.size() > kMaxGangNameBytes)
     return refuse(
-        fmt::format("a gang's name must be at most {} bytes, got {}", kLongestName, spec.name.size()));
+        fmt::format("a gang's name must be at most {} bytes, got {}", kMaxGangNameBytes, spec.name.size()));
   if (spec.get_or_create && spec.name.empty()) return refuse("get_or_create requires a name");
   for (const Resources& bundle : spec.demand.bundles) {
     if (auto ok = check_request(bundle); !ok) return ok.error();
@@ -98,7 +98,7 @@ void ControlStore::on(GangCreate& e, Actions& out) {
   if (const GangRecord* known = gang(id)) return reply(e.request, state_of(*known), turn_, out);
   if (actor({id.value}) != nullptr)
     return refuse(ErrorKind::already_exists, "the gang ID is taken by an actor");
-  if (auto ok = check_spec(spec); !ok) return reply(e.request, ok.error(), turn_, out);
+  if (auto ok = check_gang_spec(spec); !ok) return reply(e.request, ok.error(), turn_, out);
   if (auto ok = scheduler_.check_demand(spec.demand); !ok) return reply(e.request, ok.error(), turn_, out);
   if (GangId taken = spec.name.empty() ? GangId{} : named_gang(spec.full_name())) {
     if (spec.get_or_create) return reply(e.request, state_of(gangs_.at(taken)), turn_, out);

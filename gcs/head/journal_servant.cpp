@@ -16,7 +16,7 @@
 namespace troupe::gcs {
 namespace {
 
-using Done = kj::Own<kj::PromiseFulfiller<void>>;
+using WriteDone = kj::Own<kj::PromiseFulfiller<void>>;
 
 constexpr const char* kOwner = "owner";
 constexpr const char* kSnapshot = "snapshot";
@@ -43,7 +43,7 @@ kj::Exception refusal(const Store& store, const Error& error) {
 
 kj::Promise<void> write(Store& store, Batch batch) {
   auto pair = kj::newPromiseAndFulfiller<void>();
-  auto done = std::make_shared<Done>(kj::mv(pair.fulfiller));
+  auto done = std::make_shared<WriteDone>(kj::mv(pair.fulfiller));
   store.write(std::move(batch), [done, &store](Result<void> result) {
     if (result)
       (*done)->fulfill();

@@ -10,14 +10,16 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr auto kLook = 50 * kj::MILLISECONDS;
+constexpr auto kDrainPollInterval = 50 * kj::MILLISECONDS;
 constexpr std::size_t kMaxWaitingJobsShown = 100;
 
 // When nothing runs there any more, or that time has come.
 kj::Promise<void> when_empty(const std::weak_ptr<HeadState>& weak, NodeId node, kj::TimePoint end) {
   auto head = weak.lock();
   if (!head || head->core().placement().live(node) == 0 || head->timer().now() >= end) return kj::READY_NOW;
-  return head->timer().afterDelay(kLook).then([weak, node, end] { return when_empty(weak, node, end); });
+  return head->timer().afterDelay(kDrainPollInterval).then([weak, node, end] {
+    return when_empty(weak, node, end);
+  });
 }
 
 }  // namespace

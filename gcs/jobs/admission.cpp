@@ -16,39 +16,40 @@ constexpr std::size_t kMaxSpecBytes = std::size_t{2} << 20;  // This is also the
 constexpr std::size_t kMaxArrayBundles = 1'000'000;
 constexpr Time kMaxJobDuration = Time{100} * 365 * 24 * 3'600'000;
 
-Error refusal(std::string message) { return {ErrorKind::invalid_argument, std::move(message)}; }
+Error invalid_job(std::string message) { return {ErrorKind::invalid_argument, std::move(message)}; }
 
 }  // namespace
 
 Result<void> check_submission(const JobSpec& spec, const std::vector<std::uint32_t>& array_indexes) {
-  if (spec.command.empty() && !spec.interactive) return refusal("the job has no command");
+  if (spec.command.empty() && !spec.interactive) return invalid_job("the job has no command");
   if (spec.name.size() > kMaxJobNameBytes)
-    return refusal(fmt::format("name must be at most {} bytes, got {}", kMaxJobNameBytes, spec.name.size()));
+    return invalid_job(
+        fmt::format("name must be at most {} bytes, got {}", kMaxJobNameBytes, spec.name.size()));
   if (spec.nodes == 0 || spec.nodes > kMaxJobNodes)
-    return refusal(fmt::format("nodes must be between 1 and {}, got {}", kMaxJobNodes, spec.nodes));
+    return invalid_job(fmt::format("nodes must be between 1 and {}, got {}", kMaxJobNodes, spec.nodes));
   if (array_indexes.size() > kMaxArraySize)
-    return refusal(
+    return invalid_job(
         fmt::format("an array can have at most {} jobs, got {}", kMaxArraySize, array_indexes.size()));
   if (std::size_t bundles = array_indexes.size() * spec.nodes; bundles > kMaxArrayBundles)
-    return refusal(fmt::format("the array's size times its nodes must be at most {}, got {}",
-                               kMaxArrayBundles, bundles));
+    return invalid_job(fmt::format("the array's size times its nodes must be at most {}, got {}",
+                                   kMaxArrayBundles, bundles));
   std::size_t job_bytes = bundle_bytes(spec.resources, spec.nodes);
   if (job_bytes > kMaxBundleBytes) return too_many_bundle_bytes(job_bytes);
   if (std::size_t array_bytes = job_bytes * array_indexes.size(); array_bytes > kMaxArrayBundleBytes)
-    return refusal(
+    return invalid_job(
         fmt::format("the resources and labels of all jobs of the array must take at most {}MiB, got {} "
                     "bytes; use a smaller array, or fewer or shorter names",
                     kMaxArrayBundleBytes >> 20, array_bytes));
   for (Time time : {spec.estimate, spec.time_limit, spec.grace}) {
     if (time < 0 || time > kMaxJobDuration)
-      return refusal(fmt::format("the job's durations must be between 0 and 100 years, got {}ms", time));
+      return invalid_job(fmt::format("the job's durations must be between 0 and 100 years, got {}ms", time));
   }
   std::size_t bytes = 0;
   for (const auto* words : {&spec.command, &spec.environment})
     for (const std::string& word : *words) bytes += word.size() + 1;
   if (bytes > kMaxSpecBytes)
-    return refusal(fmt::format("the command and the environment must be at most 2MiB together, got {}",
-                               text::format_size(static_cast<double>(bytes))));
+    return invalid_job(fmt::format("the command and the environment must be at most 2MiB together, got {}",
+                                   text::format_size(static_cast<double>(bytes))));
   return {};
 }
 
@@ -72,9 +73,9 @@ Result<void> apply_time_limit(JobSpec& spec, const QueueTree& tree) {
   Time max = strictest->max_time_limit;
   if (spec.time_limit == 0) spec.time_limit = usual == 0 ? max : std::min(usual, max);
   if (spec.time_limit <= max) return {};
-  return refusal(fmt::format("the time limit must be at most {}, the maximum of queue {}, got {}",
-                             text::format_duration(static_cast<double>(max) / 1000), strictest->name,
-                             text::format_duration(static_cast<double>(spec.time_limit) / 1000)));
+  return invalid_job(fmt::format("the time limit must be at most {}, the maximum of queue {}, got {}",
+                                 text::format_duration(static_cast<double>(max) / 1000), strictest->name,
+                                 text::format_duration(static_cast<double>(spec.time_limit) / 1000)));
 }
 
 }  // namespace troupe::gcs

@@ -9,23 +9,23 @@ namespace troupe::gcs {
 namespace {
 
 // Equal bundles are placed together: the work depends on how many different ones there are.
-struct Shape {
+struct BundleShape {
   Resources wanted;
   std::vector<std::size_t> bundles;  // not placed yet, the first one last
 };
 
-struct Room {
+struct NodeRoom {
   std::int64_t copies = 0;  // of a shape
   std::int64_t gpu = 0;     // free ones
   std::uint32_t live = 0;
   std::size_t host = 0;
-  bool operator<(const Room& other) const {  // the tightest first
+  bool operator<(const NodeRoom& other) const {  // the tightest first
     return std::tie(copies, gpu, live, host) < std::tie(other.copies, other.gpu, other.live, other.host);
   }
 };
 
 // The rarest resource first: what is left over is the easiest to place.
-std::vector<Shape> shapes_of(const std::vector<Resources>& bundles) {
+std::vector<BundleShape> shapes_of(const std::vector<Resources>& bundles) {
   std::vector<std::size_t> order(bundles.size());
   for (std::size_t i = 0; i < order.size(); ++i) order[i] = i;
   auto need = [&](std::size_t i) { return std::pair(bundles[i].units("gpu"), bundles[i].units("cpu")); };
@@ -33,12 +33,12 @@ std::vector<Shape> shapes_of(const std::vector<Resources>& bundles) {
     auto first = need(a), second = need(b);
     return first != second ? first > second : bundles[a].all() > bundles[b].all();
   });
-  std::vector<Shape> shapes;
+  std::vector<BundleShape> shapes;
   for (std::size_t i : order) {
     if (shapes.empty() || !(shapes.back().wanted == bundles[i])) shapes.push_back({bundles[i], {}});
     shapes.back().bundles.push_back(i);
   }
-  for (Shape& shape : shapes) std::reverse(shape.bundles.begin(), shape.bundles.end());
+  for (BundleShape& shape : shapes) std::reverse(shape.bundles.begin(), shape.bundles.end());
   return shapes;
 }
 
@@ -56,20 +56,20 @@ class Planner {
   std::vector<NodeId> take_nodes() { return std::move(nodes_); }
 
  private:
-  std::vector<Room> rooms(const Shape& shape) const;
-  void put(Shape& shape, std::size_t host, std::int64_t count);
+  std::vector<NodeRoom> rooms(const BundleShape& shape) const;
+  void put(BundleShape& shape, std::size_t host, std::int64_t count);
   bool holds_all(std::size_t host) const;
 
   const std::vector<Host>& hosts_;
-  std::vector<Shape> shapes_;
+  std::vector<BundleShape> shapes_;
   std::vector<NodeId> nodes_;
   std::vector<std::int64_t> mine_;       // bundles of this gang on each host
   std::vector<const NodeSlots*> slots_;  // the caller's, or a copy with what was put there
   std::deque<NodeSlots> changed_;
 };
 
-std::vector<Room> Planner::rooms(const Shape& shape) const {
-  std::vector<Room> found;
+std::vector<NodeRoom> Planner::rooms(const BundleShape& shape) const {
+  std::vector<NodeRoom> found;
   auto most = static_cast<std::int64_t>(shape.bundles.size());
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     std::int64_t count = count_fitting(*slots_[i], shape.wanted, most);
@@ -78,7 +78,7 @@ std::vector<Room> Planner::rooms(const Shape& shape) const {
   return found;
 }
 
-void Planner::put(Shape& shape, std::size_t host, std::int64_t count) {
+void Planner::put(BundleShape& shape, std::size_t host, std::int64_t count) {
   if (slots_[host] == hosts_[host].slots) slots_[host] = &changed_.emplace_back(*hosts_[host].slots);
   auto& slots = const_cast<NodeSlots&>(*slots_[host]);  // a copy of ours
   for (; count > 0; --count) {
@@ -91,7 +91,7 @@ void Planner::put(Shape& shape, std::size_t host, std::int64_t count) {
 
 bool Planner::holds_all(std::size_t host) const {
   NodeSlots trial = *slots_[host];
-  for (const Shape& shape : shapes_) {
+  for (const BundleShape& shape : shapes_) {
     for (std::size_t i = 0; i < shape.bundles.size(); ++i) {
       if (!trial.fits(shape.wanted)) return false;
       trial.take(shape.wanted);
@@ -102,7 +102,7 @@ bool Planner::holds_all(std::size_t host) const {
 
 bool Planner::on_one_node() {
   Resources all;
-  for (const Shape& shape : shapes_) {
+  for (const BundleShape& shape : shapes_) {
     auto count = static_cast<std::int64_t>(shape.bundles.size());
     for (const auto& [name, units] : shape.wanted.all()) {
       std::int64_t more = 0, sum = 0;  // more than a number holds is more than a node has
@@ -111,15 +111,15 @@ bool Planner::on_one_node() {
       all.set_units(name, sum);
     }
   }
-  std::vector<Room> found;
+  std::vector<NodeRoom> found;
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     const Resources& free = slots_[i]->free();
     if (free.covers(all)) found.push_back({1, units_of(free, kGpuName), hosts_[i].live, i});
   }
   std::sort(found.begin(), found.end());
-  for (const Room& room : found) {
+  for (const NodeRoom& room : found) {
     if (!holds_all(room.host)) continue;
-    for (Shape& shape : shapes_) put(shape, room.host, static_cast<std::int64_t>(shape.bundles.size()));
+    for (BundleShape& shape : shapes_) put(shape, room.host, static_cast<std::int64_t>(shape.bundles.size()));
     return true;
   }
   return false;
@@ -128,17 +128,18 @@ bool Planner::on_one_node() {
 // The roomiest ones are filled up, and the rest goes where it fits most tightly.
 bool Planner::on_few_nodes() {
   if (shapes_.size() > 1 && on_one_node()) return true;
-  for (Shape& shape : shapes_) {
-    std::vector<Room> found = rooms(shape);
+  for (BundleShape& shape : shapes_) {
+    std::vector<NodeRoom> found = rooms(shape);
     std::sort(found.begin(), found.end());
-    auto is_mine = [&](const Room& room) { return mine_[room.host] > 0; };
-    std::stable_partition(found.begin(), found.end(), [&](const Room& room) { return !is_mine(room); });
+    auto is_mine = [&](const NodeRoom& room) { return mine_[room.host] > 0; };
+    std::stable_partition(found.begin(), found.end(), [&](const NodeRoom& room) { return !is_mine(room); });
     while (!shape.bundles.empty() && !found.empty()) {
       auto left = static_cast<std::int64_t>(shape.bundles.size());
       auto chosen = found.end() - 1;
       if (!is_mine(*chosen) && chosen->copies >= left) {
-        chosen = std::lower_bound(found.begin(), found.end(), left,
-                                  [](const Room& room, std::int64_t wanted) { return room.copies < wanted; });
+        chosen =
+            std::lower_bound(found.begin(), found.end(), left,
+                             [](const NodeRoom& room, std::int64_t wanted) { return room.copies < wanted; });
       }
       put(shape, chosen->host, std::min(left, chosen->copies));
       found.erase(chosen);
@@ -150,19 +151,19 @@ bool Planner::on_few_nodes() {
 
 // Round after round, one bundle for each node.
 bool Planner::on_many_nodes() {
-  for (Shape& shape : shapes_) {
-    std::vector<Room> found = rooms(shape);
-    std::sort(found.begin(), found.end(), [&](const Room& a, const Room& b) {
+  for (BundleShape& shape : shapes_) {
+    std::vector<NodeRoom> found = rooms(shape);
+    std::sort(found.begin(), found.end(), [&](const NodeRoom& a, const NodeRoom& b) {
       return std::tuple(mine_[a.host], a.live, -a.gpu, a.host) <
              std::tuple(mine_[b.host], b.live, -b.gpu, b.host);
     });
     for (std::int64_t level = 0; !shape.bundles.empty() && !found.empty(); ++level) {
-      for (Room& room : found) {
+      for (NodeRoom& room : found) {
         if (mine_[room.host] > level || shape.bundles.empty()) continue;
         put(shape, room.host, 1);
         --room.copies;
       }
-      std::erase_if(found, [](const Room& room) { return room.copies == 0; });
+      std::erase_if(found, [](const NodeRoom& room) { return room.copies == 0; });
     }
     if (!shape.bundles.empty()) return false;
   }
@@ -172,8 +173,8 @@ bool Planner::on_many_nodes() {
 // A matching: whoever finds no node of its own asks the others to move.
 bool Planner::on_a_node_each() {
   constexpr std::size_t kNone = ~std::size_t{0};
-  std::vector<std::vector<Room>> choices;
-  for (const Shape& shape : shapes_) {
+  std::vector<std::vector<NodeRoom>> choices;
+  for (const BundleShape& shape : shapes_) {
     choices.push_back(rooms(shape));
     std::sort(choices.back().begin(), choices.back().end());
   }
@@ -197,7 +198,7 @@ bool Planner::on_a_node_each() {
           host = choices[shape][at].host;
           break;
         }
-        for (const Room& room : choices[shape]) {
+        for (const NodeRoom& room : choices[shape]) {
           std::size_t other = taken_by[room.host];
           if (seen[other]) continue;
           seen[other] = true;

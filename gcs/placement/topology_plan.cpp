@@ -153,7 +153,7 @@ std::int64_t smallest_share(const Distribution& distribution) {
   return std::min_element(distribution.hosts.begin(), distribution.hosts.end(), by_size)->bundles;
 }
 
-struct Search {
+struct DomainSearch {
   const DomainTree& tree;
   std::size_t narrowest, widest;  // The depths at which one vertex must hold the whole gang.
 
@@ -222,7 +222,8 @@ std::optional<std::vector<NodeId>> plan_in_topology(const std::vector<Host>& hos
     if (capacity == 0 || (widest > 0 && label_value(host.slots->total(), request.required).empty())) continue;
     tree.add(host, capacity, units_of(host.slots->free(), measure));
   }
-  Search search{tree, levels.size() + 1, strategy == Strategy::strict_pack ? levels.size() + 1 : widest};
+  DomainSearch search{tree, levels.size() + 1,
+                      strategy == Strategy::strict_pack ? levels.size() + 1 : widest};
   if (are_equal) return search.for_equal_bundles(count, !request.preferred.empty());
   if (spreads) search.narrowest = depth_of_level(levels, request.preferred).value_or(widest);
   std::int64_t needed = 0;

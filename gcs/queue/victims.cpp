@@ -16,7 +16,7 @@ struct Cost {
   }
 };
 
-double work_of(const Gang& gang, Time now) {
+double work_lost_with(const Gang& gang, Time now) {
   return static_cast<double>(std::max<Time>(0, now - gang.since)) * std::max(gang.shape->width, 1e-3);
 }
 
@@ -24,7 +24,7 @@ Cost cost_of(const std::vector<Gang*>& gangs, Time now) {
   Cost cost;
   for (const Gang* gang : gangs) {
     cost.priority = std::max(cost.priority, gang->demand.priority);
-    cost.work += work_of(*gang, now);
+    cost.work += work_lost_with(*gang, now);
   }
   return cost;
 }

@@ -20,7 +20,7 @@ std::string_view field(std::string_view info, std::string_view name) {
   return {};
 }
 
-std::uint64_t number(std::string_view text) {
+std::uint64_t info_number(std::string_view text) {
   std::uint64_t value = 0;
   std::from_chars(text.data(), text.data() + text.size(), value);
   return value;
@@ -30,16 +30,16 @@ std::uint64_t number(std::string_view text) {
 
 RedisCondition read_condition(std::string_view info) {
   RedisCondition out;
-  out.loading = number(field(info, "loading")) != 0;
-  out.loaded = number(field(info, "loading_loaded_bytes"));
+  out.loading = info_number(field(info, "loading")) != 0;
+  out.loaded = info_number(field(info, "loading_loaded_bytes"));
   out.percent = field(info, "loading_loaded_perc");
   std::string policy(field(info, "maxmemory_policy"));
-  if (number(field(info, "maxmemory")) != 0 && !policy.empty() && policy != "noeviction") {
+  if (info_number(field(info, "maxmemory")) != 0 && !policy.empty() && policy != "noeviction") {
     out.evicts = fmt::format(
         "it evicts records when its memory is full: change its maxmemory-policy from {} to noeviction",
         policy);
   }
-  if (number(field(info, "cluster_enabled")) != 0) {
+  if (info_number(field(info, "cluster_enabled")) != 0) {
     out.other_mode =
         "it is part of a Redis Cluster, which cannot write the head's records atomically: use a server with "
         "`cluster-enabled no`, and Redis Sentinel for failover";

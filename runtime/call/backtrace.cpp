@@ -22,6 +22,10 @@ bool is_calling(const std::string& file) {
          file.find("/runtime/call/actor_cell.cpp") != file.npos || file.find("/troupe/task.h") != file.npos ||
          file.find("/runtime/lane/lane.cpp") != file.npos;
 }
+// The same for a library without line tables.
+bool is_calling_function(const std::string& function) {
+  return function.starts_with("troupe::ActorCell::") || function.starts_with("troupe::Lane::");
+}
 const std::string kEnd = "\n";
 
 std::mutex resolver_mutex;
@@ -47,7 +51,7 @@ std::vector<std::string> describe_frames(std::span<void* const> frames) {
           resolver->resolve(backward::ResolvedTrace(backward::Trace(static_cast<char*>(frame) - 1, 0)));
       std::string function = trace.source.function.empty() ? trace.object_function : trace.source.function;
       std::string line;
-      if (is_calling(trace.source.filename)) {
+      if (is_calling(trace.source.filename) || is_calling_function(function)) {
         line = kEnd;
       } else if (!is_throwing(function)) {
         line = function.empty() ? trace.object_filename : function;

@@ -31,7 +31,7 @@ struct Messages::Message {
 
 namespace {
 
-std::span<const std::byte> bytes_of(const Tensor& packed) {
+std::span<const std::byte> packed_bytes(const Tensor& packed) {
   return {static_cast<const std::byte*>(packed.data()), packed.nbytes()};
 }
 
@@ -83,7 +83,7 @@ std::optional<Error> Messages::begin(Submission& what) {
     message->packed = operation.in.contiguous();
     if (message->packed.nbytes() <= kMostBytes) {
       message->header.flags = CheckHeader::kElements;
-      payload = bytes_of(message->packed);
+      payload = packed_bytes(message->packed);
     }
   } else {
     message->packed = operation.out.is_contiguous()

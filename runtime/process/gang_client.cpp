@@ -6,7 +6,7 @@
 namespace troupe {
 namespace {
 
-GangNews read(wire::GangState::Reader from) {
+GangNews read_gang_news(wire::GangState::Reader from) {
   GangNews news;
   news.gang = {from.getGang()};
   news.placed = from.getPhase() == wire::GangPhase::PLACED;
@@ -57,7 +57,7 @@ void GangClient::create(GangRequest request, const Answer<GangNews>& answer) {
         [this, request, answer](capnp::Response<wire::Session::GangCreateResults> response) {
           bool has_constraints = !request->topology.required.empty() || !request->excluded_nodes.empty();
           if (!has_constraints || response.getState().getKnowsTopology())
-            return answer(read(response.getState()));
+            return answer(read_gang_news(response.getState()));
           remove(request->gang);
           answer(Error(ErrorKind::mismatch,
                        "the head runs an older release, which supports neither require_topology() nor "
@@ -74,7 +74,7 @@ void GangClient::await(GangId gang, std::optional<std::uint32_t> after, const An
     call.setAfter(after.value_or(0));
     call.setNow(!after);
     return call.send().then([answer](capnp::Response<wire::Session::GangAwaitResults> response) {
-      answer(read(response.getState()));
+      answer(read_gang_news(response.getState()));
     });
   };
   session_.request(send, answer);

@@ -1,8 +1,8 @@
 # test_gpu and gpu_check need GPUs, real or emulated. tools/gpu-check builds and runs them.
 if(TROUPE_HAS_CUDA)
-  add_executable(test_gpu gpu_test.cpp device_test.cpp ${troupe_SOURCE_DIR}/tests/unit/runtime/group/world.cpp
-                          ${troupe_SOURCE_DIR}/tests/unit/runtime/group/any_device.cpp)
-  target_link_libraries(test_gpu PRIVATE troupe_runtime GTest::gtest GTest::gtest_main)
+  troupe_gtest_program(test_gpu DEPENDS troupe_runtime
+                       FILES gpu_test.cpp device_test.cpp ${troupe_SOURCE_DIR}/tests/unit/runtime/group/world.cpp
+                             ${troupe_SOURCE_DIR}/tests/unit/runtime/group/any_device.cpp)
   target_compile_options(test_gpu PRIVATE "SHELL:-isystem ${CUDA_INCLUDE}" "SHELL:-isystem ${NCCL_INCLUDE}")
   find_program(NVCC nvcc HINTS $ENV{CUDA_HOME}/bin /usr/local/cuda/bin)
   if(NVCC)
@@ -17,26 +17,24 @@ if(TROUPE_HAS_CUDA)
   file(GLOB check_sources CONFIGURE_DEPENDS check/*.cpp)
   add_executable(gpu_check ${check_sources})
   target_link_libraries(gpu_check PRIVATE troupe_actors)
-  troupe_batches(gpu_check)
+  target_compile_options(gpu_check PRIVATE ${TROUPE_LIGHT_OPTIONS})  # It measures bandwidth.
+  troupe_batch(gpu_check all FILES *)
 
   add_subdirectory(emulator)
-  add_executable(test_gpu_emulator emulator_test.cpp)
+  troupe_gtest_program(test_gpu_emulator FILES emulator_test.cpp
+                       DEPENDS emulated_cuda emulated_cudart_13 emulated_nccl emulated_nvml)
   target_include_directories(test_gpu_emulator PRIVATE ${troupe_SOURCE_DIR})
-  target_link_libraries(test_gpu_emulator PRIVATE emulated_cuda emulated_cudart_13 emulated_nccl emulated_nvml
-                                                  GTest::gtest GTest::gtest_main)
-  gtest_discover_tests(test_gpu_emulator DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${short_limit} LABELS gpu)
+  troupe_gtests(test_gpu_emulator gpu)
   file(GLOB case_sources CONFIGURE_DEPENDS cases/*.cpp)
-  add_executable(gpu_cases ${case_sources})
-  target_link_libraries(gpu_cases PRIVATE troupe_actors)
+  troupe_test_program(gpu_cases SOURCES ${case_sources} DEPENDS troupe_actors)
   target_link_options(gpu_cases PRIVATE LINKER:--export-dynamic-symbol=aoti_torch_get_current_cuda_stream)
-  troupe_batches(gpu_cases)
+  troupe_batch(gpu_cases all FILES *)
   foreach(target test_unit_runtime probe test_gpu gpu_cases)
     add_dependencies(${target} gpu_emulator)
   endforeach()
 
   foreach(suite Actors Check Doctor Libraries TwoHosts)
-    add_test(NAME GpuCluster.${suite} COMMAND ${with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/cluster_test.py ${suite})
-    set_tests_properties(GpuCluster.${suite} PROPERTIES TIMEOUT ${chaos_limit} LABELS gpu COST 100 SKIP_RETURN_CODE 77
-                                                        ENVIRONMENT TROUPE_SANITIZE=${TROUPE_SANITIZE})
+    troupe_test(GpuCluster.${suite} LABELS gpu NEEDS troupe gpu_cases gpu_check probe test_gpu TIMEOUT ${chaos_limit}
+                COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/cluster_test.py ${suite})
   endforeach()
 endif()

@@ -5,7 +5,8 @@ foreach(answer 41 42)
   set_target_properties(answer_${answer} PROPERTIES OUTPUT_NAME answer
                         LIBRARY_OUTPUT_DIRECTORY ${troupe_BINARY_DIR}/bin/answer_${answer})
 endforeach()
-add_executable(shipped shipped.cpp)
-target_link_libraries(shipped PRIVATE answer_42 troupe_serve troupe_sweep troupe_train resolv)
+troupe_test_program(shipped SOURCES shipped.cpp DEPENDS answer_42 troupe_serve troupe_sweep troupe_train resolv)
 set_target_properties(shipped PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/lib")
 add_dependencies(shipped answer_41)
+troupe_test(Shipping LABELS shipping NEEDS troupe shipped
+            COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/shipping_test.py)

@@ -8,7 +8,11 @@ set_source_files_properties(sweeps.cpp PROPERTIES COMPILE_DEFINITIONS
 troupe_paths(troupe-bench kDigitsFile=${troupe_SOURCE_DIR}/examples/data/digits.csv.gz
              kRealModelsScript=${CMAKE_CURRENT_SOURCE_DIR}/serving_peers/real_models.py)
 target_include_directories(troupe-bench SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
-troupe_batches(troupe-bench ALONE "calls|functions|raw")  # what counts nanoseconds is compiled as a program of its size
+# The cases that count nanoseconds are compiled alone, like a program of their size.
+troupe_batch(troupe-bench serving FILES serving*)
+troupe_batch(troupe-bench libraries FILES data.cpp sweeps* training.cpp)
+troupe_batch(troupe-bench head FILES scale.cpp scheduling.cpp)
+troupe_batch(troupe-bench runtime FILES * EXCEPT calls.cpp functions.cpp raw.cpp main.cpp)
 add_custom_command(TARGET troupe-bench POST_BUILD COMMAND ${CMAKE_COMMAND} -E copy
   ${CMAKE_CURRENT_SOURCE_DIR}/hosts ${troupe_BINARY_DIR}/bin/hosts)
 foreach(script jobs jobs_cases.py jobs_slurm.py script_main.py serve_llm llm_client.py fake_engine.py train_torch data_parquet

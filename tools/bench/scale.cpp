@@ -11,7 +11,7 @@ namespace {
 
 using namespace gcs;
 
-constexpr std::uint64_t kNodes = 10'000, kActors = 1'000'000, kAtOnce = 1'000;
+constexpr std::uint64_t kScaleNodes = 10'000, kActors = 1'000'000, kAtOnce = 1'000;
 constexpr double kGiB = 1024.0 * 1024 * 1024;
 
 double allocated() {
@@ -19,10 +19,10 @@ double allocated() {
   return static_cast<double>(info.uordblks + info.hblkhd);
 }
 
-class Cluster {
+class LargeCluster {
  public:
-  Cluster() : before_(allocated()), core_(std::make_unique<ControlStore>()) {
-    for (std::uint64_t i = 1; i <= kNodes; ++i) {
+  LargeCluster() : before_(allocated()), core_(std::make_unique<ControlStore>()) {
+    for (std::uint64_t i = 1; i <= kScaleNodes; ++i) {
       NodeInfo info{"node" + std::to_string(i), "host" + std::to_string(i), 100, "10.0.0.1:7000", {}, "", 0};
       (void)info.resources.set("cpu", 96);
       (void)info.resources.set("gpu", 8);
@@ -78,15 +78,15 @@ class Cluster {
 };
 
 double memory_gib() {
-  Cluster cluster;
+  LargeCluster cluster;
   return cluster.core().count(ActorPhase::alive) == kActors ? cluster.bytes() / kGiB : 0;
 }
 
 // From what its store gives back to a head that knows all of it.
-double recovery_seconds() {
+double head_recovery_seconds() {
   Tables stored;
   {
-    Cluster cluster;
+    LargeCluster cluster;
     for (Write& write : encode_all(cluster.core()))
       if (write.value)
         stored[static_cast<std::size_t>(write.table)].push_back(
@@ -99,7 +99,7 @@ double recovery_seconds() {
   core.begin_turn(1);
   core.restore(decode(stored, repairs), 1, out);
   double took = seconds_now() - begin;
-  return core.actors().size() == kActors && core.nodes().size() == kNodes ? took : 0;
+  return core.actors().size() == kActors && core.nodes().size() == kScaleNodes ? took : 0;
 }
 
 }  // namespace
@@ -114,7 +114,7 @@ std::vector<Case> scale_cases() {
           {.name = "head_scale_recovery",
            .unit = "s",
            .what = "time for a new head to restore those tables, excluding the read from the store",
-           .value = recovery_seconds,
+           .value = head_recovery_seconds,
            .cluster = false,
            .runs = 1}};
 }

@@ -1,90 +1,57 @@
-# Files are short, and most of their time goes into the headers and templates that their neighbours use too. So the files
-# of one folder are compiled a few at a time. Not by UNITY_BUILD: it writes the clone's path into its files, so that no
-# other clone finds them in ccache, and it knows nothing of files that use the same private name.
-option(TROUPE_BATCHES "compile the files of a directory a few at a time" ON)
+# Unity builds. Source files are short, and most of their compile time goes to the templates that their neighbors use
+# too, so each library lists groups of files that are compiled as one unit. CMake's UNITY_BUILD is not used, because it
+# writes the path of the clone into its files, which keeps other clones from finding them in ccache.
+option(TROUPE_BATCHES "Compile the listed groups of source files as one unit each" ON)
 
-# What a file declares in its unnamed namespaces, as far as the beginnings of its formatted lines tell.
-function(troupe_private_names source result)
-  file(READ ${source} text)
-  string(REGEX REPLACE "[][;\\]" "=" text "${text}")  # these mean something in CMake's lists
-  string(REGEX MATCHALL "\n[A-Za-z}=][^\n]*" lines "${text}")
-  set(names "")
-  set(inside OFF)
-  foreach(line ${lines})
-    if(line STREQUAL "\nnamespace {")
-      set(inside ON)
-    elseif(line STREQUAL "\n}  // namespace")
-      set(inside OFF)
-    elseif((inside OR line MATCHES "^\n(static|constexpr|using) ") AND NOT line MATCHES "^\n(}|template|using [^=]*=$|[A-Z_]+\\()")
-      string(REGEX REPLACE "==[a-z_:]+==|<[^=]*> | final|//.*" " " head "${line}")
-      if(head MATCHES "([A-Za-z_0-9]+)( *[({=]| +: )")
-        list(APPEND names ${CMAKE_MATCH_1})
-      endif()
-      string(REGEX MATCHALL "[A-Za-z_0-9]+( =|\\()" more "${line}")
-      if(line MATCHES "^\n(const|std::)")  # several constants, or a function between two templates
-        list(TRANSFORM more REPLACE " =|\\(" "")
-        list(APPEND names ${more})
-      endif()
-    endif()
+# troupe_batch(TARGET NAME [LIGHT] FILES PATTERN… [EXCEPT PATTERN…])
+#
+# Compiles the sources of TARGET that match a pattern as one unit. Patterns are relative to the current directory. In
+# them, `*` matches any text including `/`, and `[a-k]` one letter. A file belongs to the first batch that matches it. A
+# file that matches none, or that has compiler flags of its own, is compiled alone.
+#
+# LIGHT is for code that no benchmark depends on; see TROUPE_LIGHT_OPTIONS.
+#
+# The files of a batch see each other's private names. tools/lint reports a file that uses one of them by accident.
+# Resolve a clash by renaming, or use EXCEPT if tools/lib/lint_exempt lists both files.
+function(troupe_batch target name)
+  cmake_parse_arguments(ARG "LIGHT" "" "FILES;EXCEPT" ${ARGN})
+  foreach(kind FILES EXCEPT)
+    list(TRANSFORM ARG_${kind} REPLACE "\\." "\\\\.")
+    list(TRANSFORM ARG_${kind} REPLACE "\\*" ".*")
+    list(JOIN ARG_${kind} "|" ${kind}_regex)
   endforeach()
-  set(${result} ${names} PARENT_SCOPE)
-endfunction()
-
-# The types, constants and functions that a file names: a private one of an earlier file would hide them.
-function(troupe_used_names source result)
-  file(READ ${source} text)
-  string(REGEX REPLACE "//[^\n]*|\"[^\"\n]*\"|(::|\\.|->)[A-Za-z_0-9]+" " " text "${text}")
-  string(REGEX MATCHALL "[A-Za-z_0-9]+[(<]?" words "${text}")
-  list(FILTER words INCLUDE REGEX "^k?[A-Z]|[(<]")
-  list(TRANSFORM words REPLACE "[(<]" "")
-  set(${result} ${words} PARENT_SCOPE)
-endfunction()
-
-# troupe_batches(TARGET [ALONE REGEX]): after the target has its sources and they their properties. Those with flags of
-# their own stay alone, and so do those whose path matches.
-function(troupe_batches target)
-  cmake_parse_arguments(ARG "" "ALONE" "" ${ARGN})
-  if(NOT TROUPE_BATCHES)
-    return()
-  endif()
   get_target_property(sources ${target} SOURCES)
-  set(alone "")
-  set(batches "")
+  get_property(assigned TARGET ${target} PROPERTY TROUPE_BATCHED_SOURCES)
+  set(members "")
+  set(text "")
   foreach(source ${sources})
-    cmake_path(ABSOLUTE_PATH source)
-    cmake_path(IS_PREFIX troupe_BINARY_DIR ${source} generated)
-    file(RELATIVE_PATH path ${troupe_SOURCE_DIR} ${source})
+    cmake_path(ABSOLUTE_PATH source OUTPUT_VARIABLE path)
+    cmake_path(IS_PREFIX troupe_BINARY_DIR ${path} is_generated)
+    file(RELATIVE_PATH relative ${CMAKE_CURRENT_SOURCE_DIR} ${path})
     get_source_file_property(options ${source} COMPILE_OPTIONS)
     get_source_file_property(definitions ${source} COMPILE_DEFINITIONS)
-    if(generated OR options OR definitions OR (ARG_ALONE AND path MATCHES "${ARG_ALONE}"))
-      list(APPEND alone ${source})
-      continue()
+    if(relative MATCHES "^(${FILES_regex})$" AND NOT relative MATCHES "^(${EXCEPT_regex})$"
+       AND NOT (is_generated OR options OR definitions OR source IN_LIST assigned))
+      list(APPEND members ${source})
+      file(RELATIVE_PATH relative ${troupe_SOURCE_DIR} ${path})
+      string(APPEND text "#include \"${relative}\"\n")
     endif()
-    troupe_private_names(${source} names)
-    troupe_used_names(${source} used)
-    list(APPEND used ${names})
-    cmake_path(GET path PARENT_PATH folder)
-    foreach(number RANGE 1 1000)
-      string(MAKE_C_IDENTIFIER ${folder}_${number} batch)
-      set(unused "${used}")
-      list(REMOVE_ITEM unused "" ${names_of_${batch}})
-      list(LENGTH files_of_${batch} size)
-      if(size LESS 8 AND unused STREQUAL "${used}")
-        break()
-      endif()
-    endforeach()
-    list(APPEND batches ${batch})
-    list(APPEND names_of_${batch} ${names})
-    list(APPEND files_of_${batch} "#include \"${path}\"\n")
   endforeach()
-  list(REMOVE_DUPLICATES batches)
-  set_property(TARGET ${target} PROPERTY SOURCES ${alone})
-  foreach(batch ${batches})
-    set(source ${CMAKE_CURRENT_BINARY_DIR}/batches/${target}/${batch}.cpp)
-    string(JOIN "" text ${files_of_${batch}})
-    file(CONFIGURE OUTPUT ${source} CONTENT "${text}")
-    target_sources(${target} PRIVATE ${source})
-  endforeach()
-  target_include_directories(${target} PRIVATE ${troupe_SOURCE_DIR})
-  target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)  # it takes them for headers
+  if(NOT members)
+    message(FATAL_ERROR "The batch ${name} of ${target} matches no source file")
+  endif()
+  set_property(TARGET ${target} APPEND PROPERTY TROUPE_BATCHED_SOURCES ${members})
+  set(units ${members})
+  if(TROUPE_BATCHES)
+    set(units ${CMAKE_CURRENT_BINARY_DIR}/batches/${target}/${name}.cpp)
+    file(CONFIGURE OUTPUT ${units} CONTENT "${text}")
+    list(REMOVE_ITEM sources ${members})
+    set_property(TARGET ${target} PROPERTY SOURCES ${sources} ${units})
+    target_include_directories(${target} PRIVATE ${troupe_SOURCE_DIR})
+    # g++ treats the included sources as headers.
+    target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+  endif()
+  if(ARG_LIGHT)
+    set_property(SOURCE ${units} APPEND PROPERTY COMPILE_OPTIONS ${TROUPE_LIGHT_OPTIONS})
+  endif()
 endfunction()

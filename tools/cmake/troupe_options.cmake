@@ -16,10 +16,18 @@ endif()
 if(NOT PROJECT_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
   add_compile_options(-O2)  # a project without a build type wants a quick library all the same
 endif()
+# Flags for code that no benchmark depends on, which compiles a quarter faster with them.
+set(TROUPE_LIGHT_OPTIONS "")
 if(CMAKE_BUILD_TYPE MATCHES "Rel")
+  set(TROUPE_LIGHT_OPTIONS -O1)
+  string(REPLACE "-O3" "-O2" CMAKE_CXX_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
   string(REPLACE "-g" "-g1" CMAKE_CXX_FLAGS_RELWITHDEBINFO "${CMAKE_CXX_FLAGS_RELWITHDEBINFO}")
   add_link_options(-Wl,--gc-sections)
-  add_compile_options(-ffunction-sections)
+  add_compile_options(-ffunction-sections -fdata-sections)
+endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # By default, g++ collects its garbage several times in each large unit. This value is in KiB.
+  add_compile_options(--param=ggc-min-heapsize=786432)
 endif()
 # Sanitizers: light optimisation builds in half the time.
 if(TROUPE_SANITIZE)

@@ -1,14 +1,6 @@
 # The Debian packages `troupe` and `libtroupe-dev`, by CPack. tools/package makes them; tools/debian has their files.
 set(debian ${troupe_SOURCE_DIR}/tools/debian)
 
-# Target `packaged`: what goes into them.
-add_custom_target(packaged)
-foreach(target troupe troupe_train troupe_data troupe_finetune troupe-torchscript troupe-onnx troupe-grpc)
-  if(TARGET ${target})
-    add_dependencies(packaged ${target})
-  endif()
-endforeach()
-
 # These name /usr and /etc, so a plain `cmake --install` leaves them out.
 set(system COMPONENT system EXCLUDE_FROM_ALL)
 install(FILES ${debian}/troupe-head.service ${debian}/troupe-node.service DESTINATION lib/systemd/system ${system})

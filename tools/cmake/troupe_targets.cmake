@@ -17,14 +17,7 @@ function(troupe_library name)
   add_library(${name} STATIC ${ARG_SOURCES})
   troupe_includes(${name} ${troupe_SOURCE_DIR} ${troupe_BINARY_DIR})
   target_link_libraries(${name} PUBLIC ${ARG_DEPENDS} PRIVATE ${ARG_PRIVATE})
-  troupe_precompile(${name} <capnp/rpc-twoparty.h> <kj/async-io.h>)
-endfunction()
-
-# What most files of a target include is parsed once: it halves the build. None of our own headers: ccache would not
-# find the result from another clone.
-function(troupe_precompile name)
-  target_precompile_headers(${name} PRIVATE <algorithm> <functional> <map> <memory> <string> <unordered_map> <vector>
-                            ${ARGN})
+  troupe_use_precompiled(troupe_precompiled ${name})
 endfunction()
 
 # troupe_paths(TARGET NAME=PATH…): defines `extern "C" const char NAME[]` in a file of its own. As a macro, a path of this
@@ -74,24 +67,13 @@ function(troupe_schemas name)
   target_compile_options(${name} PRIVATE -w)
 endfunction()
 
-# Target `headers`: compiles every header of the house alone. Those in folders called cuda need CUDA's.
-function(troupe_check_headers)
-  file(GLOB_RECURSE headers RELATIVE ${troupe_SOURCE_DIR} CONFIGURE_DEPENDS core/*.h gcs/*.h runtime/*.h actors/*.h
-       tools/*.h)
-  list(FILTER headers EXCLUDE REGEX "/torch/")
-  if(NOT TROUPE_HAS_CUDA)
-    list(FILTER headers EXCLUDE REGEX "/cuda/")
-  endif()
-  set(sources "")
-  foreach(header ${headers})
-    string(REPLACE "/" "_" name ${header})
-    set(source ${troupe_BINARY_DIR}/headers/${name}.cpp)
-    file(CONFIGURE OUTPUT ${source} CONTENT "#include \"${header}\"\n#include \"${header}\"  // twice: guards\n")
-    list(APPEND sources ${source})
-  endforeach()
-  add_library(headers OBJECT EXCLUDE_FROM_ALL ${sources})
-  target_link_libraries(headers PRIVATE troupe_actors troupe_gcs troupe_runtime troupe_core)
+# Target `header_flags`: it is never built. tools/lint compiles headers with its flags, which find every library.
+function(troupe_header_flags)
+  set(source ${troupe_BINARY_DIR}/header_flags.cpp)
+  file(CONFIGURE OUTPUT ${source} CONTENT "")
+  add_library(header_flags OBJECT EXCLUDE_FROM_ALL ${source})
+  target_link_libraries(header_flags PRIVATE troupe_actors troupe_gcs troupe_runtime troupe_core)
   if(TROUPE_HAS_CUDA)
-    target_include_directories(headers SYSTEM PRIVATE ${CUDA_INCLUDE} ${NCCL_INCLUDE})
+    target_include_directories(header_flags SYSTEM PRIVATE ${CUDA_INCLUDE} ${NCCL_INCLUDE})
   endif()
 endfunction()

@@ -17,7 +17,7 @@ namespace {
 struct Functions {
   std::array<std::uint64_t, kHashes> a, b;
 };
-const Functions& functions() {
+const Functions& hash_functions() {
   static const Functions all = [] {
     Functions out{};
     for (std::uint32_t i = 0; i < kHashes; ++i) {
@@ -102,7 +102,7 @@ void add_sketch(std::string_view text, const detail::Step& step, std::vector<Dig
   std::vector<std::uint64_t> words = words_of(text);
   std::array<std::uint32_t, kHashes> least;
   least.fill(~std::uint32_t{0});
-  const Functions& all = functions();
+  const Functions& all = hash_functions();
   std::size_t length = std::clamp<std::size_t>(step.words, 1, std::max<std::size_t>(words.size(), 1));
   for (std::size_t i = 0; i + length <= words.size(); ++i) {
     std::uint64_t run = XXH3_64bits(&words[i], length * sizeof words[i]);

@@ -21,7 +21,7 @@ std::uint32_t least_of(Four all) {
   return static_cast<std::uint32_t>(std::min(std::min(all[0], all[1]), std::min(all[2], all[3])));
 }
 
-struct Part {
+struct MergePart {
   Token token;
   std::int32_t before, after;  // its neighbours; itself: it is part of another now
 };
@@ -37,7 +37,7 @@ struct Candidate {
 
 // Kept for the next word.
 struct Scratch {
-  std::vector<Part> parts;
+  std::vector<MergePart> parts;
   std::vector<Candidate> heap;
 };
 
@@ -137,7 +137,7 @@ void Merger::encode_short(std::string_view word, std::vector<Token>& to) const {
 void Merger::encode(std::string_view word, std::vector<Token>& to) const {
   if (word.size() <= kShortWord) return encode_short(word, to);
   thread_local Scratch scratch;
-  std::vector<Part>& parts = scratch.parts;
+  std::vector<MergePart>& parts = scratch.parts;
   std::vector<Candidate>& heap = scratch.heap;
   parts.clear();
   heap.clear();
@@ -150,7 +150,7 @@ void Merger::encode(std::string_view word, std::vector<Token>& to) const {
   }
   if (size == 0) return;
   parts.back().after = kNobody;
-  auto part = [&](std::int32_t at) -> Part& { return parts[static_cast<std::size_t>(at)]; };
+  auto part = [&](std::int32_t at) -> MergePart& { return parts[static_cast<std::size_t>(at)]; };
   auto consider = [&](std::int32_t place) {
     if (place == kNobody || part(place).after == kNobody) return;
     Token left = part(place).token, right = part(part(place).after).token;
@@ -164,7 +164,7 @@ void Merger::encode(std::string_view word, std::vector<Token>& to) const {
     std::pop_heap(heap.begin(), heap.end());
     Candidate best = heap.back();
     heap.pop_back();
-    Part& left = part(best.place);
+    MergePart& left = part(best.place);
     if (left.after == best.place || left.after == kNobody || left.token != best.left) continue;
     std::int32_t gone = left.after;
     if (part(gone).token != best.right) continue;

@@ -75,7 +75,7 @@ json parse(const std::string& text) {
   return out;
 }
 
-std::string dump(const json& all) { return all.dump(-1, ' ', false, json::error_handler_t::replace); }
+std::string dump_message(const json& all) { return all.dump(-1, ' ', false, json::error_handler_t::replace); }
 
 }  // namespace
 
@@ -126,7 +126,7 @@ std::string Deployment::to_text() const {
               {"rollback_window_ms", rollback.window_ms},
               {"engine", to_json(engine)},
               {"max_concurrency", max_concurrency}};
-  return dump(all);
+  return dump_message(all);
 }
 
 void Deployment::from_text(const std::string& text) {
@@ -170,16 +170,16 @@ void Deployment::from_text(const std::string& text) {
 }
 
 std::string GatewayOptions::to_text() const {
-  return dump({{"host", host},
-               {"port", port},
-               {"key", keys.text},
-               {"key_file", keys.file},
-               {"key_owner", keys.owner},
-               {"grpc_port", grpc_port},
-               {"cors_origins", cors_origins},
-               {"certificate", certificate},
-               {"certificate_key", certificate_key},
-               {"access_log", access_log}});
+  return dump_message({{"host", host},
+                       {"port", port},
+                       {"key", keys.text},
+                       {"key_file", keys.file},
+                       {"key_owner", keys.owner},
+                       {"grpc_port", grpc_port},
+                       {"cors_origins", cors_origins},
+                       {"certificate", certificate},
+                       {"certificate_key", certificate_key},
+                       {"access_log", access_log}});
 }
 
 void GatewayOptions::from_text(const std::string& text) {

@@ -16,7 +16,7 @@ constexpr std::uint64_t kMaxEventSize = 1 << 20;  // Larger events hold images o
 constexpr int kMaxEntries = 20'000;
 
 template <class T>
-std::optional<double> load(std::string_view bytes) {
+std::optional<double> load_number(std::string_view bytes) {
   if (bytes.size() != sizeof(T)) return {};
   T value{};
   std::memcpy(&value, bytes.data(), sizeof value);
@@ -60,7 +60,7 @@ std::optional<double> tensor_scalar(std::string_view tensor) {
     if (field == kType) type = number;
     if (field == kContent || field == kFloats || field == kDoubles) content = bytes;
   });
-  return type == 1 ? load<float>(content) : type == 2 ? load<double>(content) : std::nullopt;
+  return type == 1 ? load_number<float>(content) : type == 2 ? load_number<double>(content) : std::nullopt;
 }
 
 // Reads the scalars of one serialized tensorflow.Event.
@@ -78,7 +78,7 @@ void read_event(const std::string& run, std::string_view event, const EventFiles
     std::optional<double> value;
     for_each_field(entry, [&](std::uint64_t field, std::uint64_t, std::string_view bytes) {
       if (field == kTag) tag = bytes;
-      if (field == kSimpleValue) value = load<float>(bytes);
+      if (field == kSimpleValue) value = load_number<float>(bytes);
       if (field == kTensor) value = tensor_scalar(bytes);
     });
     if (value && !tag.empty()) on_scalar(run, tag, *value, step);

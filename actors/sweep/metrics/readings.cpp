@@ -9,7 +9,7 @@
 namespace troupe::sweep {
 namespace {
 
-using Json = nlohmann::ordered_json;
+using OrderedJson = nlohmann::ordered_json;
 
 constexpr std::size_t kMaxReadings = 2048, kMaxShape = 200;
 constexpr int kMaxJsonDepth = 16;
@@ -180,7 +180,7 @@ std::string quote_nonfinite(std::string_view text) {
   return out;
 }
 
-void flatten(const Plan& plan, const Json& object, const std::string& prefix, int depth, Metrics& to) {
+void flatten(const Plan& plan, const OrderedJson& object, const std::string& prefix, int depth, Metrics& to) {
   for (const auto& [key, value] : object.items()) {
     std::string name = prefix + key;
     if (value.is_object() && depth < kMaxJsonDepth) flatten(plan, value, name + ".", depth + 1, to);
@@ -191,7 +191,7 @@ void flatten(const Plan& plan, const Json& object, const std::string& prefix, in
   }
 }
 
-std::string text_field(const Json& object, const char* key) {
+std::string text_field(const OrderedJson& object, const char* key) {
   auto found = object.find(key);
   return found != object.end() && found->is_string() ? found->get<std::string>() : std::string();
 }
@@ -308,8 +308,8 @@ Readings read_text(const Plan& plan, std::string_view line) {
 }
 
 std::optional<Readings> read_json(const Plan& plan, std::string_view line, Source source) {
-  Json object = Json::parse(line, nullptr, false);
-  if (object.is_discarded()) object = Json::parse(quote_nonfinite(line), nullptr, false);
+  OrderedJson object = OrderedJson::parse(line, nullptr, false);
+  if (object.is_discarded()) object = OrderedJson::parse(quote_nonfinite(line), nullptr, false);
   if (!object.is_object()) return {};
   Readings out;
   if (source == Source::logged) {

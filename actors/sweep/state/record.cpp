@@ -13,7 +13,6 @@ namespace troupe::sweep {
 namespace {
 
 using Json = nlohmann::json;
-using Kind = Record::Kind;
 
 constexpr const char* kKinds[] = {"plan", "start", "report", "end", "close", "prior", "reopen"};
 
@@ -94,23 +93,24 @@ std::vector<std::string> changes_of(const nlohmann::json& record) {
 std::string encode_record(const Record& record) {
   Object out;
   out.add("kind", std::string(kKinds[static_cast<int>(record.kind)])).add("time", record.time);
-  if (record.kind == Kind::plan) {
+  if (record.kind == Record::Kind::plan) {
     out.add("file", record.source.file).add("folder", record.source.folder);
     out.add("version", std::int64_t{record.source.version});
     return out.add("changes", record.source.changes).add("text", record.source.text).done();
   }
-  if (record.kind == Kind::close) return out.add("note", record.note).done();
-  if (record.kind == Kind::prior) return out.add("at", record.at).add("metrics", record.metrics).done();
-  if (record.kind == Kind::reopen) {
+  if (record.kind == Record::Kind::close) return out.add("note", record.note).done();
+  if (record.kind == Record::Kind::prior)
+    return out.add("at", record.at).add("metrics", record.metrics).done();
+  if (record.kind == Record::Kind::reopen) {
     out.add("max_trials", std::int64_t{record.max_trials});
     return out.add("retries_failed", std::int64_t{record.retries_failed ? 1 : 0}).done();
   }
   out.add("trial", std::int64_t{record.trial}).add("attempt", std::int64_t{record.attempt});
-  if (record.kind == Kind::start) {
+  if (record.kind == Record::Kind::start) {
     if (record.parent != 0) out.add("parent", std::int64_t{record.parent});
     return out.add("until", record.until).add("at", record.at).done();
   }
-  if (record.kind == Kind::report) {
+  if (record.kind == Record::Kind::report) {
     if (record.label) out.add("label", *record.label);
     if (record.metric_source != Source::logged)
       out.add("source", static_cast<std::int64_t>(record.metric_source));
@@ -127,8 +127,8 @@ Record decode_record(std::string_view text) {
     Record out;
     std::string kind = json.at("kind");
     while (kind != kKinds[static_cast<int>(out.kind)]) {
-      if (out.kind == Kind::reopen) throw std::runtime_error("unknown kind " + kind);
-      out.kind = static_cast<Kind>(static_cast<int>(out.kind) + 1);
+      if (out.kind == Record::Kind::reopen) throw std::runtime_error("unknown kind " + kind);
+      out.kind = static_cast<Record::Kind>(static_cast<int>(out.kind) + 1);
     }
     out.time = json.value("time", 0.0);
     out.trial = json.value("trial", 0U);
@@ -147,7 +147,7 @@ Record decode_record(std::string_view text) {
       for (const Json& one : *at) out.at.push_back(number_of(one));
     if (auto metrics = json.find("metrics"); metrics != json.end())
       for (const auto& [name, value] : metrics->items()) out.metrics.emplace_back(name, number_of(value));
-    if (out.kind == Kind::plan) {
+    if (out.kind == Record::Kind::plan) {
       out.source = {json.at("file"), json.at("text"), json.at("folder"), changes_of(json),
                     json.value("version", 1)};
       if (out.source.version > kSweepVersion)

@@ -11,7 +11,7 @@
 namespace troupe::s3 {
 namespace {
 
-constexpr const char* kFormat = "troupe blobs 1\n";
+constexpr const char* kBucketFormat = "troupe blobs 1\n";
 constexpr std::uint64_t kMostBytes = 5'000'000'000;       // of one upload
 constexpr std::int64_t kYoung = std::int64_t{24} * 3600;  // seconds
 constexpr std::size_t kFewBlobs = 4;                      // one by one they are found sooner than in a list
@@ -29,11 +29,11 @@ Result<std::shared_ptr<const Bucket>> Bucket::open(const std::string& address) {
   if (!client) return client.error();
   std::shared_ptr<const Bucket> out(new Bucket(*client));
   auto format = out->text_of("format");
-  if (format && *format != kFormat)
+  if (format && *format != kBucketFormat)
     return Error(ErrorKind::mismatch, address + " was written by another version of Troupe: " + *format);
   if (format) return out;
   if (format.error().kind != ErrorKind::not_found) return format.error();
-  auto written = (*client)->ask({"PUT", "format", {}, kFormat, {}, {}});
+  auto written = (*client)->ask({"PUT", "format", {}, kBucketFormat, {}, {}});
   if (!written) return written.error();
   if (written->status == 404)
     return Error(ErrorKind::not_found, fmt::format("bucket {} not found", (*client)->address().bucket));

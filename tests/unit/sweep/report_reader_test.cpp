@@ -18,7 +18,7 @@ namespace {
 
 using testing::ElementsAre;
 
-Plan plan(const std::string& more = "") {
+Plan reader_plan(const std::string& more = "") {
   return read_plan(
       {"sweep.yaml",
        "program: train.py\nmethod: random\nmetric: {name: loss}\nparameters:\n  lr: {value: 0.1}\n"
@@ -32,7 +32,7 @@ Plan plan(const std::string& more = "") {
 std::vector<std::string> reports(const std::vector<std::string>& pieces, const std::string& results = "",
                                  const std::string& more = "", const Attempt& attempt = {}) {
   std::vector<std::string> out;
-  Plan of = plan(more);
+  Plan of = reader_plan(more);
   auto on_report = [&](const Report& report) {
     std::string line = std::to_string(report.step) + ":";
     for (const auto& [name, value] : report.metrics) line += " " + name + "=" + show_number(value);
@@ -146,7 +146,7 @@ TEST(Reports, PrintedValuesDoNotReplaceTheLoggedOnesOfOtherTrials) {
 }
 
 TEST(Reports, ValidationEventsOutrankTrainingEvents) {
-  Plan of = plan();
+  Plan of = reader_plan();
   std::vector<double> found;
   ReportReader reader(of, {.usual_source = Source::tensorboard},
                       {[&](const Report& report) { found.push_back(report.metrics.back().second); }});
@@ -169,7 +169,7 @@ TEST(Reports, TestLinesOutrankTrainingLines) {
 }
 
 TEST(Reports, DifferentKindsOfLinesGetAWarning) {
-  Plan of = plan();
+  Plan of = reader_plan();
   std::vector<std::string> notices;
   ReportReader reader(of, {},
                       {[](const Report&) {}, [&](const std::string& text) { notices.push_back(text); }});
@@ -187,7 +187,7 @@ TEST(Reports, ASummaryCountsOnlyWithItsFinalValue) {
 }
 
 TEST(Reports, AMetricWithAnUnusualName) {
-  Plan of = plan();
+  Plan of = reader_plan();
   of.metric.name = "valid_1's l2";
   EXPECT_EQ(read_text(of, "[1]\ttraining's l2: 0.4\tvalid_1's l2: 0.5").metrics,
             (Metrics{{"valid_1's l2", 0.5}}));
@@ -202,7 +202,7 @@ TEST(Reports, AUsersPattern) {
 }
 
 TEST(Reports, PrintedValuesWaitForAnAnnouncedLogger) {
-  Plan of = plan();
+  Plan of = reader_plan();
   for (bool logs : {true, false}) {
     std::vector<Report> found;
     ReportReader reader(of, {}, {[&](Report report) { found.push_back(std::move(report)); }});

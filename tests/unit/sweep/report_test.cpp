@@ -12,7 +12,7 @@ namespace troupe::sweep {
 namespace {
 
 // 60 trials, whose loss depends on x, and a little on y.
-void run(SweepState& state) {
+void run_reported_sweep(SweepState& state) {
   for (std::uint32_t i = 1; i <= 60; ++i) {
     auto record = state.next();
     state.apply(*record);
@@ -28,7 +28,7 @@ TEST(Report, TellsWhatMatters) {
                  "/",
                  {}});
   SweepState state(plan);
-  run(state);
+  run_reported_sweep(state);
   auto parts = importance(plan, state);
   ASSERT_EQ(parts.size(), 3U);
   EXPECT_GT(parts[0], 0.9);

@@ -20,7 +20,7 @@ namespace {
 
 using nlohmann::ordered_json;
 
-std::string dump(const ordered_json& json) {
+std::string dump_ascii(const ordered_json& json) {
   return json.dump(-1, ' ', true, ordered_json::error_handler_t::replace);
 }
 
@@ -54,7 +54,7 @@ class Words {
     return size > 0;
   }
   void say(const ordered_json& words) const {
-    std::string line = dump(words) + "\n";
+    std::string line = dump_ascii(words) + "\n";
     for (std::size_t sent = 0; sent < line.size();) {
       ssize_t size = ::send(socket_, line.data() + sent, line.size() - sent, MSG_NOSIGNAL);
       if (size <= 0) return;  // hear() tells of it
@@ -69,7 +69,7 @@ class Words {
 
 void answer(Model& model, const ordered_json& question, SharedMemory& memory, Words& words) {
   if (question.contains("generate")) {
-    model.generate(dump(question["generate"]), [&](const std::string& piece) {
+    model.generate(dump_ascii(question["generate"]), [&](const std::string& piece) {
       words.say({{"piece", ordered_json::parse(piece)}});
       std::string reply;
       return words.hear(reply) && reply == "more";

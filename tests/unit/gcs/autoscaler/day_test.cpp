@@ -12,11 +12,11 @@ namespace {
 
 using ::testing::IsEmpty;
 
-constexpr Time kMinute = 60'000, kStep = kMinute, kDay = kMinute * 60 * 24, kWork = 10 * kMinute;
+constexpr Time kOneMinute = 60'000, kStep = kOneMinute, kDay = kOneMinute * 60 * 24, kWork = 10 * kOneMinute;
 
 // Nodes that the work of that moment fills: few by night, and noise that is quicker than the idle time-out.
 double wanted_at(Time since, std::mt19937& random) {
-  double hour = static_cast<double>(since) / (60.0 * kMinute);
+  double hour = static_cast<double>(since) / (60.0 * kOneMinute);
   double tide = 500 - 450 * std::cos((hour - 3) / 12 * 3.14159265);
   return tide * std::uniform_real_distribution<>(0.95, 1.05)(random);
 }
@@ -43,7 +43,7 @@ class Least {
 
 TEST(Day, LaunchesAreNearTheLeastAndNoNodeIsTakenFromItsWork) {
   FleetRules rules;
-  rules.idle = 20 * kMinute;
+  rules.idle = 20 * kOneMinute;
   Imagined cluster({type_of("node", amounts(4), 1'000)}, rules);
   std::mt19937 random(7);
   Least least(rules.idle);
@@ -70,14 +70,14 @@ TEST(Day, LaunchesAreNearTheLeastAndNoNodeIsTakenFromItsWork) {
 TEST(Day, FaultsNeverLeaveWorkWaitingWhileATypeCouldServeIt) {
   for (unsigned seed = 1; seed <= 20; ++seed) {
     FleetRules rules;
-    rules.idle = 5 * kMinute;
+    rules.idle = 5 * kOneMinute;
     Imagined cluster({type_of("cheap", amounts(4), 20, 1), type_of("dear", amounts(8, 2), 10, 9)}, rules);
     cluster.random.seed(seed);
     cluster.luck = {0.2, 0.1, 0.2, 0.2};
     std::map<int, int> late;
     for (int i = 0; i < 600; ++i) {
-      if (i % 40 == 0) cluster.submit(amounts(2), cluster.random() % 30, 3 * kMinute);
-      if (i % 70 == 0) cluster.submit(amounts(1, 1), cluster.random() % 10, 3 * kMinute);
+      if (i % 40 == 0) cluster.submit(amounts(2), cluster.random() % 30, 3 * kOneMinute);
+      if (i % 70 == 0) cluster.submit(amounts(1, 1), cluster.random() % 10, 3 * kOneMinute);
       cluster.turn(kStep);
     }
     cluster.luck = {0.2, 0, 0, 0};

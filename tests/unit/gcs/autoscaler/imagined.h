@@ -10,15 +10,9 @@
 #include <vector>
 
 #include "gcs/autoscaler/autoscaler.h"
+#include "tests/unit/gcs/amounts.h"
 
 namespace troupe::gcs {
-
-inline Resources amounts(double cpus, double gpus = 0) {
-  Resources all;
-  (void)all.set("cpu", cpus);
-  if (gpus > 0) (void)all.set("gpu", gpus);
-  return all;
-}
 
 inline NodeType type_of(const std::string& name, Resources each, std::uint32_t most, double cost = 1) {
   NodeType type;

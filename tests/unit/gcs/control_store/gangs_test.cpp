@@ -6,10 +6,10 @@
 namespace troupe::gcs {
 namespace {
 
-void expect_transcript(const std::string& text) { EXPECT_EQ(script::run(text), text); }
+void expect_gang_transcript(const std::string& text) { EXPECT_EQ(script::run(text), text); }
 
 TEST(ControlStoreGangs, AllPlacesOrNoneAndTheNextWaits) {
-  expect_transcript(R"(> join n1 cpu=2 gpu=2
+  expect_gang_transcript(R"(> join n1 cpu=2 gpu=2
   persist counters 0
   persist nodes 1
   reply 1 node 1 n1
@@ -63,7 +63,7 @@ TEST(ControlStoreGangs, AGangAndAnActorCannotShareAnId) {
 }
 
 TEST(ControlStoreGangs, OneThatLosesANodeMovesAsAWhole) {
-  expect_transcript(R"(> join n1 gpu=1
+  expect_gang_transcript(R"(> join n1 gpu=1
   persist counters 0
   persist nodes 1
   reply 1 node 1 n1
@@ -115,7 +115,7 @@ TEST(ControlStoreGangs, OneThatLosesANodeMovesAsAWhole) {
 }
 
 TEST(ControlStoreGangs, OneThatMakesRoomIsWarnedAndComesBack) {
-  expect_transcript(R"(> join n1 gpu=2
+  expect_gang_transcript(R"(> join n1 gpu=2
   persist counters 0
   persist nodes 1
   reply 1 node 1 n1
@@ -172,7 +172,7 @@ TEST(ControlStoreGangs, OneThatMakesRoomIsWarnedAndComesBack) {
 }
 
 TEST(ControlStoreGangs, OneThatFitsNowhereHoldsUpNobody) {
-  expect_transcript(R"(> join n1 gpu=2
+  expect_gang_transcript(R"(> join n1 gpu=2
   persist counters 0
   persist nodes 1
   reply 1 node 1 n1
@@ -198,7 +198,7 @@ TEST(ControlStoreGangs, OneThatFitsNowhereHoldsUpNobody) {
 }
 
 TEST(ControlStoreGangs, ItEndsWithItsOwnerUnlessDetached) {
-  expect_transcript(R"(> join n1 cpu=4
+  expect_gang_transcript(R"(> join n1 cpu=4
   persist counters 0
   persist nodes 1
   reply 1 node 1 n1
@@ -241,7 +241,7 @@ TEST(ControlStoreGangs, ItEndsWithItsOwnerUnlessDetached) {
 }
 
 TEST(ControlStoreGangs, WhatAJobWantsBeyondItsPlacesWaitsInItsQueue) {
-  expect_transcript(R"(> join n1 cpu=2
+  expect_gang_transcript(R"(> join n1 cpu=2
   persist counters 0
   persist nodes 1
   reply 1 node 1 n1
@@ -289,7 +289,7 @@ TEST(ControlStoreGangs, WhatAJobWantsBeyondItsPlacesWaitsInItsQueue) {
 }
 
 TEST(ControlStoreGangs, ADrainedNodeBecomesEmptyInTime) {
-  expect_transcript(R"(> join n1 cpu=4
+  expect_gang_transcript(R"(> join n1 cpu=4
   persist counters 0
   persist nodes 1
   reply 1 node 1 n1

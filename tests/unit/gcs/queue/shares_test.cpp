@@ -17,7 +17,7 @@ std::map<std::string, std::size_t> running(const Scheduler& scheduler) {
   return count;
 }
 
-using Count = std::map<std::string, std::size_t>;
+using ShareCount = std::map<std::string, std::size_t>;
 
 // The example of Ghodsi et al., "Dominant Resource Fairness", NSDI 2011.
 TEST(SharesTest, DominantResourcesAreEven) {
@@ -34,7 +34,7 @@ TEST(SharesTest, DominantResourcesAreEven) {
     cluster.submit({with_memory(3, 1)}, "b");
   }
   cluster.decide();
-  EXPECT_EQ(running(cluster.scheduler), (Count{{"a", 3}, {"b", 2}}));
+  EXPECT_EQ(running(cluster.scheduler), (ShareCount{{"a", 3}, {"b", 2}}));
 }
 
 TEST(SharesTest, WeightsCountAmongSiblings) {
@@ -50,7 +50,7 @@ TEST(SharesTest, WeightsCountAmongSiblings) {
   }
   cluster.decide();
   EXPECT_EQ(running(cluster.scheduler),
-            (Count{{"vision", 16}, {"speech", 8}, {"training", 4}, {"tests", 12}}));
+            (ShareCount{{"vision", 16}, {"speech", 8}, {"training", 4}, {"tests", 12}}));
   EXPECT_EQ(cluster.scheduler.queues()[1].name, "training");
 }
 
@@ -65,13 +65,13 @@ TEST(SharesTest, LimitsHoldAndQuotasAreLent) {
   for (int i = 0; i < 8; ++i) of_b.push_back(cluster.submit({amounts(0, 1)}, "b"));
   for (int i = 0; i < 8; ++i) of_c.push_back(cluster.submit({amounts(0, 1)}, "c"));
   cluster.decide();
-  EXPECT_EQ(running(cluster.scheduler), (Count{{"b", 5}, {"c", 2}}));
+  EXPECT_EQ(running(cluster.scheduler), (ShareCount{{"b", 5}, {"c", 2}}));
   EXPECT_EQ(cluster.scheduler.reason(of_b[5]), "queue b has reached its limit");
   // Whoever has a quota is served before those who borrow, whatever their shares.
   for (int i = 0; i < 8; ++i) cluster.submit({amounts(0, 1)}, "a");
   for (int i = 0; i < 3; ++i) cluster.end(of_b[static_cast<std::size_t>(i)]);
   cluster.decide();
-  EXPECT_EQ(running(cluster.scheduler), (Count{{"a", 4}, {"b", 2}, {"c", 2}}));
+  EXPECT_EQ(running(cluster.scheduler), (ShareCount{{"a", 4}, {"b", 2}, {"c", 2}}));
   auto too_much = cluster.scheduler.check_demand(cluster.demand({6, amounts(0, 1)}, "b"));
   ASSERT_FALSE(too_much);
   EXPECT_EQ(too_much.error().message,
@@ -95,9 +95,9 @@ TEST(SharesTest, ThePastCountsAndFades) {
     cluster.decide();
     auto count = running(cluster.scheduler);
     if (pause < kHour)
-      EXPECT_EQ(count, (Count{{"late", 8}}));
+      EXPECT_EQ(count, (ShareCount{{"late", 8}}));
     else
-      EXPECT_EQ(count, (Count{{"busy", 4}, {"late", 4}}));
+      EXPECT_EQ(count, (ShareCount{{"busy", 4}, {"late", 4}}));
   }
 }
 

@@ -23,7 +23,7 @@ Tensor message(int from, int to, int number, std::int64_t count) {
   return Tensor::from(std::move(values));
 }
 
-std::int64_t differing(const Tensor& got, const Tensor& expected) {
+std::int64_t count_differences(const Tensor& got, const Tensor& expected) {
   Tensor packed = got.contiguous();
   auto a = packed.span<std::int32_t>(), b = expected.span<std::int32_t>();
   std::int64_t wrong = a.size() == b.size() ? 0 : 1;
@@ -48,8 +48,8 @@ TEST_P(Messages, AllRanksSendFirstAroundTheRingBothWays) {
       expect_good({group.send(message(me, right, 1, count), right),
                    group.send(message(me, left, 2, count), left), group.recv(from_left, left),
                    group.recv(from_right, right)});
-      EXPECT_EQ(differing(from_left, message(left, me, 1, count)), 0) << count;
-      EXPECT_EQ(differing(from_right, message(right, me, 2, count)), 0) << count;
+      EXPECT_EQ(count_differences(from_left, message(left, me, 1, count)), 0) << count;
+      EXPECT_EQ(count_differences(from_right, message(right, me, 2, count)), 0) << count;
     }
   });
 }
@@ -60,7 +60,7 @@ TEST(MessagesOf64MiB, AllRanksSendFirstAroundARingOfEight) {
     constexpr std::int64_t kCount = 16 << 20;
     Tensor in = room(kCount);
     expect_good({group.send(message(me, right, 0, kCount), right), group.recv(in, left)});
-    EXPECT_EQ(differing(in, message(left, me, 0, kCount)), 0);
+    EXPECT_EQ(count_differences(in, message(left, me, 0, kCount)), 0);
   });
 }
 
@@ -80,7 +80,7 @@ TEST_P(Messages, ThoseOfTwoRanksKeepTheirOrder) {
     }
     expect_good(works);
     for (int i = 0; i < kMessages; ++i)
-      EXPECT_EQ(differing(got[static_cast<std::size_t>(i)], message(left, me, i, count(i))), 0) << i;
+      EXPECT_EQ(count_differences(got[static_cast<std::size_t>(i)], message(left, me, i, count(i))), 0) << i;
   });
 }
 
@@ -122,7 +122,8 @@ TEST_P(Messages, InAnyOrderBetweenAnyRanks) {
       }
       expect_good(works);
       for (auto& [one, tensor] : got)
-        EXPECT_EQ(differing(tensor, message(one.from, one.to, one.number, one.count)), 0) << one.number;
+        EXPECT_EQ(count_differences(tensor, message(one.from, one.to, one.number, one.count)), 0)
+            << one.number;
     });
   }
 }
@@ -143,7 +144,7 @@ TEST_P(Messages, CollectivesBetweenThemKeepTheirPlace) {
       for (int r = 0; r < size; ++r)
         largest = std::max(largest, message(r, (r + 1) % size, 0, count).span<std::int32_t>()[0]);
       EXPECT_EQ(in.span<std::int32_t>()[0], largest);
-      EXPECT_EQ(differing(second, in), 0);
+      EXPECT_EQ(count_differences(second, in), 0);
       EXPECT_EQ(sum.span<std::int32_t>()[0], size * (size - 1) / 2);
     }
   });
@@ -162,7 +163,7 @@ TEST_P(Messages, SmallStepsInQuickSuccession) {
         for (const Work& work : works)
           if (who == 1 || (who == 2 && random() % 2 == 0)) group.help(work, 0);
         expect_good(works);
-        ASSERT_EQ(differing(in, message(left, me, i, 5)), 0) << i;
+        ASSERT_EQ(count_differences(in, message(left, me, i, 5)), 0) << i;
         ASSERT_EQ(sum.span<std::int32_t>()[0], i % 3 == 0 ? size * i : i);
       }
     }
@@ -180,7 +181,7 @@ TEST_P(Messages, WhoHelpsLeavesTheRestToTheThread) {
                               group.all_reduce(sum, ReduceOp::sum), group.barrier()};
       group.help(works[static_cast<std::size_t>(i % 4)], 0);
       expect_good(works);
-      EXPECT_EQ(differing(in, message(left, me, i, count)), 0) << i;
+      EXPECT_EQ(count_differences(in, message(left, me, i, count)), 0) << i;
       EXPECT_EQ(sum.span<std::int32_t>()[1], size);
     }
     Work stuck = me == 0 ? group.recv(room(1), right) : group.barrier();
@@ -200,7 +201,7 @@ void send_recv(const CommunicatorOptions& options) {
         for (std::int64_t count : {0, 7, 300'000}) {
           Tensor in = room(count);
           expect_good({group.send_recv(message(me, right, 0, count), right, in, left)});
-          EXPECT_EQ(differing(in, message(left, me, 0, count)), 0) << count;
+          EXPECT_EQ(count_differences(in, message(left, me, 0, count)), 0) << count;
           // With one other rank, which sends and receives by itself.
           Tensor back = room(count);
           int other = me ^ 1;
@@ -210,14 +211,15 @@ void send_recv(const CommunicatorOptions& options) {
             expect_good({group.recv(back, other)});
             expect_good({group.send(message(me, other, 1, count), other)});
           }
-          EXPECT_EQ(differing(back, message(other, me, 1, count)), 0) << count;
+          EXPECT_EQ(count_differences(back, message(other, me, 1, count)), 0) << count;
           // What leaves lies where something else arrives; and to itself.
           Tensor shifted = message(me, right, 2, count + 1);
           expect_good(
               {group.send_recv(shifted.slice(0, 0, count), right, shifted.slice(0, 1, count + 1), left)});
-          EXPECT_EQ(differing(shifted.slice(0, 1, count + 1), message(left, me, 2, count)), 0) << count;
+          EXPECT_EQ(count_differences(shifted.slice(0, 1, count + 1), message(left, me, 2, count)), 0)
+              << count;
           expect_good({group.send_recv(shifted.slice(0, 1, count + 1), me, shifted.slice(0, 0, count), me)});
-          EXPECT_EQ(differing(shifted.slice(0, 0, count), message(left, me, 2, count)), 0) << count;
+          EXPECT_EQ(count_differences(shifted.slice(0, 0, count), message(left, me, 2, count)), 0) << count;
         }
         auto wrong = group.send_recv(room(2), me, room(3), me).wait();
         EXPECT_EQ(wrong.error().kind, ErrorKind::invalid_argument) << text_of(wrong);
@@ -260,8 +262,8 @@ TEST_P(Messages, ThoseThatDoNotFitHarmNoOthers) {
       expect_error(group.recv(room(count), left), {"rank " + std::to_string(left) + why});
       expect_error(undefined, {"rank " + std::to_string(me) + why});
       expect_good({group.recv(after, left), last, sent});
-      EXPECT_EQ(differing(before, message(left, me, 0, count)), 0);
-      EXPECT_EQ(differing(after, message(left, me, 3, count)), 0);
+      EXPECT_EQ(count_differences(before, message(left, me, 0, count)), 0);
+      EXPECT_EQ(count_differences(after, message(left, me, 3, count)), 0);
     }
   });
 }

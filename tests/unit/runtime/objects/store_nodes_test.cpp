@@ -14,7 +14,7 @@
 namespace troupe {
 namespace {
 
-struct Table final : SlotTable {
+struct NodeTable final : SlotTable {
   void blank(std::uint32_t, std::uint64_t, std::uint64_t) override {}
   void publish(std::uint32_t, const ObjectId&, std::uint64_t) override {}
   bool seize(std::uint32_t) override { return true; }
@@ -79,7 +79,7 @@ class Nodes {
  private:
   using Words = std::deque<std::function<void()>>;
   struct Node {
-    Table table;
+    NodeTable table;
     StoreCore core{{4 << 20, 0, 1000}, table};
     std::set<ObjectId> pulls;
   };

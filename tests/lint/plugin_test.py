@@ -1,13 +1,17 @@
-"""The plugin of tools/lint skips system headers, but not the project's headers, templates or uses of macros."""
+"""The plugin of tools/lint skips only system headers, and finds names that leak between the files of a batch."""
 
 import re
-import runpy
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(TOP / "tools/lib"))
+
+from checks.cpp_lint import build_plugin  # noqa: E402
+
 FILES = {
     "system/library.h": """\
 #define LIBRARY_TEST(name) struct name { void run(); }; void name::run()
@@ -26,11 +30,49 @@ namespace library { template <> struct Traits<int> { int* specialized() { return
 int analyzed() { int* pointer = nullptr; return *pointer; }
 """,
 }
+BATCH = {
+    "shared.h": "int shared(long);\nint outer(int);\nnamespace inner { int both(); }\n",
+    "first.cpp": """\
+#include "shared.h"
+namespace inner {
+namespace {
+int scale(int) { return 1; }
+int outer(int) { return 2; }
+struct Size {};
+using Count = int;
+}
+int both() { return scale(0) + outer(0); }
+}
+int shared(long) { return 0; }
+""",
+    "second.cpp": """\
+namespace inner {
+namespace {
+int scale(long) { return 3; }
+using Count = int;
+}
+Count correct() { return scale(0L) + shared(0) + both(); }
+int better_overload() { return scale(0); }
+int hidden_function() { return outer(0); }
+Size* foreign_type();
+}
+""",
+    "batch.cpp": '#include "first.cpp"\n#include "second.cpp"\n',
+}
 
 
-class Scope(unittest.TestCase):
+class Plugin(unittest.TestCase):
+    def test_names_of_another_file_in_the_batch_are_reported(self):
+        with tempfile.TemporaryDirectory() as directory:
+            for name, text in BATCH.items():
+                Path(directory, name).write_text(text)
+            command = ["clang-tidy", "--checks=-*,modernize-use-nullptr", f"--load={build_plugin()}", "batch.cpp", "--"]
+            done = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)
+            self.assertEqual(re.findall(r"([\w.]+:\d+):\d+: error: ", done.stdout), ["second.cpp:7", "second.cpp:8", "second.cpp:9"])
+            self.assertNotEqual(done.returncode, 0)
+
     def test_only_system_headers_are_skipped(self):
-        plugin = runpy.run_path(str(TOP / "tools/lint"))["build_scope_plugin"]()
+        plugin = build_plugin()
         with tempfile.TemporaryDirectory() as directory:
             Path(directory, "system").mkdir()
             for name, text in FILES.items():

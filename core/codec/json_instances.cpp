@@ -1,0 +1,3 @@
+#include "core/codec/json_instances.h"
+
+TROUPE_JSON_INSTANCES(template)

@@ -1,0 +1,35 @@
+# Tests with real processes. They find the built programs through kProgramsFolder.
+troupe_gtest_program(test_integration_gcs FILES integration/gcs/*.cpp DEPENDS troupe_gcs)
+troupe_gtests(test_integration_gcs integration PROPERTIES COST 50)
+
+file(GLOB probe_sources CONFIGURE_DEPENDS integration/probe/*.cpp)
+troupe_test_program(probe SOURCES ${probe_sources} DEPENDS troupe_actors)
+troupe_test_program(odd SOURCES integration/odd/main.cpp integration/odd/odd.cpp DEPENDS troupe_actors)
+# Two builds of one service.
+foreach(build 1 2)
+  troupe_test_program(ledger_${build} SOURCES integration/ledger/main.cpp DEPENDS troupe_actors)
+  target_compile_definitions(ledger_${build} PRIVATE BUILD=${build})
+endforeach()
+add_library(slow_sync MODULE integration/slow_sync/slow_sync.cpp)
+target_compile_options(slow_sync PRIVATE -fno-sanitize=all)  # redis-server has no sanitizer.
+target_link_options(slow_sync PRIVATE -fno-sanitize=all)
+
+troupe_gtest_program(test_integration_cluster FILES integration/cluster/*.cpp)
+troupe_batch(test_integration_cluster all FILES * EXCEPT */devices_test.cpp)
+troupe_paths(test_integration_cluster "kProgramsFolder=${troupe_BINARY_DIR}/bin" "kSlowSyncLibrary=$<TARGET_FILE:slow_sync>")
+add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-bench probe odd ledger_1 ledger_2 hello digits
+                 halo_exchange monte_carlo order publish_subscribe tree_reduction warehouse word_count)
+add_subdirectory(integration/behavior)
+troupe_gtests(test_integration_cluster integration FILTER -ManyClusters.*:SweepTest.* TIMEOUT ${long_limit} PROPERTIES COST 50)
+troupe_gtests(test_integration_cluster sweep FILTER SweepTest.* TIMEOUT ${long_limit} PROPERTIES COST 50)
+# Starting many clusters at once takes all CPUs, so the heartbeats of any test beside it would time out.
+troupe_gtests(test_integration_cluster integration FILTER ManyClusters.* TIMEOUT ${long_limit} PROPERTIES RUN_SERIAL ON)
+
+# The scenario files of the simulator, with real processes.
+troupe_gtest_program(test_integration_scenario FILES integration/scenario/*.cpp integration/cluster/support.cpp
+                     DEPENDS troupe_sim)
+target_include_directories(test_integration_scenario SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
+troupe_paths(test_integration_scenario "kProgramsFolder=${troupe_BINARY_DIR}/bin"
+             "kScenariosFolder=${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios")
+add_dependencies(test_integration_scenario troupe probe)
+troupe_gtests(test_integration_scenario integration TIMEOUT ${long_limit} PROPERTIES COST 50)

@@ -1,0 +1,189 @@
+"""Usage: tiers_test.py BUILD. The tiers of tools/test miss no changed file, no dependency and no requested test."""
+
+import os
+import random
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[2]
+BUILD = Path(sys.argv.pop(1)).resolve()
+sys.path.insert(0, str(TOP / "tools/lib"))
+
+from checks import components, results, tiers  # noqa: E402
+from checks.build_graph import Dependencies, read_units  # noqa: E402
+from checks.changes import LAST_PASSED, VERIFIED_COMMIT, Repository  # noqa: E402
+from checks.selection import Filters, affected_components, select_suites  # noqa: E402
+from checks.suites import gtest_names, read_suites  # noqa: E402
+
+FILES = Repository(TOP).files(Repository(TOP).snapshot())
+UNITS, SUITES, DEPENDENCIES = read_units(TOP, BUILD), read_suites(BUILD), Dependencies(TOP, FILES)
+COMPONENTS = {suite.labels[0] for suite in SUITES}
+
+
+def components_after(*paths):
+    return affected_components(DEPENDENCIES.with_dependents(paths), UNITS, SUITES)
+
+
+class Changes(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def create(self, name):
+        repository = Repository(self.root / name)
+        (repository.top / VERIFIED_COMMIT).parent.mkdir(parents=True)
+        repository.git("init", "--quiet", "--initial-branch=main")
+        (repository.top / "first.cpp").write_text("first")
+        self.commit(repository)
+        return repository
+
+    def commit(self, repository):
+        repository.git("add", "--all")
+        repository.git("-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--quiet", "--allow-empty", "--message=change")
+
+    def clone(self, repository, *options):
+        directory = tempfile.mkdtemp(dir=self.root)
+        repository.git("clone", "--quiet", *options, f"file://{repository.top}", directory)
+        return Repository(Path(directory))
+
+    def unverified(self, repository):
+        return repository.changed(repository.verified_commit(), repository.snapshot()) - {VERIFIED_COMMIT}
+
+    def test_random_histories_report_exactly_the_files_that_differ_from_the_verified_commit(self):
+        for seed in range(int(os.environ.get("TROUPE_SEEDS", "4"))):
+            choose = random.Random(seed)
+            repository = self.create(str(seed))
+            files, verified, history = {"first.cpp": "first"}, {}, []
+            committed = dict(files)
+            for step in range(20):
+                action, name = choose.choice(["write", "write", "move", "commit", "verify"]), choose.choice(["a.cpp", "b b.h", "ü.py"])
+                history.append((action, name))
+                if action == "write":
+                    files[name] = str(step)
+                    (repository.top / name).write_text(files[name])
+                elif action == "move" and name not in files:
+                    old = choose.choice(sorted(files))
+                    files[name] = files.pop(old)
+                    (repository.top / old).rename(repository.top / name)
+                elif action == "commit":
+                    self.commit(repository)
+                    committed = dict(files)
+                elif action == "verify":
+                    self.assertEqual(repository.record_verified(repository.snapshot()), files == committed, (seed, history))
+                    verified = dict(files) if files == committed else verified
+                expected = {name for name in files.keys() | verified.keys() if files.get(name) != verified.get(name)}
+                self.assertEqual(self.unverified(repository), expected, (seed, history))
+            self.commit(repository)
+            self.assertEqual(self.unverified(self.clone(repository)), expected, (seed, history))
+
+    def test_a_clone_without_the_verified_commit_checks_every_file(self):
+        repository = self.create("origin")
+        self.assertTrue(repository.record_verified(repository.snapshot()))
+        self.commit(repository)
+        self.assertEqual(self.unverified(self.clone(repository)), set())
+        self.assertEqual(self.unverified(self.clone(repository, "--depth=1")), {"first.cpp"})
+
+    def test_changes_count_from_the_last_passing_run_and_otherwise_from_the_main_branch(self):
+        clone, build = self.clone(self.create("origin")), self.root
+
+        def changed():
+            return clone.changed(clone.base_of_changes(build)[0], clone.snapshot())
+
+        (clone.top / "a.cpp").write_text("a")
+        self.commit(clone)
+        (clone.top / "b.cpp").write_text("b")
+        self.assertEqual(changed(), {"a.cpp", "b.cpp"})
+        (build / LAST_PASSED).write_text(clone.snapshot())
+        (clone.top / "b.cpp").write_text("changed")
+        self.assertEqual(changed(), {"b.cpp"})
+
+
+class Components(unittest.TestCase):
+    def test_every_header_that_the_compiler_read_is_a_known_dependency(self):
+        listing = subprocess.run(["ninja", "-C", BUILD, "-t", "deps"], capture_output=True, text=True, check=True).stdout
+        batches = {frozenset(unit.sources) for unit in UNITS if unit.sources}
+        compared = 0
+        for block in listing.split("\n\n"):
+            title, *paths = block.split("\n")
+            read = {os.path.relpath(BUILD / path.strip(), TOP) for path in paths} & FILES
+            sources = frozenset(name for name in read if name.endswith(".cpp"))
+            output = BUILD / title.split(":")[0]
+            if sources in batches and output.exists() and all((TOP / name).stat().st_mtime < output.stat().st_mtime for name in read):
+                precompiled = ["core/codec/json_instances.h", "actors/troupe/troupe.h"]
+                self.assertLessEqual(read, DEPENDENCIES.with_dependencies([*sources, *precompiled]), title)
+                compared += 1
+        self.assertGreater(compared, 0)
+
+    def test_the_rules_name_existing_files_and_labels_and_reach_every_component(self):
+        labels = {label for suite in SUITES for label in suite.labels} | {"gpu", "torch"}  # These two are optional.
+        for prefix, selected in components.RULES.items():
+            self.assertTrue(any(name.startswith(prefix) for name in FILES), prefix)
+            self.assertLessEqual(set(selected.split()), labels, prefix)
+        self.assertLessEqual(COMPONENTS, set(" ".join(components.RULES.values()).split()) | components.ALWAYS)
+
+    def test_every_source_of_the_product_selects_tests(self):
+        for name in FILES:
+            if name.startswith(("core/", "gcs/", "runtime/", "actors/", "tools/troupe/")) and not name.endswith(".md"):
+                self.assertNotEqual(components.components_of(name), frozenset(), name)
+
+    def test_a_change_selects_its_component_and_those_that_use_the_file(self):
+        self.assertEqual(components_after("actors/sweep/results.cpp"), {"lint", "sweep"})
+        self.assertEqual(components_after("tests/unit/sweep/report_test.cpp"), {"lint", "sweep"})
+        self.assertEqual(components_after("docs/snippets/gang.cpp"), {"lint", "jobs"})
+        self.assertEqual(components_after("README.md"), {"lint"})
+        self.assertLessEqual({"sweep", "train"}, components_after("actors/troupe/sweep.h"))
+        self.assertLessEqual({"data", "serve"}, components_after("tests/serve/support.py"))
+        self.assertLessEqual({"gcs", "runtime", "jobs"}, components_after("core/protocol/jobs.capnp"))
+
+    def test_build_files_and_unknown_files_select_everything(self):
+        for name in ("CMakeLists.txt", "tools/cmake/troupe_options.cmake", "tests/register.cmake", "new/file.cpp"):
+            self.assertEqual(components_after(name), COMPONENTS, name)
+
+
+class Selection(unittest.TestCase):
+    def needs(self, *words):
+        suites = select_suites(SUITES, tiers.parse_filters(list(words))[0], tiers.TestNames(BUILD, UNITS))
+        return {target for suite in suites for target in suite.needs}
+
+    def test_the_sources_name_every_test_that_the_built_programs_list(self):
+        listed = tiers.listed_tests(BUILD)
+        compared = 0
+        for program in {suite.needs[0] for suite in SUITES if suite.is_gtest}:
+            sources = [TOP / name for unit in UNITS if unit.target == program for name in unit.sources]
+            path = BUILD / "bin" / program
+            if not path.exists() or any(source.stat().st_mtime > path.stat().st_mtime for source in sources):
+                continue
+            names = gtest_names("".join(source.read_text() for source in sources))
+            for name in (name.removeprefix("EmulatedGpu.") for name, (owner, _) in listed.items() if owner == program):
+                self.assertTrue(name.split("<")[0] in names or name.startswith(tuple(one for one in names if one[-1] == "/")), name)
+                compared += 1
+        self.assertGreater(compared, 0)
+
+    def test_filters_need_only_the_programs_of_their_tests(self):
+        self.assertEqual(self.needs("-R", r"^Lint\.Docs$"), set())
+        self.assertEqual(self.needs("-R", r"^Jobs\.jobs$"), {"troupe", "hello", "snippet_gang"})
+        self.assertEqual(self.needs("-R", r"^Ranks/Split\."), {"test_unit_runtime"})
+        self.assertEqual(self.needs("-L", "^finetune$", "-LE", "fuzz"), {"test_unit_finetune"})
+
+    def test_filters_select_the_same_tests_as_ctest(self):
+        scripts = [suite for suite in SUITES if not suite.is_gtest]
+        labels = sorted({label for suite in scripts for label in suite.labels})
+        for seed in range(int(os.environ.get("TROUPE_SEEDS", "4"))):
+            choose = random.Random(seed)
+            filters = Filters(choose.choice([None, "s$", r"\.[a-m]"]), choose.choice([None, "^J"]), [], choose.sample(labels, 2))
+            filters.require_one_of(choose.sample(labels, 12))
+            listing = subprocess.run(["ctest", "--test-dir", BUILD, "-N", *filters.ctest_options()], capture_output=True, text=True).stdout
+            expected = {suite.name for suite in scripts if f": {suite.name}\n" in listing}
+            self.assertEqual({suite.name for suite in select_suites(scripts, filters, lambda suite: [suite.name])}, expected, filters)
+
+    def test_the_verdict_names_every_test_that_did_not_run(self):
+        tests = [("A.one", ("a",)), ("A.two", ("a",)), ("B.one", ("b",)), ("C.one", ("c", "slow")), ("D.one", ("d",))]
+        ran = [results.Result("A.one", 1, False), results.Result("D.one", 0, True)]
+        self.assertEqual(results.describe_unselected(tests, ran), ["the tests of b", "some tests of a", "the slow tests C.one"])
+        self.assertEqual(results.describe_skipped(ran), ["skipped tests: 1 in D"])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,35 @@
+# The library in other projects, and what the compiler tells their authors.
+set(check ${CMAKE_CURRENT_SOURCE_DIR}/package/check)
+troupe_test(Package.installed LABELS package NEEDS packaged COMMAND ${check} installed ${troupe_BINARY_DIR})
+if(TROUPE_SANITIZE)
+  get_directory_property(sanitizer_flags LINK_OPTIONS)
+  list(JOIN sanitizer_flags " " sanitizer_flags)
+  set_property(TEST Package.installed APPEND PROPERTY ENVIRONMENT "LDFLAGS=${sanitizer_flags}")
+else()
+  # These ways build Troupe again, without this build's sanitizer.
+  foreach(way fetched vendored)
+    troupe_test(Package.${way}_program LABELS package COMMAND ${check} ${way} ${troupe_BINARY_DIR} --program-only)
+    troupe_test(Package.${way} LABELS package slow TIMEOUT 3000 PROPERTIES PROCESSORS 2 RESOURCE_LOCK compiler
+                COMMAND ${check} ${way} ${troupe_BINARY_DIR})
+  endforeach()
+  if(TROUPE_INSTALL)
+    troupe_test(Package.contents LABELS package NEEDS packaged
+                COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/contents ${troupe_BINARY_DIR})
+  endif()
+endif()
+
+add_library(older_program OBJECT package/older_program.cpp package/description_in_namespace.cpp)  # They must compile.
+target_link_libraries(older_program PRIVATE troupe_actors)
+
+# troupe_diagnostic_test(NAME FILE MESSAGE): compiling the file must print the message.
+function(troupe_diagnostic_test name file message)
+  troupe_test(Diagnostics.${name} LABELS actors NEEDS troupe_protocol TIMEOUT ${short_limit}
+              PROPERTIES PASS_REGULAR_EXPRESSION "${message}"
+              COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I${troupe_SOURCE_DIR}/actors -I${troupe_SOURCE_DIR}
+                      -I${troupe_BINARY_DIR} -idirafter ${PFR_INCLUDE} ${CMAKE_CURRENT_SOURCE_DIR}/package/${file})
+endfunction()
+troupe_diagnostic_test(NamesOfTroupesOwn own_names.cpp "Troupe has a class of this name too: write yours with leading colons")
+troupe_diagnostic_test(NoConversionBesideAFuture no_conversion.cpp "an argument does not convert to the parameter")
+troupe_test(Diagnostics.ClassesOfEveryPublicName LABELS actors NEEDS troupe_protocol TIMEOUT ${short_limit}
+            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/every_name.py ${CMAKE_CXX_COMPILER} ${troupe_SOURCE_DIR}
+                    ${troupe_BINARY_DIR} ${PFR_INCLUDE})

@@ -1,0 +1,99 @@
+# Registers tests with ctest. For tools/test, it also records the labels of each test and the targets that it runs.
+#
+# The first label of a test is its component; tools/lib/checks/components.py maps files to components. Tests with the
+# label `slow` run only with `tools/test --all`.
+include(GoogleTest)
+
+# After this many seconds, a test counts as hung. Sanitizers make everything several times slower.
+set(short_limit 120)
+set(long_limit 300)
+set(chaos_limit 600)
+if(TROUPE_SANITIZE)
+  set(short_limit 600)
+  set(long_limit 1500)
+  set(chaos_limit 3000)
+endif()
+
+troupe_precompiled_header(precompiled_gtest PROGRAMS DEPENDS troupe_core GTest::gtest GTest::gmock
+  HEADERS <asio/io_context.hpp> <capnp/rpc-twoparty.h> <cereal/cereal.hpp> <fmt/format.h> <gmock/gmock.h> <gtest/gtest.h>
+          <kj/async-io.h>
+  OPTIONS ${TROUPE_TEST_OPTIONS})
+
+# troupe_test(NAME LABELS LABEL… [NEEDS TARGET…] [TIMEOUT SECONDS] [PROPERTIES NAME VALUE…] COMMAND WORD…)
+#
+# Exit status 77 means that the test was skipped.
+function(troupe_test name)
+  cmake_parse_arguments(ARG "" "TIMEOUT" "LABELS;NEEDS;PROPERTIES;COMMAND" ${ARGN})
+  if(NOT ARG_TIMEOUT)
+    set(ARG_TIMEOUT ${long_limit})
+  endif()
+  add_test(NAME ${name} COMMAND ${ARG_COMMAND})
+  # A fresh build knows no durations. With this cost, these tests start first, and the unit tests fill the gaps.
+  set_tests_properties(${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS "${ARG_LABELS}" SKIP_RETURN_CODE 77 COST 100
+                       ENVIRONMENT "TROUPE_SANITIZE=${TROUPE_SANITIZE};PYTHONDONTWRITEBYTECODE=1" ${ARG_PROPERTIES})
+  set_property(GLOBAL APPEND PROPERTY troupe_tests ${name})
+  set_property(GLOBAL PROPERTY troupe_labels_${name} ${ARG_LABELS})
+  troupe_test_needs(${name} ${ARG_NEEDS})
+endfunction()
+
+# troupe_test_needs(NAME TARGET…): adds targets that the test runs.
+function(troupe_test_needs name)
+  set_property(GLOBAL APPEND PROPERTY troupe_needs_${name} ${ARGN})
+endfunction()
+
+# troupe_script_tests(SUITE DIRECTORY [ON_CLUSTER] TESTS NAME… ARGUMENTS_OF_TROUPE_TEST…)
+#
+# Registers SUITE.NAME for each script DIRECTORY/name_test.py. The scripts find this build's programs in the PATH. With
+# ON_CLUSTER, each runs on a temporary cluster of its own.
+function(troupe_script_tests suite directory)
+  cmake_parse_arguments(ARG "ON_CLUSTER" "TIMEOUT" "TESTS;LABELS;NEEDS" ${ARGN})
+  foreach(test ${ARG_TESTS})
+    string(TOLOWER ${directory}/${test}_test.py script)
+    if(ARG_ON_CLUSTER)
+      set(command ${python_on_cluster} ../${script})
+    else()
+      set(command ${python_with_programs} ${troupe_SOURCE_DIR}/tests/${script})
+    endif()
+    troupe_test(${suite}.${test} LABELS ${ARG_LABELS} NEEDS troupe ${ARG_NEEDS} TIMEOUT ${ARG_TIMEOUT} COMMAND ${command})
+  endforeach()
+endfunction()
+set(with_programs ${CMAKE_COMMAND} -E env --modify PATH=path_list_prepend:${troupe_BINARY_DIR}/bin)
+set(python_with_programs ${with_programs} /usr/bin/python3)
+set(python_on_cluster ${troupe_SOURCE_DIR}/tests/serve/run ${troupe_BINARY_DIR}/bin)
+
+# troupe_gtest_program(TARGET FILES GLOB… [DEPENDS LIBRARY…])
+function(troupe_gtest_program target)
+  cmake_parse_arguments(ARG "" "" "FILES;DEPENDS" ${ARGN})
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${ARG_FILES})
+  troupe_test_program(${target} SOURCES ${sources} DEPENDS ${ARG_DEPENDS} GTest::gtest GTest::gmock GTest::gtest_main)
+endfunction()
+
+# troupe_gtests(TARGET LABEL [PREFIX TEXT] [FILTER GTEST_FILTER] [TIMEOUT SECONDS] [PROPERTIES NAME VALUE…])
+#
+# Registers each test of a GoogleTest program.
+function(troupe_gtests target label)
+  cmake_parse_arguments(ARG "" "PREFIX;FILTER;TIMEOUT" "PROPERTIES" ${ARGN})
+  if(NOT ARG_TIMEOUT)
+    set(ARG_TIMEOUT ${short_limit})
+  endif()
+  gtest_discover_tests(${target} DISCOVERY_TIMEOUT 60 TEST_PREFIX ${ARG_PREFIX} TEST_FILTER ${ARG_FILTER}
+                       PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${label} ${ARG_PROPERTIES})
+  set_property(GLOBAL APPEND_STRING PROPERTY troupe_gtest_lines "gtest\t${ARG_PREFIX}\t${label}\t${target}\n")
+endfunction()
+
+# Writes tests.tsv, whose lines are `test NAME LABELS TARGETS` and `gtest PREFIX LABEL TARGET`.
+function(troupe_write_test_list)
+  get_property(text GLOBAL PROPERTY troupe_gtest_lines)
+  get_property(tests GLOBAL PROPERTY troupe_tests)
+  foreach(name ${tests})
+    get_property(labels GLOBAL PROPERTY troupe_labels_${name})
+    get_property(needs GLOBAL PROPERTY troupe_needs_${name})
+    foreach(target ${needs})
+      if(NOT TARGET ${target})
+        message(FATAL_ERROR "The test ${name} needs ${target}, which is not a target")
+      endif()
+    endforeach()
+    string(APPEND text "test\t${name}\t${labels}\t${needs}\n")
+  endforeach()
+  file(WRITE ${troupe_BINARY_DIR}/tests.tsv "${text}")
+endfunction()

@@ -1,0 +1,208 @@
+"""Checks that headers compile alone and that the files of a batch do not use each other's names, and runs clang-tidy.
+
+Clean results are cached outside the clone, under a digest of the files that they depend on."""
+
+import concurrent.futures
+import hashlib
+import json
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
+from typing import TypeVar
+
+from checks import CACHE, TOP, report_not_run
+from checks.build_graph import Dependencies, Unit, read_units
+
+# Each version of clang-tidy adds checks and extends existing ones, so only one version can decide whether code is clean.
+CLANG_TIDY_VERSION = 14
+PLUGIN = "tools/lib/lint_plugin.cpp"
+# The default depth of the static analyzer triples the time.
+ANALYZER_LIMITS = ["-Xclang", "-analyzer-config", "-Xclang", "mode=shallow,max-nodes=20000"]
+PUBLIC_HEADERS = "actors/troupe/"
+Item = TypeVar("Item")
+
+
+def clang_tidy_version() -> str:
+    """Returns an empty string unless the required version is installed."""
+    if shutil.which("clang-tidy") is None:
+        return ""
+    output = subprocess.run(["clang-tidy", "--version"], capture_output=True, text=True, check=True).stdout
+    return next((line for line in output.splitlines() if f"version {CLANG_TIDY_VERSION}." in line), "")
+
+
+def plugin_flags() -> tuple[str, ...]:
+    llvm = Path(shutil.which("clang-tidy") or "").resolve().parent.parent
+    return ("-std=c++17", "-fPIC", "-fno-rtti", "-isystem", str(llvm / "include"))
+
+
+def build_plugin() -> Path:
+    plugin = CACHE / f"plugin-{digest([clang_tidy_version()], [PLUGIN])}.so"
+    if not plugin.exists():
+        CACHE.mkdir(parents=True, exist_ok=True)
+        command = ["c++", *plugin_flags(), "-shared", "-o", f"{plugin}.partial", str(TOP / PLUGIN)]
+        script = f'[ -e "{plugin}" ] || {{ "$@" && mv "{plugin}.partial" "{plugin}"; }}'
+        if subprocess.run(["flock", "--wait", "600", f"{plugin}.lock", "sh", "-c", script, "sh", *command], check=False).returncode != 0:
+            sys.exit(f"lint: cannot build {PLUGIN}; install libclang-dev and llvm-dev in the version of clang-tidy")
+    return plugin
+
+
+def digest(settings: Sequence[str], names: Iterable[str]) -> str:
+    contents = [(name, hashlib.sha256((TOP / name).read_bytes()).hexdigest()) for name in sorted(names)]
+    return hashlib.sha256(json.dumps([settings, contents]).encode()).hexdigest()
+
+
+def clang_flags(unit: Unit) -> list[str]:
+    """Omits what only g++ understands, including its precompiled header."""
+    kept: list[str] = []
+    for flag in unit.flags:
+        if flag.endswith("cmake_pch.hxx"):
+            kept.pop()  # -include
+        elif flag not in ("-fpch-preprocess", "-Winvalid-pch") and not flag.startswith("--param"):
+            kept.append(flag)
+    return kept
+
+
+def uses_libtorch(unit: Unit) -> bool:
+    """clang cannot parse libtorch's headers together with the standard library of g++ 12."""
+    return any("torch/csrc/api/include" in flag for flag in unit.flags)
+
+
+class CppLint:
+    """With `thorough`, a clean result of clang-tidy is reused only if the included headers are unchanged too."""
+
+    def __init__(self, build: Path, files: set[str], jobs: int, thorough: bool) -> None:
+        self.build, self.files, self.jobs, self.thorough = build, files, jobs, thorough
+        self.scratch = build / "lint"
+        self.scratch.mkdir(exist_ok=True)
+        CACHE.mkdir(parents=True, exist_ok=True)
+        self.units = read_units(TOP, build)
+        self.header_unit = next(unit for unit in self.units if unit.target == "header_flags")
+        self.dependencies = Dependencies(TOP, files)
+        self.version = clang_tidy_version()
+
+    def run(self, command: list[str]) -> str:
+        """Returns the findings."""
+        done = subprocess.run(command, cwd=self.build, capture_output=True, text=True, check=False)
+        return "" if done.returncode == 0 else done.stdout + done.stderr or f"{command[0]} exited with {done.returncode}\n"
+
+    def run_all(self, title: str, check: Callable[[Item], str], items: list[Item]) -> bool:
+        if items:
+            print(f"lint: {title}: {len(items)}", flush=True)
+        is_clean = True
+        with concurrent.futures.ThreadPoolExecutor(self.jobs) as pool:
+            for findings in pool.map(check, items):
+                print(findings, end="", file=sys.stderr, flush=True)
+                is_clean = is_clean and not findings
+        return is_clean
+
+    def cached(self, key: str, command: list[str]) -> str:
+        if (CACHE / key).exists():
+            return ""
+        findings = self.run(command)
+        if not findings:
+            (CACHE / key).touch()
+        return findings
+
+    def header_source(self, header: str) -> Path:
+        """The second include checks the guard."""
+        path = self.scratch / (header.replace("/", "_") + ".cpp")
+        path.write_text(f'#include "{header}"\n' * 2)
+        return path
+
+    def can_compile_alone(self, header: str) -> bool:
+        has_cuda = "CUDA_INCLUDE:PATH=/" in (cache := (self.build / "CMakeCache.txt").read_text()) and "NCCL_INCLUDE:PATH=/" in cache
+        used = self.dependencies.with_dependencies([header])
+        needs_cuda = any("/cuda/" in name or name.startswith("tests/gpu/") for name in used)
+        return not any("/torch/" in name or "/language_model/" in name for name in used) and (has_cuda or not needs_cuda)
+
+    def check_headers(self, changed: set[str]) -> bool:
+        """Compiles the changed and the public headers alone."""
+        headers = sorted(name for name in self.files if name.endswith(".h") and (name in changed or name.startswith(PUBLIC_HEADERS)))
+        checked = list(filter(self.can_compile_alone, headers))
+        if len(checked) < len(headers):
+            report_not_run(f"the check of {len(headers) - len(checked)} headers that need libtorch or CUDA")
+        unit = self.header_unit
+        version = subprocess.run([unit.compiler, "--version"], capture_output=True, text=True, check=True).stdout
+
+        def check(header: str) -> str:
+            key = digest(["alone", version, header], self.dependencies.with_dependencies([header]))
+            return self.cached(key, [unit.compiler, *unit.flags, "-fsyntax-only", str(self.header_source(header))])
+
+        return self.run_all("headers that must compile alone", check, checked)
+
+    def check_batches(self, changed: set[str]) -> bool:
+        """Checks the batches whose files have changed, and all batches of a target whose build files have."""
+        regrouped = tuple(str(Path(name).parent) + "/" for name in changed if name.endswith(("CMakeLists.txt", ".cmake")))
+        batches = [unit for unit in self.units if unit.is_batch and len(unit.sources) > 1 and not uses_libtorch(unit)]
+        batches = [unit for unit in batches if any(name in changed or name.startswith(regrouped) for name in unit.sources)]
+        # clang-tidy requires a check. This one reports nothing, because the sources are not the main file.
+        tidy = ["clang-tidy", "--quiet", "--checks=-*,modernize-use-nullptr", f"--load={build_plugin()}"] if batches else []
+
+        def check(unit: Unit) -> str:
+            used = self.dependencies.with_dependencies(unit.sources) if self.thorough else unit.sources
+            key = digest(["batch", self.version, *unit.sources], [PLUGIN, *used])
+            return self.cached(key, [*tidy, str(unit.path), "--", *clang_flags(unit)])
+
+        return self.run_all("batches", check, batches)
+
+    def tidy_marks(self, name: str) -> tuple[Path, Path]:
+        """Returns the cache entries of a clean file: for its own text, and for that with its headers."""
+        own, whole = ([".clang-tidy", *names] for names in ([name], self.dependencies.with_dependencies([name])))
+        return CACHE / digest(["tidy", self.version, name], own), CACHE / digest(["tidy with headers", self.version, name], whole)
+
+    def is_tidy(self, name: str) -> bool:
+        return self.tidy_marks(name)[self.thorough].exists()
+
+    def tidy(self, unit: Unit, names: list[str], headers: set[str]) -> str:
+        """Returns the findings in some files of a unit, and in those of `headers` that they include.
+
+        The files are concatenated, because the static analyzer looks only at the main file."""
+        sources = [self.header_source(name) if name.endswith(".h") else TOP / name for name in names]
+        included = sorted(headers & self.dependencies.with_dependencies(names))
+        marks = [mark for name in {*names, *included} for mark in self.tidy_marks(name)]
+        lines = [(f"{one}:{n}:", line) for one in sources for n, line in enumerate(one.read_text().split("\n"), 1)]
+        joined = self.scratch / f"{self.tidy_marks(names[0])[0].name}.cpp"
+        joined.write_text("\n".join(line for _, line in lines))
+        only = json.dumps([{"name": name} for name in [joined.name, *included]])
+        command = ["clang-tidy", "--quiet", f"--config-file={TOP}/.clang-tidy", "--header-filter=.*", f"--line-filter={only}"]
+        command += [f"--load={build_plugin()}", str(joined)]
+        if len(sources) > 1:  # A namespace alias that two of the files declare would count as unused.
+            command.append("--checks=-misc-unused-alias-decls")
+        findings = self.run([*command, "--", *clang_flags(unit), *ANALYZER_LIMITS, "-iquote", str(sources[0].parent)])
+        findings = re.sub(re.escape(str(joined)) + r":(\d+):", lambda at: lines[int(at[1]) - 1][0], findings)
+        joined.unlink()
+        if names[0].startswith("tests/"):  # The preset `debug` compiles all other files without batches.
+            findings += "".join(self.run([unit.compiler, *unit.flags, "-fsyntax-only", str(one)]) for one in sources[1:])
+        for mark in [] if findings else marks:
+            mark.touch()
+        return findings
+
+    def check_tidy(self, names: set[str]) -> bool:
+        """Checks the sources of a unit together, because most of the time goes to the headers that they share."""
+        plugin_unit = Unit("", TOP / PLUGIN, (PLUGIN,), "c++", plugin_flags())
+        waiting = {name for name in names if name.endswith((".cpp", ".h")) and not self.is_tidy(name)}
+        headers = {name for name in waiting if name.endswith(".h")}
+        groups = []
+        for unit in [*self.units, plugin_unit]:
+            if not uses_libtorch(unit) and (own := [name for name in unit.sources if name in waiting]):
+                groups.append((unit, own))
+                waiting -= set(own)
+        is_clean = self.run_all("units for clang-tidy", lambda group: self.tidy(*group, headers), groups)
+        headers -= self.dependencies.with_dependencies(name for _, own in groups for name in own)
+        alone = sorted(filter(self.can_compile_alone, headers))
+        is_clean &= self.run_all("headers for clang-tidy", lambda name: self.tidy(self.header_unit, [name], {name}), alone)
+        if skipped := sorted({name for name in waiting if name.endswith(".cpp")} | (headers - set(alone))):
+            print("lint: clang-tidy skipped", *skipped)
+            report_not_run(f"clang-tidy on {len(skipped)} files that use libtorch or are not in this build")
+        return is_clean
+
+    def check(self, linted: set[str], changed: set[str]) -> bool:
+        is_clean = self.check_headers(changed)
+        if not self.version:
+            report_not_run(f"the C++ linter, which needs clang-tidy {CLANG_TIDY_VERSION}")
+            return is_clean
+        is_clean &= self.check_batches(changed)
+        return self.check_tidy(linted if ".clang-tidy" in changed else linted & changed) and is_clean
