@@ -216,7 +216,7 @@ class Communicator {
   void record_producer(Operation& operation) const;
   bool may_wait(const char* timeout_message);
   bool wait_for_turn(const Item& item);
-  bool wait_for_nccl();
+  bool wait_for_nccl(const std::function<bool()>& must_stop = {});
   bool wait_for_gpu(const Item& item);
   bool wait_for_launched(bool until_deadline);
   Outcome launch(Item& item, const std::function<bool()>& queue, const Tensor& packed_out);
@@ -225,6 +225,7 @@ class Communicator {
   // communicator_completion.cpp
   void watch_launched();
   std::optional<Error> await_kernel(const Launched& launched);
+  std::optional<Error> lost_peer(const Operation& operation);
   std::optional<Error> await_peers(const Item& item);
   std::optional<Error> reason_to_stop(const Item& item, std::int64_t& doomed_since, std::int64_t patience_ns);
   // communicator_messages.cpp

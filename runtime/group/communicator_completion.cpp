@@ -84,13 +84,23 @@ std::optional<Error> Communicator::await_kernel(const Launched& launched) {
     if (auto reason = reason_to_stop(launched.item, doomed_since, 0)) return reason;
     if (steady_ns() < next_peer_check) continue;
     next_peer_check = steady_ns() + kPeerCheckIntervalNs;
-    std::vector<int> closed = completion_->mesh().closed_peers();
-    std::erase_if(closed, [&](int rank) { return !is_collective(operation.kind) && rank != operation.root; });
-    if (closed.empty()) continue;
-    if (auto reason = reason_to_stop(launched.item, doomed_since, 0)) return reason;
-    return explain_lost_connection(
-        connections_lost(options_.rank, "the connection was closed", std::move(closed)).error);
+    if (auto lost = lost_peer(operation)) return lost;
   }
+}
+
+// Returns why a rank that an unfinished operation needs is gone. A rank that gives up closes its connections.
+std::optional<Error> Communicator::lost_peer(const Operation& operation) {
+  int needed = is_collective(operation.kind) ? kEveryRank : operation.root;
+  std::vector<int> closed = completion_->mesh().closed_peers();
+  std::erase_if(closed, [&](int rank) { return needed != kEveryRank && rank != needed; });
+  {
+    std::lock_guard lock(mutex_);
+    if (!closed.empty() && broken_ && !leaving_) return broken_;
+    if (const Error* loss = lost_to(needed)) return has_left_in_order(*loss) ? *likely_cause() : *loss;
+  }
+  if (closed.empty()) return std::nullopt;
+  return explain_lost_connection(
+      connections_lost(options_.rank, "the connection was closed", std::move(closed)).error);
 }
 
 std::optional<Error> Communicator::await_peers(const Item& item) {

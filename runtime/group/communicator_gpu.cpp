@@ -51,12 +51,14 @@ bool Communicator::wait_for_turn(const Item& item) {
   return true;
 }
 
-bool Communicator::wait_for_nccl() {
+// `must_stop` is asked only when the wait has become long.
+bool Communicator::wait_for_nccl(const std::function<bool()>& must_stop) {
   for (PollingBackoff backoff;;) {
     if (auto state = gpu_->state(); state != StreamPath::State::launching)
       return state == StreamPath::State::ready;
     if (!may_wait("an operation timed out while NCCL connected the ranks; set NCCL_DEBUG=INFO for details"))
       return false;
+    if (backoff.is_at_maximum() && must_stop && must_stop()) return false;
     if (!backoff.is_at_maximum() || !messages_ || messages_->empty()) {
       backoff.pause();
       continue;
@@ -96,7 +98,11 @@ Communicator::Outcome Communicator::launch(Item& item, const std::function<bool(
     gpu_->stop();
     return outcome;
   };
-  if (!queue() || !wait_for_nccl()) return give_up(path_failure(item));
+  // NCCL connects two ranks when both launch their first message, and does not notice if one never will.
+  std::optional<Error> lost;
+  auto is_peer_lost = [&] { return (lost = lost_peer(item.operation)).has_value(); };
+  if (!queue() || !wait_for_nccl(is_peer_lost))
+    return give_up(lost ? Outcome{lost, true} : path_failure(item));
   const Tensor& out = item.operation.out;
   try {
     if (packed_out.defined() && packed_out.data() != out.data()) stream.copy(out, packed_out);

@@ -289,6 +289,23 @@ TEST(MessagesDeadline, NamesTheRankThatDidNotCall) {
 }
 
 // A message with a rank that is lost ends with the reason; the sleeping ranks use no processor meanwhile.
+// On GPUs, some of these delays fall between the agreement on the first message and its launch.
+TEST(MessagesLost, AFirstReceiveEndsWheneverItsSenderGivesUp) {
+  for (int delay = 0; delay < 1500; delay += 25) {
+    run_ranks(2, [&](Rank group) {
+      ASSERT_TRUE(group.barrier().wait());
+      if (group.rank() == 0) {
+        Work sent = group.send(message(0, 1, 0, 100), 1);
+        std::this_thread::sleep_for(std::chrono::microseconds(delay));
+        group.abort(Error(ErrorKind::cancelled, "the sender gives up"));
+        return;
+      }
+      auto result = group.recv(room(100), 0).wait();
+      EXPECT_TRUE(result || result.error().kind != ErrorKind::deadline_exceeded) << text_of(result);
+    });
+  }
+}
+
 TEST(MessagesLost, EndWithTheReasonAndNobodySpins) {
   std::atomic<int> waiting{0};
   std::atomic<std::int64_t> used{0};
