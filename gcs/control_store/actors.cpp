@@ -259,7 +259,7 @@ void ControlStore::begin_incarnation(ActorRecord& record, Grant grant, Actions& 
   processes_.at(process).hosted.add(record);
   advance(record, Trigger::placed, out);
   start_job(record.node, record.job, out);
-  check_program(record, out);
+  start_program_check(record, out);
   send_place(record, out);
 }
 

@@ -262,8 +262,9 @@ class ControlStore {
   std::vector<NodeId> excluded_nodes(const GangRecord& record) const;
   bool can_move(const ActorRecord& record) const;
   bool can_move(const GangRecord& gang) const;
+  void move_starting_members(GangRecord& gang, const Cause& why, Actions& out);
   void move_gang(GangRecord& gang, const Cause& why, Actions& out);
-  void check_program(const ActorRecord& member, Actions& out);
+  void start_program_check(const ActorRecord& member, Actions& out);
   void ask_node_about_program(NodeId node, const GangRecord& gang, Actions& out);
   bool awaits_program_check(const ActorRecord& record) const;
   void update_exclusions();

@@ -199,7 +199,8 @@ struct ProgramChecked {
   NodeId node;
   GangId gang;
   std::uint32_t epoch = 0;
-  Cause refusal;  // Null if the node can run the program, or cannot tell.
+  Cause refusal;
+  bool can_run = false;  // Without this or a refusal, the node could not tell.
 };
 struct Acknowledge {
   RequestId request = 0;

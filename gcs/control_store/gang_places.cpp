@@ -150,11 +150,12 @@ void ControlStore::place_gang(const Start& start, Actions& out) {
 // Its actors have until then to save their work.
 void ControlStore::warn_gang(GangRecord& record, Time notice, std::string why, Actions& out) {
   if (record.phase != GangPhase::placed || record.removed) return;
+  if (!record.unchecked_nodes.empty())  // Its members have not been sent to their nodes.
+    move_starting_members(record, std::make_shared<Error>(ErrorKind::actor_died, why), out);
   GangId id = record.spec->demand.id;
   record.phase = GangPhase::leaving;
   record.leave_by = now_ + notice;
   record.why = std::move(why);
-  record.unchecked_nodes.clear();
   placement_.close_gang(id);
   if (notice <= 0) return empty_gang(record, out);
   std::set<ProcessId> processes;

@@ -173,7 +173,7 @@ struct JobRecord {
   std::string reason;
   std::map<NodeId, OnNode> nodes;
   std::set<NodeId> refusing_nodes;  // They cannot run its program. The next head learns this again.
-  std::set<NodeId> capable_nodes;   // They have answered CheckProgram without a refusal.
+  std::set<NodeId> capable_nodes;   // They have confirmed that they can run it.
   Chain<&ActorRecord::in_job> actors;
   std::uint32_t live = 0;   // actors that are not dead
   std::uint32_t heirs = 0;  // actors that are about to be its own

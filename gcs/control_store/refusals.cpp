@@ -64,22 +64,29 @@ bool ControlStore::can_move(const GangRecord& gang) const {
                      [&](NodeId id) { return jobs_.at(gang.job).refusing_nodes.contains(id); });
 }
 
-// Members that have not finished starting have no state to lose, so they move without using a restart.
-void ControlStore::move_gang(GangRecord& gang, const Cause& why, Actions& out) {
+// These members have no state to lose, so they move without using a restart.
+void ControlStore::move_starting_members(GangRecord& gang, const Cause& why, Actions& out) {
+  gang.unchecked_nodes.clear();
   gang.actors.each([&](ActorRecord& member) {
     if (member.phase == ActorPhase::starting) incarnation_over(member, why, Lease::held, true, out, false);
   });
+}
+
+void ControlStore::move_gang(GangRecord& gang, const Cause& why, Actions& out) {
+  move_starting_members(gang, why, out);
   warn_gang(gang, 0, why->message, out);
 }
 
-// The first member of each placement starts the check. A program without a manifest is not shipped, and
-// after the driver has exited, a node may run another build of it.
-void ControlStore::check_program(const ActorRecord& member, Actions& out) {
+// The first member of each placement starts the check. It is skipped if the nodes could not download the
+// program, because it has no manifest or its driver has exited. After a restart of the head, it is also
+// skipped for a gang that is already running.
+void ControlStore::start_program_check(const ActorRecord& member, Actions& out) {
   if (member.bundle == kAnyBundle || member.spec->seat.elsewhere) return;
   GangRecord& gang = gangs_.at(member.spec->seat.gang);
   const JobRecord& job = jobs_.at(member.job);
   if (gang.job != member.job || job.ended || job.info.manifest.files.empty()) return;
   if (std::exchange(gang.checked_epoch, gang.epoch) == gang.epoch) return;
+  if (gang.actors.any([](const ActorRecord& other) { return other.phase == ActorPhase::alive; })) return;
   std::set<NodeId> nodes;
   for (const Part& part : *placement_.bundles().parts(member.spec->seat.gang)) nodes.insert(part.node);
   if (nodes.size() == 1) return;
@@ -109,7 +116,7 @@ void ControlStore::on(ProgramChecked& e, Actions& out) {
   GangRecord& gang = found->second;
   if (gang.unchecked_nodes.erase(e.node) == 0) return;
   auto job = jobs_.find(gang.job);
-  if (job != jobs_.end() && !e.refusal) job->second.capable_nodes.insert(e.node);
+  if (job != jobs_.end() && e.can_run) job->second.capable_nodes.insert(e.node);
   if (job != jobs_.end() && e.refusal) {
     bool is_new = job->second.refusing_nodes.insert(e.node).second;
     bool moves = !gang.removed && can_move(gang);

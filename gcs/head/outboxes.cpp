@@ -46,15 +46,15 @@ void NodeOutbox::start_job(const JobInfo& info) {
 void NodeOutbox::check_program(const CheckProgram& check) {
   auto request = agent_.checkProgramRequest();
   request.setJob(check.job.value);
-  auto answered = [this, check](Cause refusal) {
-    head_.apply_later(ProgramChecked{id_, check.gang, check.epoch, std::move(refusal)});
+  auto answered = [this, check](Cause refusal, bool can_run) {
+    head_.apply_later(ProgramChecked{id_, check.gang, check.epoch, std::move(refusal), can_run});
   };
   tasks_.add(request.send().then(
       [answered](capnp::Response<wire::Agent::CheckProgramResults>&& response) {
-        answered(response.hasRefusal() ? std::make_shared<Error>(read_failure(response.getRefusal()))
-                                       : nullptr);
+        if (!response.hasRefusal()) return answered(nullptr, true);
+        answered(std::make_shared<Error>(read_failure(response.getRefusal())), false);
       },
-      [answered](kj::Exception&&) { answered(nullptr); }));
+      [answered](kj::Exception&&) { answered(nullptr, false); }));
 }
 
 void NodeOutbox::place(PlaceActor place) {

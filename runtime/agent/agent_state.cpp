@@ -267,7 +267,9 @@ kj::Promise<void> AgentState::destroy(const std::vector<WorkerProcess::Placed>& 
 
 kj::Promise<std::optional<Error>> AgentState::check_program(std::uint64_t id) {
   auto at = jobs_.find(id);
-  if (at == jobs_.end()) return std::optional<Error>();
+  if (at == jobs_.end() || at->second->ended())
+    return kj_exception(Error(ErrorKind::not_found, fmt::format("job {} is not running on this node", id)));
+  confine_job(id);
   return at->second->check_program(name_);
 }
 

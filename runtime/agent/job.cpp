@@ -48,15 +48,14 @@ void Job::start(std::shared_ptr<WorkerProcess> worker) {
 
 void Job::pump() {
   if (ended_ || pausing_) return;
-  if (launching_ == Launching::off && !(waiting_.empty() && checks_.empty())) prepare_program();
+  if (launching_ == Launching::off && !waiting_.empty()) prepare_program();
   while (launching_ == Launching::ready && !pausing_ && !waiting_.empty() &&
          launched_.size() < (retry_.in_trouble() ? 1 : kAtOnce)) {
     auto next = std::move(waiting_.front());
     waiting_.pop_front();
     if (!next->over()) launch(std::move(next));
   }
-  // nobody is left whose trouble it was
-  if (waiting_.empty() && checks_.empty() && launched_.empty()) retry_ = {};
+  if (waiting_.empty() && launched_.empty()) retry_ = {};  // nobody is left whose trouble it was
 }
 
 void Job::start_launcher() {
@@ -151,7 +150,6 @@ void Job::start_launcher() {
   launcher_ = std::move(*started);
   launching_ = Launching::coming;
   last_errors_.clear();
-  pass_checks();
   arm_patience();
 }
 
@@ -270,7 +268,6 @@ void Job::launcher_gone(int wait_status) {
 }
 
 void Job::fail_waiting(const Error& why) {
-  pass_checks();
   auto waiting = std::move(waiting_);
   waiting_.clear();
   for (auto& worker : waiting) {

@@ -63,8 +63,8 @@ class Job {
   // Limits the processes of a job that runs as its owner's account. Call it before starting their workers.
   void confine(const CgroupLimits& limits);
   void start(std::shared_ptr<WorkerProcess> worker);
-  // Stages the program, as for a worker. Resolves to the reason if this node, whose name is given, cannot run
-  // it. Other failures are left for the workers to report.
+  // Stages the program without starting it; call confine() first. Resolves to the reason if this node, whose
+  // name is given, cannot run it. Rejects if staging failed for a reason that may pass.
   kj::Promise<std::optional<Error>> check_program(const std::string& node_name);
   // Ends every process of the job, its actors in order; resolves when all are reaped.
   kj::Promise<void> end();
@@ -73,18 +73,13 @@ class Job {
   static constexpr std::size_t kAtOnce = 64;
   enum class Launching { off, staging, coming, ready };
 
-  struct ProgramCheck {
-    std::string node_name;
-    kj::Own<kj::PromiseFulfiller<std::optional<Error>>> answer;
-  };
-
   void pump();
   // job_program.cpp
   void prepare_program();
+  kj::Promise<Result<StagedProgram>> stage(bool accepts_any_build);
   void on_staged(Result<StagedProgram> staged);
   void refuse_waiting(const Error& why);
   Error report_refusal(const std::string& node_name, const Error& why);
-  void pass_checks();
   std::optional<Account> account() const {
     return description_.owner ? description_.owner->account : std::nullopt;
   }
@@ -119,7 +114,6 @@ class Job {
   std::unique_ptr<Starter> launcher_;
   std::deque<std::string> last_errors_;
   std::deque<std::shared_ptr<WorkerProcess>> waiting_;
-  std::vector<ProgramCheck> checks_;
   std::vector<std::shared_ptr<WorkerProcess>> resting_;  // had no room, and will wait again in a moment
   std::unordered_map<std::uint64_t, std::shared_ptr<WorkerProcess>> launched_;  // by token = process id
   std::unordered_map<pid_t, std::shared_ptr<WorkerProcess>> running_;

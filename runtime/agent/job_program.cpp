@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "core/cluster/release.h"
+#include "core/control/kj_error.h"
 #include "runtime/agent/job.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/worker/other_folder.h"
@@ -70,10 +71,30 @@ void Job::prepare_program() {
     return start_launcher();
   }
   launching_ = Launching::staging;
+  auto staging =
+      stage(std::all_of(waiting_.begin(), waiting_.end(), [](const auto& worker) { return worker->shared; }));
+  loop_.spawn("staging a program",
+              staging.then([this, alive = std::weak_ptr<int>(alive_)](Result<StagedProgram> staged) {
+                if (!alive.expired()) on_staged(std::move(staged));
+              }));
+}
+
+// The members may be of shared classes, so another build of the program is no reason to refuse it yet.
+kj::Promise<std::optional<Error>> Job::check_program(const std::string& node_name) {
+  if (description_.refusal) return std::optional(report_refusal(node_name, *description_.refusal));
+  if (launching_ == Launching::coming || launching_ == Launching::ready) return std::optional<Error>();
+  return stage(true).then([this, node_name, alive = std::weak_ptr<int>(alive_)](
+                              Result<StagedProgram> staged) -> kj::Promise<std::optional<Error>> {
+    if (staged) return std::optional<Error>();
+    if (alive.expired() || ended_ || StartRetry::may_pass(staged.error()))
+      return kj_exception(staged.error());
+    return std::optional(report_refusal(node_name, staged.error()));
+  });
+}
+
+kj::Promise<Result<StagedProgram>> Job::stage(bool accepts_any_build) {
   StageRequest request{description_.manifest, environment(), working_directory()};
-  request.accepts_any_build =
-      checks_.empty() &&
-      std::all_of(waiting_.begin(), waiting_.end(), [](const auto& worker) { return worker->shared; });
+  request.accepts_any_build = accepts_any_build;
   request.job_started_unix_ms = description_.started_unix_ms;
   request.driver_exited = description_.driver_exited;
   if (cgroup_) request.cgroups = cgroup_->process_files();
@@ -83,9 +104,13 @@ void Job::prepare_program() {
     return kj::Promise<Result<StagedProgram>>(kj::NEVER_DONE);
   });
   auto staging = hooks_.stage(std::move(request)).exclusiveJoin(kj::mv(report_delay));
-  loop_.spawn("staging a program", staging.then([this, alive](Result<StagedProgram> staged) {
-    if (!alive.expired()) on_staged(std::move(staged));
-  }));
+  return staging.then([this, alive](Result<StagedProgram> staged) {
+    if (!alive.expired() && staged && !staged->downloaded.empty()) {
+      log_.append("0 zygote: ", fmt::format("downloaded {}", fmt::join(staged->downloaded, ", ")));
+      log_.flush();
+    }
+    return staged;
+  });
 }
 
 void Job::on_staged(Result<StagedProgram> staged) {
@@ -96,10 +121,6 @@ void Job::on_staged(Result<StagedProgram> staged) {
     return StartRetry::may_pass(staged.error()) ? try_later(staged.error()) : refuse_waiting(staged.error());
   program_ = std::move(*staged);
   if (!program_.warning.empty()) hooks_.output(*this, program_.warning, true);
-  if (!program_.downloaded.empty()) {
-    log_.append("0 zygote: ", fmt::format("downloaded {}", fmt::join(program_.downloaded, ", ")));
-    log_.flush();
-  }
   start_launcher();
 }
 
@@ -107,23 +128,8 @@ kj::Duration Job::time_since_staging() const {
   return launching_ == Launching::staging ? 0 * kj::SECONDS : loop_.timer().now() - staged_at_;
 }
 
-kj::Promise<std::optional<Error>> Job::check_program(const std::string& node_name) {
-  if (ended_ || launching_ == Launching::coming || launching_ == Launching::ready)
-    return std::optional<Error>();
-  auto check = kj::newPromiseAndFulfiller<std::optional<Error>>();
-  checks_.push_back({node_name, kj::mv(check.fulfiller)});
-  pump();
-  return kj::mv(check.promise);
-}
-
-void Job::pass_checks() {
-  for (ProgramCheck& check : std::exchange(checks_, {})) check.answer->fulfill(std::nullopt);
-}
-
-// The head moves the actors of these workers, and the gangs of these checks, to other nodes.
+// The head moves the actors of these workers to other nodes.
 void Job::refuse_waiting(const Error& why) {
-  for (ProgramCheck& check : std::exchange(checks_, {}))
-    check.answer->fulfill(report_refusal(check.node_name, why));
   for (auto& worker : std::exchange(waiting_, {})) {
     worker->is_refused = true;
     worker->could_not_start(report_refusal(hooks_.parameters(*worker).node_name, why));

@@ -152,7 +152,7 @@ NODE_PORT = {
 OBJECT_STORE = [f"ObjectStore.{name}" for name in "attach update lease create get cancel".split()]
 # These capabilities are handed to the head or to a node. No address serves them to anybody.
 PRIVATE = {
-    "Agent": "startJob place destroy endJob shutdown logs flushOutput",
+    "Agent": "startJob checkProgram place destroy endJob shutdown logs flushOutput",
     "TaskAgent": "runTask stopTask readTaskLog execInTask",
     "WorkersAgent": "register report",
     "Worker": "place destroy newSession ping end flushOutput",

@@ -116,7 +116,7 @@ class ProgramCheck : public testing::Test {
   }
   std::ptrdiff_t answer(std::uint64_t node, std::uint32_t epoch, bool refuses = false) {
     Cause refusal = refuses ? std::make_shared<Error>(ErrorKind::invalid_argument, "wrong machine") : nullptr;
-    return apply(ProgramChecked{{node}, {parse_actor_id("1.1").value}, epoch, refusal});
+    return apply(ProgramChecked{{node}, {parse_actor_id("1.1").value}, epoch, refusal, !refuses});
   }
 
   ControlStore core_;
@@ -153,11 +153,21 @@ TEST_F(ProgramCheck, AGangThatCannotMoveStartsAndFailsOnTheRefusingNode) {
   EXPECT_EQ(answer(2, 1), 2);
 }
 
-TEST_F(ProgramCheck, TheLossOfANodeEndsTheWait) {
-  script::run(core_, "> lost 1");
-  EXPECT_EQ(core_.actor(parse_actor_id("1.2"))->phase, ActorPhase::dead);
-  EXPECT_EQ(core_.actor(parse_actor_id("1.3"))->phase, ActorPhase::dead);
-  EXPECT_EQ(answer(2, 1), 0);
+TEST_F(ProgramCheck, TheLossOfANodeEndsTheWaitAndSparesTheOtherMember) {
+  const ActorRecord& first = *core_.actor(parse_actor_id("1.2"));
+  script::run(core_, "> lost " + to_string(core_.actor(parse_actor_id("1.3"))->node));
+  EXPECT_EQ(first.phase, ActorPhase::restarting);
+  EXPECT_EQ(first.restarts, 0U);
+  EXPECT_EQ(answer(first.node.value, 1), 0);
+}
+
+TEST_F(ProgramCheck, ANodeThatCouldNotTellIsAskedAgainForTheNextGang) {
+  EXPECT_EQ(answer(1, 1), 0);
+  EXPECT_EQ(apply(ProgramChecked{{2}, {parse_actor_id("1.1").value}, 1, nullptr, false}), 2);
+  std::string transcript =
+      script::run(core_, "> gang 1 1.4 bundles=2 cpu=1\n> spawn 1: 1.5 gang=1.4 bundle=0");
+  EXPECT_THAT(transcript, HasSubstr("check_program node=2"));
+  EXPECT_THAT(transcript, Not(HasSubstr("check_program node=1")));
 }
 
 }  // namespace
