@@ -5,4 +5,5 @@ metric: {name: loss, goal: minimize}
 run_cap: 40
 parameters:
   lr: {min: 0.0, max: 1.0}
-troupe: {concurrency: 8, cpus: 1}
+# Each sweep requests twice as many CPUs as the cluster has, so that its queue still has pending trials when several end at once.
+troupe: {concurrency: 16, cpus: 1}
