@@ -14,10 +14,18 @@ if(TROUPE_SANITIZE)
   set(chaos_limit 3000)
 endif()
 
+# Every test finds Debian's Python first, which has the packages that tools/test installs. The wrapper of a version
+# manager such as pyenv would also cost more than most of the scripts that the tests start.
+file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/python)
+foreach(name python python3)
+  file(CREATE_LINK /usr/bin/python3 ${CMAKE_CURRENT_BINARY_DIR}/python/${name} SYMBOLIC)
+endforeach()
+set(with_python ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${CMAKE_CURRENT_BINARY_DIR}/python)
+
 troupe_precompiled_header(precompiled_gtest PROGRAMS DEPENDS troupe_core GTest::gtest GTest::gmock
   HEADERS <asio/io_context.hpp> <capnp/rpc-twoparty.h> <cereal/cereal.hpp> <fmt/format.h> <gmock/gmock.h> <gtest/gtest.h>
           <kj/async-io.h>
-  OPTIONS ${TROUPE_TEST_OPTIONS})
+  OPTIONS ${TROUPE_TEST_OPTIONS} ${TROUPE_BUSY_TEST_OPTIONS})
 
 # troupe_test(NAME LABELS LABEL… [NEEDS TARGET…] [TIMEOUT SECONDS] [PROPERTIES NAME VALUE…] COMMAND WORD…)
 #
@@ -30,7 +38,8 @@ function(troupe_test name)
   add_test(NAME ${name} COMMAND ${ARG_COMMAND})
   # A fresh build knows no durations. With this cost, these tests start first, and the unit tests fill the gaps.
   set_tests_properties(${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS "${ARG_LABELS}" SKIP_RETURN_CODE 77 COST 100
-                       ENVIRONMENT "TROUPE_SANITIZE=${TROUPE_SANITIZE};PYTHONDONTWRITEBYTECODE=1" ${ARG_PROPERTIES})
+                       ENVIRONMENT "TROUPE_SANITIZE=${TROUPE_SANITIZE};PYTHONDONTWRITEBYTECODE=1" ${with_python}
+                       ${ARG_PROPERTIES})
   set_property(GLOBAL APPEND PROPERTY troupe_tests ${name})
   set_property(GLOBAL PROPERTY troupe_labels_${name} ${ARG_LABELS})
   troupe_test_needs(${name} ${ARG_NEEDS})
@@ -77,22 +86,43 @@ function(troupe_gtests target label)
     set(ARG_TIMEOUT ${short_limit})
   endif()
   gtest_discover_tests(${target} DISCOVERY_TIMEOUT 60 TEST_PREFIX ${ARG_PREFIX} TEST_FILTER ${ARG_FILTER}
-                       PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${label} ${ARG_PROPERTIES})
-  set_property(GLOBAL APPEND_STRING PROPERTY troupe_gtest_lines "gtest\t${ARG_PREFIX}\t${label}\t${target}\n")
+                       PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${label} ${with_python} ${ARG_PROPERTIES})
+  set_property(GLOBAL APPEND PROPERTY troupe_gtests "${target}/${label}/${ARG_PREFIX}")
 endfunction()
 
-# Writes tests.tsv, whose lines are `test NAME LABELS TARGETS` and `gtest PREFIX LABEL TARGET`.
+# Appends to the list in VARIABLE the targets that its targets name in add_dependencies().
+function(troupe_add_run_dependencies variable test)
+  set(targets "")
+  foreach(target ${${variable}})
+    if(NOT TARGET ${target})
+      message(FATAL_ERROR "The test ${test} needs ${target}, which is not a target")
+    endif()
+    get_property(added TARGET ${target} PROPERTY MANUALLY_ADDED_DEPENDENCIES)
+    list(FILTER added EXCLUDE REGEX "precompiled")
+    troupe_add_run_dependencies(added ${test})
+    list(APPEND targets ${target} ${added})
+  endforeach()
+  list(REMOVE_DUPLICATES targets)
+  set(${variable} "${targets}" PARENT_SCOPE)
+endfunction()
+
+# Writes tests.tsv, whose lines are `test NAME LABELS TARGETS` and `gtest PREFIX LABEL TARGETS`. The first target of the
+# latter is the GoogleTest program.
 function(troupe_write_test_list)
-  get_property(text GLOBAL PROPERTY troupe_gtest_lines)
+  set(text "")
+  get_property(programs GLOBAL PROPERTY troupe_gtests)
+  foreach(entry ${programs})
+    string(REGEX MATCH "^([^/]*)/([^/]*)/(.*)$" entry ${entry})
+    set(needs ${CMAKE_MATCH_1})
+    string(APPEND text "gtest\t${CMAKE_MATCH_3}\t${CMAKE_MATCH_2}\t")
+    troupe_add_run_dependencies(needs ${entry})
+    string(APPEND text "${needs}\n")
+  endforeach()
   get_property(tests GLOBAL PROPERTY troupe_tests)
   foreach(name ${tests})
     get_property(labels GLOBAL PROPERTY troupe_labels_${name})
     get_property(needs GLOBAL PROPERTY troupe_needs_${name})
-    foreach(target ${needs})
-      if(NOT TARGET ${target})
-        message(FATAL_ERROR "The test ${name} needs ${target}, which is not a target")
-      endif()
-    endforeach()
+    troupe_add_run_dependencies(needs ${name})
     string(APPEND text "test\t${name}\t${labels}\t${needs}\n")
   endforeach()
   file(WRITE ${troupe_BINARY_DIR}/tests.tsv "${text}")

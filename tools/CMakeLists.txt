@@ -40,6 +40,8 @@ if(TROUPE_EXAMPLES OR TROUPE_TESTS)
 endif()
 if(PROJECT_IS_TOP_LEVEL)
   add_subdirectory(backends)
+endif()
+if(PROJECT_IS_TOP_LEVEL OR TROUPE_TESTS)
   # Target `packaged`: what an installation and the Debian packages contain.
   add_custom_target(packaged)
   add_dependencies(packaged troupe ${TROUPE_BACKENDS})

@@ -22,7 +22,8 @@ bool is_calling(const std::string& file) {
          file.find("/runtime/call/actor_cell.cpp") != file.npos || file.find("/troupe/task.h") != file.npos ||
          file.find("/runtime/lane/lane.cpp") != file.npos;
 }
-// The same for a library without line tables.
+// Without line tables, the trace ends here instead. The templates between it and the method are kept, because
+// the method may have been inlined into them.
 bool is_calling_function(const std::string& function) {
   return function.starts_with("troupe::ActorCell::") || function.starts_with("troupe::Lane::");
 }

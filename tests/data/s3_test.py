@@ -9,7 +9,7 @@ from pathlib import Path
 from pipeline_case import PipelineCase, json_lines, need
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "train"))
-need("moto[server]")
+need("moto[s3]", "flask", "flask-cors")
 import pyarrow as pa  # noqa: E402
 from pyarrow import parquet  # noqa: E402
 from s3_server import Store, isolated_environment  # noqa: E402

@@ -17,7 +17,7 @@ if(TROUPE_HAS_CUDA)
   file(GLOB check_sources CONFIGURE_DEPENDS check/*.cpp)
   add_executable(gpu_check ${check_sources})
   target_link_libraries(gpu_check PRIVATE troupe_actors)
-  target_compile_options(gpu_check PRIVATE ${TROUPE_LIGHT_OPTIONS})  # It measures bandwidth.
+  target_compile_options(gpu_check PRIVATE ${TROUPE_BUSY_TEST_OPTIONS})  # It measures bandwidth.
   troupe_batch(gpu_check all FILES *)
 
   add_subdirectory(emulator)

@@ -27,7 +27,7 @@ def wait_until(condition, describe):
     while not (value := condition()):
         if time.monotonic() > deadline:
             raise AssertionError(f"timed out waiting for {describe() if callable(describe) else describe}")
-        time.sleep(0.02)
+        time.sleep(0.05)  # Most conditions start a process.
     return value
 
 

@@ -132,13 +132,14 @@ class Components(unittest.TestCase):
         self.assertEqual(components_after("actors/sweep/results.cpp"), {"lint", "sweep"})
         self.assertEqual(components_after("tests/unit/sweep/report_test.cpp"), {"lint", "sweep"})
         self.assertEqual(components_after("docs/snippets/gang.cpp"), {"lint", "jobs"})
+        self.assertIn("integration", components_after("examples/programs/word_count.cpp"))
         self.assertEqual(components_after("README.md"), {"lint"})
         self.assertLessEqual({"sweep", "train"}, components_after("actors/troupe/sweep.h"))
         self.assertLessEqual({"data", "serve"}, components_after("tests/serve/support.py"))
         self.assertLessEqual({"gcs", "runtime", "jobs"}, components_after("core/protocol/jobs.capnp"))
 
     def test_build_files_and_unknown_files_select_everything(self):
-        for name in ("CMakeLists.txt", "tools/cmake/troupe_options.cmake", "tests/register.cmake", "new/file.cpp"):
+        for name in ("CMakeLists.txt", "tools/cmake/troupe_options.cmake", "tests/unit/tests.cmake", "new/file.cpp"):
             self.assertEqual(components_after(name), COMPONENTS, name)
 
 
@@ -164,7 +165,7 @@ class Selection(unittest.TestCase):
     def test_filters_need_only_the_programs_of_their_tests(self):
         self.assertEqual(self.needs("-R", r"^Lint\.Docs$"), set())
         self.assertEqual(self.needs("-R", r"^Jobs\.jobs$"), {"troupe", "hello", "snippet_gang"})
-        self.assertEqual(self.needs("-R", r"^Ranks/Split\."), {"test_unit_runtime"})
+        self.assertEqual(self.needs("-R", r"^Policies/HistoryTest\."), {"test_unit_gcs"})
         self.assertEqual(self.needs("-L", "^finetune$", "-LE", "fuzz"), {"test_unit_finetune"})
 
     def test_filters_select_the_same_tests_as_ctest(self):

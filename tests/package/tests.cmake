@@ -1,6 +1,6 @@
 # The library in other projects, and what the compiler tells their authors.
 set(check ${CMAKE_CURRENT_SOURCE_DIR}/package/check)
-troupe_test(Package.installed LABELS package NEEDS packaged COMMAND ${check} installed ${troupe_BINARY_DIR})
+troupe_test(Package.installed LABELS package NEEDS packaged TIMEOUT 3000 COMMAND ${check} installed ${troupe_BINARY_DIR})
 if(TROUPE_SANITIZE)
   get_directory_property(sanitizer_flags LINK_OPTIONS)
   list(JOIN sanitizer_flags " " sanitizer_flags)

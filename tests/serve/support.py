@@ -19,13 +19,14 @@ CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "troupe
 sys.path.insert(0, str(TOP / "examples" / "serve_digits"))
 
 
-def need(*packages: str) -> str:
+def need(*packages: str, dependencies: bool = True) -> str:
     """Installs them once for this interpreter, and makes them known here. The folder."""
     folder = CACHE / f"{sys.version_info.major}.{sys.version_info.minor}" / "_".join(packages).replace("[", "-").replace("]", "")
     if not folder.exists():
         folder.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=folder.parent) as aside:
             pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--target", aside + "/all"]
+            pip += [] if dependencies else ["--no-deps"]
             if subprocess.run([*pip, *packages], check=False).returncode != 0:
                 print("skipped: PyPI cannot be reached, which has", *packages)
                 sys.exit(SKIPPED)

@@ -14,7 +14,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "serve"))
 from support import eventually, need
 
-need("moto[server]")
+need("moto[s3]", "flask", "flask-cors")
 from s3_credential_server import CredentialServer  # noqa: E402
 from s3_server import KEY, REGION, SECRET, Request, Response, Store, error, isolated_environment  # noqa: E402
 

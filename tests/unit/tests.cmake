@@ -15,9 +15,10 @@ troupe_batch(test_unit_core other FILES *)
 troupe_batch(test_unit_gcs control_store FILES */control_store/* */groups/* */jobs/*)
 troupe_batch(test_unit_gcs head FILES */head/* */observer/* */store/*)
 troupe_batch(test_unit_gcs scheduling FILES *)
+# This batch comes first, because agent/role.cpp must initialize before any file that obtains a random seed.
+troupe_batch(test_unit_runtime agent FILES */agent/* */control_plane_test.cpp */pull_bytes_test.cpp)
 troupe_batch(test_unit_runtime group FILES */group/* EXCEPT */process_test.cpp)
 troupe_batch(test_unit_runtime objects FILES */objects/* EXCEPT */transfer/*)
-troupe_batch(test_unit_runtime agent FILES */agent/* */control_plane_test.cpp */pull_bytes_test.cpp)
 troupe_batch(test_unit_runtime device FILES */call/* */device/* */head_session_test.cpp */pull_plan_test.cpp
              EXCEPT */tensor_copies_test.cpp)
 troupe_batch(test_unit_runtime other FILES *)
@@ -36,11 +37,11 @@ if(TROUPE_HAS_CUDA)
                 FILTER "${group_filter}.*-*OverGloo*:*ShortFloatsAreRoundedOnce*" PROPERTIES ENVIRONMENT TROUPE_TEST_ON_GPU=1)
 endif()
 
-# The simulator: a library, its command (tools/sim) and its tests. The library runs long enough to repay optimization.
+# The simulator: a library, its command (tools/sim) and its tests.
 file(GLOB sim_sources CONFIGURE_DEPENDS sim/*.cpp)
 list(FILTER sim_sources EXCLUDE REGEX "_test\\.cpp$|/main\\.cpp$")
 troupe_library(troupe_sim SOURCES ${sim_sources} DEPENDS troupe_gcs troupe_runtime)
-target_compile_options(troupe_sim PRIVATE ${TROUPE_LIGHT_OPTIONS})
+target_compile_options(troupe_sim PRIVATE ${TROUPE_BUSY_TEST_OPTIONS})
 troupe_batch(troupe_sim scenarios FILES sim/s*)
 troupe_batch(troupe_sim cluster FILES *)
 add_executable(troupe-sim sim/main.cpp)

@@ -13,7 +13,7 @@ function(emulator_library target name version)
   add_dependencies(gpu_emulator ${target})
 endfunction()
 
-add_compile_options(${TROUPE_LIGHT_OPTIONS})  # Its collectives loop over large tensors.
+add_compile_options(${TROUPE_BUSY_TEST_OPTIONS})  # Its collectives loop over large tensors.
 add_custom_target(gpu_emulator)
 emulator_library(emulated_cuda cuda 1 context.cpp driver_api.cpp machine.cpp memory.cpp streams.cpp)
 foreach(major 12 13)

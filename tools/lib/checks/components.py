@@ -18,13 +18,15 @@ RULES = {
     "gcs/": "gcs sim integration operations",
     "gcs/access/": "gcs security",
     "gcs/autoscaler/": "gcs autoscaler",
+    "gcs/control_store/": "gcs sim integration operations health jobs shipping",
+    "gcs/head/": "gcs sim integration operations jobs security shipping",
     "gcs/jobs/": "gcs sim jobs",
     "gcs/observer/": "gcs dashboard",
     "gcs/placement/": "gcs sim integration health jobs",
     "gcs/providers/": "gcs autoscaler",
     "gcs/queue/": "gcs sim integration jobs",
     "runtime/": "runtime actors sim integration",
-    "runtime/agent/": "runtime sim integration health operations shipping",
+    "runtime/agent/": "runtime sim integration health operations security shipping",
     "runtime/agent/tasks/": "runtime jobs",
     "runtime/device/": "runtime integration gpu",
     "runtime/group/": "runtime integration gpu",
@@ -36,7 +38,7 @@ RULES = {
     "actors/sweep/": "sweep",
     "actors/sweep/report/charts/": "sweep dashboard",
     "actors/torch/": "torch",
-    "actors/train/": "train finetune health",
+    "actors/train/": "train finetune health torch",
     "actors/troupe/": "actors compatibility",
     "actors/workflow/": "workflow",
     "tools/backends/": "serve",
@@ -124,6 +126,8 @@ RULES = {
 def components_of(path: str) -> frozenset[str] | None:
     """Returns None if the file may affect every component."""
     if path.endswith(".md"):
-        return frozenset({"guides"} if path.startswith("docs/guides/") else ())
+        return frozenset({"cli", "guides"} if path.startswith("docs/guides/") else ())
+    if path.endswith(".cmake"):
+        return None
     prefix = max((prefix for prefix in RULES if path.startswith(prefix)), key=len, default=None)
     return None if prefix is None else frozenset(RULES[prefix].split())

@@ -65,6 +65,13 @@ def clang_flags(unit: Unit) -> list[str]:
     return kept
 
 
+def batch_findings(output: str) -> str:
+    """clang 14 rejects a few valid expressions in the exempt files. It checks the rest of such a batch all the same."""
+    errors = re.findall(r"^.*: error: .*$", output, re.MULTILINE)
+    others = [error for error in errors if not re.search(r"reference to local binding|conflicting types for '__cxa_throw'", error)]
+    return "" if errors and not others else output
+
+
 def uses_libtorch(unit: Unit) -> bool:
     """clang cannot parse libtorch's headers together with the standard library of g++ 12."""
     return any("torch/csrc/api/include" in flag for flag in unit.flags)
@@ -98,10 +105,10 @@ class CppLint:
                 is_clean = is_clean and not findings
         return is_clean
 
-    def cached(self, key: str, command: list[str]) -> str:
+    def cached(self, key: str, check: Callable[[], str]) -> str:
         if (CACHE / key).exists():
             return ""
-        findings = self.run(command)
+        findings = check()
         if not findings:
             (CACHE / key).touch()
         return findings
@@ -113,7 +120,7 @@ class CppLint:
         return path
 
     def can_compile_alone(self, header: str) -> bool:
-        has_cuda = "CUDA_INCLUDE:PATH=/" in (cache := (self.build / "CMakeCache.txt").read_text()) and "NCCL_INCLUDE:PATH=/" in cache
+        has_cuda = any(unit.target == "gpu_check" for unit in self.units)
         used = self.dependencies.with_dependencies([header])
         needs_cuda = any("/cuda/" in name or name.startswith("tests/gpu/") for name in used)
         return not any("/torch/" in name or "/language_model/" in name for name in used) and (has_cuda or not needs_cuda)
@@ -129,28 +136,28 @@ class CppLint:
 
         def check(header: str) -> str:
             key = digest(["alone", version, header], self.dependencies.with_dependencies([header]))
-            return self.cached(key, [unit.compiler, *unit.flags, "-fsyntax-only", str(self.header_source(header))])
+            return self.cached(key, lambda: self.run([unit.compiler, *unit.flags, "-fsyntax-only", str(self.header_source(header))]))
 
         return self.run_all("headers that must compile alone", check, checked)
 
     def check_batches(self, changed: set[str]) -> bool:
-        """Checks the batches whose files have changed, and all batches of a target whose build files have."""
-        regrouped = tuple(str(Path(name).parent) + "/" for name in changed if name.endswith(("CMakeLists.txt", ".cmake")))
+        """Checks the batches whose files have changed. A changed build file may have regrouped any of them."""
+        may_be_regrouped = any(name.endswith(("CMakeLists.txt", ".cmake")) for name in changed)
         batches = [unit for unit in self.units if unit.is_batch and len(unit.sources) > 1 and not uses_libtorch(unit)]
-        batches = [unit for unit in batches if any(name in changed or name.startswith(regrouped) for name in unit.sources)]
+        batches = [unit for unit in batches if may_be_regrouped or changed.intersection(unit.sources)]
         # clang-tidy requires a check. This one reports nothing, because the sources are not the main file.
         tidy = ["clang-tidy", "--quiet", "--checks=-*,modernize-use-nullptr", f"--load={build_plugin()}"] if batches else []
 
         def check(unit: Unit) -> str:
             used = self.dependencies.with_dependencies(unit.sources) if self.thorough else unit.sources
             key = digest(["batch", self.version, *unit.sources], [PLUGIN, *used])
-            return self.cached(key, [*tidy, str(unit.path), "--", *clang_flags(unit)])
+            return self.cached(key, lambda: batch_findings(self.run([*tidy, str(unit.path), "--", *clang_flags(unit), "-ferror-limit=0"])))
 
         return self.run_all("batches", check, batches)
 
     def tidy_marks(self, name: str) -> tuple[Path, Path]:
         """Returns the cache entries of a clean file: for its own text, and for that with its headers."""
-        own, whole = ([".clang-tidy", *names] for names in ([name], self.dependencies.with_dependencies([name])))
+        own, whole = ([".clang-tidy", PLUGIN, *names] for names in ([name], self.dependencies.with_dependencies([name])))
         return CACHE / digest(["tidy", self.version, name], own), CACHE / digest(["tidy with headers", self.version, name], whole)
 
     def is_tidy(self, name: str) -> bool:

@@ -15,7 +15,7 @@ class Suite:
 
     name: str  # For a GoogleTest program, the prefix of its tests' names.
     labels: tuple[str, ...]  # The first is the component.
-    needs: tuple[str, ...]
+    needs: tuple[str, ...]  # For a GoogleTest program, the first is the program.
     is_gtest: bool = False
 
 

@@ -61,7 +61,7 @@ class TestNames:
     def __call__(self, suite: Suite) -> set[str]:
         if not suite.is_gtest:
             return {suite.name}
-        (program,) = suite.needs
+        program = suite.needs[0]
         listed = {name for name, entry in self.listed.items() if entry == (program, suite.labels)}
         text = "".join((TOP / name).read_text() for unit in self.units if unit.target == program for name in unit.sources)
         return listed | {suite.name + name for name in gtest_names(text)} | {NOT_BUILT.format(program)}
@@ -99,7 +99,8 @@ def plan(options: argparse.Namespace, words: list[str]) -> None:
             f"test: no test matches {' '.join(words)}. The labels are {labels}. Slow tests need --all or -R, and the parameters "
             "of a GoogleTest test are known only after its program has been built."
         )
-    write_lines(options.scratch / "targets", sorted(targets.union(*(suite.needs for suite in selected))))
+    targets.update(*(suite.needs for suite in selected))
+    write_lines(options.scratch / "targets", ["all"] if "all" in targets else sorted(targets))
     write_lines(options.scratch / "ctest_options", filters.ctest_options() + others)
     write_lines(options.scratch / "tree", [tree])
 
@@ -112,13 +113,16 @@ def report(options: argparse.Namespace) -> None:
     tests = [(suite.name, suite.labels) for suite in suites if not suite.is_gtest]
     scripts = {name for name, _ in tests}
     tests += [(name, labels) for name, (_, labels) in listed.items() if labels and name not in scripts]
-    tests += [(NOT_BUILT, suite.labels) for suite in suites if suite.is_gtest and NOT_BUILT.format(*suite.needs) in listed]
+    tests += [(name, suite.labels) for suite in suites if suite.is_gtest and (name := NOT_BUILT.format(suite.needs[0])) in listed]
     for part in describe_unselected(tests, results) + describe_skipped(results):
         report_not_run(part)
 
 
 def passed(options: argparse.Namespace) -> None:
     tree = (options.scratch / "tree").read_text().strip()
+    if Repository(TOP).snapshot() != tree:
+        print("== this run is not recorded as passed, because files were changed while it ran")
+        return
     write_lines(options.build / LAST_PASSED, [tree])
     if options.tier != "all":
         return
