@@ -25,6 +25,11 @@ void full_link() {
   while (!behind.back().ready());
   check(failure_of([&] { behind.back().get(); }).kind == troupe::ErrorKind::overloaded, "a full link");
   behind.pop_back();
+  // The lane may have refused many calls before this thread saw the first refusal.
+  std::erase_if(behind, [](auto& call) {
+    return call.ready() && failure_of([&] { call.get(); }).kind == troupe::ErrorKind::overloaded;
+  });
+  check(behind.size() * text.size() > 200'000'000, "the calls that fill the link");
   a.kill().get();
   check(failure_of([&] { busy.get(); }).kind == troupe::ErrorKind::actor_died, "the call that ran");
   for (auto& call : behind)
