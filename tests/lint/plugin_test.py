@@ -10,7 +10,7 @@ from pathlib import Path
 TOP = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TOP / "tools/lib"))
 
-from checks.cpp_lint import build_plugin  # noqa: E402
+from checks.cpp_lint import build_plugin, foreign_names  # noqa: E402
 
 FILES = {
     "system/library.h": """\
@@ -61,15 +61,22 @@ Size* foreign_type();
 }
 
 
+def batch_findings(first_line):
+    with tempfile.TemporaryDirectory() as directory:
+        for name, text in BATCH.items():
+            Path(directory, name).write_text(f"{first_line}\n{text}" if name == "batch.cpp" else text)
+        return foreign_names(Path(directory, "batch.cpp"), [], Path(directory))
+
+
 class Plugin(unittest.TestCase):
     def test_names_of_another_file_in_the_batch_are_reported(self):
-        with tempfile.TemporaryDirectory() as directory:
-            for name, text in BATCH.items():
-                Path(directory, name).write_text(text)
-            command = ["clang-tidy", "--checks=-*,modernize-use-nullptr", f"--load={build_plugin()}", "batch.cpp", "--"]
-            done = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)
-            self.assertEqual(re.findall(r"([\w.]+:\d+):\d+: error: ", done.stdout), ["second.cpp:7", "second.cpp:8", "second.cpp:9"])
-            self.assertNotEqual(done.returncode, 0)
+        for first_line in ("", "int rejected() { return undeclared; }"):
+            with self.subTest(first_line):
+                found = re.findall(r"([\w.]+:\d+):\d+: error: ", batch_findings(first_line))
+                self.assertEqual(found, ["second.cpp:7", "second.cpp:8", "second.cpp:9"])
+
+    def test_batch_that_cannot_be_parsed_is_a_finding(self):
+        self.assertIn("did not parse the whole batch", batch_findings('#include "missing.h"'))
 
     def test_only_system_headers_are_skipped(self):
         plugin = build_plugin()

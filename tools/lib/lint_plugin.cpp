@@ -1,14 +1,19 @@
 // A clang plugin that tools/lint builds and loads into clang-tidy.
 //
 // It keeps the checks out of system headers, where they spend most of their time on findings that are never
-// reported. It also reports a name in one .cpp file that resolves to a declaration in another. That happens
-// only in a batch (tools/cmake/troupe_batches.cmake), and can silently select a different function.
+// reported. It also finds each name in one .cpp file that resolves to a declaration in another. That happens
+// only in a batch (tools/cmake/troupe_batches.cmake), and can silently select a different function. These
+// findings go to the file that TROUPE_FOREIGN_NAMES names, which is written only if the whole unit was
+// parsed.
 #include <clang/AST/ASTConsumer.h>
 #include <clang/AST/ASTContext.h>
 #include <clang/AST/RecursiveASTVisitor.h>
 #include <clang/Frontend/FrontendPluginRegistry.h>
 
+#include <cstdlib>
+#include <fstream>
 #include <memory>
+#include <ostream>
 #include <string>
 #include <vector>
 
@@ -16,7 +21,7 @@ namespace {
 
 class ForeignNameFinder : public clang::RecursiveASTVisitor<ForeignNameFinder> {
  public:
-  explicit ForeignNameFinder(clang::ASTContext& context) : context_(context) {}
+  ForeignNameFinder(clang::ASTContext& context, std::ostream& report) : context_(context), report_(report) {}
 
   bool shouldVisitTemplateInstantiations() const { return true; }
 
@@ -49,15 +54,15 @@ class ForeignNameFinder : public clang::RecursiveASTVisitor<ForeignNameFinder> {
       llvm::StringRef owner = file_of(declaration->getLocation());
       if (owner == user || !owner.endswith(".cpp")) return true;
     }
-    clang::DiagnosticsEngine& diagnostics = context_.getDiagnostics();
-    unsigned id = diagnostics.getCustomDiagID(
-        clang::DiagnosticsEngine::Error,
-        "%0 resolves to a declaration in %1, which is in the same batch; rename one of them");
-    diagnostics.Report(use, id) << named << file_of(named->getLocation());
+    const clang::SourceManager& sources = context_.getSourceManager();
+    report_ << sources.getExpansionLoc(use).printToString(sources) << ": error: '" << named->getNameAsString()
+            << "' resolves to a declaration in " << file_of(named->getLocation()).str()
+            << ", which is in the same batch; rename one of them\n";
     return true;
   }
 
   clang::ASTContext& context_;
+  std::ostream& report_;
 };
 
 class ProjectScope : public clang::ASTConsumer {
@@ -69,7 +74,10 @@ class ProjectScope : public clang::ASTConsumer {
         own.push_back(declaration);
     }
     context.setTraversalScope(own);
-    ForeignNameFinder(context).TraverseAST(context);
+    const char* path = std::getenv("TROUPE_FOREIGN_NAMES");
+    if (path == nullptr || context.getDiagnostics().hasFatalErrorOccurred()) return;
+    std::ofstream report(path);
+    ForeignNameFinder(context, report).TraverseAST(context);
   }
 };
 

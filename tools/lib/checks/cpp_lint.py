@@ -5,10 +5,12 @@ Clean results are cached outside the clone, under a digest of the files that the
 import concurrent.futures
 import hashlib
 import json
+import os
 import re
 import shutil
 import subprocess
 import sys
+import tempfile
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import TypeVar
@@ -65,11 +67,19 @@ def clang_flags(unit: Unit) -> list[str]:
     return kept
 
 
-def batch_findings(output: str) -> str:
-    """clang 14 rejects a few valid expressions in the exempt files. It checks the rest of such a batch all the same."""
-    errors = re.findall(r"^.*: error: .*$", output, re.MULTILINE)
-    others = [error for error in errors if not re.search(r"reference to local binding|conflicting types for '__cxa_throw'", error)]
-    return "" if errors and not others else output
+def foreign_names(batch: Path, flags: Sequence[str], directory: Path) -> str:
+    """Returns the uses of a name that another file of the batch declares, or the reason why the batch was not checked.
+
+    The build decides whether the code is valid. clang rejects a few expressions that g++ accepts, and continues after them."""
+    # clang-tidy requires a check. This one reports nothing, because the sources are not the main file.
+    command = ["clang-tidy", "--quiet", "--checks=-*,modernize-use-nullptr", f"--load={build_plugin()}", str(batch)]
+    with tempfile.TemporaryDirectory() as scratch:
+        report = Path(scratch, "report")
+        environment = {**os.environ, "TROUPE_FOREIGN_NAMES": str(report)}
+        done = subprocess.run([*command, "--", *flags, "-ferror-limit=0"], cwd=directory, env=environment, capture_output=True, text=True, check=False)
+        if report.exists() and done.returncode >= 0:
+            return report.read_text()
+    return f"{done.stdout}{done.stderr}{batch}: error: clang-tidy did not parse the whole batch (exit status {done.returncode})\n"
 
 
 def uses_libtorch(unit: Unit) -> bool:
@@ -145,13 +155,11 @@ class CppLint:
         may_be_regrouped = any(name.endswith(("CMakeLists.txt", ".cmake")) for name in changed)
         batches = [unit for unit in self.units if unit.is_batch and len(unit.sources) > 1 and not uses_libtorch(unit)]
         batches = [unit for unit in batches if may_be_regrouped or changed.intersection(unit.sources)]
-        # clang-tidy requires a check. This one reports nothing, because the sources are not the main file.
-        tidy = ["clang-tidy", "--quiet", "--checks=-*,modernize-use-nullptr", f"--load={build_plugin()}"] if batches else []
 
         def check(unit: Unit) -> str:
             used = self.dependencies.with_dependencies(unit.sources) if self.thorough else unit.sources
             key = digest(["batch", self.version, *unit.sources], [PLUGIN, *used])
-            return self.cached(key, lambda: batch_findings(self.run([*tidy, str(unit.path), "--", *clang_flags(unit), "-ferror-limit=0"])))
+            return self.cached(key, lambda: foreign_names(unit.path, clang_flags(unit), self.build))
 
         return self.run_all("batches", check, batches)
 
