@@ -82,6 +82,16 @@ def foreign_names(batch: Path, flags: Sequence[str], directory: Path) -> str:
     return f"{done.stdout}{done.stderr}{batch}: error: clang-tidy did not parse the whole batch (exit status {done.returncode})\n"
 
 
+def relocatable_text(source: Path) -> str:
+    """Returns the text of a file, with full paths in the includes that are relative to its directory."""
+
+    def resolve(include: re.Match[str]) -> str:
+        beside = source.parent / include[1]
+        return f'#include "{beside}"' if beside.is_file() else include[0]
+
+    return re.sub(r'^#include "(.+?)"', resolve, source.read_text(), flags=re.MULTILINE)
+
+
 def uses_libtorch(unit: Unit) -> bool:
     """clang cannot parse libtorch's headers together with the standard library of g++ 12."""
     return any("torch/csrc/api/include" in flag for flag in unit.flags)
@@ -178,7 +188,7 @@ class CppLint:
         sources = [self.header_source(name) if name.endswith(".h") else TOP / name for name in names]
         included = sorted(headers & self.dependencies.with_dependencies(names))
         marks = [mark for name in {*names, *included} for mark in self.tidy_marks(name)]
-        lines = [(f"{one}:{n}:", line) for one in sources for n, line in enumerate(one.read_text().split("\n"), 1)]
+        lines = [(f"{one}:{n}:", line) for one in sources for n, line in enumerate(relocatable_text(one).split("\n"), 1)]
         joined = self.scratch / f"{self.tidy_marks(names[0])[0].name}.cpp"
         joined.write_text("\n".join(line for _, line in lines))
         only = json.dumps([{"name": name} for name in [joined.name, *included]])
@@ -186,7 +196,7 @@ class CppLint:
         command += [f"--load={build_plugin()}", str(joined)]
         if len(sources) > 1:  # A namespace alias that two of the files declare would count as unused.
             command.append("--checks=-misc-unused-alias-decls")
-        findings = self.run([*command, "--", *clang_flags(unit), *ANALYZER_LIMITS, "-iquote", str(sources[0].parent)])
+        findings = self.run([*command, "--", *clang_flags(unit), *ANALYZER_LIMITS])
         findings = re.sub(re.escape(str(joined)) + r":(\d+):", lambda at: lines[int(at[1]) - 1][0], findings)
         joined.unlink()
         if names[0].startswith("tests/"):  # The preset `debug` compiles all other files without batches.
