@@ -23,8 +23,8 @@ endforeach()
 set(with_python ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${CMAKE_CURRENT_BINARY_DIR}/python)
 
 troupe_precompiled_header(precompiled_gtest PROGRAMS DEPENDS troupe_core GTest::gtest GTest::gmock
-  HEADERS <asio/io_context.hpp> <capnp/rpc-twoparty.h> <cereal/cereal.hpp> <fmt/format.h> <gmock/gmock.h> <gtest/gtest.h>
-          <kj/async-io.h>
+  HEADERS <asio/io_context.hpp> <capnp/rpc-twoparty.h> <cereal/cereal.hpp> <tools/cmake/precompiled_fmt.h> <gmock/gmock.h>
+          <gtest/gtest.h> <kj/async-io.h>
   OPTIONS ${TROUPE_TEST_OPTIONS} ${TROUPE_BUSY_TEST_OPTIONS})
 
 # troupe_test(NAME LABELS LABEL… [NEEDS TARGET…] [TIMEOUT SECONDS] [PROPERTIES NAME VALUE…] COMMAND WORD…)

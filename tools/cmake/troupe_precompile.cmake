@@ -36,7 +36,7 @@ set(TROUPE_ASIO_DEFINITIONS ASIO_STANDALONE ASIO_NO_DEPRECATED
 # The headers of the product. nlohmann/json costs half a second in each unit even when it is precompiled, so only the
 # libraries that read JSON everywhere get it.
 set(headers <asio/io_context.hpp> <asio/post.hpp> <asio/steady_timer.hpp> <capnp/rpc-twoparty.h> <cereal/cereal.hpp>
-            <fmt/format.h> <fmt/ranges.h> <kj/async-io.h>)
+            <tools/cmake/precompiled_fmt.h> <fmt/ranges.h> <kj/async-io.h>)
 troupe_precompiled_header(troupe_precompiled HEADERS ${headers})
 troupe_precompiled_header(troupe_precompiled_json HEADERS ${headers} <core/codec/json_instances.h>)
 foreach(name troupe_precompiled troupe_precompiled_json)
