@@ -70,13 +70,16 @@ void mutate() {
   a.ready().get();
   b.ready().get();
   int sum = 0;
-  Loop calls([&] { check(a.call<&Worker::forward>(b, 2).get() == (sum += 2), "a call between actors"); });
+  std::atomic<bool> fast{false};
+  Loop calls([&] {
+    check(a.call<&Worker::forward>(b, 2).get() == (sum += 2), "a call between actors");
+    if (!fast) std::this_thread::sleep_for(2ms);
+  });
   std::mutex mutex;
   std::vector<std::pair<std::string, troupe::Handle<Worker>>> made;
   std::atomic<long> tried{0}, acknowledged{0}, failed{0};
   std::string last_failure;
   int tries = 0;
-  std::atomic<bool> fast{false};
   Loop spawns([&] {
     std::string name = "m" + std::to_string(tried++);
     try {
