@@ -24,6 +24,11 @@ if(CMAKE_BUILD_TYPE MATCHES "Rel")
   string(REPLACE "-g" "-g1" CMAKE_CXX_FLAGS_RELWITHDEBINFO "${CMAKE_CXX_FLAGS_RELWITHDEBINFO}")
   add_link_options(-Wl,--gc-sections)
   add_compile_options(-ffunction-sections -fdata-sections)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13
+     AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    # -O2 implies these. Without them, the files at -O1 could not use the precompiled headers of the files at -O2.
+    add_compile_options(-munroll-only-small-loops -mvzeroupper)
+  endif()
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # By default, g++ collects its garbage several times in each large unit. This value is in KiB.
