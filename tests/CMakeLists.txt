@@ -19,6 +19,7 @@ foreach(check Layers Wording Docs)
   string(TOLOWER ${check} name)
   troupe_test(Lint.${check} LABELS lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_${name}.py)
 endforeach()
+troupe_test(Lint.Registered LABELS lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_registered.py ${troupe_BINARY_DIR})
 troupe_test(Snippets.AreInTheDocs LABELS lint COMMAND ${troupe_SOURCE_DIR}/docs/snippets/check)
 troupe_test(Lint.Plugin LABELS scripts COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint/plugin_test.py)
 troupe_test(Lint.Tiers LABELS scripts NEEDS test_chaos_unit  # It compares with what a compiler and GoogleTest report.

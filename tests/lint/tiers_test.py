@@ -1,5 +1,8 @@
 """Usage: tiers_test.py BUILD. The tiers of tools/test miss no changed file, no dependency and no requested test."""
 
+import contextlib
+import dataclasses
+import io
 import os
 import random
 import subprocess
@@ -15,7 +18,7 @@ sys.path.insert(0, str(TOP / "tools/lib"))
 from checks import components, results, tiers  # noqa: E402
 from checks.build_graph import Dependencies, read_units  # noqa: E402
 from checks.changes import LAST_PASSED, VERIFIED_COMMIT, Repository  # noqa: E402
-from checks.selection import Filters, affected_components, select_suites  # noqa: E402
+from checks.selection import Filters, affected_components, neighbors, select_suites  # noqa: E402
 from checks.suites import gtest_names, read_suites  # noqa: E402
 
 FILES = Repository(TOP).files(Repository(TOP).snapshot())
@@ -138,6 +141,13 @@ class Components(unittest.TestCase):
         self.assertLessEqual({"data", "serve"}, components_after("tests/serve/support.py"))
         self.assertLessEqual({"gcs", "runtime", "jobs"}, components_after("core/protocol/jobs.capnp"))
 
+    def test_a_deleted_source_selects_the_programs_that_it_was_part_of(self):
+        choose = random.Random(0)
+        for unit in choose.sample([unit for unit in UNITS if unit.is_batch and unit.target.startswith("test_unit_")], 10):
+            deleted = choose.choice(unit.sources)
+            rest = [dataclasses.replace(one, sources=tuple(set(one.sources) - {deleted})) for one in UNITS]
+            self.assertLessEqual(components_after(deleted), affected_components({deleted} | neighbors(deleted, rest), rest, SUITES), deleted)
+
     def test_build_files_and_unknown_files_select_everything(self):
         for name in ("CMakeLists.txt", "tools/cmake/troupe_options.cmake", "tests/unit/tests.cmake", "new/file.cpp"):
             self.assertEqual(components_after(name), COMPONENTS, name)
@@ -167,6 +177,14 @@ class Selection(unittest.TestCase):
         self.assertEqual(self.needs("-R", r"^Jobs\.jobs$"), {"troupe", "hello", "snippet_gang"})
         self.assertEqual(self.needs("-R", r"^Policies/HistoryTest\."), {"test_unit_gcs"})
         self.assertEqual(self.needs("-L", "^finetune$", "-LE", "fuzz"), {"test_unit_finetune"})
+
+    def test_only_known_options_reach_ctest(self):
+        words = ["-j2", "-R", "x", "-V", "--repeat", "until-fail:3"]
+        self.assertEqual(tiers.parse_filters(words), (Filters("x"), ["-j", "2", "-V", "--repeat", "until-fail:3"]))
+        for word in ("--asna", "Lint.Layers", "-N", "--print-labels", "--output-junit=x"):
+            with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as message:
+                tiers.parse_filters(["-R", "x", word])
+            self.assertIn(word, message.getvalue())
 
     def test_filters_select_the_same_tests_as_ctest(self):
         scripts = [suite for suite in SUITES if not suite.is_gtest]

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from pathlib import PurePath
 
 from checks.build_graph import Unit
 from checks.components import ALWAYS, components_of
@@ -34,6 +35,9 @@ class Filters:
         is_excluded = self.excluded_name and re.search(self.excluded_name, name)
         return bool(re.search(self.name or "", name)) and not is_excluded
 
+    def requests_slow(self) -> bool:
+        return self.name is not None or any(SLOW in expression for expression in self.labels)
+
     def exclude_slow(self) -> None:
         self.excluded_labels.append(f"^{SLOW}$")
 
@@ -43,6 +47,13 @@ class Filters:
 
 def select_suites(suites: list[Suite], filters: Filters, names_of: Callable[[Suite], Iterable[str]]) -> list[Suite]:
     return [suite for suite in suites if filters.accepts_labels(suite.labels) and any(map(filters.accepts_name, names_of(suite)))]
+
+
+def neighbors(path: str, units: list[Unit]) -> set[str]:
+    """Returns the sources in the nearest directory that has any. They tell which programs a deleted source was part of."""
+    sources = {name for unit in units for name in unit.sources}
+    groups = ({name for name in sources if name.startswith(f"{directory}/")} for directory in PurePath(path).parents)
+    return next(filter(None, groups), sources)
 
 
 def affected_targets(affected: set[str], units: list[Unit]) -> set[str]:

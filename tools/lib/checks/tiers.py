@@ -1,10 +1,11 @@
 """The steps of tools/test that need more than a shell. They pass files to each other through a scratch directory.
 
-plan    writes the targets to build, the options of ctest and the base of the linters
-report  prints the slowest tests, and records the tests that did not run
+plan    writes the targets to build, the options of ctest, the base of the linters and whether the run counts as whole
+report  prints the slowest tests, records the tests that did not run, and fails if none ran
 passed  records the tested files, so that later runs check only what has changed since"""
 
 import argparse
+import functools
 import json
 import re
 import subprocess
@@ -15,11 +16,14 @@ from checks import TOP, report_not_run
 from checks.build_graph import Dependencies, Unit, read_units
 from checks.changes import LAST_PASSED, VERIFIED_COMMIT, Repository
 from checks.results import describe_skipped, describe_slowest, describe_unselected, read_results
-from checks.selection import Filters, affected_components, affected_targets, select_suites
+from checks.selection import Filters, affected_components, affected_targets, neighbors, select_suites
 from checks.suites import Suite, gtest_names, read_suites
 
 # ctest lists this test in place of the tests of a GoogleTest program that has not been built.
 NOT_BUILT = "{}_NOT_BUILT"
+# The options that are passed to ctest unchanged. ctest ignores the words that it does not know, so all others are refused.
+CTEST_FLAGS = ("-V", "--verbose", "-VV", "--progress", "--schedule-random", "--stop-on-failure", "--rerun-failed")
+CTEST_VALUES = ("-j", "--parallel", "--timeout", "--repeat", "--repeat-until-fail")
 
 
 def regular_expression(text: str) -> str:
@@ -30,6 +34,10 @@ def regular_expression(text: str) -> str:
     return text
 
 
+def with_value(option: str, value: str) -> list[str]:
+    return [option, value]
+
+
 def parse_filters(words: list[str]) -> tuple[Filters, list[str]]:
     """Returns the filters among the options of ctest, and the other options."""
     parser = argparse.ArgumentParser("tools/test", usage="tools/test --help", add_help=False, allow_abbrev=False)
@@ -37,8 +45,14 @@ def parse_filters(words: list[str]) -> tuple[Filters, list[str]]:
     parser.add_argument("-E", "--exclude-regex", dest="excluded_name", type=regular_expression)
     parser.add_argument("-L", "--label-regex", dest="labels", type=regular_expression, action="append", default=[])
     parser.add_argument("-LE", "--label-exclude", dest="excluded_labels", type=regular_expression, action="append", default=[])
-    known, others = parser.parse_known_args(words)
-    return Filters(**vars(known)), others
+    parser.set_defaults(others=[])
+    for flag in CTEST_FLAGS:
+        parser.add_argument(flag, dest="others", action="append_const", const=[flag])
+    for option in CTEST_VALUES:
+        parser.add_argument(option, dest="others", action="append", type=functools.partial(with_value, option))
+    known = vars(parser.parse_args(words))
+    others = [word for group in known.pop("others") for word in group]
+    return Filters(**known), others
 
 
 def listed_tests(build: Path) -> dict[str, tuple[str, tuple[str, ...]]]:
@@ -73,11 +87,17 @@ def write_lines(path: Path, lines: list[str]) -> None:
 
 def plan(options: argparse.Namespace, words: list[str]) -> None:
     filters, others = parse_filters(words)
+    if "--rerun-failed" in others:  # ctest would ignore the filters, or run every test.
+        if filters != Filters() or options.tier != "default":
+            sys.exit("test: --rerun-failed cannot be combined with --changed, --all, -R, -E, -L or -LE")
+        if not (options.build / "Testing/Temporary/LastTestsFailed.log").exists():
+            sys.exit("test: --rerun-failed found no failed test in this build directory")
+    is_whole = filters == Filters() and not {"--rerun-failed", "--repeat"}.intersection(others)
     repository = Repository(TOP)
     tree = repository.snapshot()
     suites, units = read_suites(options.build), read_units(TOP, options.build)
     targets = {"all"} if filters == Filters() else set()
-    if options.tier != "all" and filters.name is None:
+    if options.tier != "all" and not filters.requests_slow():
         filters.exclude_slow()
     if options.tier == "changed":
         base, description = (options.since, options.since) if options.since else repository.base_of_changes(options.build)
@@ -86,7 +106,9 @@ def plan(options: argparse.Namespace, words: list[str]) -> None:
         changed = repository.changed(base, tree)
         if not changed:
             sys.exit(f"test: nothing was tested, because no file has changed since {description}; use --since COMMIT or omit --changed")
-        affected = Dependencies(TOP, repository.files(tree) | changed).with_dependents(changed)
+        files = repository.files(tree)
+        affected = Dependencies(TOP, files | changed).with_dependents(changed)
+        affected.update(*(neighbors(name, units) for name in changed - files if name.endswith(".cpp")))
         components = affected_components(affected, units, suites)
         print(f"== files changed since {description}: {len(changed)}; components: {', '.join(sorted(components))}")
         filters.require_one_of(components)
@@ -96,13 +118,14 @@ def plan(options: argparse.Namespace, words: list[str]) -> None:
     if not selected:
         labels = ", ".join(sorted({label for suite in suites for label in suite.labels}))
         sys.exit(
-            f"test: no test matches {' '.join(words)}. The labels are {labels}. Slow tests need --all or -R, and the parameters "
-            "of a GoogleTest test are known only after its program has been built."
+            f"test: no test matches {' '.join(words)}. The labels are {labels}, and a test must match every -L. Slow tests need "
+            "--all, -R or -L slow. The parameters of a GoogleTest test are known only after its program has been built."
         )
     targets.update(*(suite.needs for suite in selected))
     write_lines(options.scratch / "targets", ["all"] if "all" in targets else sorted(targets))
     write_lines(options.scratch / "ctest_options", filters.ctest_options() + others)
     write_lines(options.scratch / "tree", [tree])
+    write_lines(options.scratch / "is_whole", ["yes" if is_whole else "no"])
 
 
 def report(options: argparse.Namespace) -> None:
@@ -116,6 +139,8 @@ def report(options: argparse.Namespace) -> None:
     tests += [(name, suite.labels) for suite in suites if suite.is_gtest and (name := NOT_BUILT.format(suite.needs[0])) in listed]
     for part in describe_unselected(tests, results) + describe_skipped(results):
         report_not_run(part)
+    if all(result.is_skipped for result in results):
+        sys.exit("test: no test ran, because the selected tests were skipped or no longer exist")
 
 
 def passed(options: argparse.Namespace) -> None:
