@@ -122,6 +122,7 @@ troupe_test(Examples.Queue LABELS jobs NEEDS troupe digits sweep_digits PROPERTI
 # Autoscaling.
 troupe_script_tests(Autoscaler autoscaler LABELS autoscaler TESTS local slurm)
 troupe_test_needs(Autoscaler.local probe)
+set_tests_properties(Autoscaler.local Autoscaler.slurm PROPERTIES ${mostly_waiting})
 troupe_test(Examples.Autoscale LABELS autoscaler NEEDS troupe
             COMMAND ${python_with_programs} ${troupe_SOURCE_DIR}/examples/autoscale/grow.py)
 

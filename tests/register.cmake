@@ -14,6 +14,10 @@ if(TROUPE_SANITIZE)
   set(chaos_limit 3000)
 endif()
 
+# The properties of tests that mostly wait for a timer of the product. They start first and run one at a time, beside tests
+# that use the CPUs.
+set(mostly_waiting COST 200 RESOURCE_LOCK mostly_waiting)
+
 # Every test finds Debian's Python first, which has the packages that tools/test installs. The wrapper of a version
 # manager such as pyenv would also cost more than most of the scripts that the tests start.
 file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/python)

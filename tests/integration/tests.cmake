@@ -20,7 +20,10 @@ troupe_paths(test_integration_cluster "kProgramsFolder=${troupe_BINARY_DIR}/bin"
 add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-bench probe odd ledger_1 ledger_2 hello digits
                  halo_exchange monte_carlo order publish_subscribe tree_reduction warehouse word_count)
 add_subdirectory(integration/behavior)
-troupe_gtests(test_integration_cluster integration FILTER -ManyClusters.*:SweepTest.* TIMEOUT ${long_limit} PROPERTIES COST 50)
+set(outages BadInput.*:Death.*:DurableOutage.*:Failover.*:FaultPoints.*:FullDisk.*:PlainStart.*:RedisAway.*:SlowDisk.*)
+troupe_gtests(test_integration_cluster integration FILTER -ManyClusters.*:SweepTest.*:${outages} TIMEOUT ${long_limit}
+              PROPERTIES COST 50)
+troupe_gtests(test_integration_cluster integration FILTER ${outages} TIMEOUT ${long_limit} PROPERTIES ${mostly_waiting})
 troupe_gtests(test_integration_cluster sweep FILTER SweepTest.* TIMEOUT ${long_limit} PROPERTIES COST 50)
 # Starting many clusters at once takes all CPUs, so the heartbeats of any test beside it would time out.
 troupe_gtests(test_integration_cluster integration FILTER ManyClusters.* TIMEOUT ${long_limit} PROPERTIES RUN_SERIAL ON)
