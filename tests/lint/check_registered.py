@@ -3,8 +3,6 @@
 
 The exit status is 77 for a build without libtorch or CUDA, which leaves out many files."""
 
-import json
-import subprocess
 import sys
 from pathlib import Path
 
@@ -13,6 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
 from checks import TOP
 from checks.build_graph import read_units
 from checks.changes import Repository
+from checks.suites import read_ctest_tests
 
 # The prefixes of the files that something other than the main build and ctest uses.
 USED_ELSEWHERE = (
@@ -31,8 +30,7 @@ USED_ELSEWHERE = (
 
 
 def scripts_of_ctest(build):
-    listing = subprocess.run(["ctest", "--test-dir", build, "--show-only=json-v1"], stdout=subprocess.PIPE, check=True).stdout
-    words = {word for test in json.loads(listing[listing.index(b"{") :])["tests"] for word in test.get("command", [])}
+    words = {word for test in read_ctest_tests(build) for word in test.get("command", [])}
     return {(TOP / "tests/serve" / word).resolve() for word in words if word.endswith(".py")}  # See tests/serve/run.
 
 

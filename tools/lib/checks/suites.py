@@ -1,8 +1,11 @@
 """The tests that tests/register.cmake records, with their labels and the targets that they need."""
 
+import json
 import re
+import subprocess
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 SLOW = "slow"
 TEST_MACRO = re.compile(r"^(TEST|TEST_F|TEST_P|TYPED_TEST)\(\s*(\w+),\s*(\w+)", re.MULTILINE)
@@ -25,6 +28,12 @@ def read_suites(build: Path) -> list[Suite]:
         kind, name, labels, needs = line.split("\t")
         suites.append(Suite(name, tuple(labels.split(";")), tuple(filter(None, needs.split(";"))), kind == "gtest"))
     return suites
+
+
+def read_ctest_tests(build: Path) -> list[dict[str, Any]]:
+    """Returns ctest's description of each test that it knows."""
+    listing = subprocess.run(["ctest", "--test-dir", str(build), "--show-only=json-v1"], stdout=subprocess.PIPE, check=True).stdout
+    return list(json.loads(listing[listing.index(b"{") :])["tests"])
 
 
 def gtest_names(text: str) -> set[str]:

@@ -6,9 +6,7 @@ passed  records the tested files, so that later runs check only what has changed
 
 import argparse
 import functools
-import json
 import re
-import subprocess
 import sys
 from pathlib import Path
 
@@ -17,7 +15,7 @@ from checks.build_graph import Dependencies, Unit, read_units
 from checks.changes import LAST_PASSED, VERIFIED_COMMIT, Repository
 from checks.results import describe_skipped, describe_slowest, describe_unselected, read_results
 from checks.selection import Filters, affected_components, affected_targets, neighbors, select_suites
-from checks.suites import Suite, gtest_names, read_suites
+from checks.suites import Suite, gtest_names, read_ctest_tests, read_suites
 
 # ctest lists this test in place of the tests of a GoogleTest program that has not been built.
 NOT_BUILT = "{}_NOT_BUILT"
@@ -57,9 +55,8 @@ def parse_filters(words: list[str]) -> tuple[Filters, list[str]]:
 
 def listed_tests(build: Path) -> dict[str, tuple[str, tuple[str, ...]]]:
     """Returns the program and the labels of each test that ctest knows."""
-    listing = subprocess.run(["ctest", "--test-dir", str(build), "--show-only=json-v1"], stdout=subprocess.PIPE, check=True).stdout
     tests = {}
-    for test in json.loads(listing[listing.index(b"{") :])["tests"]:
+    for test in read_ctest_tests(build):
         labels: list[str] = next((one["value"] for one in test.get("properties", []) if one["name"] == "LABELS"), [])
         tests[test["name"]] = (Path(test.get("command", [""])[0]).name, tuple(labels))
     return tests
