@@ -2,7 +2,7 @@ file(GLOB troupe_sources CONFIGURE_DEPENDS troupe/*.cpp troupe/*/*.cpp)
 list(REMOVE_ITEM troupe_sources ${CMAKE_CURRENT_SOURCE_DIR}/troupe/main.cpp)
 # The dashboard's page as text in the program: it needs no files of its own.
 file(GLOB page_files CONFIGURE_DEPENDS troupe/dashboard/page/* ${troupe_SOURCE_DIR}/actors/sweep/report/charts/*.js)
-set(page "// Made from tools/troupe/dashboard/page.\n#include <string_view>\n\nnamespace troupe::tools {\n")
+set(page "// Made from tools/dashboard/page.\n#include <string_view>\n\nnamespace troupe::tools {\n")
 string(APPEND page "const char* page_file(std::string_view name) {\n")
 foreach(file ${page_files})
   get_filename_component(name ${file} NAME)

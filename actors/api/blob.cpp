@@ -3,7 +3,7 @@
 #include <fmt/core.h>
 
 #include "core/blobs/cluster_blobs.h"
-#include "core/blobs/s3/bucket.h"
+#include "core/s3/bucket.h"
 #include "runtime/process/process.h"
 #include "troupe/errors.h"
 

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "actors/api/crew/function_pools.h"
-#include "actors/api/crew/function_worker.h"
+#include "actors/api/workers/function_pools.h"
+#include "actors/api/workers/function_worker.h"
 #include "troupe/detail/function_workers.h"
 #include "troupe/function.h"
 

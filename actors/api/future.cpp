@@ -2,7 +2,7 @@
 
 #include <fmt/core.h>
 
-#include "actors/api/crew/lending.h"
+#include "actors/api/workers/lending.h"
 #include "core/base/clock.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/invocation.h"

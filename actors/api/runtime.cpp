@@ -8,7 +8,7 @@
 #include <cstring>
 
 #include "actors/api/answered.h"
-#include "actors/api/crew/lending.h"
+#include "actors/api/workers/lending.h"
 #include "actors/api/reservation.h"
 #include "core/auth/random.h"
 #include "runtime/call/actor_cell.h"

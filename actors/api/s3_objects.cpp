@@ -2,8 +2,8 @@
 
 #include <fmt/core.h>
 
-#include "core/blobs/s3/client.h"
-#include "core/blobs/s3/listing.h"
+#include "core/s3/client.h"
+#include "core/s3/listing.h"
 #include "troupe/errors.h"
 
 namespace troupe::detail {

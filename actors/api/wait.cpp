@@ -6,7 +6,7 @@
 #include <mutex>
 #include <unordered_map>
 
-#include "actors/api/crew/lending.h"
+#include "actors/api/workers/lending.h"
 #include "runtime/call/watch.h"
 
 namespace troupe::detail {

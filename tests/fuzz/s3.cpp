@@ -1,11 +1,11 @@
 // The responses of S3 servers, the AWS configuration files and s3:// addresses. Every parser gets each input.
 #include <string>
 
-#include "core/blobs/s3/address.h"
-#include "core/blobs/s3/listing.h"
-#include "core/blobs/s3/profile.h"
-#include "core/blobs/s3/response.h"
-#include "core/blobs/s3/values.h"
+#include "core/s3/address.h"
+#include "core/s3/listing.h"
+#include "core/s3/profile.h"
+#include "core/s3/response.h"
+#include "core/s3/values.h"
 #include "tests/fuzz/target.h"
 
 namespace troupe::fuzz {

@@ -6,11 +6,11 @@
 #include "gcs/queue/trace.h"
 #include "tests/fuzz/file_readers.h"
 #include "tools/troupe/command.h"
-#include "tools/troupe/fleet/file.h"
-#include "tools/troupe/job/array_spec.h"
-#include "tools/troupe/job/plan_file.h"
-#include "tools/troupe/job/slurm_hints.h"
-#include "tools/troupe/queue/queue_file.h"
+#include "tools/config/fleet_file.h"
+#include "actors/jobs/array_spec.h"
+#include "actors/jobs/job_file.h"
+#include "actors/jobs/slurm_hints.h"
+#include "tools/config/queue_file.h"
 
 namespace troupe::fuzz {
 namespace {

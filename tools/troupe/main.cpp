@@ -25,9 +25,9 @@
 #include "tools/troupe/command.h"
 #include "tools/troupe/doctor/cluster_checks.h"
 #include "tools/troupe/observe/commands.h"
-#include "tools/troupe/serve/keeper.h"
-#include "tools/troupe/supervisor/supervise.h"
-#include "tools/troupe/workflow/controller.h"
+#include "runtime/supervisor/replica_supervisor.h"
+#include "runtime/supervisor/supervise.h"
+#include "actors/workflow/controller.h"
 #include "troupe/runtime.h"
 
 namespace troupe::tools {

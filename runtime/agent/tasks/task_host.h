@@ -1,4 +1,4 @@
-// The tasks of batch jobs on this node. Each task runs under a supervisor process (tools/troupe/supervisor)
+// The tasks of batch jobs on this node. Each task runs under a supervisor process (runtime/supervisor)
 // that does not depend on the agent: destroying this object leaves the tasks running, and the next agent that
 // opens the directory adopts them.
 //

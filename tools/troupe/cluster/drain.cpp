@@ -9,7 +9,7 @@
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
-#include "tools/troupe/job/queries.h"
+#include "actors/jobs/queries.h"
 
 namespace troupe::tools {
 namespace {

@@ -35,10 +35,10 @@
 #include "tools/troupe/cluster/lifeline.h"
 #include "tools/troupe/cluster/standby.h"
 #include "tools/troupe/command.h"
-#include "tools/troupe/dashboard/dashboard.h"
-#include "tools/troupe/fleet/engines.h"
-#include "tools/troupe/fleet/file.h"
-#include "tools/troupe/job/legacy_table.h"
+#include "tools/dashboard/dashboard.h"
+#include "tools/config/fleet_providers.h"
+#include "tools/config/fleet_file.h"
+#include "tools/config/legacy_table.h"
 
 namespace troupe::tools {
 namespace {

@@ -10,7 +10,7 @@
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/doctor/cluster_checks.h"
-#include "tools/troupe/user/users_client.h"
+#include "tools/troupe/client/users.h"
 
 namespace troupe::tools {
 namespace {

@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <cstdlib>
 
-#include "tools/troupe/job/presentation.h"
+#include "tools/troupe/client/job_views.h"
 
 namespace troupe::tools {
 namespace {

@@ -4,7 +4,7 @@
 // afterward.
 #pragma once
 
-#include "tools/troupe/job/queries.h"
+#include "actors/jobs/queries.h"
 #include "tools/troupe/job/terminal.h"
 
 namespace troupe::tools {

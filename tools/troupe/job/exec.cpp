@@ -5,7 +5,7 @@
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/job/attach.h"
 #include "tools/troupe/job/commands.h"
-#include "tools/troupe/job/plan_options.h"
+#include "tools/troupe/job/request_options.h"
 
 namespace troupe::tools {
 namespace {

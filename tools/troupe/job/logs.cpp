@@ -10,7 +10,7 @@
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/job/commands.h"
-#include "tools/troupe/job/presentation.h"
+#include "tools/troupe/client/job_views.h"
 
 namespace troupe::tools {
 namespace {

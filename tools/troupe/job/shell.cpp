@@ -11,9 +11,9 @@
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/job/attach.h"
 #include "tools/troupe/job/commands.h"
-#include "tools/troupe/job/plan_options.h"
-#include "tools/troupe/job/presentation.h"
-#include "tools/troupe/job/submission.h"
+#include "tools/troupe/job/request_options.h"
+#include "tools/troupe/client/job_views.h"
+#include "actors/jobs/submission.h"
 #include "tools/troupe/job/wait.h"
 
 namespace troupe::tools {

@@ -9,8 +9,8 @@
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/job/commands.h"
-#include "tools/troupe/job/presentation.h"
-#include "tools/troupe/job/queries.h"
+#include "tools/troupe/client/job_views.h"
+#include "actors/jobs/queries.h"
 #include "tools/troupe/job/wait.h"
 
 namespace troupe::tools {

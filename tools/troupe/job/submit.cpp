@@ -7,17 +7,17 @@
 
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
-#include "tools/troupe/job/array_spec.h"
+#include "actors/jobs/array_spec.h"
 #include "tools/troupe/job/commands.h"
-#include "tools/troupe/job/launcher_hints.h"
+#include "actors/jobs/launcher_hints.h"
 #include "tools/troupe/job/logs.h"
-#include "tools/troupe/job/plan_file.h"
-#include "tools/troupe/job/plan_options.h"
-#include "tools/troupe/job/presentation.h"
-#include "tools/troupe/job/script.h"
-#include "tools/troupe/job/submission.h"
+#include "actors/jobs/job_file.h"
+#include "tools/troupe/job/request_options.h"
+#include "tools/troupe/client/job_views.h"
+#include "actors/jobs/script.h"
+#include "actors/jobs/submission.h"
 #include "tools/troupe/job/wait.h"
-#include "tools/troupe/supervisor/submitter.h"
+#include "runtime/supervisor/submitter.h"
 
 namespace troupe::tools {
 namespace {

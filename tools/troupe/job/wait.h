@@ -3,8 +3,8 @@
 // Thread: main. Errors: HeadFailed and Failed.
 #pragma once
 
-#include "tools/troupe/job/records.h"
-#include "tools/troupe/job/session.h"
+#include "actors/jobs/records.h"
+#include "actors/jobs/session.h"
 
 namespace troupe::tools {
 

@@ -9,8 +9,8 @@
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/store_clients.h"
 #include "tools/troupe/client/views.h"
-#include "tools/troupe/fleet/view.h"
-#include "tools/troupe/observe/questions.h"
+#include "tools/troupe/client/fleet_view.h"
+#include "tools/troupe/client/observer_queries.h"
 
 namespace troupe::tools {
 namespace {

@@ -8,7 +8,7 @@
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/log_news.h"
 #include "tools/troupe/job/logs.h"
-#include "tools/troupe/job/queries.h"
+#include "actors/jobs/queries.h"
 
 namespace troupe::tools {
 namespace {

@@ -3,7 +3,7 @@
 
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/observe/commands.h"
-#include "tools/troupe/observe/questions.h"
+#include "tools/troupe/client/observer_queries.h"
 
 namespace troupe::tools {
 namespace {

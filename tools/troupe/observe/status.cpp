@@ -5,10 +5,10 @@
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/views.h"
-#include "tools/troupe/fleet/view.h"
-#include "tools/troupe/job/queries.h"
-#include "tools/troupe/observe/questions.h"
-#include "tools/troupe/queue/queue_table.h"
+#include "tools/troupe/client/fleet_view.h"
+#include "actors/jobs/queries.h"
+#include "tools/troupe/client/observer_queries.h"
+#include "tools/troupe/client/queue_table.h"
 
 namespace troupe::tools {
 namespace {

@@ -10,9 +10,9 @@
 #include "core/text/units.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/observe/chrome_trace.h"
+#include "tools/troupe/client/chrome_trace.h"
 #include "tools/troupe/observe/commands.h"
-#include "tools/troupe/observe/questions.h"
+#include "tools/troupe/client/observer_queries.h"
 
 namespace troupe::tools {
 namespace {

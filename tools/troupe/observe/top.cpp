@@ -9,7 +9,7 @@
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/views.h"
 #include "tools/troupe/observe/commands.h"
-#include "tools/troupe/observe/questions.h"
+#include "tools/troupe/client/observer_queries.h"
 
 namespace troupe::tools {
 namespace {

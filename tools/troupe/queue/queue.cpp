@@ -11,9 +11,9 @@
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/views.h"
-#include "tools/troupe/job/queries.h"
-#include "tools/troupe/queue/queue_file.h"
-#include "tools/troupe/queue/queue_table.h"
+#include "actors/jobs/queries.h"
+#include "tools/config/queue_file.h"
+#include "tools/troupe/client/queue_table.h"
 
 namespace troupe::tools {
 namespace {

@@ -29,7 +29,7 @@
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/cluster/local_cluster.h"
 #include "tools/troupe/serve/live.h"
-#include "tools/troupe/user/users_client.h"
+#include "tools/troupe/client/users.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 

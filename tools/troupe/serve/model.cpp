@@ -13,8 +13,8 @@
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/command.h"
-#include "tools/troupe/job/presentation.h"
-#include "tools/troupe/serve/facts.h"
+#include "tools/troupe/client/job_views.h"
+#include "tools/troupe/cli/metadata.h"
 #include "tools/troupe/serve/lineage.h"
 
 namespace troupe::tools {

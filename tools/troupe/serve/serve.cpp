@@ -12,9 +12,9 @@
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
-#include "tools/troupe/observe/questions.h"
+#include "tools/troupe/client/observer_queries.h"
 #include "tools/troupe/serve/live.h"
-#include "tools/troupe/user/users_client.h"
+#include "tools/troupe/client/users.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 

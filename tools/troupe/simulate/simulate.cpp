@@ -9,7 +9,7 @@
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/command.h"
-#include "tools/troupe/queue/queue_file.h"
+#include "tools/config/queue_file.h"
 #include "tools/troupe/simulate/chart.h"
 
 namespace troupe::tools {

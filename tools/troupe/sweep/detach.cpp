@@ -13,8 +13,8 @@
 #include "core/os/fd.h"
 #include "core/os/process.h"
 #include "runtime/process/own_cluster.h"
-#include "tools/troupe/job/environment.h"
-#include "tools/troupe/job/submission.h"
+#include "actors/jobs/environment.h"
+#include "actors/jobs/submission.h"
 #include "tools/troupe/sweep/conduct.h"
 #include "troupe/runtime.h"
 

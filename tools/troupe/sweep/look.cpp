@@ -13,7 +13,7 @@
 #include "core/text/units.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
-#include "tools/troupe/serve/facts.h"
+#include "tools/troupe/cli/metadata.h"
 #include "tools/troupe/sweep/display.h"
 #include "tools/troupe/sweep/summary.h"
 #include "tools/troupe/sweep/sweep.h"

@@ -12,7 +12,7 @@
 #include "core/os/process.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/own_program.h"
-#include "tools/troupe/job/queries.h"
+#include "actors/jobs/queries.h"
 #include "troupe/errors.h"
 
 namespace troupe::tools {

@@ -9,7 +9,7 @@
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
-#include "tools/troupe/user/users_client.h"
+#include "tools/troupe/client/users.h"
 
 namespace troupe::tools {
 namespace {

@@ -10,8 +10,8 @@
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
-#include "tools/troupe/job/queries.h"
-#include "tools/troupe/user/users_client.h"
+#include "actors/jobs/queries.h"
+#include "tools/troupe/client/users.h"
 
 namespace troupe::tools {
 namespace {

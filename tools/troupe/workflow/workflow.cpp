@@ -15,9 +15,9 @@
 #include "tools/troupe/cli/own_program.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/job/logs.h"
-#include "tools/troupe/job/presentation.h"
-#include "tools/troupe/workflow/cluster_jobs.h"
-#include "tools/troupe/workflow/controller.h"
+#include "tools/troupe/client/job_views.h"
+#include "actors/workflow/cluster_jobs.h"
+#include "actors/workflow/controller.h"
 #include "troupe/detail/troupe_command.h"
 
 namespace troupe::tools {

@@ -1,5 +1,5 @@
 // Who of a crew gets which piece, by transcripts.
-#include "actors/api/crew/plan.h"
+#include "actors/api/workers/plan.h"
 
 #include <gtest/gtest.h>
 

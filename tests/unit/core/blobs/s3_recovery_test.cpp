@@ -1,8 +1,8 @@
 #include <gtest/gtest.h>
 
-#include "core/blobs/s3/credential_cache.h"
-#include "core/blobs/s3/response.h"
-#include "core/blobs/s3/retry.h"
+#include "core/s3/credential_cache.h"
+#include "core/s3/response.h"
+#include "core/s3/retry.h"
 
 namespace troupe::s3 {
 namespace {

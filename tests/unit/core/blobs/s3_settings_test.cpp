@@ -1,10 +1,10 @@
 // These tests only compare strings. None of the addresses in them is contacted.
 #include <gtest/gtest.h>
 
-#include "core/blobs/s3/address.h"
-#include "core/blobs/s3/credential_source.h"
-#include "core/blobs/s3/retry.h"
-#include "core/blobs/s3/values.h"
+#include "core/s3/address.h"
+#include "core/s3/credential_source.h"
+#include "core/s3/retry.h"
+#include "core/s3/values.h"
 
 namespace troupe::s3 {
 namespace {

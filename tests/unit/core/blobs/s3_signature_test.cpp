@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "core/blobs/hash.h"
-#include "core/blobs/s3/signature.h"
+#include "core/s3/signature.h"
 
 namespace troupe::s3 {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <map>
 
-#include "core/blobs/s3/address.h"
-#include "core/blobs/s3/listing.h"
+#include "core/s3/address.h"
+#include "core/s3/listing.h"
 
 namespace troupe::s3 {
 namespace {

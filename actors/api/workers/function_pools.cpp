@@ -1,0 +1,113 @@
+#include "actors/api/workers/function_pools.h"
+
+#include <algorithm>
+
+#include "actors/api/workers/function_worker.h"
+#include "core/base/clock.h"
+#include "troupe/runtime.h"
+
+namespace troupe::detail {
+namespace {
+
+// A nested function usually runs on its parent's resources, so another worker is requested only after this
+// delay.
+constexpr std::int64_t kNestedRequestDelayNs = 10'000'000;
+
+// Every worker has its own pools, so their idle workers would keep one another waiting.
+constexpr std::int64_t kNestedIdleTimeoutNs = 50'000'000;
+
+struct LanePools final : LaneGuest {
+  std::shared_ptr<FunctionPools> pools;
+};
+
+}  // namespace
+
+FunctionPools* FunctionPools::existing(Lane& lane) {
+  return lane.guest ? static_cast<LanePools&>(*lane.guest).pools.get() : nullptr;
+}
+
+FunctionPools& FunctionPools::of(Lane& lane) {
+  if (!lane.guest) {
+    auto guest = std::make_unique<LanePools>();
+    guest->pools = std::make_shared<FunctionPools>(lane, nullptr);
+    lane.guest = std::move(guest);
+  }
+  return *existing(lane);
+}
+
+Crew& FunctionPools::pool_for(const FunctionOptions& options) {
+  const Resources& resources = options.resources();
+  for (Entry& entry : entries_) {
+    if (entry.resources == resources && entry.node == options.node()) return *entry.pool;
+  }
+  // The light actors of a lane share its pools, so the workers belong to none of them.
+  ActorId owner = worker_ != nullptr ? worker_->id() : lane_.hands_off() ? ActorId() : running_actor();
+  Crew::Trade trade;
+  trade.what = "the worker pool for functions";
+  trade.spawn = [resources, node = options.node(), owner] {
+    return FunctionWorker::spawn(resources, node, owner);
+  };
+  trade.others_wait = [this] { return has_unmet_demand(); };
+  trade.waits = [this] { release_idle_workers(0); };
+  trade.name_of = name_of_function;
+  trade.retire_method = FunctionWorker::retire_method();
+  CrewRules rules;
+  bool fits_locally = worker_ != nullptr && worker_->can_host(resources, options.node());
+  if (worker_ != nullptr && !fits_locally) rules.rest = kNestedIdleTimeoutNs;
+  if (fits_locally) {
+    rules.patience = kNestedRequestDelayNs;
+    trade.self = worker_->id();
+    trade.runs_inline = [this, resources](const Piece& piece) {
+      return worker_->runs_inline(piece, resources);
+    };
+    trade.spawn_stand_in = [this, resources] { return worker_->spawn_stand_in(resources); };
+  }
+  auto pool = std::make_shared<Crew>(lane_, rules, std::move(trade));
+  entries_.push_back({resources, options.node(), pool, fits_locally});
+  if (fits_locally) pool->lend(local_slots_);
+  return *pool;
+}
+
+void FunctionPools::release_idle_workers(std::int64_t nanoseconds) {
+  release_until_ = std::max(release_until_, steady_ns() + nanoseconds);
+  lane_.post_function([weak = weak_from_this()] {
+    auto self = weak.lock();
+    if (!self) return;
+    for (Entry& entry : self->entries_) entry.pool->work();
+  });
+}
+
+void FunctionPools::set_local_slots(int slots) {
+  int change = slots - std::exchange(local_slots_, slots);
+  for (Entry& entry : entries_) {
+    if (entry.fits_locally) entry.pool->lend(change);
+  }
+}
+
+bool FunctionPools::has_functions() const {
+  return std::any_of(entries_.begin(), entries_.end(),
+                     [](const Entry& entry) { return entry.pool->has_pieces(); });
+}
+
+bool FunctionPools::has_busy_stand_in() const {
+  return std::any_of(entries_.begin(), entries_.end(),
+                     [](const Entry& entry) { return entry.pool->has_busy_stand_in(); });
+}
+
+bool FunctionPools::is_busy() const {
+  return std::any_of(entries_.begin(), entries_.end(),
+                     [](const Entry& entry) { return entry.pool->is_busy(); });
+}
+
+bool FunctionPools::has_unmet_demand() const {
+  return steady_ns() < release_until_ ||
+         std::any_of(entries_.begin(), entries_.end(),
+                     [](const Entry& entry) { return entry.pool->lacks_members(); });
+}
+
+void FunctionPools::close() {
+  for (Entry& entry : entries_)
+    entry.pool->close(Error(ErrorKind::cancelled, "the submitting function's worker has exited"));
+}
+
+}  // namespace troupe::detail

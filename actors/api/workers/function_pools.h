@@ -1,0 +1,54 @@
+// The worker pools of one submitter of remote functions, with one pool for each combination of resources and
+// node.
+//
+// A FunctionWorker owns the pools for its nested functions, and a lane owns those of all other code that runs
+// on it. All methods require the baton of that lane.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <string>
+
+#include "actors/api/workers/crew.h"
+#include "troupe/function.h"
+
+namespace troupe::detail {
+
+class FunctionWorker;
+
+class FunctionPools final : public std::enable_shared_from_this<FunctionPools> {
+ public:
+  // `worker` is null for the pools of a lane.
+  FunctionPools(Lane& lane, FunctionWorker* worker) : lane_(lane), worker_(worker) {}
+  static FunctionPools& of(Lane& lane);
+  static FunctionPools* existing(Lane& lane);
+
+  Crew& pool_for(const FunctionOptions& options);
+  // Releases idle workers now, and those that become idle within `nanoseconds`.
+  void release_idle_workers(std::int64_t nanoseconds);
+  // Sets how many nested functions may run on the owning worker's resources.
+  void set_local_slots(int slots);
+  bool has_functions() const;
+  bool has_busy_stand_in() const;
+  // Returns true while a function is unfinished or a worker has not exited.
+  bool is_busy() const;
+  // Fails all functions and kills all workers. The owner calls this before it is destroyed.
+  void close();
+
+ private:
+  struct Entry {
+    Resources resources;
+    std::string node;
+    std::shared_ptr<Crew> pool;
+    bool fits_locally = false;
+  };
+  bool has_unmet_demand() const;
+
+  Lane& lane_;
+  FunctionWorker* worker_;
+  std::deque<Entry> entries_;
+  int local_slots_ = 0;
+  std::int64_t release_until_ = 0;
+};
+
+}  // namespace troupe::detail

@@ -1,0 +1,63 @@
+#include "actors/jobs/environment.h"
+
+#include <pwd.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <map>
+#include <sstream>
+#include <string_view>
+
+#include "core/auth/claim.h"
+#include "core/config/find_cluster.h"
+#include "runtime/supervisor/submitter.h"
+
+namespace troupe::tools {
+namespace {
+
+using Variables = std::map<std::string, std::string>;
+
+constexpr const char* kNotInherited[] = {"TROUPE_HEAD",         "TROUPE_TOKEN",        "TROUPE_ROLE",
+                                         "TROUPE_WORKER",       "TROUPE_PROCESS",      "TROUPE_HERITAGE",
+                                         "TROUPE_CALLED_AS",    "TROUPE_OTHER_FOLDER", "TROUPE_JOB_VARIABLES",
+                                         "CUDA_VISIBLE_DEVICES"};
+
+void set_variable(Variables& variables, std::string_view entry) {
+  std::size_t equals = entry.find('=');
+  if (equals == 0 || equals == std::string_view::npos) return;
+  variables[std::string(entry.substr(0, equals))] = entry.substr(equals + 1);
+}
+
+}  // namespace
+
+std::string current_user() {
+  if (auto token = cluster_token(false)) {
+    if (std::optional<Claim> claim = Claim::parse(token->claim())) return claim->user;
+  }
+  if (const char* user = std::getenv("TROUPE_USER"); user != nullptr && *user != 0) return user;
+  char host[256] = "";
+  ::gethostname(host, sizeof host - 1);
+  char buffer[4096];
+  passwd entry{};
+  passwd* found = nullptr;
+  ::getpwuid_r(::getuid(), &entry, buffer, sizeof buffer, &found);
+  return (found != nullptr ? found->pw_name : std::to_string(::getuid())) + "@" + host;
+}
+
+void inherit_environment(JobSpec& spec, const std::vector<std::string>& overrides) {
+  Variables variables;
+  for (char** entry = environ; *entry != nullptr; ++entry) set_variable(variables, *entry);
+  std::istringstream set_by_node(variables["TROUPE_JOB_VARIABLES"]);
+  for (std::string name; std::getline(set_by_node, name, ',');) variables.erase(name);
+  for (const char* name : kNotInherited) variables.erase(name);
+  variables.erase(node_tasks::kScriptVariable);
+  set_variable(variables, node_tasks::process_settings_entry());
+  for (const std::string& entry : overrides) set_variable(variables, entry);
+  std::string& user = variables["TROUPE_USER"];
+  if (user.empty()) user = current_user();
+  spec.user = user;
+  spec.environment.clear();
+  for (const auto& [name, value] : variables) spec.environment.emplace_back(name).append("=").append(value);
+}
+
+}  // namespace troupe::tools

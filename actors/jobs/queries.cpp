@@ -1,0 +1,189 @@
+#include "actors/jobs/queries.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <charconv>
+#include <iterator>
+#include <map>
+#include <unordered_map>
+
+#include "actors/jobs/environment.h"
+
+namespace troupe::tools {
+namespace {
+
+// These keep a response below the size limit of a message, even if the commands are long.
+constexpr std::uint32_t kJobsPerPage = 4000;
+constexpr std::uint32_t kDetailedJobsPerPage = 200;
+
+void write_filter(wire::JobFilter::Builder to, const JobFilter& from) {
+  to.setIds(kj::arrayPtr(from.ids.data(), from.ids.size()));
+  to.setStates(kj::arrayPtr(from.states.data(), from.states.size()));
+  to.setUser(from.user);
+  to.setQueue(from.queue);
+  to.setName(from.name);
+  to.setNode(from.node);
+  to.setWords(from.words);
+}
+
+template <class Request>
+JobIds change_jobs(HeadClient& client, Request& request, const JobFilter& filter) {
+  write_filter(request.initFilter(), filter);
+  auto response = call_jobs_admin(client, request);
+  JobIds changed;
+  for (std::uint64_t id : response.getJobs()) changed.push_back(id);
+  return changed;
+}
+
+}  // namespace
+
+std::optional<JobName> try_parse_job_name(std::string_view word) {
+  if (word.starts_with("job:")) word.remove_prefix(4);
+  const char* end = word.data() + word.size();
+  JobName name;
+  auto parsed = std::from_chars(word.begin(), end, name.id);
+  if (parsed.ec == std::errc() && parsed.ptr != end && *parsed.ptr == '_')
+    parsed = std::from_chars(parsed.ptr + 1, end, name.index.emplace());
+  if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
+  return name;
+}
+
+std::vector<JobName> parse_job_names(const std::vector<std::string>& words, const char* field) {
+  std::vector<JobName> names;
+  names.reserve(words.size());
+  for (const std::string& word : words) {
+    std::optional<JobName> name = try_parse_job_name(word);
+    if (!name)
+      throw UsageError(
+          fmt::format("{}: expected a job number from `troupe job list`, got \"{}\"", field, word));
+    names.push_back(*name);
+  }
+  return names;
+}
+
+JobIds resolve_jobs(HeadClient& client, const std::vector<JobName>& names) {
+  std::map<std::uint64_t, std::map<std::int64_t, std::uint64_t>> arrays;
+  JobIds ids;
+  ids.reserve(names.size());
+  for (const JobName& name : names) {
+    if (!name.index) {
+      ids.push_back(name.id);
+      continue;
+    }
+    auto [array, is_new] = arrays.try_emplace(name.id);
+    if (is_new) {
+      for (const BatchJob& job : list_batch_jobs(client, {.ids = {name.id}})) {
+        if (job.id == name.id)
+          throw Failed(fmt::format("job {0}_{1} not found: job {0} is not an array", name.id, *name.index));
+        array->second[job.array_index] = job.id;
+      }
+    }
+    auto found = array->second.find(*name.index);
+    if (found == array->second.end())
+      throw Failed(fmt::format("job {0}_{1} not found; see `troupe job list {0}`", name.id, *name.index));
+    ids.push_back(found->second);
+  }
+  return ids;
+}
+
+std::uint64_t resolve_job(HeadClient& client, const JobName& name) {
+  return resolve_jobs(client, {name}).front();
+}
+
+void check_head_supports(HeadClient& client, const JobSpec& spec) {
+  if (spec.topology.required.empty()) return;
+  try {
+    client.wait(jobs_admin(client).stacksRequest().send());  // This method is as old as topology levels.
+  } catch (const HeadFailed& failure) {
+    if (failure.is_unreachable()) throw;
+    if (failure.is_unimplemented)
+      throw HeadFailed(
+          Error(ErrorKind::mismatch,
+                "the head runs an older release, which does not support require_topology; upgrade the head"));
+  }
+}
+
+JobPage list_job_page(HeadClient& client, const JobFilter& filter, const JobRange& range) {
+  auto request = jobs_admin(client).listJobsRequest();
+  write_filter(request.initFilter(), filter);
+  request.setSkip(range.skip);
+  request.setLimit(range.limit);
+  request.setNewestFirst(range.newest_first);
+  request.setDetails(range.details);
+  request.setAfterId(range.after_id);
+  auto response = call_jobs_admin(client, request);
+  std::unordered_map<std::uint64_t, std::shared_ptr<const JobSpec>> specs;
+  for (auto submission : response.getSubmissions())
+    specs[submission.getId()] = std::make_shared<const JobSpec>(read_job_spec(submission.getSpec()));
+  JobPage page{.total = response.getTotal()};
+  auto jobs = response.getJobs();
+  page.jobs.reserve(jobs.size());
+  for (auto job : jobs) {
+    auto spec = specs.find(job.getSubmission());
+    if (spec == specs.end())
+      throw Failed(fmt::format("the head returned job {} without its submission", job.getJob()));
+    page.jobs.push_back(read_batch_job(job, spec->second));
+  }
+  return page;
+}
+
+std::vector<BatchJob> list_batch_jobs(HeadClient& client, const JobFilter& filter, bool details) {
+  std::vector<BatchJob> jobs;
+  JobRange range{.limit = details ? kDetailedJobsPerPage : kJobsPerPage, .details = details};
+  for (;;) {
+    JobPage page = list_job_page(client, filter, range);
+    std::ranges::move(page.jobs, std::back_inserter(jobs));
+    if (page.jobs.empty() || page.jobs.size() >= page.total) return jobs;
+    range.after_id = jobs.back().id;
+  }
+}
+
+BatchJob get_batch_job(HeadClient& client, std::uint64_t id) {
+  JobPage page = list_job_page(client, {.ids = {id}}, {.details = true});
+  if (page.jobs.empty()) throw Failed(fmt::format("job {} not found; see `troupe job list`", id));
+  if (page.jobs.front().id != id)
+    throw Failed(fmt::format("job {0} is an array; name one of its jobs, such as {0}_{1}", id,
+                             page.jobs.front().array_index));
+  return std::move(page.jobs.front());
+}
+
+std::size_t count_jobs(HeadClient& client, const JobFilter& filter) {
+  try {
+    return list_job_page(client, filter, {}).total;
+  } catch (const HeadFailed& failure) {
+    if (failure.kind != ErrorKind::mismatch && failure.kind != ErrorKind::not_found) throw;
+    return 0;
+  }
+}
+
+std::size_t count_waiting_jobs(HeadClient& client) {
+  return count_jobs(client, {.states = {JobState::WAITING}});
+}
+
+bool is_batch_job(HeadClient& client, std::uint64_t id) { return count_jobs(client, {.ids = {id}}) > 0; }
+
+bool await_jobs(HeadClient& client, const JobIds& ids, std::chrono::milliseconds timeout) {
+  auto request = jobs_admin(client).awaitJobsRequest();
+  request.setIds(kj::arrayPtr(ids.data(), ids.size()));
+  request.setTimeoutMs(static_cast<std::uint32_t>(timeout.count()));
+  return call_jobs_admin(client, request).getFinished();
+}
+
+JobIds stop_jobs(HeadClient& client, const JobFilter& filter) {
+  auto request = jobs_admin(client).stopJobsRequest();
+  request.setUser(current_user());
+  return change_jobs(client, request, filter);
+}
+
+JobIds hold_jobs(HeadClient& client, const JobFilter& filter) {
+  auto request = jobs_admin(client).holdJobsRequest();
+  return change_jobs(client, request, filter);
+}
+
+JobIds release_jobs(HeadClient& client, const JobFilter& filter) {
+  auto request = jobs_admin(client).releaseJobsRequest();
+  return change_jobs(client, request, filter);
+}
+
+}  // namespace troupe::tools

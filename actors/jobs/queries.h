@@ -1,0 +1,92 @@
+// Calls to the head that find and change batch jobs.
+//
+// Thread: the client's. Errors: HeadFailed, Failed for a job that does not exist, and UsageError for an
+// invalid name.
+#pragma once
+
+#include <chrono>
+#include <optional>
+
+#include "tools/troupe/client/head_client.h"
+#include "actors/jobs/records.h"
+
+namespace troupe::tools {
+
+// A job must match every field that is not empty.
+struct JobFilter {
+  JobIds ids;
+  std::vector<JobState> states;
+  std::string user;
+  std::string queue;
+  std::string name;
+  std::string node;
+  std::string words;
+};
+
+struct JobRange {
+  std::uint32_t skip = 0;
+  std::uint32_t limit = 1;
+  bool newest_first = false;
+  bool details = false;
+  std::uint64_t after_id = 0;
+};
+
+struct JobPage {
+  std::vector<BatchJob> jobs;
+  std::size_t total = 0;
+};
+
+// "7", "job:7", or "7_3" for the job with index 3 in array 7.
+struct JobName {
+  std::uint64_t id = 0;
+  std::optional<std::uint32_t> index;
+};
+
+inline wire::JobsAdmin::Client jobs_admin(HeadClient& client) {
+  return client.admin().castAs<wire::JobsAdmin>();
+}
+
+// Like HeadClient::wait, but explains the failure of a head that predates JobsAdmin.
+template <class Request>
+auto call_jobs_admin(HeadClient& client, Request& request) {
+  try {
+    return client.wait(request.send());
+  } catch (const HeadFailed& failure) {
+    if (!failure.is_unimplemented) throw;
+    throw HeadFailed(
+        Error(ErrorKind::mismatch,
+              "the head runs an older release of Troupe, which does not support this command; stop it "
+              "with `troupe down --head-only`, and restart the head with this release"));
+  }
+}
+
+std::optional<JobName> try_parse_job_name(std::string_view word);
+// `field` is for the error message.
+std::vector<JobName> parse_job_names(const std::vector<std::string>& words, const char* field = "JOB");
+// Returns one ID for each name. An array keeps its own ID.
+JobIds resolve_jobs(HeadClient& client, const std::vector<JobName>& names);
+std::uint64_t resolve_job(HeadClient& client, const JobName& name);
+
+JobPage list_job_page(HeadClient& client, const JobFilter& filter, const JobRange& range);
+// Returns all matches in the order of their IDs. Without `details`, each has only its latest attempt.
+std::vector<BatchJob> list_batch_jobs(HeadClient& client, const JobFilter& filter, bool details = false);
+// Returns the job with all its attempts. Fails if the ID is that of an array.
+BatchJob get_batch_job(HeadClient& client, std::uint64_t id);
+
+// Throws Failed if the job requires a topology level, and the head is too old to honor that.
+void check_head_supports(HeadClient& client, const JobSpec& spec);
+
+// For these three, the head of an older release has no batch jobs.
+std::size_t count_jobs(HeadClient& client, const JobFilter& filter);
+std::size_t count_waiting_jobs(HeadClient& client);
+bool is_batch_job(HeadClient& client, std::uint64_t id);  // It is true for an array too.
+
+// Returns whether all have finished. The timeout must be well below that of HeadClient::wait.
+bool await_jobs(HeadClient& client, const JobIds& ids, std::chrono::milliseconds timeout);
+
+// Each returns the jobs that it has changed.
+JobIds stop_jobs(HeadClient& client, const JobFilter& filter);
+JobIds hold_jobs(HeadClient& client, const JobFilter& filter);
+JobIds release_jobs(HeadClient& client, const JobFilter& filter);
+
+}  // namespace troupe::tools

@@ -1,0 +1,128 @@
+#include "actors/jobs/script.h"
+
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <optional>
+#include <sstream>
+#include <string_view>
+
+#include "core/os/process.h"
+#include "tools/troupe/command.h"
+#include "actors/jobs/slurm_hints.h"
+
+namespace troupe::tools {
+namespace {
+
+constexpr std::streamsize kScriptBytesToRead = 65'536;
+constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+
+// Returns the beginning of a regular file, which has NUL bytes if the file is binary.
+std::optional<std::string> read_beginning(const std::filesystem::path& path) {
+  std::error_code ignored;
+  if (!std::filesystem::is_regular_file(path, ignored)) return std::nullopt;
+  std::ifstream file(path, std::ios::binary);
+  if (!file) return std::nullopt;
+  std::string bytes(kScriptBytesToRead, '\0');
+  file.read(bytes.data(), kScriptBytesToRead);
+  bytes.resize(static_cast<std::size_t>(file.gcount()));
+  return bytes;
+}
+
+bool is_shell(const std::string& program) {
+  std::string name = std::filesystem::path(program).filename().string();
+  return name == "bash" || name == "sh" || name == "dash" || name == "zsh";
+}
+
+// Returns why a shell or the kernel would misread the script, or an empty string.
+std::string describe_windows_format(const std::string& script, const std::string& file) {
+  if (script.starts_with(kByteOrderMark))
+    return fmt::format("{} starts with a byte order mark, which a shell cannot read; remove it with dos2unix",
+                       file);
+  std::size_t end = script.find('\n');
+  if (end == std::string::npos || end == 0 || script[end - 1] != '\r') return "";
+  return fmt::format("{} has CRLF line endings, but a shell needs LF; convert it with dos2unix", file);
+}
+
+// Like the kernel, this treats the rest of the #! line as one argument.
+std::vector<std::string> interpreter_of(const std::string& script, const std::string& file) {
+  if (script.starts_with("#!")) {
+    std::istringstream line(script.substr(2, script.find_first_of("\r\n") - 2));
+    std::string program;
+    std::string argument;
+    line >> program >> std::ws;
+    std::getline(line, argument);
+    argument.erase(argument.find_last_not_of(" \t") + 1);
+    if (!argument.empty()) return {program, argument};
+    if (!program.empty()) return {program};
+  }
+  if (file.ends_with(".py")) {
+    fmt::print(stderr, "note: {} has no #! line, so it runs with python3\n", file);
+    return {"python3"};
+  }
+  return {find_program("bash") ? "bash" : "sh"};
+}
+
+}  // namespace
+
+std::vector<std::string> shell_command(const std::string& script) {
+  if (find_program("bash")) return {"bash", "-c", script};
+  // A line that needs bash must fail the job instead of being skipped.
+  bool has_several_lines = script.find('\n') < script.find_last_not_of('\n');
+  if (has_several_lines) return {"sh", "-e", "-c", script};
+  return {"sh", "-c", script};
+}
+
+ResolvedCommand resolve_script(const JobPlan& plan, const std::string& workdir) {
+  std::vector<std::string> command = plan.command;
+  const std::filesystem::path directory(workdir);
+  const std::string program = command.front();
+  if (command.size() > 1 && is_shell(program)) {
+    std::filesystem::path file = directory / command[1];
+    std::optional<std::string> script = read_beginning(file);
+    if (!script) return {command};
+    if (std::string problem = describe_windows_format(*script, command[1]); !problem.empty())
+      fmt::print(stderr, "warning: {}\n", problem);
+    std::fputs(sbatch_note(*script, command[1]).c_str(), stderr);
+    return {command, file, *script};
+  }
+  bool has_directory = program.find('/') != std::string::npos;
+  std::filesystem::path file = directory / program;
+  std::optional<std::string> script = read_beginning(file);
+  if (Result<std::string> found = find_program(program); !has_directory && found) {
+    if (std::error_code ignored; script && !std::filesystem::equivalent(file, *found, ignored))
+      fmt::print(stderr, "note: the job runs {0}; to run the file in the working directory, write ./{1}\n",
+                 *found, program);
+    return {command};
+  }
+  if (script && !has_directory) command.front() = "./" + program;
+  // Like sbatch, this accepts a script in the current directory together with another working directory.
+  if (std::error_code ignored; !script && std::filesystem::is_directory(directory, ignored)) {
+    file = std::filesystem::absolute(program).lexically_normal();
+    script = read_beginning(file);
+    if (script && plan.uploads)
+      throw Failed(fmt::format("{} is not in the working directory {}, so it would not be uploaded", program,
+                               workdir));
+    if (script) command.front() = file;
+    bool sets_path = std::ranges::any_of(plan.environment,
+                                         [](const std::string& entry) { return entry.starts_with("PATH="); });
+    if (!script && (has_directory || !sets_path) && !std::filesystem::exists(directory / program, ignored))
+      fmt::print(stderr, "warning: {} was not found on this machine; the job fails unless its node has it\n",
+                 program);
+  }
+  if (!script || script->find('\0') != std::string::npos) return {command};
+  std::fputs(sbatch_note(*script, program).c_str(), stderr);
+  std::string problem = describe_windows_format(*script, program);
+  if (problem.empty() && script->starts_with("#!") && ::access(file.c_str(), X_OK) == 0)
+    return {command, file, *script};
+  if (script->starts_with(kByteOrderMark)) script->erase(0, kByteOrderMark.size());
+  std::vector<std::string> interpreter = interpreter_of(*script, program);
+  if (!problem.empty() && std::ranges::any_of(interpreter, is_shell)) throw Failed(problem);
+  command.insert(command.begin(), interpreter.begin(), interpreter.end());
+  return {command, file, *script};
+}
+
+}  // namespace troupe::tools

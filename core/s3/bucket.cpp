@@ -1,0 +1,150 @@
+#include "core/s3/bucket.h"
+
+#include <fmt/core.h>
+
+#include <ctime>
+#include <fstream>
+#include <sstream>
+
+#include "core/blobs/hash.h"
+
+namespace troupe::s3 {
+namespace {
+
+constexpr const char* kBucketFormat = "troupe blobs 1\n";
+constexpr std::uint64_t kMostBytes = 5'000'000'000;       // of one upload
+constexpr std::int64_t kYoung = std::int64_t{24} * 3600;  // seconds
+constexpr std::size_t kFewBlobs = 4;                      // one by one they are found sooner than in a list
+
+std::string key_of(const std::string& blob) { return "files/" + blob.substr(0, 2) + "/" + blob.substr(2); }
+
+std::string blob_of(const std::string& key) {
+  return key.size() < 66 ? "" : key.substr(key.size() - 65, 2) + key.substr(key.size() - 62);
+}
+
+}  // namespace
+
+Result<std::shared_ptr<const Bucket>> Bucket::open(const std::string& address) {
+  auto client = Client::connect(address);
+  if (!client) return client.error();
+  std::shared_ptr<const Bucket> out(new Bucket(*client));
+  auto format = out->text_of("format");
+  if (format && *format != kBucketFormat)
+    return Error(ErrorKind::mismatch, address + " was written by another version of Troupe: " + *format);
+  if (format) return out;
+  if (format.error().kind != ErrorKind::not_found) return format.error();
+  auto written = (*client)->ask({"PUT", "format", {}, kBucketFormat, {}, {}});
+  if (!written) return written.error();
+  if (written->status == 404)
+    return Error(ErrorKind::not_found, fmt::format("bucket {} not found", (*client)->address().bucket));
+  return out;
+}
+
+Result<std::string> Bucket::text_of(const std::string& key, std::string* etag) const {
+  auto answer = client_->ask({"GET", key, {}, {}, {}, {}});
+  if (!answer) return answer.error();
+  if (answer->status != 200)
+    return Error(ErrorKind::not_found,
+                 fmt::format("{} not found in s3://{}", key, client_->address().bucket));
+  if (etag != nullptr) *etag = answer->etag;
+  return std::move(answer->body);
+}
+
+// What is young enough to stay until it has a name is not written again.
+Result<std::string> Bucket::add(std::string_view bytes) const {
+  if (bytes.size() > kMostBytes)
+    return Error(ErrorKind::invalid_argument,
+                 fmt::format("a blob in S3 must be at most 5 GB, got {} bytes", bytes.size()));
+  std::string blob = hash_of(bytes);
+  auto there = client_->ask({"HEAD", key_of(blob), {}, {}, {}, {}});
+  if (!there) return there.error();
+  if (there->status == 200 && there->modified > std::time(nullptr) - kYoung / 2) return blob;
+  auto written = client_->ask({"PUT", key_of(blob), {}, bytes, blob, {}});
+  if (!written) return written.error();
+  if (written->status != 200) return Error(ErrorKind::not_found, "the bucket no longer exists");
+  return blob;
+}
+
+Result<std::string> Bucket::add_file(const std::string& path) const {
+  std::ifstream in(path, std::ios::binary);
+  std::ostringstream bytes;
+  if (!in) return Error(ErrorKind::not_found, "cannot read " + path);
+  bytes << in.rdbuf();
+  return add(std::move(bytes).str());
+}
+
+bool Bucket::has(const std::string& blob) const { return is_hash(blob) && expect({blob}); }
+
+Result<std::string> Bucket::read(const std::string& blob) const {
+  if (!is_hash(blob))
+    return Error(ErrorKind::invalid_argument, fmt::format("invalid blob hash \"{}\"", blob));
+  auto bytes = text_of(key_of(blob));
+  if (bytes && hash_of(*bytes) != blob)
+    return Error(ErrorKind::mismatch,
+                 fmt::format("blob {} in s3://{} is corrupt: its content does not match its hash", blob,
+                             client_->address().bucket));
+  return bytes;
+}
+
+// not_found: one of them is not there.
+Result<void> Bucket::expect(const std::vector<std::string>& blobs) const {
+  auto missing = [&](const std::string& blob) {
+    return Error(ErrorKind::not_found,
+                 fmt::format("blob {} not found in s3://{}", blob, client_->address().bucket));
+  };
+  if (blobs.size() <= kFewBlobs) {
+    for (const std::string& blob : blobs) {
+      auto there = client_->ask({"HEAD", key_of(blob), {}, {}, {}, {}});
+      if (!there) return there.error();
+      if (there->status != 200) return missing(blob);
+    }
+    return {};
+  }
+  auto all = objects("files/");
+  if (!all) return all.error();
+  std::set<std::string> known;
+  for (const Object& one : *all) known.insert(blob_of(one.key));
+  for (const std::string& blob : blobs)
+    if (known.count(blob) == 0) return missing(blob);
+  return {};
+}
+
+Result<std::vector<Object>> Bucket::objects(const std::string& folder) const {
+  const Address& address = client_->address();
+  std::string before = address.prefix.empty() ? "" : address.prefix + "/";
+  auto all = list_all_pages([&](const std::string& token) -> Result<std::string> {
+    Request request;
+    request.fields = {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", before + folder}};
+    if (!token.empty()) request.fields.emplace_back("continuation-token", token);
+    auto answer = client_->ask(request);
+    if (!answer) return answer.error();
+    return std::move(answer->body);
+  });
+  if (!all) return all;
+  for (Object& one : *all) one.key.erase(0, before.size());
+  return all;
+}
+
+Result<std::uint64_t> Bucket::collect(const std::vector<std::string>& at_once) const {
+  auto files = objects("files/"), names = objects("names/");  // in this order: a name may come meanwhile
+  if (!files) return files.error();
+  if (!names) return names.error();
+  std::set<std::string> kept, now(at_once.begin(), at_once.end());
+  for (const Object& one : *names) {
+    auto text = text_of(one.key);
+    if (!text && text.error().kind != ErrorKind::not_found) return text.error();
+    std::istringstream lines(text ? *text : "");
+    for (std::string line; std::getline(lines, line);) kept.insert(line);
+  }
+  std::uint64_t sum = 0;
+  std::int64_t young = std::time(nullptr) - kYoung;
+  for (const Object& one : *files) {
+    std::string blob = blob_of(one.key);
+    if (!is_hash(blob) || kept.count(blob) > 0 || (now.count(blob) == 0 && one.modified > young)) continue;
+    if (auto gone = client_->ask({"DELETE", one.key, {}, {}, {}, {}}); !gone) return gone.error();
+    sum += one.size;
+  }
+  return sum;
+}
+
+}  // namespace troupe::s3

@@ -1,0 +1,46 @@
+// Blobs in a bucket, below a prefix, with the same names as in a folder: files/ab/…, names/….
+//
+// Thread: any, one request at a time; make one for each thread that should not wait. A blob has 5 GB at most.
+// Names are changed on the condition that nobody else has changed them.
+#pragma once
+
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/blobs/blob_store.h"
+#include "core/s3/client.h"
+#include "core/s3/listing.h"
+
+namespace troupe::s3 {
+
+class Bucket : public BlobStore {
+ public:
+  // invalid_argument: the address or the variables are wrong; not_found: there is no such bucket; mismatch:
+  // it was written by a newer version.
+  static Result<std::shared_ptr<const Bucket>> open(const std::string& address);
+
+  Result<std::string> add(std::string_view bytes) const override;
+  Result<std::string> add_file(const std::string& path) const override;
+  bool has(const std::string& blob) const override;
+  Result<std::string> read(const std::string& blob) const override;
+  Result<void> bind(const std::string& name, const std::string& blob,
+                    const std::optional<std::string>& before,
+                    const std::vector<std::string>& needed) const override;
+  Result<void> unbind(const std::string& name) const override;
+  Result<std::string> find(const std::string& name) const override;
+  Result<std::vector<std::pair<std::string, std::string>>> list(const std::string& folder) const override;
+  Result<std::uint64_t> collect(const std::vector<std::string>& at_once) const override;
+
+ private:
+  explicit Bucket(std::shared_ptr<Client> client) : client_(std::move(client)) {}
+  Result<std::vector<Object>> objects(const std::string& folder) const;
+  Result<std::string> text_of(const std::string& key, std::string* etag = nullptr) const;
+  Result<void> expect(const std::vector<std::string>& blobs) const;
+
+  std::shared_ptr<Client> client_;
+};
+
+}  // namespace troupe::s3

@@ -1,0 +1,71 @@
+#include "core/s3/listing.h"
+
+#include <cstdlib>
+#include <set>
+#include <string_view>
+
+#include "core/blobs/names.h"
+#include "core/s3/values.h"
+
+namespace troupe::s3 {
+namespace {
+
+// Many delete markers cause runs of empty pages. At 1,000 markers per page, this allows 100 million.
+constexpr int kMaxEmptyPages = 100'000;
+
+Error incomplete_listing(const std::string& why) {
+  return {ErrorKind::unavailable, "the bucket's object listing is incomplete: " + why};
+}
+
+}  // namespace
+
+Result<Page> parse_page(const std::string& text) {
+  if (text.find("<ListBucketResult") == std::string::npos)
+    return Error(ErrorKind::invalid_argument, "cannot parse the bucket's object listing");
+  Page out;
+  std::string truncated(trim_space(xml_text(text, "IsTruncated")));
+  if (truncated != "true" && truncated != "false")
+    return Error(
+        ErrorKind::invalid_argument,
+        "IsTruncated in the bucket's object listing must be true or false, got \"" + truncated + "\"");
+  if (text.find("</ListBucketResult>") == std::string::npos)
+    return Error(ErrorKind::invalid_argument, "the bucket's object listing is truncated");
+  out.has_more = truncated == "true";
+  out.next_token = xml_text(text, "NextContinuationToken");
+  constexpr std::string_view kEnd = "</Contents>";
+  for (std::size_t at = 0; (at = text.find("<Contents>", at)) != std::string::npos;) {
+    std::size_t end = text.find(kEnd, at);
+    if (end == std::string::npos)
+      return Error(ErrorKind::invalid_argument, "the bucket's object listing is truncated");
+    std::string_view one = std::string_view(text).substr(at, end - at);
+    std::string key = xml_text(one, "Key");
+    for (char& c : key)
+      if (c == '+') c = ' ';
+    out.objects.push_back({from_path(key), std::strtoull(xml_text(one, "Size").c_str(), nullptr, 10),
+                           parse_timestamp(xml_text(one, "LastModified")).value_or(0)});
+    at = end + kEnd.size();
+  }
+  return out;
+}
+
+Result<std::vector<Object>> list_all_pages(const FetchPage& fetch) {
+  std::vector<Object> objects;
+  std::set<std::string> used_tokens;
+  std::string token;
+  for (int empty_pages = 0; empty_pages < kMaxEmptyPages;) {
+    auto response = fetch(token);
+    if (!response) return response.error();
+    auto page = parse_page(*response);
+    if (!page) return page.error();
+    empty_pages = page->objects.empty() ? empty_pages + 1 : 0;
+    for (Object& one : page->objects) objects.push_back(std::move(one));
+    if (!page->has_more) return objects;
+    token = page->next_token;
+    if (token.empty()) return incomplete_listing("IsTruncated is true, but NextContinuationToken is missing");
+    if (!used_tokens.insert(token).second)
+      return incomplete_listing("the server repeated a NextContinuationToken");
+  }
+  return incomplete_listing("the server sent " + std::to_string(kMaxEmptyPages) + " empty pages in a row");
+}
+
+}  // namespace troupe::s3

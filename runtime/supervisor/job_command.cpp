@@ -1,0 +1,107 @@
+#include "runtime/supervisor/job_command.h"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <signal.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+
+#include "core/os/job_cgroup.h"
+#include "core/os/process.h"
+#include "runtime/agent/tasks/task_environment.h"
+#include "runtime/agent/tasks/task_files.h"
+
+namespace troupe::node_tasks {
+namespace {
+
+// Makes the kernel's OOM killer prefer the processes that start in its scope to the agent and the supervisor.
+// Setting the score after the start would miss the children that a process starts at once.
+class RaisedOomScore {
+ public:
+  RaisedOomScore() : file_(::open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC)) {
+    if (file_ && ::read(file_.get(), before_, sizeof before_ - 1) > 0 && std::atoi(before_) < 500)
+      is_raised_ = write_fully(file_.get(), "500");
+  }
+  ~RaisedOomScore() {
+    if (is_raised_) write_fully(file_.get(), before_);
+  }
+  RaisedOomScore(const RaisedOomScore&) = delete;
+
+ private:
+  UniqueFd file_;
+  char before_[16] = {};
+  bool is_raised_ = false;
+};
+
+bool is_script_without_interpreter(const Launch& launch, const std::string& program, const Error& error) {
+  if (error.message.find(std::strerror(ENOEXEC)) == std::string::npos) return false;
+  FileAccessAs as_owner(launch.account);
+  UniqueFd file(::open(program.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  char bytes[80];
+  ssize_t count = file ? ::read(file.get(), bytes, sizeof bytes) : -1;
+  if (count < 0) return false;
+  std::string_view start(bytes, static_cast<std::size_t>(count));
+  return !start.starts_with("#!") && start.find('\0') == std::string_view::npos;
+}
+
+}  // namespace
+
+Result<void> confine_task(const Launch& launch) {
+  if (launch.cgroup.empty()) return {};
+  double cpus = static_cast<double>(launch.cpu_units) / Resources::kOne;
+  return JobCgroup(launch.cgroup)
+      .apply({cpus, true, static_cast<std::uint64_t>(launch.memory_limit), launch.denied_devices});
+}
+
+Result<std::string> locate_command(const Launch& launch) {
+  if (launch.command.empty()) return Error(ErrorKind::invalid_argument, "the command is empty");
+  std::string workdir = launch.tree.empty() ? launch.workdir : launch.tree_parent + kWorkDirectory;
+  FileAccessAs as_owner(launch.account);
+  if (::chdir(workdir.c_str()) != 0) {
+    int number = errno;
+    if (number != ENOENT && number != ENOTDIR)
+      return system_error(
+          number, fmt::format("cannot enter the working directory {} on node {}", workdir, launch.node_name));
+    return Error(
+        ErrorKind::not_found,
+        fmt::format(
+            "the working directory {} does not exist on node {}; submit with --upload-workdir to copy it",
+            workdir, launch.node_name));
+  }
+  if (auto path = find_variable(launch.environment, "PATH"))
+    ::setenv("PATH", path->c_str(), 1);
+  else
+    ::unsetenv("PATH");
+  const std::string& name = launch.command.front();
+  bool is_relative = name.find('/') != std::string::npos && name.front() != '/';
+  return find_program(is_relative ? workdir + "/" + name : name);
+}
+
+Result<pid_t> start_job_process(const Launch& launch, const std::string& program, std::size_t index,
+                                std::vector<std::pair<int, int>> streams) {
+  SpawnOptions options;
+  options.executable = program;
+  options.arguments = launch.command;
+  options.environment = launch.environment;
+  const std::vector<std::string>& own = launch.processes.at(index);
+  options.environment.insert(options.environment.end(), own.begin(), own.end());
+  options.fds = std::move(streams);
+  options.new_group = !launch.has_terminal;  // The supervisor's group is the terminal's foreground group.
+  options.death_signal = SIGKILL;
+  options.account = launch.account;
+  if (!launch.cgroup.empty()) options.cgroups = JobCgroup(launch.cgroup).process_files();
+  for (auto [from, to] : options.fds) {
+    if (launch.account) give_stream_to(*launch.account, from);
+  }
+  RaisedOomScore score;
+  auto pid = spawn_process(options);
+  if (pid || !is_script_without_interpreter(launch, program, pid.error())) return pid;
+  options.executable = "/bin/sh";
+  options.arguments.front() = program;
+  options.arguments.insert(options.arguments.begin(), "sh");
+  return spawn_process(options);
+}
+
+}  // namespace troupe::node_tasks

@@ -1,0 +1,112 @@
+#include "runtime/supervisor/workdir_fetch.h"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <signal.h>
+#include <sys/prctl.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <cstdlib>
+#include <filesystem>
+#include <sstream>
+#include <thread>
+
+#include "actors/support/folders/tree.h"
+#include "core/auth/tls_settings.h"
+#include "core/blobs/cluster_blobs.h"
+#include "core/os/job_cgroup.h"
+#include "core/os/process.h"
+#include "core/os/signals.h"
+#include "runtime/agent/tasks/task_files.h"
+#include "troupe/errors.h"
+
+namespace troupe::node_tasks {
+namespace {
+
+constexpr std::size_t kMaxFetchMessage = 2048;
+constexpr auto kHeadOutageTimeout = std::chrono::seconds(60);
+
+// Blobs fetches missing files by itself only in a process that has joined the cluster.
+void fetch_blob_here(const BlobFolder& cache, const std::string& blob) {
+  if (cache.has(blob)) return;
+  auto deadline = std::chrono::steady_clock::now() + kHeadOutageTimeout;
+  for (;;) {
+    auto fetched = ClusterBlobs(cache).fetch(blob);
+    if (fetched) return;
+    if (fetched.error().kind != ErrorKind::unavailable || std::chrono::steady_clock::now() >= deadline)
+      throw_failure(fetched.error());
+    std::this_thread::sleep_for(std::chrono::seconds(1));
+  }
+}
+
+void fetch_and_unpack(const Launch& launch) {
+  if (!launch.head.empty()) ::setenv("TROUPE_HEAD", launch.head.c_str(), 1);
+  ::setenv("TROUPE_TOKEN", launch.token.c_str(), 1);
+  if (!launch.owner_directory.empty()) {
+    ::setenv("TROUPE_HOME", launch.owner_directory.c_str(), 1);
+    ::unsetenv("TROUPE_BLOBS");
+    ::unsetenv(kTlsAuthorityVariable);
+  }
+  auto path = blobs_path();
+  if (!path) throw_failure(path.error());
+  auto cache = BlobFolder::open(*path);
+  if (!cache) throw_failure(cache.error());
+  fetch_blob_here(*cache, launch.tree);
+  Blobs blobs;
+  std::istringstream list(blobs.read(launch.tree));
+  for (std::string line; std::getline(list, line);) {
+    if (line.starts_with("- ") || line.starts_with("x "))
+      fetch_blob_here(*cache, line.substr(2, line.find(' ', 2) - 2));
+  }
+  std::string partial = launch.tree_parent + kPartialWorkDirectory;
+  std::filesystem::create_directories(partial);
+  folders::unpack(blobs, launch.tree, partial);
+  std::filesystem::rename(partial, launch.tree_parent + kWorkDirectory);
+}
+
+[[noreturn]] void run_fetch_process(const Launch& launch, pid_t supervisor, int messages) {
+  if (!launch.cgroup.empty() && !join_cgroups(JobCgroup(launch.cgroup).process_files())) ::_exit(1);
+  if (launch.account && !become_account(*launch.account)) ::_exit(1);
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (::getppid() != supervisor) ::_exit(1);
+  take_signals();
+  try {
+    fetch_and_unpack(launch);
+    ::_exit(0);
+  } catch (const Failure& failure) {
+    write_fully(messages, failure.error().message.substr(0, kMaxFetchMessage));
+  } catch (const std::exception& failure) {
+    write_fully(messages, std::string_view(failure.what()).substr(0, kMaxFetchMessage));
+  }
+  ::_exit(1);
+}
+
+}  // namespace
+
+Result<void> WorkdirFetch::start(const Launch& launch) {
+  int ends[2];
+  if (::pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) return system_error(errno, "cannot create a pipe");
+  messages_.reset(ends[0]);
+  UniqueFd writer(ends[1]);
+  pid_t supervisor = ::getpid();
+  pid_t pid = ::fork();
+  if (pid < 0) return fork_error(errno, "cannot start a process to copy the uploaded working directory");
+  if (pid == 0) run_fetch_process(launch, supervisor, writer.get());
+  pid_ = pid;
+  return {};
+}
+
+Result<void> WorkdirFetch::finish(int wait_status) {
+  pid_ = 0;
+  UniqueFd messages = std::move(messages_);
+  if (wait_status == 0) return {};
+  char bytes[kMaxFetchMessage];
+  ssize_t count = ::read(messages.get(), bytes, sizeof bytes);
+  std::string reason = count > 0 ? std::string(bytes, static_cast<std::size_t>(count))
+                                 : "the process " + describe_exit(wait_status);
+  return Error(ErrorKind::unavailable, fmt::format("cannot copy the uploaded working directory: {}", reason));
+}
+
+}  // namespace troupe::node_tasks

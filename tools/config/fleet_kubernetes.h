@@ -1,0 +1,13 @@
+// The section `kubernetes` of a fleet's file. What it leaves out is as a pod has it.
+//
+// Thread: one at a time. Errors: InvalidArgument, with file and line.
+#pragma once
+
+#include "actors/support/settings/section.h"
+#include "tools/config/fleet_file.h"
+
+namespace troupe::tools {
+
+void read_kubernetes(const settings::Section& file, FleetFile& to);
+
+}  // namespace troupe::tools

@@ -1,0 +1,111 @@
+#include "tools/config/fleet_providers.h"
+
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+#include <functional>
+
+#include "core/blobs/hash.h"
+#include "core/config/cluster_file.h"
+#include "core/config/home.h"
+#include "core/config/host_id.h"
+#include "core/control/rpc.h"
+#include "core/os/process.h"
+#include "core/protocol/objects.capnp.h"
+#include "gcs/providers/kubernetes/provider.h"
+#include "gcs/providers/local.h"
+#include "gcs/providers/slurm.h"
+#include "gcs/providers/slurm_options.h"
+#include "tools/troupe/command.h"
+
+namespace troupe::tools {
+namespace {
+
+constexpr auto kProviderTimeout = 5 * kj::SECONDS;
+
+kj::Promise<std::uint64_t> vacate(ControlLoop& loop, const Token& token, const gcs::NodeInfo& node) {
+  Address address;
+  address.host = node.address;
+  address.port = node.objects_port;
+  auto count = rpc_connect(loop, address, token).then([](kj::Own<RpcConnection> connection) {
+    auto request = connection->bootstrap().castAs<wire::OtherStore>().vacateRequest();
+    return request.send().then([](auto&& answer) { return answer.getLeft(); }).attach(kj::mv(connection));
+  });
+  auto late = loop.timer().afterDelay(kProviderTimeout).then([]() -> std::uint64_t {
+    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the node's object store did not respond"));
+  });
+  return count.exclusiveJoin(kj::mv(late));
+}
+
+// Returns the clusters that sbatch uses if its command line names none.
+std::string clusters_from_environment() {
+  for (const char* name : {"SLURM_CLUSTERS", "SBATCH_CLUSTERS"}) {
+    const char* value = std::getenv(name);
+    if (value == nullptr) continue;
+    if (std::string(value) == "all")
+      throw Failed(fmt::format("{} must list the Slurm clusters by name, got \"all\"", name));
+    return value;
+  }
+  return {};
+}
+
+// Their home is a folder of their own, which has what they need to find this head, and the next one there.
+std::shared_ptr<gcs::Provider> make_slurm(const FleetFile& file, const HeadPlace& place) {
+  std::string home = place.state + "/slurm";
+  auto need = [](Result<void> done) {
+    if (!done) throw Failed(done.error());
+  };
+  need(make_private_directory(home));
+  need(replace_file(home + "/token", place.token.hex() + "\n"));
+  need(write_cluster_file(home, {place.address, ::getpid(), host_id(), place.state}));
+  // Short, the same for each head on this state, and no secret.
+  std::string mark = std::to_string(std::hash<std::string>()(place.token.hex() + place.state)).substr(0, 6);
+  bool is_here = place.address.rfind("127.", 0) == 0;
+  return std::make_shared<gcs::SlurmProvider>(
+      gcs::SlurmNode{"", "troupe-" + mark + "-", own_executable(), home, is_here ? "127.0.0.1" : "auto"},
+      gcs::slurm_clusters(file.types, clusters_from_environment()));
+}
+
+gcs::kubernetes::Cluster cluster_of_pods(const FleetFile& file, const HeadPlace& place) {
+  std::string head = file.head_for_pods.empty() ? place.address : file.head_for_pods;
+  if (head.starts_with("0.0.0.0:") || head.starts_with("[::]:"))
+    throw Failed(
+        fmt::format("pods cannot reach the head at {}; set a reachable address with \"kubernetes: {{head: "
+                    "'HOST:PORT'}}\" in the --autoscale file",
+                    head));
+  return {hash_of(place.token.hex() + place.state).substr(0, 8), head, place.token.hex()};
+}
+
+}  // namespace
+
+std::shared_ptr<const gcs::FleetOptions> make_fleet(const FleetFile& file, const HeadPlace& place) {
+  auto fleet = std::make_shared<gcs::FleetOptions>();
+  fleet->types = file.types;
+  fleet->rules = file.rules;
+  // They look for the next head where this one says it is; one that does not say so stays where it is.
+  auto find_head = [home = place.home, address = place.address]() -> std::vector<std::string> {
+    auto current = read_cluster_file(home);
+    if (current && current->address == address) return {};
+    return {"--head", address};
+  };
+  fleet->engines["local"] = std::make_shared<gcs::LocalProvider>(
+      gcs::LocalProvider::Options{own_executable(), place.state + "/nodes", find_head});
+  bool has_slurm = std::any_of(file.types.begin(), file.types.end(),
+                               [](const gcs::NodeType& type) { return type.engine == "slurm"; });
+  std::error_code none;
+  // Or a head before this one may have left nodes there.
+  if (has_slurm || std::filesystem::exists(place.state + "/slurm", none))
+    fleet->engines["slurm"] = make_slurm(file, place);
+  if (file.kubernetes)
+    fleet->engines["kubernetes"] =
+        std::make_shared<gcs::kubernetes::KubernetesProvider>(*file.kubernetes, cluster_of_pods(file, place));
+  fleet->vacate = [&loop = place.loop, token = place.token](const gcs::NodeInfo& node) {
+    return vacate(loop, token, node);
+  };
+  return fleet;
+}
+
+}  // namespace troupe::tools

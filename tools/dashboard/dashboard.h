@@ -1,0 +1,50 @@
+// The cluster to look at, in a browser: served to those whom `troupe dashboard` lets in, and /metrics to
+// clients with a token. The head checks each request with the rights of the visitor.
+//
+// Owner: the head's command. Thread: its server's, and the watcher's.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "core/http/server.h"
+#include "tools/troupe/dashboard/errand.h"
+#include "tools/dashboard/login.h"
+#include "tools/dashboard/head_worker.h"
+
+namespace troupe::tools {
+
+class Dashboard {
+ public:
+  // already_exists: the port is taken. 0: any that is free.
+  static Result<std::unique_ptr<Dashboard>> start(HttpOptions options, const Token& token,
+                                                  const std::string& head);
+  std::uint16_t port() const { return server_->port(); }
+
+ private:
+  struct Visit;
+
+  Dashboard(const Token& token, const std::string& head);
+  void answer(const HttpRequest& request, HttpReply reply);
+  void admit(const HttpRequest& request, HttpReply reply);
+  void confirm(Visit visit);
+  void answer_known(const Visit& visit);
+  void answer_query(const Visit& visit);
+  void act(const Visit& visit);
+  void stop_with_command(const Visit& visit, const std::string& target);
+
+  Token token_;
+  std::string cookie_;
+  bool is_encrypted_ = false;
+  Visitors visitors_;
+  Watcher watcher_;
+  Watcher log_watcher_;  // A node that is slow to read a log must not delay the other requests.
+  Errand errand_;
+  std::unique_ptr<HttpServer> server_;
+};
+
+// "index.html", "app.js", …; null: there is none of that name.
+const char* page_file(std::string_view name);
+
+}  // namespace troupe::tools

@@ -1,0 +1,151 @@
+#include "tools/dashboard/job_rows.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <ctime>
+#include <utility>
+
+#include "tools/dashboard/rows.h"
+#include "tools/troupe/client/job_views.h"
+#include "actors/jobs/queries.h"
+#include "tools/troupe/client/observer_queries.h"
+
+namespace troupe::tools {
+namespace {
+
+using nlohmann::json;
+using JobQuery = std::map<std::string, std::string>;
+
+// Up to this many batch jobs are fetched, so that any field can be searched and sorted.
+constexpr std::uint32_t kMaxFetchedJobs = 1000;
+
+// The rows of findJobs, which has all drivers but only some of the batch jobs.
+struct KnownJobs {
+  json drivers = json::array();
+  std::map<std::uint64_t, json> batch;
+};
+
+KnownJobs known_jobs(HeadClient& client) {
+  KnownJobs known;
+  for (json& row : ask_jobs(client)) {
+    auto id = row["job"].get<std::uint64_t>();
+    if (row["pid"] == 0) {
+      known.batch[id] = std::move(row);
+      continue;
+    }
+    row["state"] = row["phase"];
+    if (!row.contains("submitted")) {
+      std::int64_t end = row["ended"] == 0 ? std::time(nullptr) : row["ended"].get<std::int64_t>();
+      row["run_time"] = std::max<std::int64_t>(end - row["started"].get<std::int64_t>(), 0);
+    }
+    known.drivers.push_back(std::move(row));
+  }
+  return known;
+}
+
+const char* phase_of(JobState state) {
+  if (state >= JobState::SUCCEEDED) return "ended";
+  return state == JobState::WAITING ? "waiting" : "running";
+}
+
+json batch_row(const BatchJob& job, const KnownJobs& known) {
+  auto found = known.batch.find(job.id);
+  json row =
+      found != known.batch.end() ? found->second : json{{"pid", 0}, {"host", ""}, {"actors", 0}, {"cost", 0}};
+  row.update(json(job_summary_json(job)));
+  std::string ending = job_state_name(job.state) + (job.reason.empty() ? "" : ": " + job.reason);
+  row["batch"] = true;
+  row["submitted"] = true;
+  row["phase"] = phase_of(job.state);
+  row["reason"] = job.has_finished() ? ending : job.reason;
+  row["command"] = quoted_command(job.spec->command);
+  row["started"] = job.submitted_ms / 1000;
+  row["run_time"] = job.began_ms == 0 ? json() : json(run_seconds(job));
+  return row;
+}
+
+// Returns nothing if no batch job can match.
+std::optional<JobFilter> filter_of(HeadClient& client, JobQuery& query) {
+  JobFilter filter{
+      .user = query["user"], .queue = query["queue"], .name = query["name"], .node = query["node"]};
+  for (JobState state : kJobStates) {
+    bool has_phase = query["phase"].empty() || query["phase"] == phase_of(state);
+    if (has_phase && (query["state"].empty() || query["state"] == job_state_name(state)))
+      filter.states.push_back(state);
+  }
+  if (filter.states.empty()) return std::nullopt;
+  if (query["job"].empty()) return filter;
+  filter.ids = {std::strtoull(query["job"].c_str(), nullptr, 10)};
+  if (!is_batch_job(client, filter.ids.front())) return std::nullopt;
+  return filter;
+}
+
+bool head_can_page(const JobQuery& query) {
+  return std::ranges::all_of(query, [](const auto& field) {
+    const auto& [name, value] = field;
+    if (name == "sort") return value.empty() || value == "job" || value == "-job";
+    return value.empty() || name == "q" || name == "page" || name == "phase" || name == "state";
+  });
+}
+
+json sorted_by_id(json rows, bool newest_first) {
+  auto& list = rows.get_ref<json::array_t&>();
+  std::ranges::sort(list, {}, [](const json& row) { return row["job"].get<std::uint64_t>(); });
+  if (newest_first) std::ranges::reverse(list);
+  return rows;
+}
+
+json page_from_head(HeadClient& client, const JobFilter& filter, JobQuery& query, const KnownJobs& known) {
+  Rows drivers(known.drivers);
+  json rows = json::array();
+  for (const json* row : drivers.matching(query)) rows.push_back(*row);
+  std::size_t total = rows.size() + count_jobs(client, filter);
+  std::size_t pages = std::max<std::size_t>((total + Rows::kOnAPage - 1) / Rows::kOnAPage, 1);
+  std::size_t page = std::clamp<std::size_t>(std::strtoul(query["page"].c_str(), nullptr, 10), 1, pages);
+  // Even if all drivers precede the page, so do `skip` batch jobs. Of the rest, `lead` rows precede it.
+  std::size_t offset = (page - 1) * Rows::kOnAPage;
+  std::size_t lead = std::min(offset, rows.size());
+  JobRange range{.skip = static_cast<std::uint32_t>(offset - lead),
+                 .limit = static_cast<std::uint32_t>(lead + Rows::kOnAPage),
+                 .newest_first = query["sort"] == "-job"};
+  for (const BatchJob& job : list_job_page(client, filter, range).jobs) rows.push_back(batch_row(job, known));
+  rows = sorted_by_id(std::move(rows), range.newest_first);
+  json shown = json::array();
+  for (std::size_t i = lead; i < std::min(lead + Rows::kOnAPage, rows.size()); ++i)
+    shown.push_back(std::move(rows[i]));
+  return {{"total", total}, {"pages", pages}, {"page", page}, {"rows", std::move(shown)}};
+}
+
+}  // namespace
+
+json select_job_rows(HeadClient& client, JobQuery query) {
+  for (JobState state : kJobStates) {
+    if (query["phase"] == job_state_name(state) && query["phase"] != phase_of(state))
+      query["state"] = std::exchange(query["phase"], "");
+  }
+  KnownJobs known = known_jobs(client);
+  std::optional<JobFilter> filter = filter_of(client, query);
+  if (!filter) return Rows(known.drivers).select(query);
+  bool is_long = count_jobs(client, *filter) > kMaxFetchedJobs;
+  if (is_long) filter->words = query["q"];
+  std::string note =
+      filter->words.empty() ? "" : "the search covers the ID, name, user and queue of batch jobs";
+  json out;
+  if (is_long && head_can_page(query)) {
+    out = page_from_head(client, *filter, query, known);
+  } else {
+    JobPage newest = list_job_page(client, *filter, {.limit = kMaxFetchedJobs, .newest_first = true});
+    json rows = known.drivers;
+    for (const BatchJob& job : newest.jobs) rows.push_back(batch_row(job, known));
+    out = Rows(sorted_by_id(std::move(rows), false)).select(query);
+    if (newest.total > newest.jobs.size())
+      note = fmt::format("only the newest {} of {} batch jobs; sort by Job to see all", newest.jobs.size(),
+                         newest.total);
+  }
+  if (!note.empty()) out["note"] = note;
+  return out;
+}
+
+}  // namespace troupe::tools

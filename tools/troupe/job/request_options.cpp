@@ -1,0 +1,195 @@
+#include "tools/troupe/job/request_options.h"
+
+#include <fmt/core.h>
+
+#include <string_view>
+
+#include "actors/support/settings/section.h"
+#include "tools/troupe/cli/options.h"
+#include "tools/troupe/command.h"
+#include "actors/jobs/array_spec.h"
+#include "actors/jobs/job_file.h"
+#include "actors/jobs/slurm_hints.h"
+
+namespace troupe::tools {
+namespace {
+
+// What follows "=" may be the value of an environment variable.
+std::string without_value(const std::string& word) { return word.substr(0, word.find('=')); }
+
+std::string unknown_option_hint(const App& app, const std::string& name) {
+  std::string equivalent = slurm_equivalent(name.starts_with("--") ? name : name.substr(0, 2), "");
+  bool applies = app.has_option(equivalent.substr(0, equivalent.find(' ')));
+  if (!equivalent.empty() && (applies || app.get_name() == "submit"))
+    return "; the equivalent of this Slurm option is " + equivalent;
+  // If the closest name is an undocumented alias, the closest documented one is unrelated.
+  std::string hint = similar_option(app, name);
+  return hint == settings::suggestion(name, app.option_names()) ? hint : "";
+}
+
+// The parser does not record which of an option's names was used.
+bool has_time_spelling(std::size_t command_size) {
+  const ProgramArguments& arguments = program_arguments();
+  for (int i = 1; i < arguments.count - static_cast<int>(command_size); ++i)
+    if (without_value(arguments.values[i]) == "--time") return true;
+  return false;
+}
+
+}  // namespace
+
+void add_allocation_options(App& app, PlanOptions& options) {
+  JobPlan& plan = options.plan;
+  add_value(app, plan.name, {"--name", "NAME", "name of the job", "the name of the program or job file"});
+  add_value(app, plan.workdir,
+            {"--workdir,--chdir,--working-dir,--folder", "DIR",
+             "working directory, which must exist on the node unless it is uploaded",
+             "the current directory, or the job file's directory"});
+  app.add_flag(
+      "--upload-workdir,--ship", plan.uploads,
+      "run in an uploaded copy of the working directory, without the files that .gitignore excludes");
+  add_repeated(
+      app, plan.environment,
+      {"--env", "NAME=VALUE", "environment variable for the command; NAME alone passes its current value"});
+  add_amount(app, plan.cpus, {"--cpus", "N", "number of CPUs to reserve"});
+  add_amount(app, plan.gpus, {"--gpus", "N", "number of GPUs to reserve; 0.5 shares a GPU"});
+  add_value(app, options.memory,
+            {"--memory,--mem", "SIZE", "memory reservation and limit, such as 2GiB", "none"});
+  add_repeated(app, plan.resources, {"--resource", "NAME=AMOUNT", "custom resource to reserve"});
+  add_value(app, plan.node, {"--node", "NAME", "node to run on", "any node"});
+  add_repeated(app, plan.labels, {"--label", "KEY=VALUE", "required node label"});
+  add_integer(app, plan.nodes,
+              {"-N,--nodes", "N",
+               "number of bundles of these resources to reserve together; by default, the command runs in "
+               "the first, and "
+               "its actors can use all"},
+              1, UINT32_MAX);
+  add_value(app, plan.required_topology,
+            {"--require-topology", "LEVEL",
+             "topology level, such as rack, within one domain of which all bundles must be", "none"});
+  add_value(app, plan.preferred_topology,
+            {"--prefer-topology", "LEVEL",
+             "topology level of which the bundles use as few domains as possible", "none"});
+  add_duration(
+      app, plan.topology_wait,
+      {"--topology-wait", "DURATION",
+       "time for which the job, once it is next in line, waits for the placement of --prefer-topology",
+       "0s"});
+  add_value(app, plan.queue,
+            {"--queue", "NAME", "queue to submit to", "your first queue, or the queue named default"});
+  add_integer(app, plan.priority, {"--priority", "N", "priority within the queue; higher values run first"},
+              INT32_MIN, INT32_MAX);
+  add_duration(app, plan.time_limit,
+               {"--time-limit", "DURATION",
+                "maximum run time of an attempt; a job that reaches it is stopped and fails",
+                "the queue's default, or none"});
+  add_duration(app, plan.estimate,
+               {"--estimate,--time", "DURATION",
+                "expected run time, which lets the scheduler backfill short jobs; unlike --time-limit, it "
+                "does not stop the job",
+                "unknown"});
+}
+
+void add_batch_options(App& app, JobPlan& plan) {
+  limit_to(add_value(app, plan.launch,
+                     {"--launch", "MODE",
+                      "run the command once per node or once per GPU, on distinct nodes and with PyTorch's "
+                      "rank variables",
+                      "run it once"}),
+           {"node", "gpu"});
+  add_integer(app, plan.retries, {"--retries", "N", "number of retries after the command or its node fails"},
+              0, UINT32_MAX);
+  app.add_flag("--preemptible", plan.preemptible,
+               "allow higher-priority jobs to preempt this job; it is requeued");
+  add_duration(app, plan.grace_period,
+               {"--grace-period,--notice", "DURATION",
+                "time between SIGTERM and SIGKILL when the job is stopped or preempted", "10s"});
+  add_value(app, plan.output,
+            {"--output", "FILE", "file on the node for standard output, relative to the working directory",
+             "only the job's log"});
+  add_value(app, plan.error,
+            {"--error", "FILE", "file on the node for standard error", "the file of --output"});
+  add_value(app, plan.array,
+            {"--array", "INDEXES",
+             "submit one job per index, such as 0-99, 1,3,5 or 0-10:2; a suffix such as %8 limits how many "
+             "run at once",
+             "a single job"})
+      ->check([](const std::string& input) -> std::string {
+        auto parsed = parse_array_spec(input);
+        return parsed ? "" : parsed.error().message;
+      });
+  add_repeated(app, plan.after, {"--after", "JOB", "job or array that must succeed first"});
+  app.add_flag("--hold", plan.hold, "do not start the job until `troupe job release`");
+}
+
+std::vector<std::string> command_after_options(const App& app) {
+  std::vector<std::string> command = app.remaining();
+  if (!command.empty() && command.front() == "--") command.erase(command.begin());
+  if (command.empty()) return command;
+  std::string name = without_value(command.front());
+  if (name.starts_with('-')) throw UsageError("unknown option " + name + unknown_option_hint(app, name));
+  if (name != command.front() && name.find_first_of("/.") == std::string::npos)
+    throw UsageError(fmt::format(
+        "COMMAND: expected a program, got an assignment to {0}; write `env {0}=VALUE PROGRAM`", name));
+  return command;
+}
+
+JobPlan parsed_plan(const App& app, const PlanOptions& options) {
+  JobPlan plan = options.plan;
+  plan.command = command_after_options(app);
+  if (!options.memory.empty()) {
+    plan.memory = static_cast<double>(parse_size_option("--memory", options.memory));
+    if (memory_lacks_unit(plan.memory)) throw UsageError(describe_missing_unit("--memory", plan.memory));
+  }
+  if (app.count("--require-topology") > 0 && plan.required_topology.empty())
+    throw UsageError("--require-topology: expected a level, such as rack, got an empty value");
+  for (const char* option : {"--time-limit", "--estimate"}) {
+    if (app.count(option) == 0) continue;
+    std::string problem = describe_missing_time_unit(option, app.results(option).back());
+    if (!problem.empty()) throw UsageError(problem);
+  }
+  if (plan.estimate && !plan.time_limit && has_time_spelling(plan.command.size()))
+    std::fputs("note: --time is an estimate and does not stop the job; to set a limit, use --time-limit\n",
+               stderr);
+  return plan;
+}
+
+void merge_job_file(const App& app, JobPlan& plan) {
+  const std::string path = plan.command.front();
+  if (plan.command.size() > 1)
+    throw UsageError(fmt::format("options must come before the job file {}, got \"{}\" after it", path,
+                                 without_value(plan.command[1])));
+  JobPlan file = read_job_file(path);
+  auto take = [&](const char* option, auto JobPlan::*field) {
+    if (app.count(option) == 0) plan.*field = file.*field;
+  };
+  take("--name", &JobPlan::name);
+  take("--workdir", &JobPlan::workdir);
+  take("--cpus", &JobPlan::cpus);
+  take("--gpus", &JobPlan::gpus);
+  take("--memory", &JobPlan::memory);
+  take("--node", &JobPlan::node);
+  take("--label", &JobPlan::labels);
+  take("--nodes", &JobPlan::nodes);
+  take("--require-topology", &JobPlan::required_topology);
+  take("--prefer-topology", &JobPlan::preferred_topology);
+  take("--topology-wait", &JobPlan::topology_wait);
+  take("--launch", &JobPlan::launch);
+  take("--retries", &JobPlan::retries);
+  take("--queue", &JobPlan::queue);
+  take("--priority", &JobPlan::priority);
+  take("--estimate", &JobPlan::estimate);
+  take("--time-limit", &JobPlan::time_limit);
+  take("--grace-period", &JobPlan::grace_period);
+  take("--preemptible", &JobPlan::preemptible);
+  take("--output", &JobPlan::output);
+  take("--error", &JobPlan::error);
+  take("--array", &JobPlan::array);
+  take("--after", &JobPlan::after);
+  take("--hold", &JobPlan::hold);
+  plan.command = file.command;
+  plan.uploads |= file.uploads;
+  plan.environment.insert(plan.environment.begin(), file.environment.begin(), file.environment.end());
+  plan.resources.insert(plan.resources.begin(), file.resources.begin(), file.resources.end());
+}
+
+}  // namespace troupe::tools
