@@ -3,7 +3,7 @@ troupe_schemas(troupe_protocol common.capnp call.capnp cluster.capnp blobs.capnp
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
 troupe_library(troupe_core SOURCES ${sources}
   DEPENDS troupe_protocol Threads::Threads
-  PRIVATE OpenSSL::SSL OpenSSL::Crypto spdlog::spdlog fmt::fmt ZLIB::ZLIB dl)
+  PRIVATE OpenSSL::SSL OpenSSL::Crypto spdlog::spdlog fmt::fmt ZLIB::ZLIB dl dw elf)
 target_compile_features(troupe_core PUBLIC cxx_std_20)
 target_include_directories(troupe_core SYSTEM PUBLIC ${ASIO_INCLUDE} ${CEREAL_INCLUDE} ${XXHASH_INCLUDE}
                            $<BUILD_INTERFACE:${PFR_INCLUDE}>)  # installations have it among our own headers
@@ -16,4 +16,4 @@ troupe_batch(troupe_core data FILES base/* codec/* link/* telemetry/* tensor/* t
 troupe_batch(troupe_core control FILES auth/* control/*)
 troupe_batch(troupe_core http FILES http/*)
 troupe_batch(troupe_core system LIGHT FILES cluster/* config/* os/* programs/*)
-troupe_batch(troupe_core blobs LIGHT FILES blobs/*)
+troupe_batch(troupe_core blobs LIGHT FILES blobs/* s3/*)

@@ -1,34 +1,29 @@
 file(GLOB troupe_sources CONFIGURE_DEPENDS troupe/*.cpp troupe/*/*.cpp)
 list(REMOVE_ITEM troupe_sources ${CMAKE_CURRENT_SOURCE_DIR}/troupe/main.cpp)
-# The dashboard's page as text in the program: it needs no files of its own.
-file(GLOB page_files CONFIGURE_DEPENDS troupe/dashboard/page/* ${troupe_SOURCE_DIR}/actors/sweep/report/charts/*.js)
-set(page "// Made from tools/dashboard/page.\n#include <string_view>\n\nnamespace troupe::tools {\n")
-string(APPEND page "const char* page_file(std::string_view name) {\n")
-foreach(file ${page_files})
-  get_filename_component(name ${file} NAME)
-  file(READ ${file} text)
-  string(APPEND page "  if (name == \"${name}\") return R\"PAGE(${text})PAGE\";\n")
-endforeach()
-troupe_read_chart_library(text)
-string(APPEND page "  if (name == \"chart.min.js\") return R\"PAGE(${text})PAGE\";\n")
-file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/page.new "${page}  return nullptr;\n}\n}\n")
-configure_file(${CMAKE_CURRENT_BINARY_DIR}/page.new ${CMAKE_CURRENT_BINARY_DIR}/dashboard_page.cpp COPYONLY)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${page_files})
+# What the commands and the dashboard ask the head, and how they show it. It has no options.
+file(GLOB client_sources CONFIGURE_DEPENDS troupe/client/*.cpp troupe/cli/table.cpp)
+list(FILTER client_sources EXCLUDE REGEX "head_client.cpp$")
+list(REMOVE_ITEM troupe_sources ${client_sources})
+add_library(troupe_client STATIC ${client_sources})
+target_link_libraries(troupe_client PUBLIC troupe_jobs troupe_gcs fmt::fmt)
+target_include_directories(troupe_client SYSTEM PUBLIC ${NLOHMANN_INCLUDE})
+troupe_use_precompiled(troupe_precompiled_json troupe_client)
+troupe_batch(troupe_client all LIGHT FILES *)
+add_subdirectory(config)
+add_subdirectory(dashboard)
 # All of the command except main(). The fuzz targets link it too.
-add_library(troupe_command STATIC ${troupe_sources} ${CMAKE_CURRENT_BINARY_DIR}/dashboard_page.cpp)
-target_link_libraries(troupe_command PUBLIC troupe_finetune troupe_workflow troupe_data troupe_serve troupe_sweep troupe_train
+add_library(troupe_command STATIC ${troupe_sources})
+target_link_libraries(troupe_command PUBLIC troupe_dashboard troupe_config troupe_client troupe_finetune troupe_workflow troupe_data troupe_serve troupe_sweep troupe_train
                       troupe_gcs troupe_runtime troupe_core fmt::fmt ZLIB::ZLIB)
 target_include_directories(troupe_command SYSTEM PUBLIC ${NLOHMANN_INCLUDE} PRIVATE ${CLI11_INCLUDE})
 target_compile_options(troupe_command PRIVATE ${TROUPE_LIGHT_OPTIONS})
-set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/dashboard_page.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
 troupe_use_precompiled(troupe_precompiled_json troupe_command)
 troupe_batch(troupe_command cli FILES troupe/cli/* troupe/command.cpp)  # The only unit that includes CLI11.
-troupe_batch(troupe_command cluster FILES troupe/client/* troupe/cluster/* troupe/fleet/*
+troupe_batch(troupe_command cluster FILES troupe/client/* troupe/cluster/*
              EXCEPT */down.cpp */kill.cpp */node.cpp */run.cpp)
 troupe_batch(troupe_command observe FILES troupe/dashboard/* troupe/observe/*
              EXCEPT */logs.cpp */memory.cpp */status.cpp)
-troupe_batch(troupe_command job FILES troupe/job/*)
-troupe_batch(troupe_command supervisor FILES troupe/supervisor/* troupe/workflow/*)
+troupe_batch(troupe_command job FILES troupe/job/* troupe/workflow/*)
 troupe_batch(troupe_command admin FILES troupe/bench/* troupe/doctor/* troupe/queue/* troupe/simulate/* troupe/user/*)
 troupe_batch(troupe_command models FILES troupe/serve/* troupe/sweep/*)
 troupe_batch(troupe_command training FILES troupe/checkpoint/* troupe/data/* troupe/plan/* troupe/train/*)

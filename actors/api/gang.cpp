@@ -5,7 +5,7 @@
 #include <atomic>
 
 #include "actors/api/answered.h"
-#include "actors/api/reservation.h"
+#include "actors/api/internal/reservation.h"
 #include "core/base/log.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/lane/outside.h"

@@ -3,9 +3,9 @@
 #include <limits>
 
 #include "actors/api/answered.h"
-#include "actors/api/built_in.h"
 #include "actors/api/call_order.h"
-#include "actors/api/lost_arguments.h"
+#include "actors/api/internal/built_in.h"
+#include "actors/api/internal/lost_arguments.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"

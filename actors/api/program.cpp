@@ -1,10 +1,11 @@
 #include "troupe/program.h"
+#include "actors/support/checked.h"
+#include "core/os/child_process.h"
+#include "core/os/process_tree.h"
 
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -14,10 +15,7 @@
 #include <mutex>
 #include <optional>
 
-#include "core/os/fd.h"
 #include "core/os/memory_use.h"
-#include "core/os/process.h"
-#include "troupe/errors.h"
 
 namespace troupe {
 namespace {
@@ -32,19 +30,19 @@ class Kept {
     return kept;
   }
   // Under the lock, or a sweep would take the new child for one that was left behind.
-  Result<pid_t> start(const SpawnOptions& options) {
+  Result<ChildProcess> start(const SpawnOptions& options) {
     std::lock_guard hold(mutex_);
-    if (own_.empty()) others_ = any_children() ? children_of_this_process() : std::vector<pid_t>();
-    auto pid = spawn_process(options);
-    if (pid) own_.push_back(*pid);
-    return pid;
+    if (own_.empty()) others_ = has_children() ? children_of_this_process() : std::vector<pid_t>();
+    auto child = ChildProcess::spawn(options);
+    if (child) own_.push_back(child->pid());
+    return child;
   }
   // One has ended: kills what nobody owns. True when there was something.
   bool sweep(pid_t ended) {
     std::lock_guard hold(mutex_);
     std::erase(own_, ended);
     bool found = false;
-    if (any_children()) {
+    if (has_children()) {
       std::vector<pid_t> keep = own_;
       keep.insert(keep.end(), others_.begin(), others_.end());
       for (pid_t child : children_of_this_process()) {
@@ -62,11 +60,7 @@ class Kept {
   }
 
  private:
-  Kept() { ::prctl(PR_SET_CHILD_SUBREAPER, 1); }
-  static bool any_children() {
-    siginfo_t info{};
-    return ::waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
-  }
+  Kept() { become_subreaper(); }
 
   std::mutex mutex_;
   std::vector<pid_t> own_, others_;
@@ -86,34 +80,25 @@ std::string path_of(const ProgramOptions& options) {
 }  // namespace
 
 struct ChildProgram::State {
-  pid_t pid = -1;
-  UniqueFd output, process;  // the second: readable when it has ended
-  UniqueFd output_writer;    // While it is open, the program's exit causes one wakeup instead of two.
+  ChildProcess child;
+  UniqueFd output;
+  UniqueFd output_writer;  // While it is open, the program's exit causes one wakeup instead of two.
   std::chrono::milliseconds grace;
-  std::optional<Clock::time_point> kill_at;
-  std::optional<int> own_status;   // the program's; others of its group may be ending yet
-  std::optional<int> wait_status;  // the same, when all is over
+  std::optional<Clock::time_point> kill_at = {};
+  bool has_exited = false;              // Other processes of its group may still be ending.
+  std::optional<int> wait_status = {};  // It is set when they have ended too.
   bool left_others = false;
 
-  void reap_program() {
-    int status = 0;
-    while (::waitpid(pid, &status, 0) < 0 && errno == EINTR) {
-    }
-    own_status = status;
-  }
-  void reap() {
-    if (!own_status) reap_program();
-    left_others = Kept::all().sweep(pid);
-    wait_status = own_status;
+  void finish() {
+    left_others = Kept::all().sweep(child.pid());
+    wait_status = child.poll();
   }
   // A shell may be gone before the program that it ran has saved its work.
-  bool others_are_ending() {
+  bool others_are_ending() const {
     if (!kill_at || Clock::now() >= *kill_at) return false;
-    if (!own_status) reap_program();
-    process.reset();
-    while (::waitpid(-pid, nullptr, WNOHANG) > 0) {
+    while (::waitpid(-child.pid(), nullptr, WNOHANG) > 0) {
     }
-    return ::kill(-pid, 0) == 0;
+    return ::kill(-child.pid(), 0) == 0;
   }
   // False: nothing more will come.
   bool read(const OnOutput& on_output) {
@@ -126,7 +111,7 @@ struct ChildProgram::State {
   }
 };
 
-ChildProgram::ChildProgram(const ProgramOptions& options) : state_(std::make_unique<State>()) {
+ChildProgram::ChildProgram(const ProgramOptions& options) {
   if (options.command.empty())
     throw_failure(Error(ErrorKind::invalid_argument, "ProgramOptions::command is empty"));
   SpawnOptions spawn;
@@ -135,25 +120,20 @@ ChildProgram::ChildProgram(const ProgramOptions& options) : state_(std::make_uni
   spawn.environment = overlay_environment(options.environment, {});
   spawn.directory = options.folder;
   spawn.death_signal = options.ends_with_thread ? SIGKILL : 0;
-  int ends[2];
-  if (::pipe2(ends, O_CLOEXEC) != 0) throw_failure(system_error(errno, "cannot create a pipe"));
-  state_->output = UniqueFd(ends[0]);
-  UniqueFd out(ends[1]);
-  ::fcntl(ends[0], F_SETFL, O_NONBLOCK);
+  Pipe pipe = checked(open_pipe());
+  ::fcntl(pipe.reader.get(), F_SETFL, O_NONBLOCK);
   UniqueFd nothing(::open("/dev/null", O_RDONLY | O_CLOEXEC));
-  spawn.fds = {{nothing.get(), 0}, {out.get(), 1}, {out.get(), 2}};
-  state_->grace = options.grace;
-  auto pid = Kept::all().start(spawn);
-  if (!pid) throw_failure(pid.error());
-  state_->pid = *pid;
-  state_->process = UniqueFd(static_cast<int>(::syscall(SYS_pidfd_open, *pid, 0)));
-  if (state_->process) state_->output_writer = std::move(out);
+  spawn.fds = {{nothing.get(), 0}, {pipe.writer.get(), 1}, {pipe.writer.get(), 2}};
+  state_ = std::make_unique<State>(
+      State{checked(Kept::all().start(spawn)), std::move(pipe.reader), {}, options.grace});
+  if (state_->child.exit_descriptor() >= 0) state_->output_writer = std::move(pipe.writer);
 }
 
 ChildProgram::~ChildProgram() {
   if (state_->wait_status) return;
-  ::kill(-state_->pid, SIGKILL);
-  state_->reap();
+  state_->child.signal(SIGKILL);
+  state_->child.wait_for(ChildProcess::kKillTimeout);
+  state_->finish();
 }
 
 bool ChildProgram::runs(std::chrono::milliseconds limit, const OnOutput& on_output) {
@@ -161,25 +141,23 @@ bool ChildProgram::runs(std::chrono::milliseconds limit, const OnOutput& on_outp
   if (state.wait_status) return false;
   if (state.kill_at) {
     auto left = std::chrono::ceil<std::chrono::milliseconds>(*state.kill_at - Clock::now());
-    if (left.count() <= 0) ::kill(-state.pid, SIGKILL);
+    if (left.count() <= 0) state.child.signal(SIGKILL);
     limit = std::min(limit, std::max(left, std::chrono::milliseconds(1)));
   }
   // Without a pidfd (a kernel that refuses them) its end is looked for now and then.
-  if (!state.process) limit = std::min(limit, std::chrono::milliseconds(20));
-  pollfd waits[2] = {{state.output.get(), POLLIN, 0}, {state.process.get(), POLLIN, 0}};
+  int exit = state.has_exited ? -1 : state.child.exit_descriptor();
+  if (exit < 0) limit = std::min(limit, std::chrono::milliseconds(20));
+  pollfd waits[2] = {{state.output.get(), POLLIN, 0}, {exit, POLLIN, 0}};
   int ready = ::poll(waits, 2, static_cast<int>(limit.count()));
   if (ready < 0) return true;
   if (waits[0].revents != 0 && !state.read(on_output) && errno != EAGAIN) {
     // It has closed its output, and may go on.
     state.output.reset();
   }
-  if (state.process && waits[1].revents == 0) return true;
-  siginfo_t info{};
-  bool has_ended = state.own_status ||
-                   (::waitid(P_PID, static_cast<id_t>(state.pid), &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
-                    info.si_pid == state.pid);
-  if (!has_ended || state.others_are_ending()) return true;
-  state.reap();
+  if (exit >= 0 && waits[1].revents == 0) return true;
+  state.has_exited = state.child.poll().has_value();
+  if (!state.has_exited || state.others_are_ending()) return true;
+  state.finish();
   while (state.output && state.read(on_output)) {
   }
   return false;
@@ -189,17 +167,16 @@ void ChildProgram::end() { end(state_->grace); }
 
 void ChildProgram::end(std::chrono::milliseconds grace) {
   if (state_->wait_status || state_->kill_at) return;
-  ::kill(-state_->pid, grace.count() > 0 ? SIGTERM : SIGKILL);
-  ::kill(-state_->pid, SIGCONT);
+  state_->child.signal(grace.count() > 0 ? SIGTERM : SIGKILL);
+  state_->child.signal(SIGCONT);
   state_->kill_at = Clock::now() + grace;
 }
 
-int ChildProgram::pid() const { return state_->pid; }
-std::uint64_t ChildProgram::memory() const { return state_->own_status ? 0 : private_memory(state_->pid); }
-int ChildProgram::status() const {
-  int status = state_->wait_status.value_or(0);
-  return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+int ChildProgram::pid() const { return state_->child.pid(); }
+std::uint64_t ChildProgram::memory() const {
+  return state_->has_exited ? 0 : private_memory(state_->child.pid());
 }
+int ChildProgram::status() const { return shell_status(state_->wait_status.value_or(0)); }
 std::string ChildProgram::ending() const {
   return state_->wait_status ? describe_exit(*state_->wait_status) : "is still running";
 }

@@ -8,8 +8,8 @@
 #include <cstring>
 
 #include "actors/api/answered.h"
+#include "actors/api/internal/reservation.h"
 #include "actors/api/workers/lending.h"
-#include "actors/api/reservation.h"
 #include "core/auth/random.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/objects/object_client.h"

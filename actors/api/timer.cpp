@@ -8,8 +8,8 @@
 #include <optional>
 #include <utility>
 
-#include "actors/api/alarm.h"
-#include "actors/api/built_in.h"
+#include "actors/api/internal/alarm.h"
+#include "actors/api/internal/built_in.h"
 #include "core/base/clock.h"
 #include "core/base/log.h"
 #include "runtime/call/actor_cell.h"

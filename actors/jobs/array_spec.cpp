@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <charconv>
 
-namespace troupe::tools {
+namespace troupe::jobs {
 namespace {
 
 constexpr std::size_t kMaxArraySize = 50'000;
@@ -57,4 +57,4 @@ Result<ArraySpec> parse_array_spec(std::string_view input) {
   return array;
 }
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

@@ -7,7 +7,7 @@
 
 #include "core/base/error.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 
 struct ArraySpec {
   std::vector<std::uint32_t> indexes;  // In ascending order, and never empty.
@@ -17,4 +17,4 @@ struct ArraySpec {
 // Accepts Slurm's syntax, such as "0-99%8", "1,3,5" or "0-10:2". The error does not name the option.
 Result<ArraySpec> parse_array_spec(std::string_view input);
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

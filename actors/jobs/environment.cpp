@@ -5,14 +5,14 @@
 
 #include <cstdlib>
 #include <map>
-#include <sstream>
 #include <string_view>
 
 #include "core/auth/claim.h"
 #include "core/config/find_cluster.h"
+#include "core/text/strings.h"
 #include "runtime/supervisor/submitter.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 namespace {
 
 using Variables = std::map<std::string, std::string>;
@@ -47,8 +47,7 @@ std::string current_user() {
 void inherit_environment(JobSpec& spec, const std::vector<std::string>& overrides) {
   Variables variables;
   for (char** entry = environ; *entry != nullptr; ++entry) set_variable(variables, *entry);
-  std::istringstream set_by_node(variables["TROUPE_JOB_VARIABLES"]);
-  for (std::string name; std::getline(set_by_node, name, ',');) variables.erase(name);
+  for (const std::string& name : text::split(variables["TROUPE_JOB_VARIABLES"], ',')) variables.erase(name);
   for (const char* name : kNotInherited) variables.erase(name);
   variables.erase(node_tasks::kScriptVariable);
   set_variable(variables, node_tasks::process_settings_entry());
@@ -60,4 +59,4 @@ void inherit_environment(JobSpec& spec, const std::vector<std::string>& override
   for (const auto& [name, value] : variables) spec.environment.emplace_back(name).append("=").append(value);
 }
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

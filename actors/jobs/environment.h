@@ -8,7 +8,7 @@
 
 #include "actors/jobs/records.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 
 // Returns the user of the token. For the cluster token, it returns $TROUPE_USER, or else NAME@HOST.
 std::string current_user();
@@ -17,4 +17,4 @@ std::string current_user();
 // describe this process or the job that it runs in. The NAME=VALUE entries of `overrides` apply in order.
 void inherit_environment(JobSpec& spec, const std::vector<std::string>& overrides);
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

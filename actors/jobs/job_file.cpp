@@ -7,16 +7,13 @@
 #include <cstdint>
 #include <filesystem>
 
-#include "actors/support/settings/section.h"
-#include "tools/troupe/command.h"
 #include "actors/jobs/array_spec.h"
 #include "actors/jobs/queries.h"
 #include "actors/jobs/script.h"
 #include "actors/jobs/slurm_hints.h"
-#include "tools/config/queue_file.h"
-#include "troupe/errors.h"
+#include "actors/support/settings/section.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 namespace {
 
 namespace fs = std::filesystem;
@@ -65,28 +62,16 @@ double read_amount(const Section& all, const char* key, double otherwise) {
   return amount;
 }
 
-// Accepts a single value or a list of values.
-std::vector<std::string> read_values(const Section& all, const char* key) {
-  const YamlNode& node = all.node(key);
-  if (node.kind == YamlNode::Kind::scalar) return {node.text};
-  if (node.kind == YamlNode::Kind::map)
-    all.fail(fmt::format("{} must be a value or a list, got a mapping", key), node);
-  std::vector<std::string> values;
-  values.reserve(node.items.size());
-  for (const YamlNode& item : node.items) values.push_back(item.text);
-  return values;
-}
-
 std::string read_array(const Section& all) {
   if (!all.has("array")) return "";
-  std::string indexes = fmt::to_string(fmt::join(read_values(all, "array"), ","));
+  std::string indexes = fmt::to_string(fmt::join(all.texts("array"), ","));
   if (auto parsed = parse_array_spec(indexes); !parsed)
     all.fail("array: " + parsed.error().message, all.node("array"));
   return indexes;
 }
 
 std::vector<std::string> read_dependencies(const Section& all) {
-  std::vector<std::string> jobs = read_values(all, "after");
+  std::vector<std::string> jobs = all.texts("after");
   for (const std::string& job : jobs)
     if (!try_parse_job_name(job))
       all.fail(fmt::format("after: expected a job number, got \"{}\"", job), all.node("after"));
@@ -102,20 +87,20 @@ std::vector<std::string> read_custom_resources(const Section& all) {
   return out;
 }
 
-void read_durations(const Section& all, JobPlan& plan) {
+void read_durations(const Section& all, JobRequest& request) {
   using std::chrono::milliseconds;
   if (const char* key = all.key("estimate", "time"); all.has(key))
-    plan.estimate = milliseconds(read_time_limit(all, key));
+    request.estimate = milliseconds(all.time_limit_ms(key));
   if (all.has("time") && !all.has("time_limit"))
     fmt::print(stderr,
                "note: {}: time is an estimate and does not stop the job; to set a limit, use time_limit or "
                "--time-limit\n",
                all.file());
   if (all.has("topology_wait"))
-    plan.topology_wait = milliseconds(std::llround(all.seconds("topology_wait") * 1000));
-  if (all.has("time_limit")) plan.time_limit = milliseconds(read_time_limit(all, "time_limit"));
+    request.topology_wait = milliseconds(std::llround(all.seconds("topology_wait") * 1000));
+  if (all.has("time_limit")) request.time_limit = milliseconds(all.time_limit_ms("time_limit"));
   if (const char* key = all.key("grace_period", "notice"); all.has(key))
-    plan.grace_period = milliseconds(std::llround(all.seconds(key) * 1000));
+    request.grace_period = milliseconds(std::llround(all.seconds(key) * 1000));
 }
 
 void check_job_keys(const Section& all) {
@@ -133,41 +118,41 @@ void check_job_keys(const Section& all) {
              {"folder", "ship", "time", "notice"});
 }
 
-JobPlan read_plan(const Section& all, const fs::path& path) {
+JobRequest read_request(const Section& all, const fs::path& path) {
   check_job_keys(all);
-  JobPlan plan;
-  plan.command = read_command(all);
+  JobRequest request;
+  request.command = read_command(all);
   std::string workdir = all.text(all.key("workdir", "folder"), ".");
-  plan.workdir = (fs::absolute(path).parent_path() / workdir).lexically_normal().string();
-  plan.uploads = all.truth(all.key("upload_workdir", "ship"), false);
-  plan.environment = read_environment(all);
-  plan.name = all.text("name", path.stem().string());
-  plan.cpus = read_amount(all, "cpus", plan.cpus);
-  plan.gpus = read_amount(all, "gpus", plan.gpus);
-  plan.memory = all.bytes("memory");
-  if (memory_lacks_unit(plan.memory))
-    all.fail(describe_missing_unit("memory", plan.memory), all.node("memory"));
-  plan.resources = read_custom_resources(all);
-  plan.nodes = static_cast<std::uint32_t>(all.integer("nodes", plan.nodes, 1, UINT32_MAX));
-  if (all.has("launch")) plan.launch = all.choice("launch", {"node", "gpu"});
-  plan.node = all.text("node");
-  plan.labels = read_labels(all);
-  plan.required_topology = all.text("require_topology");
-  if (all.all().find("require_topology") != nullptr && plan.required_topology.empty())
+  request.workdir = (fs::absolute(path).parent_path() / workdir).lexically_normal().string();
+  request.uploads = all.truth(all.key("upload_workdir", "ship"), false);
+  request.environment = read_environment(all);
+  request.name = all.text("name", path.stem().string());
+  request.cpus = read_amount(all, "cpus", request.cpus);
+  request.gpus = read_amount(all, "gpus", request.gpus);
+  request.memory = all.bytes("memory");
+  if (memory_lacks_unit(request.memory))
+    all.fail(describe_missing_unit("memory", request.memory), all.node("memory"));
+  request.resources = read_custom_resources(all);
+  request.nodes = static_cast<std::uint32_t>(all.integer("nodes", request.nodes, 1, UINT32_MAX));
+  if (all.has("launch")) request.launch = all.choice("launch", {"node", "gpu"});
+  request.node = all.text("node");
+  request.labels = all.labels();
+  request.required_topology = all.text("require_topology");
+  if (all.all().find("require_topology") != nullptr && request.required_topology.empty())
     all.fail("require_topology must be a level, such as rack, got an empty value",
              all.node("require_topology"));
-  plan.preferred_topology = all.text("prefer_topology");
-  plan.retries = static_cast<std::uint32_t>(all.integer("retries", plan.retries, 0, UINT32_MAX));
-  plan.queue = all.text("queue");
-  plan.priority = static_cast<std::int32_t>(all.integer("priority", 0, INT32_MIN, INT32_MAX));
-  plan.preemptible = all.truth("preemptible", false);
-  read_durations(all, plan);
-  plan.output = all.text("output");
-  plan.error = all.text("error");
-  plan.array = read_array(all);
-  plan.after = read_dependencies(all);
-  plan.hold = all.truth("hold", false);
-  return plan;
+  request.preferred_topology = all.text("prefer_topology");
+  request.retries = static_cast<std::uint32_t>(all.integer("retries", request.retries, 0, UINT32_MAX));
+  request.queue = all.text("queue");
+  request.priority = static_cast<std::int32_t>(all.integer("priority", 0, INT32_MIN, INT32_MAX));
+  request.preemptible = all.truth("preemptible", false);
+  read_durations(all, request);
+  request.output = all.text("output");
+  request.error = all.text("error");
+  request.array = read_array(all);
+  request.after = read_dependencies(all);
+  request.hold = all.truth("hold", false);
+  return request;
 }
 
 }  // namespace
@@ -177,15 +162,11 @@ bool is_job_file(const std::string& path) {
   return end == ".yaml" || end == ".yml";
 }
 
-JobPlan read_job_keys(const Section& keys, const std::string& path) { return read_plan(keys, path); }
+JobRequest read_job_keys(const Section& keys, const std::string& path) { return read_request(keys, path); }
 
-JobPlan read_job_file(const std::string& path) {
-  try {
-    YamlNode tree = settings::parse_yaml(read_text(path), path);
-    return read_plan(Section(tree, path, "the file"), path);
-  } catch (const Failure& failure) {
-    throw Failed(failure.error());
-  }
+JobRequest read_job_file(const std::string& path) {
+  YamlNode tree = settings::read_yaml_file(path);
+  return read_request(Section(tree, path, "the file"), path);
 }
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

@@ -6,19 +6,19 @@
 //   name: train                             # The default is the file's name.
 //   cpus: 2                                 # The other keys are also named after options.
 //
-// Thread: main. It prints warnings. Errors: Failed, with the file and the line.
+// Thread: any. It prints warnings. Errors: NotFound, and InvalidArgument with the file and the line.
 #pragma once
 
 #include <string>
 
-#include "actors/support/settings/section.h"
 #include "actors/jobs/request.h"
+#include "actors/support/settings/section.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 
 bool is_job_file(const std::string& path);  // It checks only the name.
-JobPlan read_job_file(const std::string& path);
+JobRequest read_job_file(const std::string& path);
 // Reads the keys of a job from a mapping in the file `path`. Throws InvalidArgument.
-JobPlan read_job_keys(const settings::Section& keys, const std::string& path);
+JobRequest read_job_keys(const settings::Section& keys, const std::string& path);
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

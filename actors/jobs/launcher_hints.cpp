@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <sstream>
 
-namespace troupe::tools {
+namespace troupe::jobs {
 
-std::string launcher_warning(std::string_view text, const JobPlan& plan) {
+std::string launcher_warning(std::string_view text, const JobRequest& request) {
   std::string code = " ";
   std::istringstream lines{std::string(text)};
   for (std::string line; std::getline(lines, line);) {
@@ -19,10 +19,11 @@ std::string launcher_warning(std::string_view text, const JobPlan& plan) {
   bool uses_torchrun =
       has(" torchrun ") || has(" torch.distributed.run ") || has(" torch.distributed.launch ");
   bool uses_accelerate = has(" accelerate launch ") || has(" accelerate-launch ");
-  if (plan.launch == "gpu" && (plan.nodes > 1 || plan.gpus >= 2) && (uses_torchrun || uses_accelerate))
+  if (request.launch == "gpu" && (request.nodes > 1 || request.gpus >= 2) &&
+      (uses_torchrun || uses_accelerate))
     return "warning: --launch gpu starts the launcher once per GPU, and each copy trains separately; run the "
            "script with python3, or use --launch node\n";
-  if (plan.launch != "node" || plan.nodes == 1) return "";
+  if (request.launch != "node" || request.nodes == 1) return "";
   if (uses_accelerate && !has("machine_rank") && !has("machine-rank"))
     return "warning: `accelerate launch` does not read the node's rank from the environment, so each node "
            "trains separately; use `torchrun` instead, and without GPUs add --env ACCELERATE_USE_CPU=true\n";
@@ -32,4 +33,4 @@ std::string launcher_warning(std::string_view text, const JobPlan& plan) {
   return "";
 }
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

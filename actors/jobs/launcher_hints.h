@@ -6,10 +6,10 @@
 
 #include "actors/jobs/request.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 
 // `text` is the job's command line and the contents of its shell script. Returns a warning with a newline, or
 // an empty string.
-std::string launcher_warning(std::string_view text, const JobPlan& plan);
+std::string launcher_warning(std::string_view text, const JobRequest& request);
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

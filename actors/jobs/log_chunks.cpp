@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <deque>
 
-namespace troupe::tools {
+namespace troupe::jobs {
 namespace {
 
 // Returns the positions of the last `count` lines from the chunk up to `size`, or of all if there are fewer.
@@ -72,4 +72,4 @@ std::uint64_t find_log_start(HeadClient& client, const TaskName& task, LogBudget
   return start;
 }
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

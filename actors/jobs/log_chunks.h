@@ -7,7 +7,7 @@
 
 #include "actors/jobs/queries.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 
 struct TaskName {
   std::uint64_t job = 0;
@@ -42,4 +42,4 @@ struct LogBudget {
 // budget.
 std::uint64_t find_log_start(HeadClient& client, const TaskName& task, LogBudget& budget);
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "tools/troupe/cli/table.h"
+#include "core/text/strings.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 namespace {
 
 // A longer line is passed on in parts, between which the lines of other nodes can appear.
@@ -52,19 +52,22 @@ std::vector<std::uint32_t> JobLogReader::ranks_of(const JobAttempt& attempt) con
 }
 
 void JobLogReader::check_selection(const BatchJob& job) const {
-  std::uint32_t tasks = job.spec->launch == wire::JobLaunch::ONCE ? 1 : job.spec->nodes;
+  std::uint32_t tasks = job.spec->launch == JobLaunch::once ? 1 : job.spec->nodes;
   if (selection_.rank && *selection_.rank >= tasks)
-    throw Failed(fmt::format("--rank: expected a node rank from 0 to {} for job {}, got {}", tasks - 1,
-                             job.id, *selection_.rank));
+    throw_failure(ErrorKind::invalid_argument,
+                  fmt::format("--rank: expected a node rank from 0 to {} for job {}, got {}", tasks - 1,
+                              job.id, *selection_.rank));
   bool may_start = selection_.follows && !job.has_finished();
   if (selection_.attempt && *selection_.attempt > job.starts && !may_start)
-    throw Failed(fmt::format("--attempt: job {} has had {}, got {}", job.id,
-                             count_of(job.starts, "attempt", "attempts"), *selection_.attempt));
+    throw_failure(ErrorKind::invalid_argument,
+                  fmt::format("--attempt: job {} has had {}, got {}", job.id,
+                              text::count_of(job.starts, "attempt", "attempts"), *selection_.attempt));
 }
 
 void JobLogReader::check_deadline(std::uint64_t job) const {
   if (selection_.deadline && std::chrono::steady_clock::now() > *selection_.deadline)
-    throw Failed(fmt::format("timed out while reading the log of job {0}; run `troupe job logs {0}`", job));
+    throw_failure(ErrorKind::deadline_exceeded,
+                  fmt::format("timed out while reading the log of job {0}; run `troupe job logs {0}`", job));
 }
 
 void JobLogReader::find_starts(HeadClient& client, const BatchJob& job) {
@@ -86,14 +89,14 @@ void JobLogReader::find_starts(HeadClient& client, const BatchJob& job) {
 
 bool JobLogReader::read_attempt(HeadClient& client, const BatchJob& job, const JobAttempt& attempt,
                                 bool nodes_may_return) {
-  bool has_ended = attempt.ended_ms != 0 || attempt.number < job.history.back().number || job.has_finished();
-  bool was_lost = attempt.cause == wire::AttemptCause::NODE_LOST;
+  bool has_ended = attempt.ended != 0 || attempt.number < job.history.back().number || job.has_finished();
+  bool was_lost = attempt.cause == AttemptCause::node_lost;
   std::vector<std::uint32_t> ranks = ranks_of(attempt);
   bool is_complete = has_ended;
   for (std::uint32_t rank : ranks) {
     check_deadline(job.id);
     Source source{.task = {job.id, attempt.number, rank},
-                  .node = rank < attempt.nodes.size() ? one_line(attempt.nodes[rank]) : "(unknown)",
+                  .node = rank < attempt.nodes.size() ? text::one_line(attempt.nodes[rank]) : "(unknown)",
                   .has_peers = ranks.size() > 1,
                   .has_ended = has_ended,
                   .has_exited = has_ended && attempt.status >= 0,
@@ -101,9 +104,9 @@ bool JobLogReader::read_attempt(HeadClient& client, const BatchJob& job, const J
     is_complete &= read_task(client, source);
   }
   if (is_complete && was_lost)
-    sink_.note(fmt::format("attempt {} of job {} lost {}, so the end of its output may be missing",
-                           attempt.number, job.id,
-                           attempt.failed_node.empty() ? "a node" : "node " + one_line(attempt.failed_node)));
+    sink_.note(fmt::format(
+        "attempt {} of job {} lost {}, so the end of its output may be missing", attempt.number, job.id,
+        attempt.failed_node.empty() ? "a node" : "node " + text::one_line(attempt.failed_node)));
   return is_complete;
 }
 
@@ -179,7 +182,7 @@ void JobLogReader::skip_to(const Source& source, Cursor& cursor, std::uint64_t p
   flush(source, cursor);
   sink_.note(fmt::format(
       "the output of job {1} (attempt {2}) is missing {0} here, because node {3} {4}",
-      count_of(position - cursor.position, "byte", "bytes"), source.task.job, source.task.attempt,
+      text::count_of(position - cursor.position, "byte", "bytes"), source.task.job, source.task.attempt,
       source.node,
       is_from_head ? "is unavailable or has deleted the log, and the head keeps only its end"
                    : "keeps only the beginning and the end of a long log; --output FILE keeps everything"));
@@ -187,4 +190,4 @@ void JobLogReader::skip_to(const Source& source, Cursor& cursor, std::uint64_t p
   cursor.position = position;
 }
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

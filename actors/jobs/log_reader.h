@@ -1,7 +1,7 @@
 // Reads the output of a batch job, attempt by attempt, and reports every part that is missing or left out.
 //
-// Owner: the command or request. Thread: the client's. Errors: HeadFailed, after which read() can be repeated
-// without duplicating output, and Failed for an attempt or rank that does not exist, or after the deadline.
+// Thread: the client's. Errors: HeadFailed, after which read() can be repeated
+// without duplicating output, and Failure for an attempt or rank that does not exist, or after the deadline.
 #pragma once
 
 #include <array>
@@ -10,8 +10,9 @@
 #include <map>
 
 #include "actors/jobs/log_chunks.h"
+#include "actors/jobs/session.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 
 struct LogSelection {
   // These two limit the existing output of each node. They do not limit what follows.
@@ -25,8 +26,10 @@ struct LogSelection {
   std::optional<std::chrono::steady_clock::time_point> deadline;  // It is checked before each node is read.
 };
 
+using WriteOutput = std::function<void(bool is_error, std::string_view bytes)>;
+
 struct LogSink {
-  std::function<void(bool is_error, std::string_view bytes)> write;
+  WriteOutput write;
   std::function<void(const std::string& line)> header;
   std::function<void(const std::string& sentence)> note;
   std::string hint;  // It says how to get the output that the selection leaves out.
@@ -84,4 +87,16 @@ class JobLogReader {
   std::array<std::optional<Key>, 2> open_lines_;  // The task whose last line in each stream is unterminated.
 };
 
-}  // namespace troupe::tools
+struct StreamedLog {
+  BatchJob job;  // As it was before the last read.
+  std::uint64_t missing_bytes = 0;
+};
+
+// These two print headers and notes to standard error.
+StreamedLog stream_job_log(JobSession& session, std::uint64_t id, const LogSelection& selection,
+                           const WriteOutput& write);
+// Passes on the output as if the job ran in this process, and returns the finished job. A gap in the output
+// must not look like success, so it then throws Unavailable.
+BatchJob relay_job_log(JobSession& session, std::uint64_t id, const WriteOutput& write);
+
+}  // namespace troupe::jobs

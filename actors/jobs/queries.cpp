@@ -10,7 +10,7 @@
 
 #include "actors/jobs/environment.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 namespace {
 
 // These keep a response below the size limit of a message, even if the commands are long.
@@ -19,7 +19,8 @@ constexpr std::uint32_t kDetailedJobsPerPage = 200;
 
 void write_filter(wire::JobFilter::Builder to, const JobFilter& from) {
   to.setIds(kj::arrayPtr(from.ids.data(), from.ids.size()));
-  to.setStates(kj::arrayPtr(from.states.data(), from.states.size()));
+  auto states = to.initStates(from.states.size());
+  for (unsigned i = 0; i < states.size(); ++i) states.set(i, static_cast<wire::BatchState>(from.states[i]));
   to.setUser(from.user);
   to.setQueue(from.queue);
   to.setName(from.name);
@@ -55,7 +56,7 @@ std::vector<JobName> parse_job_names(const std::vector<std::string>& words, cons
   for (const std::string& word : words) {
     std::optional<JobName> name = try_parse_job_name(word);
     if (!name)
-      throw UsageError(
+      throw InvalidOption(
           fmt::format("{}: expected a job number from `troupe job list`, got \"{}\"", field, word));
     names.push_back(*name);
   }
@@ -75,13 +76,15 @@ JobIds resolve_jobs(HeadClient& client, const std::vector<JobName>& names) {
     if (is_new) {
       for (const BatchJob& job : list_batch_jobs(client, {.ids = {name.id}})) {
         if (job.id == name.id)
-          throw Failed(fmt::format("job {0}_{1} not found: job {0} is not an array", name.id, *name.index));
+          throw_failure(ErrorKind::not_found,
+                        fmt::format("job {0}_{1} not found: job {0} is not an array", name.id, *name.index));
         array->second[job.array_index] = job.id;
       }
     }
     auto found = array->second.find(*name.index);
     if (found == array->second.end())
-      throw Failed(fmt::format("job {0}_{1} not found; see `troupe job list {0}`", name.id, *name.index));
+      throw_failure(ErrorKind::not_found,
+                    fmt::format("job {0}_{1} not found; see `troupe job list {0}`", name.id, *name.index));
     ids.push_back(found->second);
   }
   return ids;
@@ -122,7 +125,8 @@ JobPage list_job_page(HeadClient& client, const JobFilter& filter, const JobRang
   for (auto job : jobs) {
     auto spec = specs.find(job.getSubmission());
     if (spec == specs.end())
-      throw Failed(fmt::format("the head returned job {} without its submission", job.getJob()));
+      throw_failure(ErrorKind::internal,
+                    fmt::format("the head returned job {} without its submission", job.getJob()));
     page.jobs.push_back(read_batch_job(job, spec->second));
   }
   return page;
@@ -141,10 +145,12 @@ std::vector<BatchJob> list_batch_jobs(HeadClient& client, const JobFilter& filte
 
 BatchJob get_batch_job(HeadClient& client, std::uint64_t id) {
   JobPage page = list_job_page(client, {.ids = {id}}, {.details = true});
-  if (page.jobs.empty()) throw Failed(fmt::format("job {} not found; see `troupe job list`", id));
+  if (page.jobs.empty())
+    throw_failure(ErrorKind::not_found, fmt::format("job {} not found; see `troupe job list`", id));
   if (page.jobs.front().id != id)
-    throw Failed(fmt::format("job {0} is an array; name one of its jobs, such as {0}_{1}", id,
-                             page.jobs.front().array_index));
+    throw_failure(ErrorKind::invalid_argument,
+                  fmt::format("job {0} is an array; name one of its jobs, such as {0}_{1}", id,
+                              page.jobs.front().array_index));
   return std::move(page.jobs.front());
 }
 
@@ -152,13 +158,13 @@ std::size_t count_jobs(HeadClient& client, const JobFilter& filter) {
   try {
     return list_job_page(client, filter, {}).total;
   } catch (const HeadFailed& failure) {
-    if (failure.kind != ErrorKind::mismatch && failure.kind != ErrorKind::not_found) throw;
+    if (failure.kind() != ErrorKind::mismatch && failure.kind() != ErrorKind::not_found) throw;
     return 0;
   }
 }
 
 std::size_t count_waiting_jobs(HeadClient& client) {
-  return count_jobs(client, {.states = {JobState::WAITING}});
+  return count_jobs(client, {.states = {JobState::waiting}});
 }
 
 bool is_batch_job(HeadClient& client, std::uint64_t id) { return count_jobs(client, {.ids = {id}}) > 0; }
@@ -186,4 +192,4 @@ JobIds release_jobs(HeadClient& client, const JobFilter& filter) {
   return change_jobs(client, request, filter);
 }
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

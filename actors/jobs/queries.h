@@ -1,16 +1,17 @@
 // Calls to the head that find and change batch jobs.
 //
-// Thread: the client's. Errors: HeadFailed, Failed for a job that does not exist, and UsageError for an
-// invalid name.
+// Thread: the client's. Errors: HeadFailed, NotFound for a job that does not exist, and InvalidOption for
+// an invalid name.
 #pragma once
 
 #include <chrono>
 #include <optional>
 
-#include "tools/troupe/client/head_client.h"
+#include "actors/jobs/errors.h"
 #include "actors/jobs/records.h"
+#include "core/config/head_client.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 
 // A job must match every field that is not empty.
 struct JobFilter {
@@ -73,7 +74,7 @@ std::vector<BatchJob> list_batch_jobs(HeadClient& client, const JobFilter& filte
 // Returns the job with all its attempts. Fails if the ID is that of an array.
 BatchJob get_batch_job(HeadClient& client, std::uint64_t id);
 
-// Throws Failed if the job requires a topology level, and the head is too old to honor that.
+// Throws HeadFailed if the job requires a topology level, and the head is too old to honor that.
 void check_head_supports(HeadClient& client, const JobSpec& spec);
 
 // For these three, the head of an older release has no batch jobs.
@@ -89,4 +90,4 @@ JobIds stop_jobs(HeadClient& client, const JobFilter& filter);
 JobIds hold_jobs(HeadClient& client, const JobFilter& filter);
 JobIds release_jobs(HeadClient& client, const JobFilter& filter);
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

@@ -7,15 +7,16 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "core/base/labels.h"
-#include "tools/troupe/command.h"
 #include "actors/jobs/environment.h"
 #include "actors/jobs/slurm_hints.h"
+#include "core/base/labels.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 namespace {
 
 constexpr double kMinMemory = 1 << 20;
+// The job's actors can request its labels too, so a bundle reserves plenty of each.
+constexpr std::int64_t kLabelAmount = 10'000;
 
 // No message contains a value, because it may be a secret.
 std::vector<std::string> explicit_variables(const std::vector<std::string>& entries) {
@@ -23,7 +24,7 @@ std::vector<std::string> explicit_variables(const std::vector<std::string>& entr
   bool sets_gpus = false;
   for (const std::string& entry : entries) {
     std::string name = entry.substr(0, entry.find('='));
-    if (name.empty()) throw UsageError("--env: expected NAME=VALUE or NAME, got an empty name");
+    if (name.empty()) throw InvalidOption("--env: expected NAME=VALUE or NAME, got an empty name");
     sets_gpus |= name == "CUDA_VISIBLE_DEVICES";
     if (name != entry) {
       out.push_back(entry);
@@ -31,7 +32,7 @@ std::vector<std::string> explicit_variables(const std::vector<std::string>& entr
     }
     const char* value = std::getenv(name.c_str());
     if (value == nullptr)
-      throw UsageError(
+      throw InvalidOption(
           fmt::format("--env: expected NAME=VALUE or the name of a variable that is set, got \"{}\"", name));
     out.push_back(name + "=" + value);
   }
@@ -43,10 +44,6 @@ std::vector<std::string> explicit_variables(const std::vector<std::string>& entr
   return out;
 }
 
-void reserve_amount(JobSpec& spec, const std::string& name, double amount) {
-  if (auto done = spec.resources.set(name, amount); !done) throw Failed(done.error());
-}
-
 void reserve_custom(JobSpec& spec, const std::string& entry) {
   std::size_t equals = entry.find('=');
   const char* end = entry.data() + entry.size();
@@ -54,28 +51,30 @@ void reserve_custom(JobSpec& spec, const std::string& entry) {
   bool is_valid = equals != 0 && equals != std::string::npos &&
                   std::from_chars(entry.data() + equals + 1, end, amount).ptr == end && amount >= 0;
   if (!is_valid)
-    throw UsageError(fmt::format(
+    throw InvalidOption(fmt::format(
         "--resource: expected NAME=AMOUNT with an amount >= 0, such as tpu=2, got \"{}\"", entry));
   std::string name = entry.substr(0, equals);
   if (name == "cpu" || name == "gpu" || name == "memory")
-    throw UsageError(fmt::format(
+    throw InvalidOption(fmt::format(
         "--resource: expected a custom resource, got \"{}\"; use --cpus, --gpus or --memory", entry));
-  reserve_amount(spec, name, amount);
+  checked(spec.resources.set(name, amount));
 }
 
-void reserve_all(JobSpec& spec, const JobPlan& plan) {
-  reserve_amount(spec, "cpu", plan.cpus);
-  reserve_amount(spec, "gpu", plan.gpus);
-  reserve_amount(spec, "memory", plan.memory);
-  for (const std::string& entry : plan.resources) reserve_custom(spec, entry);
-  for (const std::string& label : plan.labels) {
-    if (std::string fault = fault_of_label(label); !fault.empty()) throw UsageError("--label: " + fault);
+void reserve_all(JobSpec& spec, const JobRequest& request) {
+  checked(spec.resources.set("cpu", request.cpus));
+  checked(spec.resources.set("gpu", request.gpus));
+  if (memory_lacks_unit(request.memory))
+    throw InvalidOption(describe_missing_unit("--memory", request.memory));
+  checked(spec.resources.set("memory", request.memory));
+  for (const std::string& entry : request.resources) reserve_custom(spec, entry);
+  for (const std::string& label : request.labels) {
+    if (std::string fault = fault_of_label(label); !fault.empty()) throw InvalidOption("--label: " + fault);
     require_label(spec, label);
   }
-  if (plan.node.empty()) return;
-  if (plan.nodes > 1)
-    throw UsageError(fmt::format("--nodes must be 1 when --node is set, got {}", plan.nodes));
-  require_label(spec, name_label(plan.node));
+  if (request.node.empty()) return;
+  if (request.nodes > 1)
+    throw InvalidOption(fmt::format("--nodes must be 1 when --node is set, got {}", request.nodes));
+  require_label(spec, name_label(request.node));
 }
 
 // Expands %x and %u, and leaves the other patterns to the node.
@@ -91,7 +90,7 @@ std::string output_pattern(const char* option, const std::string& path, const Jo
     std::size_t start = at;
     std::size_t length = output_pattern_length(std::string_view(path).substr(start));
     if (length == 0)
-      throw UsageError(fmt::format(
+      throw InvalidOption(fmt::format(
           "{}: expected only the patterns %j, %A, %a, %n, %N, %x, %u and %%, got \"{}\"", option, path));
     at += length - 1;
     char letter = path[at];
@@ -105,17 +104,21 @@ std::string output_pattern(const char* option, const std::string& path, const Jo
     }
   }
   if (is_array && !differs_by_job)
-    throw UsageError(
+    throw InvalidOption(
         fmt::format("{}: the file name of an array must contain %j or %a, got \"{}\"", option, path));
   return (std::filesystem::path(escape_percent(spec.workdir)) / pattern).string();
 }
 
-wire::JobLaunch launch_mode(const std::string& name) {
-  if (name.empty()) return wire::JobLaunch::ONCE;
-  return name == "gpu" ? wire::JobLaunch::GPU : wire::JobLaunch::NODE;
+JobLaunch launch_mode(const std::string& name) {
+  if (name.empty()) return JobLaunch::once;
+  return name == "gpu" ? JobLaunch::gpu : JobLaunch::node;
 }
 
 }  // namespace
+
+void require_label(JobSpec& spec, const std::string& label) {
+  spec.resources.set_units(label, kLabelAmount * Resources::kOne);
+}
 
 std::string escape_percent(const std::string& text) {
   std::string escaped;
@@ -123,28 +126,30 @@ std::string escape_percent(const std::string& text) {
   return escaped;
 }
 
-JobSpec make_job_spec(const JobPlan& plan) {
+JobSpec make_job_spec(const JobRequest& request) {
   namespace fs = std::filesystem;
-  JobSpec spec{.name = plan.name,
-               .command = plan.command,
-               .workdir = fs::absolute(plan.workdir.empty() ? "." : plan.workdir).lexically_normal().string(),
-               .nodes = plan.nodes,
-               .launch = launch_mode(plan.launch),
-               .queue = plan.queue,
-               .priority = plan.priority,
-               .retries = plan.retries,
-               .preemptible = plan.preemptible};
-  spec.topology = {plan.required_topology, plan.preferred_topology,
-                   plan.topology_wait ? plan.topology_wait->count() : 0};
-  if (plan.estimate) spec.estimate_ms = plan.estimate->count();
-  if (plan.time_limit) spec.time_limit_ms = plan.time_limit->count();
-  if (plan.grace_period) spec.grace_ms = plan.grace_period->count();
-  inherit_environment(spec, explicit_variables(plan.environment));
-  reserve_all(spec, plan);
-  spec.output = output_pattern("--output", plan.output, spec, !plan.array.empty());
-  spec.error = output_pattern("--error", plan.error, spec, !plan.array.empty());
-  if (std::error_code ignored; plan.uploads && !fs::is_directory(spec.workdir, ignored))
-    throw Failed(fmt::format("cannot upload the working directory {}: no such directory", spec.workdir));
+  JobSpec spec{
+      .name = request.name,
+      .command = request.command,
+      .workdir = fs::absolute(request.workdir.empty() ? "." : request.workdir).lexically_normal().string(),
+      .nodes = request.nodes,
+      .launch = launch_mode(request.launch),
+      .queue = request.queue,
+      .priority = request.priority,
+      .retries = request.retries,
+      .preemptible = request.preemptible};
+  spec.topology = {request.required_topology, request.preferred_topology,
+                   request.topology_wait ? request.topology_wait->count() : 0};
+  if (request.estimate) spec.estimate = request.estimate->count();
+  if (request.time_limit) spec.time_limit = request.time_limit->count();
+  if (request.grace_period) spec.grace = request.grace_period->count();
+  inherit_environment(spec, explicit_variables(request.environment));
+  reserve_all(spec, request);
+  spec.output = output_pattern("--output", request.output, spec, !request.array.empty());
+  spec.error = output_pattern("--error", request.error, spec, !request.array.empty());
+  if (std::error_code ignored; request.uploads && !fs::is_directory(spec.workdir, ignored))
+    throw_failure(ErrorKind::not_found,
+                  fmt::format("cannot upload the working directory {}: no such directory", spec.workdir));
   return spec;
 }
 
@@ -155,4 +160,4 @@ std::string describe_missing_unit(const char* field, double bytes) {
                      field, bytes);
 }
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

@@ -5,31 +5,27 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 #include <optional>
 #include <sstream>
 #include <string_view>
 
-#include "core/os/process.h"
-#include "tools/troupe/command.h"
+#include "actors/jobs/errors.h"
 #include "actors/jobs/slurm_hints.h"
+#include "core/os/files.h"
+#include "core/os/process.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 namespace {
 
-constexpr std::streamsize kScriptBytesToRead = 65'536;
+constexpr std::size_t kScriptBytesToRead = 65'536;
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
 // Returns the beginning of a regular file, which has NUL bytes if the file is binary.
 std::optional<std::string> read_beginning(const std::filesystem::path& path) {
   std::error_code ignored;
   if (!std::filesystem::is_regular_file(path, ignored)) return std::nullopt;
-  std::ifstream file(path, std::ios::binary);
-  if (!file) return std::nullopt;
-  std::string bytes(kScriptBytesToRead, '\0');
-  file.read(bytes.data(), kScriptBytesToRead);
-  bytes.resize(static_cast<std::size_t>(file.gcount()));
-  return bytes;
+  auto bytes = read_file_part(path, 0, kScriptBytesToRead);
+  return bytes ? std::optional(std::move(*bytes)) : std::nullopt;
 }
 
 bool is_shell(const std::string& program) {
@@ -76,8 +72,8 @@ std::vector<std::string> shell_command(const std::string& script) {
   return {"sh", "-c", script};
 }
 
-ResolvedCommand resolve_script(const JobPlan& plan, const std::string& workdir) {
-  std::vector<std::string> command = plan.command;
+ResolvedCommand resolve_script(const JobRequest& request, const std::string& workdir) {
+  std::vector<std::string> command = request.command;
   const std::filesystem::path directory(workdir);
   const std::string program = command.front();
   if (command.size() > 1 && is_shell(program)) {
@@ -103,11 +99,12 @@ ResolvedCommand resolve_script(const JobPlan& plan, const std::string& workdir) 
   if (std::error_code ignored; !script && std::filesystem::is_directory(directory, ignored)) {
     file = std::filesystem::absolute(program).lexically_normal();
     script = read_beginning(file);
-    if (script && plan.uploads)
-      throw Failed(fmt::format("{} is not in the working directory {}, so it would not be uploaded", program,
-                               workdir));
+    if (script && request.uploads)
+      throw_failure(ErrorKind::invalid_argument,
+                    fmt::format("{} is not in the working directory {}, so it would not be uploaded", program,
+                                workdir));
     if (script) command.front() = file;
-    bool sets_path = std::ranges::any_of(plan.environment,
+    bool sets_path = std::ranges::any_of(request.environment,
                                          [](const std::string& entry) { return entry.starts_with("PATH="); });
     if (!script && (has_directory || !sets_path) && !std::filesystem::exists(directory / program, ignored))
       fmt::print(stderr, "warning: {} was not found on this machine; the job fails unless its node has it\n",
@@ -120,9 +117,10 @@ ResolvedCommand resolve_script(const JobPlan& plan, const std::string& workdir) 
     return {command, file, *script};
   if (script->starts_with(kByteOrderMark)) script->erase(0, kByteOrderMark.size());
   std::vector<std::string> interpreter = interpreter_of(*script, program);
-  if (!problem.empty() && std::ranges::any_of(interpreter, is_shell)) throw Failed(problem);
+  if (!problem.empty() && std::ranges::any_of(interpreter, is_shell))
+    throw_failure(ErrorKind::invalid_argument, problem);
   command.insert(command.begin(), interpreter.begin(), interpreter.end());
   return {command, file, *script};
 }
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

@@ -1,6 +1,6 @@
 // Lets `troupe job submit` run scripts as sbatch does.
 //
-// Thread: main. The functions read this machine's files and print notes. They leave a command unchanged if
+// Thread: any. The functions read this machine's files and print notes. They leave a command unchanged if
 // its file cannot be read, because it may exist only on the node.
 #pragma once
 
@@ -9,7 +9,7 @@
 
 #include "actors/jobs/request.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 
 // Returns a command that runs the text with bash, or with sh if this machine has no bash.
 std::vector<std::string> shell_command(const std::string& script);
@@ -22,8 +22,8 @@ struct ResolvedCommand {
 
 // If the program is not in PATH but is a file in `workdir`, or else in the current directory, the result runs
 // that file, with an interpreter if it needs one. Prints a note if the script has #SBATCH lines, and a
-// warning if the program is not found. Throws Failed for a shell script with CRLF line endings or a byte
-// order mark, and for a script that an upload would leave out.
-ResolvedCommand resolve_script(const JobPlan& plan, const std::string& workdir);
+// warning if the program is not found. Throws InvalidArgument for a shell script with CRLF line endings or a
+// byte order mark, and for a script that an upload would leave out.
+ResolvedCommand resolve_script(const JobRequest& request, const std::string& workdir);
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

@@ -1,10 +1,11 @@
 #include "actors/jobs/session.h"
 
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <thread>
 
-namespace troupe::tools {
+namespace troupe::jobs {
 namespace {
 
 constexpr std::chrono::minutes kMaxOutage{10};
@@ -24,20 +25,41 @@ JobSession::Clock::time_point JobSession::begin_outage() {
 }
 
 void JobSession::reconnect(Clock::time_point deadline, std::string reason) {
-  client_.reset();  // A thread can have only one event loop.
   while (Clock::now() < deadline) {
     std::this_thread::sleep_for(kReconnectInterval);
     try {
-      client_ = std::make_unique<HeadClient>(head_);
+      client_ = cluster_ ? std::make_unique<HeadClient>(*cluster_) : std::make_unique<HeadClient>(head_);
       reconnected_at_ = Clock::now();
       return;
     } catch (const HeadFailed& failure) {
       // While no head runs, the cluster file may be missing.
-      if (!failure.is_unreachable() && failure.kind != ErrorKind::not_found) throw;
+      if (!failure.is_unreachable() && failure.kind() != ErrorKind::not_found) throw;
       reason = failure.what();
     }
   }
-  throw Failed(fmt::format("the head has been unreachable for {} minutes: {}", kMaxOutage.count(), reason));
+  throw_failure(ErrorKind::unavailable,
+                fmt::format("the head has been unreachable for {} minutes: {}", kMaxOutage.count(), reason));
 }
 
-}  // namespace troupe::tools
+bool wait_until_finished(JobSession& session, const JobIds& ids,
+                         std::optional<std::chrono::milliseconds> timeout) {
+  using std::chrono::milliseconds;
+  constexpr milliseconds kMaxCallTime{10'000};
+  const auto start = std::chrono::steady_clock::now();
+  for (;;) {
+    auto elapsed = std::chrono::duration_cast<milliseconds>(std::chrono::steady_clock::now() - start);
+    milliseconds time =
+        timeout ? std::min(std::max(*timeout, elapsed) - elapsed, kMaxCallTime) : kMaxCallTime;
+    if (session.retry([&](HeadClient& client) { return await_jobs(client, ids, time); })) return true;
+    if (time < kMaxCallTime) return false;
+  }
+}
+
+void stop_and_wait(JobSession& session, const JobIds& ids) {
+  if (ids.empty()) return;
+  session.retry([&](HeadClient& client) { return stop_jobs(client, {.ids = ids}); });
+  while (!wait_until_finished(session, ids, std::chrono::seconds(15)))
+    fmt::print(stderr, "waiting for job {} to stop\n", fmt::join(ids, ", "));
+}
+
+}  // namespace troupe::jobs

@@ -1,28 +1,32 @@
-// A connection to the head for commands that outlast a restart of the head.
+// A connection to the head that outlasts a restart of the head, and the waits that need one.
 //
-// Owner: the command. Thread: main, which can have no other HeadClient. Errors: HeadFailed and Failed.
+// Only the thread that created a session may use it. Errors: HeadFailed and Failure.
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 
-#include "tools/troupe/client/head_client.h"
+#include "actors/jobs/queries.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 
 class JobSession {
  public:
-  // Fails at once if the head is unreachable.
+  // Both fail at once if the head is unreachable. The first one looks for the head again after an outage.
   explicit JobSession(const std::optional<std::string>& head)
       : head_(head), client_(std::make_unique<HeadClient>(head)) {}
+  explicit JobSession(const ClusterLocation& cluster)
+      : head_(cluster.text()), cluster_(cluster), client_(std::make_unique<HeadClient>(cluster)) {}
 
+  const std::optional<std::string>& head() const { return head_; }
   // The reference is valid until the next call of retry().
   HeadClient& client() { return *client_; }
 
   // Calls work(client) again after each loss of the connection, for up to 10 minutes. The work must be safe
-  // to repeat, and its result must not refer to the connection. After a timeout, the session cannot be used.
+  // to repeat, and its result must not refer to the connection.
   template <class Work>
   auto retry(const Work& work) {
     for (std::optional<Clock::time_point> deadline;;) {
@@ -45,8 +49,15 @@ class JobSession {
   void reconnect(Clock::time_point deadline, std::string reason);
 
   std::optional<std::string> head_;
+  std::optional<ClusterLocation> cluster_;
   std::unique_ptr<HeadClient> client_;
   std::optional<Clock::time_point> reconnected_at_;
 };
 
-}  // namespace troupe::tools
+// `ids` are jobs or arrays. Returns whether all have finished within the timeout.
+bool wait_until_finished(JobSession& session, const JobIds& ids,
+                         std::optional<std::chrono::milliseconds> timeout = {});
+// Prints a note now and then while the jobs use their grace period.
+void stop_and_wait(JobSession& session, const JobIds& ids);
+
+}  // namespace troupe::jobs

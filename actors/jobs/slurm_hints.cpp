@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "tools/troupe/cli/table.h"
+#include "core/text/strings.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 namespace {
 
 struct SlurmOption {
@@ -99,8 +99,8 @@ std::string describe_directive(const std::vector<std::string>& words) {
     }
     bool may_have_secrets = option == "--export" || option == "--wrap";
     std::string equivalent = slurm_equivalent(option, value);
-    out += one_line(fmt::format("  #SBATCH {}: {}", may_have_secrets ? option : written,
-                                equivalent.empty() ? "no equivalent" : "use " + equivalent)) +
+    out += text::one_line(fmt::format("  #SBATCH {}: {}", may_have_secrets ? option : written,
+                                      equivalent.empty() ? "no equivalent" : "use " + equivalent)) +
            "\n";
     if (may_have_secrets) break;
   }
@@ -151,4 +151,4 @@ std::string sbatch_note(const std::string& script, const std::string& file) {
   return note;
 }
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

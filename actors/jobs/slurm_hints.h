@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::tools {
+namespace troupe::jobs {
 
 // `text` starts with %. Returns the length of the file name pattern there, or 0 if Troupe does not support
 // it.
@@ -19,4 +19,4 @@ std::string slurm_equivalent(const std::string& option, const std::string& value
 // none.
 std::string sbatch_note(const std::string& script, const std::string& file);
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

@@ -1,77 +1,114 @@
 #include "actors/jobs/submission.h"
 
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <array>
-#include <cstdlib>
+#include <filesystem>
 
+#include "actors/jobs/array_spec.h"
+#include "actors/jobs/launcher_hints.h"
+#include "actors/jobs/script.h"
 #include "actors/support/folders/tree.h"
 #include "core/auth/random.h"
-#include "tools/troupe/cli/table.h"
-#include "troupe/errors.h"
+#include "core/blobs/cluster_blobs.h"
+#include "core/text/strings.h"
+#include "runtime/supervisor/submitter.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 namespace {
 
-std::string new_upload_name() {
-  std::array<std::uint8_t, 16> bytes{};
-  if (auto filled = random_bytes(bytes); !filled) throw Failed(filled.error());
-  std::string name = "jobs/";
-  for (std::uint8_t byte : bytes) name += fmt::format("{:02x}", byte);
-  return name;
+void prepare_command(const JobRequest& request, JobSpec& spec) {
+  ResolvedCommand command = resolve_script(request, spec.workdir);
+  spec.command = command.words;
+  std::string text = fmt::to_string(fmt::join(command.words, " ")) + "\n";
+  if (!command.script_path.ends_with(".py")) text += command.script;
+  std::fputs(launcher_warning(text, request).c_str(), stderr);
+  if (command.script_path.empty() || request.uploads) return;
+  if (auto entry = node_tasks::script_entry(command.script_path)) spec.environment.push_back(*entry);
 }
 
-void remove_upload(const std::string& name) {
-  if (name.empty()) return;
-  try {
-    Blobs().unshare(name);
-  } catch (const Failure& failure) {
-    fmt::print(stderr, "warning: cannot remove the upload {} from the head: {}\n", name,
-               failure.error().message);
-  }
+void remove_upload(const JobSpec& spec, const std::optional<std::string>& head) {
+  if (spec.upload_name.empty()) return;
+  BlobFolder local = checked(BlobFolder::open(checked(blobs_path())));
+  if (auto removed = ClusterBlobs(local, head).unshare(spec.upload_name); !removed)
+    fmt::print(stderr, "warning: cannot remove the upload {} from the head: {}\n", spec.upload_name,
+               removed.error().message);
 }
-
-}  // namespace
 
 void upload_workdir(JobSpec& spec, const std::optional<std::string>& head) {
-  if (head) ::setenv("TROUPE_HEAD", head->c_str(), 1);
   Blobs blobs;
   folders::Tree tree = folders::pack(blobs, spec.workdir);
   if (!tree.outside_links.empty())
     fmt::print(stderr,
                "warning: the upload has {} pointing outside the working directory, such as {}; their targets "
-               "are not "
-               "uploaded\n",
-               count_of(tree.outside_links.size(), "symbolic link", "symbolic links"),
-               one_line(tree.outside_links.front()));
+               "are not uploaded\n",
+               text::count_of(tree.outside_links.size(), "symbolic link", "symbolic links"),
+               text::one_line(tree.outside_links.front()));
+  std::array<std::uint8_t, 16> name{};
+  checked(random_bytes(name));
   spec.tree = tree.blob;
-  spec.upload_name = new_upload_name();
-  try {
-    blobs.share(spec.upload_name, tree.blobs);
-  } catch (const Failure&) {
-    remove_upload(spec.upload_name);
-    throw;
-  }
+  spec.upload_name = fmt::format("jobs/{:02x}", fmt::join(name, ""));
+  BlobFolder local = checked(BlobFolder::open(checked(blobs_path())));
+  Result<void> shared = ClusterBlobs(local, head).share(spec.upload_name, tree.blobs);
+  if (!shared) remove_upload(spec, head);
+  checked(std::move(shared));
 }
 
-Submitted submit_job(HeadClient& client, const JobSpec& spec, const SubmitMode& mode) {
-  check_head_supports(client, spec);
+Submitted send_job(HeadClient& client, const PreparedJob& job) {
+  check_head_supports(client, job.spec);
   auto request = jobs_admin(client).submitJobRequest();
-  write_job_spec(request.initSpec(), spec);
-  request.setArrayIndexes(kj::arrayPtr(mode.array_indexes.data(), mode.array_indexes.size()));
-  request.setHeld(mode.held);
+  write_job_spec(request.initSpec(), job.spec);
+  request.setArrayIndexes(kj::arrayPtr(job.array_indexes.data(), job.array_indexes.size()));
+  request.setHeld(job.held);
+  auto response = call_jobs_admin(client, request);
+  return {response.getId(), response.getReason().cStr()};
+}
+
+}  // namespace
+
+PreparedJob prepare_job(JobRequest request) {
+  if (request.command.empty()) throw InvalidOption("command: expected a program, got an empty list");
+  if (request.name.empty()) request.name = std::filesystem::path(request.command.front()).filename().string();
+  PreparedJob job{make_job_spec(request), request.uploads, request.hold,
+                  parse_job_names(request.after, "--after")};
+  prepare_command(request, job.spec);
+  if (!request.array.empty()) {
+    Result<ArraySpec> array = parse_array_spec(request.array);
+    if (!array) throw InvalidOption("--array: " + array.error().message);
+    job.array_indexes = array->indexes;
+    job.spec.array_limit = array->limit;
+  }
+  if (request.nodes > 1 && request.launch.empty())
+    fmt::print(stderr,
+               "note: the command runs once, in the first of {} bundles, which may share a node; to run it "
+               "on each node or GPU, add --launch node or --launch gpu\n",
+               request.nodes);
+  return job;
+}
+
+Submitted submit_job(JobSession& session, PreparedJob job) {
+  for (std::uint64_t id : resolve_jobs(session.client(), job.after)) job.spec.after.push_back({id});
+  if (job.uploads) upload_workdir(job.spec, session.head());
   try {
-    auto response = call_jobs_admin(client, request);
-    return {response.getId(), response.getReason().cStr()};
+    return send_job(session.client(), job);
   } catch (const HeadFailed& failure) {
     if (failure.is_unreachable())
-      throw Failed(
+      throw_failure(
+          ErrorKind::unavailable,
           fmt::format("the head did not confirm the submission ({}); the job may have been submitted, so "
                       "check `troupe job list` before you submit it again",
                       failure.what()));
-    remove_upload(spec.upload_name);
+    remove_upload(job.spec, session.head());
     throw;
   }
 }
 
-}  // namespace troupe::tools
+std::uint64_t submit_once(JobSession& session, const JobSpec& spec) {
+  return session.retry([&](HeadClient& client) {
+    std::vector<BatchJob> existing = list_batch_jobs(client, {.name = spec.name});
+    return existing.empty() ? send_job(client, {spec}).id : existing.front().id;
+  });
+}
+
+}  // namespace troupe::jobs

@@ -1,15 +1,19 @@
 // Sends a job, and optionally its working directory, to the head.
 //
-// Thread: main. Errors: Failed, and Failure if the directory cannot be packed or uploaded.
+// Thread: the session's. Errors: InvalidOption for an invalid request, and otherwise HeadFailed and Failure.
 #pragma once
 
-#include "actors/jobs/queries.h"
+#include "actors/jobs/request.h"
+#include "actors/jobs/session.h"
 
-namespace troupe::tools {
+namespace troupe::jobs {
 
-struct SubmitMode {
-  std::vector<std::uint32_t> array_indexes;  // It is empty for a single job.
+struct PreparedJob {
+  JobSpec spec;
+  bool uploads = false;
   bool held = false;
+  std::vector<JobName> after = {};
+  std::vector<std::uint32_t> array_indexes = {};  // It is empty for a single job.
 };
 
 struct Submitted {
@@ -17,11 +21,13 @@ struct Submitted {
   std::string reason;  // Why the first job has to wait, if it does.
 };
 
-// Stores the working directory on the head, and makes the spec refer to it. With `head`, this sets
-// TROUPE_HEAD.
-void upload_workdir(JobSpec& spec, const std::optional<std::string>& head);
+// Does everything that needs no head: it checks the request, resolves its script and prints notes.
+PreparedJob prepare_job(JobRequest request);
 
-// Removes the spec's upload if the head refuses the job.
-Submitted submit_job(HeadClient& client, const JobSpec& spec, const SubmitMode& mode = {});
+// This is not repeated after an outage, because the head may have accepted the job. If the head refuses the
+// job, its upload is removed.
+Submitted submit_job(JobSession& session, PreparedJob job);
+// Returns the job that has the spec's name, and submits it first if there is none. It outlasts an outage.
+std::uint64_t submit_once(JobSession& session, const JobSpec& spec);
 
-}  // namespace troupe::tools
+}  // namespace troupe::jobs

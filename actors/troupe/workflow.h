@@ -1,8 +1,9 @@
 // Defines and runs workflows, whose steps are jobs that depend on each other's files. Link troupe::workflow.
 // docs/guides/workflows.md describes each setting.
 //
-// A workflow is identified by its file, beside which its state is stored. The functions start the `troupe`
-// command, which must be beside the program or in PATH, and they need no Runtime.
+// A workflow is identified by its file, beside which its state is stored. The functions need no Runtime.
+// The controller of a workflow is a job that runs the `troupe` command, which must therefore be beside the
+// program or in PATH.
 //
 // Thread: any; the functions block. Errors: InvalidArgument for an invalid definition, NotFound for a missing
 // file or command, Failure for errors of the system, and otherwise WorkflowFailed.
@@ -74,8 +75,8 @@ struct StepReport {
   std::string log = {};                   // The path of the step's output, if it has started.
 };
 
-// A step has failed. If `steps` is empty, the workflow has not finished, or the `troupe` command has refused
-// the request, such as for an invalid job setting or an unreachable head.
+// A step has failed. If `steps` is empty, the workflow has not finished, or the request has
+// failed, such as for an invalid job setting or an unreachable head.
 struct WorkflowFailed : Failure {
   explicit WorkflowFailed(const Error& error, std::vector<StepReport> reports = {})
       : Failure(error), steps(std::move(reports)) {}

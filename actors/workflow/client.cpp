@@ -1,39 +1,43 @@
-// The functions of <troupe/workflow.h> that control a workflow. Its controller is part of the `troupe`
-// command.
+// The functions of <troupe/workflow.h> that control a workflow.
 #include <fmt/core.h>
 
-#include <fstream>
-#include <sstream>
-
-#include "actors/support/folders/temporary.h"
-#include "actors/workflow/definition.h"
-#include "actors/workflow/report.h"
-#include "troupe/detail/troupe_command.h"
+#include "actors/workflow/control.h"
+#include "runtime/process/own_cluster.h"
 
 namespace troupe::workflow {
 namespace {
 
-using detail::CommandResult;
-
-CommandResult invoke(std::vector<std::string> words, const std::string& file, const Options& options) {
-  // This gives the errors their types. A workflow can be stopped while its file is invalid.
-  std::string text = read_definition(file);
-  if (words.front() != "stop") parse_workflow(text, file);
-  bool captures_output = words.front() != "run";
-  words.insert(words.begin(), "workflow");
-  if (!options.head.empty()) words.push_back("--head=" + options.head);
-  words.push_back(file.starts_with('-') ? "./" + file : file);
-  return detail::run_troupe_command(words, captures_output);
+HeadAddress head_of(const Options& options) {
+  return options.head.empty() ? std::nullopt : HeadAddress(options.head);
 }
 
-void check_command(const CommandResult& result) {
-  if (!result.error.empty()) throw WorkflowFailed(Error(ErrorKind::actor_error, result.error));
+// Errors in the definition keep their types, and all later ones become WorkflowFailed.
+template <class Work>
+auto with_workflow_errors(const Work& work) {
+  try {
+    return work();
+  } catch (const Failure& failure) {
+    throw WorkflowFailed(failure.error());
+  } catch (const std::filesystem::filesystem_error& error) {
+    throw WorkflowFailed(system_error(error.code().value(), "cannot use " + error.path1().string()));
+  }
 }
 
-std::vector<StepReport> read_reports(std::istream&& lines) {
-  std::vector<StepReport> steps;
-  for (std::string line; std::getline(lines, line) && !lines.eof();) steps.push_back(parse_report(line));
-  return steps;
+WorkflowFile read_checked_file(const std::string& path) {
+  parse_workflow(read_definition(path), path);
+  return with_workflow_errors([&] { return read_workflow_file(path); });
+}
+
+// The controller is a job that runs the `troupe` command.
+std::string controller_program() {
+  if (std::optional<std::string> program = find_troupe_command()) return std::filesystem::absolute(*program);
+  throw_failure(ErrorKind::not_found,
+                "workflows require the `troupe` command, which is neither beside this program nor in PATH");
+}
+
+void print_progress(bool /*is_error*/, std::string_view bytes) {
+  std::fwrite(bytes.data(), 1, bytes.size(), stdout);
+  std::fflush(stdout);
 }
 
 void check_steps(const std::vector<StepReport>& steps) {
@@ -49,26 +53,38 @@ void check_steps(const std::vector<StepReport>& steps) {
 }  // namespace
 
 std::vector<StepReport> run(const std::string& file, const Options& options) {
-  folders::TemporaryFolder directory;
-  std::string report = directory.path() + "/report";
-  CommandResult result = invoke({"run", "--report=" + report}, file, options);
-  std::vector<StepReport> steps = read_reports(std::ifstream(report, std::ios::binary));
+  WorkflowFile definition = read_checked_file(file);
+  std::string program = controller_program();
+  std::vector<StepReport> steps = with_workflow_errors([&] {
+    std::unique_ptr<OwnCluster> cluster;
+    if (needs_temporary_cluster(definition, head_of(options), false)) cluster = checked(OwnCluster::launch());
+    jobs::JobSession session =
+        cluster ? jobs::JobSession(cluster->location()) : jobs::JobSession(head_of(options));
+    return follow_workflow(session, definition, start_workflow(session, definition, program, false),
+                           print_progress);
+  });
   check_steps(steps);
-  check_command(result);
-  if (steps.empty()) check_command({.error = "the troupe command has ended without the workflow's result"});
   return steps;
 }
 
 void submit(const std::string& file, const Options& options) {
-  check_command(invoke({"run", "--detach"}, file, options));
+  WorkflowFile definition = read_checked_file(file);
+  std::string program = controller_program();
+  with_workflow_errors([&] {
+    needs_temporary_cluster(definition, head_of(options), true);  // It throws instead of returning true.
+    jobs::JobSession session(head_of(options));
+    start_workflow(session, definition, program, true);
+  });
 }
 
 std::vector<StepReport> status(const std::string& file, const Options& options) {
-  CommandResult result = invoke({"status", "--json"}, file, options);
-  check_command(result);
-  return read_reports(std::istringstream(result.output));
+  WorkflowFile definition = read_checked_file(file);
+  return with_workflow_errors([&] { return inspect_workflow(definition, head_of(options)).steps; });
 }
 
-void stop(const std::string& file, const Options& options) { check_command(invoke({"stop"}, file, options)); }
+void stop(const std::string& file, const Options& options) {
+  read_definition(file);  // A missing file is NotFound.
+  with_workflow_errors([&] { stop_workflow(file, head_of(options)); });
+}
 
 }  // namespace troupe::workflow

@@ -1,16 +1,16 @@
 // The controller of a workflow is a job without resources, so that it outlives the command that submitted it.
 //
-// Thread: main. Errors: HeadFailed, Failed and Failure.
+// Thread: the session's. Errors: HeadFailed and Failure.
 #pragma once
 
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "actors/workflow/definition.h"
 #include "actors/jobs/session.h"
+#include "actors/workflow/definition.h"
 
-namespace troupe::tools {
+namespace troupe::workflow {
 
 inline constexpr std::string_view kControllerArgument = "--control-workflow";
 
@@ -21,14 +21,16 @@ struct Controller {
   bool awaits_retry = false;  // It has died, and the head delays its restart.
 };
 
+// Returns whether the cluster ends with the program that has started it.
+bool is_temporary_cluster(jobs::JobSession& session);
 // Returns the controllers of the workflow whose jobs have not finished.
-std::vector<Controller> find_controllers(JobSession& session, const workflow::Workflow& workflow);
-// The controller uses `text`, whatever happens to the file afterward.
-Controller submit_controller(JobSession& session, const workflow::Workflow& workflow,
-                             const std::string& text);
+std::vector<Controller> find_controllers(jobs::JobSession& session, const Workflow& workflow);
+// The controller uses `text`, whatever happens to the file afterward. `program` is the `troupe` command.
+Controller submit_controller(jobs::JobSession& session, const Workflow& workflow, const std::string& text,
+                             const std::string& program);
 // A controller hands over to another job before it reaches its queue's time limit. Returns 0 if it has not.
-std::uint64_t find_successor(JobSession& session, const Controller& controller);
+std::uint64_t find_successor(jobs::JobSession& session, const Controller& controller);
 // The main function of the job. It throws nothing.
 int control_workflow(const std::vector<std::string>& arguments);
 
-}  // namespace troupe::tools
+}  // namespace troupe::workflow

@@ -19,12 +19,9 @@ constexpr std::size_t kMaxSteps = 1000;
 constexpr std::size_t kMaxNameLength = 64;
 
 std::vector<YamlNode> items_of(const Section& section, const char* key) {
-  if (!section.has(key)) return {};
-  const YamlNode& node = section.node(key);
-  std::vector<YamlNode> items = node.kind == YamlNode::Kind::list ? node.items : std::vector{node};
+  std::vector<YamlNode> items = section.items(key);
   for (const YamlNode& item : items) {
-    if (item.kind != YamlNode::Kind::scalar || item.text.empty())
-      section.fail(fmt::format("{} must be a name or a list of names", key), item);
+    if (item.text.empty()) section.fail(fmt::format("{} must be a name or a list of names", key), item);
   }
   return items;
 }

@@ -1,11 +1,9 @@
 // Reads and writes the text of a workflow file.
 #include <fmt/core.h>
 
-#include <fstream>
-#include <random>
-
+#include "actors/support/checked.h"
 #include "actors/workflow/definition.h"
-#include "troupe/errors.h"
+#include "core/os/files.h"
 
 namespace troupe::workflow {
 namespace {
@@ -27,9 +25,7 @@ std::string read_definition(const std::string& file) {
     throw_failure(Error(ErrorKind::not_found,
                         fmt::format("cannot read the workflow file \"{}\": {}", file, failure.message())));
   check_definition_size(file, size);
-  std::ifstream in(file, std::ios::binary);
-  if (!in) throw_failure(system_error(errno, "cannot read " + file));
-  return {std::istreambuf_iterator<char>(in), {}};
+  return checked(read_file(file));
 }
 
 void write_definition(const std::filesystem::path& file, const std::string& text) {
@@ -38,12 +34,7 @@ void write_definition(const std::filesystem::path& file, const std::string& text
   std::filesystem::create_directories(std::filesystem::absolute(file).parent_path(), failure);
   if (failure)
     throw_failure(system_error(failure.value(), "cannot create the directory of " + file.string()));
-  std::string partial = fmt::format("{}.{:08x}", file.string(), std::random_device()());
-  std::ofstream out(partial, std::ios::binary);
-  if (out << text << std::flush && std::rename(partial.c_str(), file.c_str()) == 0) return;
-  Error error = system_error(errno, "cannot write " + file.string());
-  std::filesystem::remove(partial, failure);
-  throw_failure(error);
+  checked(replace_file(file, text, {.mode = kSharedFileMode}));
 }
 
 }  // namespace troupe::workflow

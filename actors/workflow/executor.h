@@ -14,6 +14,7 @@ struct JobView {
   std::uint64_t id = 0;
   StepState state = StepState::running;  // Or succeeded or failed.
   std::string message = {};              // Why the job is waiting, or why it has failed.
+  bool is_infeasible = false;            // No node that the cluster has or can start would fit the job.
 };
 
 class Jobs {

@@ -7,6 +7,7 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "core/text/strings.h"
 #include "troupe/errors.h"
 #include "troupe/text.h"
 
@@ -14,11 +15,6 @@ namespace troupe::workflow {
 namespace {
 
 constexpr const char* kComparisonCharacters = "<>=!";
-
-std::string trimmed(const std::string& text) {
-  std::size_t begin = text.find_first_not_of(' ');
-  return begin == std::string::npos ? "" : text.substr(begin, text.find_last_not_of(' ') + 1 - begin);
-}
 
 std::optional<double> as_constant(const std::string& operand) {
   double value = 0;
@@ -48,8 +44,8 @@ std::optional<Gate> parse_gate(const std::string& file, const std::string& condi
   std::size_t begin = condition.find_first_of(kComparisonCharacters);
   if (begin == std::string::npos) return std::nullopt;
   std::size_t end = condition.find_last_of(kComparisonCharacters) + 1;
-  Gate gate{file, trimmed(condition.substr(0, begin)), condition.substr(begin, end - begin),
-            trimmed(condition.substr(end))};
+  Gate gate{file, std::string(text::trim(condition.substr(0, begin))), condition.substr(begin, end - begin),
+            std::string(text::trim(condition.substr(end)))};
   auto known = {"<", "<=", ">", ">=", "==", "!="};
   if (gate.left.empty() || gate.right.empty() || std::ranges::count(known, gate.comparison) == 0)
     return std::nullopt;

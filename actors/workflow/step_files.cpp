@@ -7,7 +7,9 @@
 #include <algorithm>
 #include <fstream>
 
+#include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
+#include "core/os/files.h"
 #include "troupe/errors.h"
 
 namespace troupe::workflow {
@@ -85,8 +87,7 @@ std::string read_gate_file(const Workflow& workflow, const Gate& gate) {
   fs::path path = workflow.path_of(gate.file);
   if (!fs::is_regular_file(path) || fs::file_size(path) > kMaxSize)
     throw_failure(Error(ErrorKind::invalid_argument, gate.file + " must be a file of at most 16MiB"));
-  std::ifstream in(path, std::ios::binary);
-  return {std::istreambuf_iterator<char>(in), {}};
+  return checked(read_file(path));
 }
 
 std::string find_missing_output(const Workflow& workflow, const std::vector<std::string>& outputs) {

@@ -115,8 +115,7 @@ Result<IoWait> Handshake::negotiate_tls() {
     tls_ = std::move(*session);
   }
   auto wait = tls_->handshake();
-  if (std::string problem = tls_->certificate_problem();
-      !wait && client_ && !problem.empty() && problem.find("expired") == std::string::npos)
+  if (!wait && client_ && !tls_->certificate_problem().empty() && !tls_->has_expired_certificate())
     wait.error().message += "; --tls-ca or TROUPE_TLS_CA must name the cluster's certificate authority";
   if (!wait || *wait != IoWait::none) return wait;
   auto binding = tls_->binding();

@@ -1,5 +1,6 @@
 #include "core/auth/pass.h"
 
+#include <fmt/format.h>
 #include <openssl/crypto.h>
 
 #include <array>
@@ -12,13 +13,7 @@ namespace troupe {
 namespace {
 
 std::string hex(const std::uint8_t* bytes, std::size_t size) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string out;
-  for (std::size_t i = 0; i < size; ++i) {
-    out += kDigits[bytes[i] >> 4];
-    out += kDigits[bytes[i] & 15];
-  }
-  return out;
+  return fmt::format("{:02x}", fmt::join(bytes, bytes + size, ""));
 }
 
 Result<std::string> mac(const Token& token, std::string_view purpose, std::string_view said) {

@@ -129,6 +129,10 @@ std::string TlsSession::certificate_problem() const {
   return is_trusted ? "" : ::X509_verify_cert_error_string(result);
 }
 
+bool TlsSession::has_expired_certificate() const {
+  return ::SSL_get_verify_result(ssl_) == X509_V_ERR_CERT_HAS_EXPIRED;
+}
+
 ssize_t TlsSession::receive(void* to, std::size_t size, int flags) {
   read_flags_ = flags;
   was_short_read_ = false;

@@ -36,6 +36,7 @@ class TlsSession {
   bool has_peer_certificate() const;
   // Returns why the peer's certificate is not trusted, or an empty string.
   std::string certificate_problem() const;
+  bool has_expired_certificate() const;
 
   // `flags` is 0 or MSG_DONTWAIT. A short result means that no more bytes are available. Decrypted bytes may
   // be buffered here, so wait for the socket only after a short result or EAGAIN.

@@ -1,12 +1,10 @@
 #include "core/auth/tls_settings.h"
 
-#include <fcntl.h>
 #include <fmt/core.h>
 #include <sys/stat.h>
 
 #include <atomic>
 #include <cerrno>
-#include <cstdio>
 #include <cstdlib>
 #include <ctime>
 #include <mutex>
@@ -14,6 +12,7 @@
 
 #include "core/base/log.h"
 #include "core/os/fd.h"
+#include "core/os/files.h"
 
 namespace troupe {
 namespace {
@@ -23,15 +22,6 @@ constexpr std::int64_t kRenewAfterSeconds = kCertificateLifetimeSeconds / 3;
 std::string environment_value(const char* name) {
   const char* value = std::getenv(name);
   return value != nullptr ? value : "";
-}
-
-Result<void> install_pem_file(const std::string& path, const std::string& text) {
-  std::string partial = path + ".new";
-  UniqueFd file(::open(partial.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  if (file && ::write(file.get(), text.data(), text.size()) == std::ssize(text) &&
-      std::rename(partial.c_str(), path.c_str()) == 0)
-    return {};
-  return system_error(errno, "cannot write " + path);
 }
 
 // Returns a value that changes when one of the files does.
@@ -68,8 +58,8 @@ struct TlsSettings {
     auto issued = issue_certificate(*cluster, hosts, now);
     if (!issued) return issued.error();
     CertificateFiles paths = files_in_use();
-    auto written = install_pem_file(paths.authority, issued->authority);
-    if (written) written = install_pem_file(paths.certificate, issued->certificate + issued->key);
+    auto written = replace_file(paths.authority, issued->authority);
+    if (written) written = replace_file(paths.certificate, issued->certificate + issued->key);
     if (written) issued_at = now;
     return written;
   }

@@ -110,7 +110,9 @@ Error system_error(int number, const std::string& what) {
     default:
       break;
   }
-  return Error(kind, what + ": " + std::strerror(number));
+  Error error(kind, what + ": " + std::strerror(number));
+  error.error_number = static_cast<std::int16_t>(number);
+  return error;
 }
 
 // Not in the header, where every program would compile them.

@@ -43,6 +43,9 @@ const char* to_string(ErrorKind kind);
 
 struct Error {
   ErrorKind kind = ErrorKind::internal;
+  std::int16_t error_number = 0;  // The errno of a failed system call, or 0.
+  // If the exit of a process is the cause, this is its status from waitpid(), and otherwise -1.
+  std::int32_t wait_status = -1;
   std::string message;
   std::string type;                    // C++ type name of a user's exception
   std::string exception;               // what it holds, if its type is one that travels; else empty

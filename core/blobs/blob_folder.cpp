@@ -18,6 +18,7 @@
 #include "core/blobs/names.h"
 #include "core/config/home.h"
 #include "core/os/fd.h"
+#include "core/os/files.h"
 
 namespace troupe {
 namespace {
@@ -28,32 +29,17 @@ constexpr const char* kFormat = "troupe blobs 1\n";
 
 bool is_absent(int error) { return error == ENOENT || error == ENOTDIR || error == ENAMETOOLONG; }
 
-// Returns fewer than `max_size` bytes only at the end of the file.
-Result<std::string> read_file(const std::string& path, std::uint64_t offset = 0,
-                              std::uint64_t max_size = UINT64_MAX) {
-  UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!file && !is_absent(errno)) return system_error(errno, "cannot read " + path);
-  struct stat status {};
-  if (!file || ::fstat(file.get(), &status) != 0 || S_ISDIR(status.st_mode))
-    return Error(ErrorKind::not_found, fmt::format("{} not found", path));
-  auto file_size = static_cast<std::uint64_t>(status.st_size);
-  std::string bytes(std::min(max_size, file_size - std::min(file_size, offset)), 0);
-  std::size_t size = 0;
-  while (size < bytes.size()) {
-    ssize_t more =
-        ::pread(file.get(), bytes.data() + size, bytes.size() - size, static_cast<off_t>(offset + size));
-    if (more < 0 && errno == EINTR) continue;
-    if (more < 0) return system_error(errno, "cannot read " + path);
-    if (more == 0) break;
-    size += static_cast<std::size_t>(more);
-  }
-  bytes.resize(size);
-  return bytes;
+// Fails with not_found unless the path is a file.
+Result<std::string> read_stored_file(const std::string& path, std::uint64_t offset = 0,
+                                     std::uint64_t max_size = UINT64_MAX) {
+  auto bytes = read_file_part(path, offset, max_size);
+  if (bytes || !(is_absent(bytes.error().error_number) || bytes.error().error_number == EISDIR)) return bytes;
+  return Error(ErrorKind::not_found, fmt::format("{} not found", path));
 }
 
 // Returns the blob that the file of a name refers to, or an empty string if there is no such name.
 Result<std::string> read_name(const std::string& path) {
-  auto text = read_file(path);
+  auto text = read_stored_file(path);
   if (!text && text.error().kind != ErrorKind::not_found) return text;
   std::string blob = text ? text->substr(0, text->find('\n')) : "";
   return is_hash(blob) ? blob : "";
@@ -85,7 +71,7 @@ Result<BlobFolder> BlobFolder::open(const std::string& path) {
   if (auto made = make_private_directory(path); !made) return made.error();
   for (const char* part : {"files", "names", "new"}) fs::create_directories(path + "/" + part, error);
   if (error) return system_error(error.value(), fmt::format("cannot create directories in {}", path));
-  auto format = read_file(path + "/format");
+  auto format = read_stored_file(path + "/format");
   if (!format && format.error().kind != ErrorKind::not_found) return format.error();
   if (!format) {
     if (auto written = replace_file(path + "/format", kFormat); !written) return written.error();
@@ -126,7 +112,7 @@ Result<std::string> BlobFolder::add_file(const std::string& path) const {
 Result<std::string> BlobFolder::read_range(const std::string& blob, std::uint64_t offset,
                                            std::uint64_t max_size) const {
   if (is_hash(blob)) {
-    auto bytes = read_file(path_of(blob), offset, max_size);
+    auto bytes = read_stored_file(path_of(blob), offset, max_size);
     if (bytes || bytes.error().kind != ErrorKind::not_found) return bytes;
   }
   return Error(ErrorKind::not_found, fmt::format("blob {} not found in {}", blob, path_));

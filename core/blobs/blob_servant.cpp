@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "core/blobs/blob_folder.h"
-#include "core/control/background.h"
+#include "core/blobs/blob_worker.h"
 #include "core/control/kj_error.h"
 
 namespace troupe {
@@ -35,40 +35,9 @@ void collect_now_and_then(const BlobFolder& folder, const std::string& user) {
 
 }  // namespace
 
-// The folder, and the thread that uses it.
-class BlobServant::Store {
- public:
-  explicit Store(std::string user) : user_(std::move(user)) {}
-  const std::string& user() const { return user_; }
-
-  // `work` gets the folder; its Error is the call's.
-  template <class R>
-  kj::Promise<R> run(std::function<Result<R>(BlobFolder&)> work) {
-    auto done = background_.run<Result<R>>([this, work = std::move(work)]() -> Result<R> {
-      if (!folder_) {
-        auto path = blobs_path_of(user_);
-        if (!path) return path.error();
-        auto opened = BlobFolder::open(*path);
-        if (!opened) return opened.error();
-        folder_ = std::move(*opened);
-      }
-      return work(*folder_);
-    });
-    return done.then([](Result<R> result) -> kj::Promise<R> {
-      if (!result) return kj_exception(result.error());
-      return std::move(*result);
-    });
-  }
-
- private:
-  std::string user_;
-  std::optional<BlobFolder> folder_;  // used by the thread alone
-  Background background_;
-};
-
 class BlobServant::UploadServant final : public wire::Upload::Server {
  public:
-  explicit UploadServant(std::shared_ptr<Store> store) : store_(std::move(store)) {}
+  explicit UploadServant(std::shared_ptr<BlobWorker> store) : store_(std::move(store)) {}
 
   kj::Promise<void> write(WriteContext context) override {
     auto bytes = context.getParams().getBytes();
@@ -95,11 +64,11 @@ class BlobServant::UploadServant final : public wire::Upload::Server {
   }
 
  private:
-  std::shared_ptr<Store> store_;
+  std::shared_ptr<BlobWorker> store_;
   std::shared_ptr<std::optional<BlobWriter>> writer_ = std::make_shared<std::optional<BlobWriter>>();
 };
 
-BlobServant::BlobServant(std::string user) : store_(std::make_shared<Store>(std::move(user))) {}
+BlobServant::BlobServant(std::string user) : store_(std::make_shared<BlobWorker>(std::move(user))) {}
 BlobServant::~BlobServant() noexcept(false) = default;
 
 kj::Promise<void> BlobServant::missing(MissingContext context) {

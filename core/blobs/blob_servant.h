@@ -10,6 +10,8 @@
 
 namespace troupe {
 
+class BlobWorker;
+
 class BlobServant : public wire::BlobStore::Server {
  public:
   explicit BlobServant(std::string user = "");  // As in blobs_path_of().
@@ -21,9 +23,8 @@ class BlobServant : public wire::BlobStore::Server {
   kj::Promise<void> drop(DropContext context) override;
 
  private:
-  class Store;
   class UploadServant;
-  std::shared_ptr<Store> store_;
+  std::shared_ptr<BlobWorker> store_;
 };
 
 }  // namespace troupe

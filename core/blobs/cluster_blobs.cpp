@@ -19,12 +19,12 @@ using Store = wire::BlobStore::Client;
 using Work = std::function<Result<void>(wire::Door::Client&, ControlLoop&)>;
 
 // On a thread of its own, since the caller's may have an event loop already.
-Result<void> with_head(const Work& work) {
+Result<void> with_head(const std::optional<std::string>& address, const Work& work) {
   Result<void> out;
   thread_without_signals([&] {
     try {
       ControlLoop loop;
-      auto head = find_head(loop, {}).wait(loop.scope());
+      auto head = find_head(loop, address).wait(loop.scope());
       auto door = head->bootstrap().castAs<wire::Door>();
       out = work(door, loop);
     } catch (const kj::Exception& failure) {
@@ -54,12 +54,13 @@ Result<void> send(const BlobFolder& from, const std::string& blob, Store& store,
 }  // namespace
 
 Result<void> ClusterBlobs::fetch(const std::string& blob) const {
-  return with_head(
-      [&](wire::Door::Client& head, ControlLoop& loop) { return fetch_blob(loop, head, blob, here_); });
+  return with_head(head_, [&](wire::Door::Client& head, ControlLoop& loop) {
+    return fetch_blob(loop, head, blob, here_);
+  });
 }
 
 Result<void> ClusterBlobs::share(const std::string& name, const std::vector<std::string>& blobs) const {
-  return with_head([&](wire::Door::Client& head, ControlLoop& loop) -> Result<void> {
+  return with_head(head_, [&](wire::Door::Client& head, ControlLoop& loop) -> Result<void> {
     Store store = head.blobsRequest().send().getStore();
     auto fill = [&](auto list) {
       for (unsigned i = 0; i < list.size(); ++i) list.set(i, blobs[i].c_str());
@@ -78,7 +79,7 @@ Result<void> ClusterBlobs::share(const std::string& name, const std::vector<std:
 }
 
 Result<void> ClusterBlobs::unshare(const std::string& name) const {
-  return with_head([&](wire::Door::Client& head, ControlLoop& loop) -> Result<void> {
+  return with_head(head_, [&](wire::Door::Client& head, ControlLoop& loop) -> Result<void> {
     Store store = head.blobsRequest().send().getStore();
     auto drop = store.dropRequest();
     drop.setName(name.c_str());

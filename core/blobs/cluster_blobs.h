@@ -13,7 +13,9 @@ namespace troupe {
 
 class ClusterBlobs {
  public:
-  explicit ClusterBlobs(const BlobFolder& here) : here_(here) {}
+  // `head` is as in find_cluster().
+  explicit ClusterBlobs(const BlobFolder& here, std::optional<std::string> head = {})
+      : here_(here), head_(std::move(head)) {}
 
   Result<void> fetch(const std::string& blob) const;
   // Sends those that the head lacks. They stay there as long as the name does.
@@ -22,6 +24,7 @@ class ClusterBlobs {
 
  private:
   const BlobFolder& here_;
+  std::optional<std::string> head_;
 };
 
 }  // namespace troupe

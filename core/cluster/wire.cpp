@@ -60,4 +60,10 @@ TopologyRequest read_topology(wire::TopologyRequest::Reader from) {
   return {from.getRequired().cStr(), from.getPreferred().cStr(), from.getWaitMs()};
 }
 
+Resources read_resources(capnp::List<wire::Amount>::Reader from) {
+  Resources out;
+  for (auto amount : from) out.set_units(amount.getName().cStr(), amount.getUnits());
+  return out;
+}
+
 }  // namespace troupe

@@ -1,6 +1,7 @@
 // The records of this folder as messages, and back. Any thread.
 #pragma once
 
+#include "core/base/resources.h"
 #include "core/cluster/durability.h"
 #include "core/cluster/records.h"
 #include "core/cluster/topology_request.h"
@@ -14,5 +15,17 @@ void write_durability(wire::Durability::Builder to, const Durability& from);
 Durability read_durability(wire::Durability::Reader from);
 void write_topology(wire::TopologyRequest::Builder to, const TopologyRequest& from);
 TopologyRequest read_topology(wire::TopologyRequest::Reader from);
+Resources read_resources(capnp::List<wire::Amount>::Reader from);
+
+// `init(size)` creates the list.
+template <class Init>
+void write_amounts(Init&& init, const Resources& from) {
+  auto list = init(static_cast<unsigned>(from.all().size()));
+  unsigned i = 0;
+  for (const auto& [name, units] : from.all()) {
+    list[i].setName(name.c_str());
+    list[i++].setUnits(units);
+  }
+}
 
 }  // namespace troupe

@@ -10,6 +10,7 @@
 
 #include "core/config/home.h"
 #include "core/config/host_id.h"
+#include "core/os/files.h"
 
 namespace troupe {
 namespace {

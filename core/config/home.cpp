@@ -67,16 +67,4 @@ Result<std::string> home() {
   return path;
 }
 
-Result<void> replace_file(const std::string& path, const std::string& content) {
-  std::string fresh = path + "." + std::to_string(::getpid());
-  UniqueFd fd(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  if (!fd) return system_error(errno, "cannot create " + fresh);
-  ssize_t n = ::write(fd.get(), content.data(), content.size());
-  int number = n < 0 ? errno : ENOSPC;
-  if (n == static_cast<ssize_t>(content.size()) && ::rename(fresh.c_str(), path.c_str()) == 0) return {};
-  if (n == static_cast<ssize_t>(content.size())) number = errno;
-  ::unlink(fresh.c_str());
-  return system_error(number, "cannot write " + path);
-}
-
 }  // namespace troupe

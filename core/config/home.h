@@ -15,7 +15,4 @@ Result<std::string> home();
 // Creates `path` and what lies above it; the last folder is private to the user.
 Result<void> make_private_directory(const std::string& path);
 
-// Writes a small file whole, mode 0600: readers see the old content or the new one.
-Result<void> replace_file(const std::string& path, const std::string& content);
-
 }  // namespace troupe

@@ -57,6 +57,8 @@ void write_failure(wire::Failure::Builder to, const Error& error) {
   const Error* from = &error;
   for (int depth = 0;; ++depth) {
     at.setKind(static_cast<std::uint16_t>(from->kind));
+    at.setErrorNumber(from->error_number);
+    at.setWaitStatus(from->wait_status);
     at.setType(from->type.c_str());
     at.setMessage(shortened_message(from->message).c_str());
     // One that holds more arrives as an ActorError.
@@ -79,6 +81,8 @@ Error read_failure(wire::Failure::Reader from) {
     Error error;
     error.kind =
         static_cast<ErrorKind>(std::min<unsigned>(at.getKind(), static_cast<unsigned>(kLastErrorKind)));
+    error.error_number = at.getErrorNumber();
+    error.wait_status = at.getWaitStatus();
     error.type = at.getType().cStr();
     error.message = at.getMessage().cStr();
     auto exception = at.getException();

@@ -1,17 +1,14 @@
 #include "core/os/capture.h"
 
-#include <fcntl.h>
 #include <fmt/core.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 
 #include <cerrno>
-#include <thread>
 
-#include "core/os/fd.h"
-#include "core/os/process.h"
+#include "core/os/child_process.h"
+#include "core/os/files.h"
 
 namespace troupe {
 namespace {
@@ -23,12 +20,7 @@ constexpr std::size_t kMostOutput = std::size_t{256} << 20;
 // Returns an anonymous file, which unlike a pipe never blocks the writer.
 UniqueFd file_of(const std::string& text) {
   UniqueFd file(::memfd_create("input", MFD_CLOEXEC));
-  std::size_t done = 0;
-  while (file && done < text.size()) {
-    ssize_t n = ::pwrite(file.get(), text.data() + done, text.size() - done, static_cast<off_t>(done));
-    if (n <= 0) return {};
-    done += static_cast<std::size_t>(n);
-  }
+  if (!file || !write_fully(file.get(), text) || ::lseek(file.get(), 0, SEEK_SET) != 0) return {};
   return file;
 }
 
@@ -53,15 +45,6 @@ bool read_both(int out, int err, std::string& output, std::string& errors, Clock
   return true;
 }
 
-// A command can close its output and keep running. Returns false if it is still running at `end`.
-bool reap_before(pid_t pid, int& status, Clock::time_point end) {
-  while (::waitpid(pid, &status, WNOHANG) == 0) {
-    if (Clock::now() >= end) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
-  }
-  return true;
-}
-
 }  // namespace
 
 Result<CapturedOutput> capture_command(const std::vector<std::string>& command, const CaptureOptions& how) {
@@ -69,27 +52,28 @@ Result<CapturedOutput> capture_command(const std::vector<std::string>& command, 
   auto program = find_program(name);
   if (!program) return program.error();
   UniqueFd in = file_of(how.input);
-  int out[2], err[2];
-  if (!in || ::pipe2(out, O_CLOEXEC) != 0) return system_error(errno, "cannot start " + name);
-  UniqueFd out_read(out[0]), out_write(out[1]);
-  if (::pipe2(err, O_CLOEXEC) != 0) return system_error(errno, "cannot start " + name);
-  UniqueFd err_read(err[0]), err_write(err[1]);
-  SpawnOptions options;
-  options.executable = *program;
-  options.arguments = command;
-  options.environment = how.environment;
-  options.fds = {{in.get(), 0}, {out_write.get(), 1}, {err_write.get(), 2}};
-  auto pid = spawn_process(options);
-  if (!pid) return pid.error();
-  out_write.reset();
-  err_write.reset();
+  if (!in) return system_error(errno, "cannot start " + name);
+  auto out = open_pipe();
+  auto err = open_pipe();
+  if (!out || !err) return out ? err.error() : out.error();
+  auto child = ChildProcess::spawn({.executable = *program,
+                                    .arguments = command,
+                                    .environment = how.environment,
+                                    .directory = how.directory,
+                                    .fds = {{in.get(), 0}, {out->writer.get(), 1}, {err->writer.get(), 2}}});
+  if (!child) return child.error();
+  out->writer.reset();
+  err->writer.reset();
   CapturedOutput result;
   auto end = Clock::now() + how.limit;
-  if (read_both(out_read.get(), err_read.get(), result.output, result.errors, end) &&
-      reap_before(*pid, result.wait_status, end))
-    return result;
-  ::kill(-*pid, SIGKILL);
-  ::waitpid(*pid, nullptr, 0);
+  // A command can close its output and keep running.
+  if (read_both(out->reader.get(), err->reader.get(), result.output, result.errors, end)) {
+    if (std::optional<int> status = child->wait_for(end - Clock::now())) {
+      result.wait_status = *status;
+      return result;
+    }
+  }
+  child->signal(SIGKILL);
   return Error(ErrorKind::unavailable,
                fmt::format("{} did not finish within {} s and was killed", name, how.limit.count()));
 }

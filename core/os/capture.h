@@ -14,6 +14,7 @@ struct CaptureOptions {
   std::string input;
   std::vector<std::string> environment;  // The complete environment, as NAME=value.
   std::chrono::seconds limit{30};
+  std::string directory = {};  // The default is the current directory.
 };
 
 struct CapturedOutput {

@@ -9,20 +9,13 @@
 #include <system_error>
 #include <thread>
 
+#include "core/os/memory_use.h"
+
 namespace troupe {
 namespace {
 
 constexpr int kPausePerMeasurement = 20;
 constexpr std::chrono::seconds kRetention(5);  // A group that is not asked for in this time has ended.
-
-std::uint64_t anonymous_bytes(pid_t process) {
-  std::uint64_t size = 0;
-  std::uint64_t resident = 0;
-  std::uint64_t shared = 0;
-  std::ifstream in(fmt::format("/proc/{}/statm", process));
-  if (!(in >> size >> resident >> shared) || resident < shared) return 0;
-  return (resident - shared) * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-}
 
 // The kernel divides each page among the processes that map it.
 std::uint64_t proportional_bytes(pid_t process) {

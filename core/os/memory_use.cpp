@@ -1,5 +1,6 @@
 #include "core/os/memory_use.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -9,27 +10,12 @@
 #include <vector>
 
 #include "core/os/control_group.h"
+#include "core/os/process_tree.h"
 
 namespace troupe {
 namespace {
 
 constexpr std::size_t kMostChildren = 256;
-
-std::uint64_t pages_of(const std::string& folder) {
-  std::uint64_t size = 0, resident = 0, shared = 0;
-  std::ifstream in(folder + "/statm");
-  in >> size >> resident >> shared;
-  return in && resident > shared ? resident - shared : 0;
-}
-
-void add_children(const std::string& folder, std::vector<pid_t>& to) {
-  std::error_code bad;
-  for (std::filesystem::directory_iterator at(folder + "/task", bad), end; !bad && at != end;
-       at.increment(bad)) {
-    std::ifstream in(at->path().string() + "/children");
-    for (pid_t child = 0; to.size() < kMostChildren && in >> child;) to.push_back(child);
-  }
-}
 
 // The kernel formats the whole file for each reader, so both numbers are taken in one pass.
 MachineMemory read_meminfo() {
@@ -48,16 +34,24 @@ MachineMemory read_meminfo() {
 }  // namespace
 
 std::vector<pid_t> process_tree(pid_t process) {
-  std::vector<pid_t> tree{process};
-  for (std::size_t i = 0; i < tree.size(); ++i) add_children("/proc/" + std::to_string(tree[i]), tree);
+  std::vector<pid_t> tree = list_descendants({process}, kMostChildren - 1);
+  tree.insert(tree.begin(), process);
   return tree;
 }
 
+std::uint64_t anonymous_bytes(pid_t process) {
+  std::uint64_t size = 0;
+  std::uint64_t resident = 0;
+  std::uint64_t shared = 0;
+  std::ifstream in(fmt::format("/proc/{}/statm", process));
+  if (!(in >> size >> resident >> shared) || resident < shared) return 0;
+  return (resident - shared) * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+}
+
 std::uint64_t private_memory(pid_t process) {
-  static const auto page = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-  std::uint64_t pages = 0;
-  for (pid_t one : process_tree(process)) pages += pages_of("/proc/" + std::to_string(one));
-  return pages * page;
+  std::uint64_t bytes = 0;
+  for (pid_t one : process_tree(process)) bytes += anonymous_bytes(one);
+  return bytes;
 }
 
 MachineMemory machine_memory() {

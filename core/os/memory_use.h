@@ -16,6 +16,9 @@ struct MachineMemory {
 // A process and its children, down to a bounded number of them.
 std::vector<pid_t> process_tree(pid_t process);
 
+// Returns the resident bytes of one process that are neither files nor shared memory.
+std::uint64_t anonymous_bytes(pid_t process);
+
 // Bytes that are the process's own, and its children's, down to a bounded number of them: neither files nor
 // shared memory. 0 when it has ended.
 std::uint64_t private_memory(pid_t process);

@@ -1,6 +1,5 @@
 #include "core/os/process.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <signal.h>
@@ -20,7 +19,6 @@
 #include <unordered_map>
 
 #include "core/os/fd.h"
-#include "core/os/vfork.h"
 
 extern char** environ;
 
@@ -177,9 +175,7 @@ Result<pid_t> spawn_process(const SpawnOptions& options) {
   sigset_t all, before;
   sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, &before);
-  std::optional<pid_t> started =
-      vfork_without_handlers([](void* self) { static_cast<Child*>(self)->run(); }, &child);
-  pid_t pid = started ? *started : start_with_vfork(child);
+  pid_t pid = start_with_vfork(child);
   int number = errno;
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
   if (pid < 0) return fork_error(number, "cannot start a process for " + options.executable);
@@ -247,44 +243,6 @@ std::string own_executable() {
   char path[4096];
   ssize_t n = ::readlink("/proc/self/exe", path, sizeof path);
   return n > 0 ? std::string(path, static_cast<std::size_t>(n)) : "";
-}
-
-std::vector<pid_t> children_of_this_process() {
-  std::vector<pid_t> out;
-  DIR* proc = ::opendir("/proc");
-  if (proc == nullptr) return out;
-  while (const dirent* entry = ::readdir(proc)) {
-    pid_t pid = std::atoi(entry->d_name);
-    if (pid <= 0) continue;
-    std::ifstream in("/proc/" + std::string(entry->d_name) + "/stat");
-    // Line by line: a process that ends meanwhile is an end of file here, an exception for a bare buffer.
-    std::string text;
-    std::getline(in, text, '\0');
-    // "pid (name) state ppid …": the name may hold anything.
-    auto after = text.rfind(')');
-    if (after == text.npos) continue;
-    char state = 0;
-    int parent = 0;
-    if (std::sscanf(text.c_str() + after + 1, " %c %d", &state, &parent) == 2 && parent == ::getpid())
-      out.push_back(pid);
-  }
-  ::closedir(proc);
-  return out;
-}
-
-void kill_children_except(const std::vector<pid_t>& keep) {
-  // Each round reaps one generation; the next one then belongs to this process, if it is a sub-reaper.
-  for (int round = 0; round < 100; ++round) {
-    bool any = false;
-    for (pid_t pid : children_of_this_process()) {
-      if (std::find(keep.begin(), keep.end(), pid) != keep.end()) continue;
-      any = true;
-      ::kill(-pid, SIGKILL);
-      ::kill(pid, SIGKILL);
-      ::waitpid(pid, nullptr, 0);
-    }
-    if (!any) return;
-  }
 }
 
 int threads_of_this_process() { return std::max(1, status_field("self", "Threads:")); }

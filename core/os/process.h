@@ -61,11 +61,6 @@ MainThread main_thread(pid_t pid);
 // What its first threads do, as the kernel sees it: "12 S futex_do_wait, 13 T do_signal_stop"; for messages.
 std::string describe_threads(pid_t pid);
 
-// Living children of this process, found in /proc.
-std::vector<pid_t> children_of_this_process();
-// Kills and reaps all children but `keep`, and what they leave behind to this process as their reaper.
-void kill_children_except(const std::vector<pid_t>& keep);
-
 int threads_of_this_process();
 
 // This process's environment, overlaid with `over`, without the variables named in `without`.

@@ -1,26 +1,26 @@
 #include "core/os/process_tree.h"
 
 #include <fmt/core.h>
-#include <signal.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 
-#include <cerrno>
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <map>
 #include <set>
 #include <sstream>
 
-#include "runtime/agent/tasks/task_files.h"
+#include "core/os/files.h"
 
-namespace troupe::node_tasks {
+namespace troupe {
 namespace {
 
 using ChildrenByParent = std::multimap<pid_t, pid_t>;
 
 std::istringstream read_proc_file(const std::string& path) {
-  auto content = read_fully(path);
+  auto content = read_file(path);
   return std::istringstream(content ? *content : std::string());
 }
 
@@ -50,11 +50,12 @@ void add_listed_children(pid_t parent, ChildrenByParent& to) {
 }
 
 // The kernel's lists of children are cheaper than a scan, but they can skip a child while another one exits.
-std::vector<pid_t> find_descendants(const std::vector<pid_t>& roots, bool scans) {
+std::vector<pid_t> find_descendants(const std::vector<pid_t>& roots, bool scans,
+                                    std::size_t limit = SIZE_MAX) {
   ChildrenByParent children = scans ? scan_all_processes() : ChildrenByParent();
   std::vector<pid_t> found = roots;
   std::set<pid_t> seen(roots.begin(), roots.end());
-  for (std::size_t i = 0; i < found.size(); ++i) {
+  for (std::size_t i = 0; i < found.size() && found.size() - roots.size() < limit; ++i) {
     if (!scans) add_listed_children(found[i], children);
     auto [first, last] = children.equal_range(found[i]);
     for (; first != last; ++first) {
@@ -62,25 +63,63 @@ std::vector<pid_t> find_descendants(const std::vector<pid_t>& roots, bool scans)
     }
   }
   found.erase(found.begin(), found.begin() + std::ssize(roots));
+  found.resize(std::min(found.size(), limit));
   return found;
 }
 
 }  // namespace
 
-ProcessWatcher::ProcessWatcher() {
+void become_subreaper() { ::prctl(PR_SET_CHILD_SUBREAPER, 1); }
+
+std::vector<pid_t> children_of_this_process() {
+  ChildrenByParent all = scan_all_processes();
+  std::vector<pid_t> children;
+  for (auto [first, last] = all.equal_range(::getpid()); first != last; ++first)
+    children.push_back(first->second);
+  return children;
+}
+
+void kill_children_except(const std::vector<pid_t>& keep) {
+  constexpr int kMaxGenerations = 100;
+  // Each round reaps one generation, whose children then belong to this process if it is a subreaper.
+  for (int round = 0; round < kMaxGenerations; ++round) {
+    std::vector<pid_t> children = children_of_this_process();
+    std::erase_if(children, [&](pid_t pid) { return std::ranges::count(keep, pid) > 0; });
+    if (children.empty()) return;
+    for (pid_t pid : children) {
+      ::kill(-pid, SIGKILL);
+      ::kill(pid, SIGKILL);
+      ::waitpid(pid, nullptr, 0);
+    }
+  }
+}
+
+std::vector<ChildExit> reap_children() {
+  std::vector<ChildExit> exits;
+  for (ChildExit exit{}; (exit.pid = ::waitpid(-1, &exit.wait_status, WNOHANG | __WALL)) > 0;)
+    exits.push_back(exit);
+  return exits;
+}
+
+bool has_children() {
+  siginfo_t info{};
+  return ::waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT | __WALL) == 0;
+}
+
+ProcessWatcher::ProcessWatcher(std::initializer_list<int> termination_signals) {
   sigset_t set;
   sigemptyset(&set);
-  for (int number : {SIGCHLD, SIGTERM, SIGHUP}) sigaddset(&set, number);
+  sigaddset(&set, SIGCHLD);
+  for (int number : termination_signals) sigaddset(&set, number);
+  ::pthread_sigmask(SIG_BLOCK, &set, nullptr);
   signals_.reset(::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
 }
 
 ProcessEvents ProcessWatcher::take_events() {
   ProcessEvents events;
   for (bool may_have_exits = true; may_have_exits;) {
-    int status = 0;
-    pid_t pid = 0;
-    while ((pid = ::waitpid(-1, &status, WNOHANG | __WALL)) > 0) events.exits.push_back({pid, status});
-    events.has_children = pid == 0 || errno != ECHILD;
+    for (const ChildExit& exit : reap_children()) events.exits.push_back(exit);
+    events.has_children = has_children();
     may_have_exits = false;
     for (signalfd_siginfo info{}; ::read(signals_.get(), &info, sizeof info) > 0;) {
       if (info.ssi_signo == SIGCHLD)
@@ -98,13 +137,13 @@ void signal_descendants(std::initializer_list<int> signals) {
   }
 }
 
-std::vector<pid_t> list_descendants(const std::vector<pid_t>& roots) {
+std::vector<pid_t> list_descendants(const std::vector<pid_t>& roots, std::size_t limit) {
   static const bool has_lists = ::access("/proc/thread-self/children", R_OK) == 0;
-  return find_descendants(roots, !has_lists);
+  return find_descendants(roots, !has_lists, limit);
 }
 
 int shell_status(int wait_status) {
   return WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : 128 + WTERMSIG(wait_status);
 }
 
-}  // namespace troupe::node_tasks
+}  // namespace troupe

@@ -1,15 +1,17 @@
 #include "core/programs/elf_file.h"
 
-#include <elf.h>
+#include <elfutils/libdwelf.h>
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <gelf.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <memory>
 #include <span>
-#include <string_view>
 
 #include "core/blobs/hash.h"
 #include "core/os/fd.h"
@@ -17,74 +19,41 @@
 namespace troupe {
 namespace {
 
-constexpr std::size_t kMaxSegmentRead = std::size_t{1} << 20;
-
-// Returns fewer bytes at the end of the file or after an error.
-std::string read_at(int fd, std::uint64_t offset, std::uint64_t size) {
-  std::string bytes(std::min<std::uint64_t>(size, kMaxSegmentRead), 0);
-  ssize_t count = ::pread(fd, bytes.data(), bytes.size(), static_cast<off_t>(offset));
-  bytes.resize(count > 0 ? static_cast<std::size_t>(count) : 0);
-  return bytes;
-}
-
-template <class T>
-bool read_struct(std::string_view bytes, std::size_t offset, T& out) {
-  if (offset > bytes.size() || bytes.size() - offset < sizeof out) return false;
-  std::memcpy(&out, bytes.data() + offset, sizeof out);
-  return true;
-}
-
-std::string build_id_in(std::string_view notes, std::size_t alignment) {
-  auto aligned = [&](std::size_t offset) { return (offset + alignment - 1) / alignment * alignment; };
-  Elf64_Nhdr note{};
-  for (std::size_t at = 0; read_struct(notes, at, note);) {
-    std::size_t data = aligned(at + sizeof note + note.n_namesz);
-    if (data + note.n_descsz > notes.size()) break;
-    bool is_gnu =
-        note.n_namesz == sizeof ELF_NOTE_GNU && notes.substr(at + sizeof note).starts_with(ELF_NOTE_GNU);
-    if (is_gnu && note.n_type == NT_GNU_BUILD_ID) {
-      std::span id(reinterpret_cast<const unsigned char*>(notes.data()) + data, note.n_descsz);
-      return fmt::format("{:02x}", fmt::join(id, ""));
-    }
-    at = aligned(data + note.n_descsz);
-  }
-  return {};
-}
-
-std::string hash_of_content(int fd, std::uint64_t size) {
+std::string hash_of_content(int fd) {
   Hash hash;
-  for (std::uint64_t at = 0;;) {
-    std::string piece = read_at(fd, at, size - at);
-    if (piece.empty()) return hash.digits();
-    hash.add(piece);
-    at += piece.size();
-  }
+  std::string buffer(std::size_t{1} << 20, 0);
+  for (off_t at = 0, count = 0; (count = ::pread(fd, buffer.data(), buffer.size(), at)) > 0; at += count)
+    hash.add({buffer.data(), static_cast<std::size_t>(count)});
+  return hash.digits();
 }
 
 }  // namespace
 
 Result<ElfFile> read_elf_file(int fd) {
   Error invalid(ErrorKind::invalid_argument, "the file is not a complete 64-bit ELF file");
+  static const bool has_library = ::elf_version(EV_CURRENT) != EV_NONE;
   struct stat info {};
-  Elf64_Ehdr header{};
-  if (::fstat(fd, &info) != 0 || !read_struct(read_at(fd, 0, sizeof header), 0, header)) return invalid;
-  if (std::memcmp(header.e_ident, ELFMAG, SELFMAG) != 0 || header.e_ident[EI_CLASS] != ELFCLASS64)
-    return invalid;
-  ElfFile file{header.e_machine, {}, {}, static_cast<std::uint64_t>(info.st_size)};
-  std::string table = read_at(fd, header.e_phoff, header.e_phnum * sizeof(Elf64_Phdr));
-  for (std::size_t i = 0; i < header.e_phnum; ++i) {
-    Elf64_Phdr segment{};
-    if (!read_struct(table, i * sizeof segment, segment)) return invalid;
+  if (!has_library || ::fstat(fd, &info) != 0) return invalid;
+  std::unique_ptr<Elf, int (*)(Elf*)> elf(::elf_begin(fd, ELF_C_READ, nullptr), ::elf_end);
+  const Elf64_Ehdr* header = ::elf64_getehdr(elf.get());
+  if (header == nullptr) return invalid;
+  ElfFile file{header->e_machine, {}, {}, static_cast<std::uint64_t>(info.st_size)};
+  for (int i = 0; i < header->e_phnum; ++i) {
+    GElf_Phdr segment{};
+    if (::gelf_getphdr(elf.get(), i, &segment) == nullptr) return invalid;
     bool is_in_file = segment.p_offset <= file.size && segment.p_filesz <= file.size - segment.p_offset;
     if (!is_in_file && segment.p_type == PT_LOAD) return invalid;
-    if (segment.p_type == PT_NOTE && file.build.empty())
-      file.build = build_id_in(read_at(fd, segment.p_offset, segment.p_filesz), segment.p_align == 8 ? 8 : 4);
-    if (segment.p_type == PT_INTERP) {
-      file.interpreter = read_at(fd, segment.p_offset, segment.p_filesz);
-      file.interpreter.resize(std::strlen(file.interpreter.c_str()));
-    }
+    if (segment.p_type != PT_INTERP) continue;
+    const Elf_Data* path = ::elf_getdata_rawchunk(elf.get(), static_cast<std::int64_t>(segment.p_offset),
+                                                  segment.p_filesz, ELF_T_BYTE);
+    if (path == nullptr) return invalid;
+    const char* text = static_cast<const char*>(path->d_buf);
+    file.interpreter.assign(text, std::find(text, text + path->d_size, 0));
   }
-  if (file.build.empty()) file.build = hash_of_content(fd, file.size);
+  const void* id = nullptr;
+  ssize_t size = ::dwelf_elf_gnu_build_id(elf.get(), &id);
+  const auto* bytes = static_cast<const unsigned char*>(id);
+  file.build = size > 0 ? fmt::format("{:02x}", fmt::join(bytes, bytes + size, "")) : hash_of_content(fd);
   return file;
 }
 
@@ -97,6 +66,26 @@ Result<ElfFile> read_elf_file(const std::string& path) {
 bool has_build(const std::string& path, const std::string& build) {
   auto file = read_elf_file(path);
   return file && file->build == build;
+}
+
+std::string_view loaded_build_id(const dl_phdr_info& object) {
+  for (const auto& segment : std::span(object.dlpi_phdr, object.dlpi_phnum)) {
+    if (segment.p_type != PT_NOTE) continue;
+    std::size_t alignment = std::max<std::size_t>(segment.p_align, 4);
+    auto aligned = [&](std::size_t size) { return (size + alignment - 1) / alignment * alignment; };
+    // NOLINTNEXTLINE(performance-no-int-to-ptr): the loader reports addresses as integers.
+    std::string_view notes(reinterpret_cast<const char*>(object.dlpi_addr + segment.p_vaddr),
+                           segment.p_memsz);
+    for (ElfW(Nhdr) note{}; notes.size() >= sizeof note;) {
+      std::memcpy(&note, notes.data(), sizeof note);
+      std::size_t content = aligned(sizeof note + note.n_namesz);
+      if (content + note.n_descsz > notes.size()) break;
+      if (note.n_type == NT_GNU_BUILD_ID && notes.substr(sizeof note).starts_with("GNU"))
+        return notes.substr(content, note.n_descsz);
+      notes.remove_prefix(std::min(content + aligned(note.n_descsz), notes.size()));
+    }
+  }
+  return {};
 }
 
 std::string machine_name(std::uint16_t machine) {

@@ -1,8 +1,11 @@
 // Reads the identity of an executable or a shared library. Thread-safe; blocks on the disk.
 #pragma once
 
+#include <link.h>
+
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "core/base/error.h"
 
@@ -21,6 +24,10 @@ Result<ElfFile> read_elf_file(int fd);
 Result<ElfFile> read_elf_file(const std::string& path);
 
 bool has_build(const std::string& path, const std::string& build);
+
+// Returns the raw build ID of an object that this process has loaded, or an empty view. Unlike the file, the
+// memory cannot have been replaced.
+std::string_view loaded_build_id(const dl_phdr_info& object);
 
 // Returns a name such as "x86-64".
 std::string machine_name(std::uint16_t machine);

@@ -1,25 +1,17 @@
 #include "core/programs/loader.h"
 
-#include <fcntl.h>
 #include <fmt/core.h>
-#include <poll.h>
-#include <signal.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <array>
-#include <cerrno>
 #include <filesystem>
 
-#include "core/os/fd.h"
-#include "core/os/process.h"
+#include "core/os/capture.h"
 #include "core/programs/elf_file.h"
 
 namespace troupe {
 namespace {
 
-constexpr int kLoaderTimeoutMs = 60'000;
+constexpr std::chrono::seconds kLoaderTimeout{60};
 
 std::string file_name(std::string_view path) { return std::string(path.substr(path.rfind('/') + 1)); }
 
@@ -48,19 +40,6 @@ void parse_line(std::string_view line, LoaderReport& report) {
   }
 }
 
-// Returns false if the writer is silent for too long.
-bool read_to_end(int fd, std::string& output) {
-  std::array<char, 4096> buffer{};
-  for (pollfd readable{fd, POLLIN, 0};;) {
-    int ready = ::poll(&readable, 1, kLoaderTimeoutMs);
-    if (ready == 0) return false;
-    if (ready < 0) continue;
-    ssize_t count = ::read(fd, buffer.data(), buffer.size());
-    if (count <= 0) return true;
-    output.append(buffer.data(), static_cast<std::size_t>(count));
-  }
-}
-
 }  // namespace
 
 LoaderReport parse_loader_report(std::string_view output) {
@@ -78,27 +57,13 @@ Result<LoaderReport> ask_loader(const std::string& executable, std::vector<std::
   auto file = read_elf_file(executable);
   if (!file) return file.error();
   if (file->interpreter.empty()) return LoaderReport();
-  std::array<int, 2> ends{};
-  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return system_error(errno, "cannot create a pipe");
-  UniqueFd reads(ends[0]);
-  UniqueFd writes(ends[1]);
   environment.emplace_back("LD_TRACE_LOADED_OBJECTS=1");
   std::error_code ignored;  // $ORIGIN is the directory of the real file, not that of a symbolic link.
-  auto pid = spawn_process({.executable = file->interpreter,
-                            .arguments = {file->interpreter, std::filesystem::canonical(executable, ignored)},
-                            .environment = std::move(environment),
-                            .directory = directory,
-                            .fds = {{writes.get(), STDOUT_FILENO}, {writes.get(), STDERR_FILENO}}});
-  if (!pid) return pid.error();
-  writes.reset();
-  std::string output;
-  bool is_complete = read_to_end(reads.get(), output);
-  if (!is_complete) ::kill(*pid, SIGKILL);
-  ::waitpid(*pid, nullptr, is_complete ? 0 : WNOHANG);
-  if (is_complete) return parse_loader_report(output);
-  return Error(ErrorKind::deadline_exceeded,
-               fmt::format("the dynamic loader did not list the libraries of {} in {} s", executable,
-                           kLoaderTimeoutMs / 1000));
+  auto loader = capture_command(
+      {file->interpreter, std::filesystem::canonical(executable, ignored)},
+      {.environment = std::move(environment), .limit = kLoaderTimeout, .directory = directory});
+  if (!loader) return loader.error();
+  return parse_loader_report(loader->errors + loader->output);
 }
 
 }  // namespace troupe

@@ -252,7 +252,7 @@ interface Session {
   leave @14 () -> ();  # cancellable
   # A driver's last request: its job ends. Answered as flushOutput is, when the job's processes are gone, or do not go in
   # time.
-  why @15 (actor :UInt64) -> (reason :Text);
+  why @15 (actor :UInt64) -> (reason :Text, className :Text);
   # Why an actor waits for its place, for people; empty: it does not.
   takeOver @16 (actor :UInt64) -> (over :UInt32);
   # The next incarnations of a detached actor are of the asking process's job; the one of now ends. May be repeated.
@@ -342,6 +342,7 @@ struct ClusterView {
   encrypted @14 :Bool;          # The head requires TLS.
   users @15 :UInt32;            # Those who are not revoked.
   isolationProblems @16 :List(Text);  # Of the nodes, if the cluster has users. They are among the warnings too.
+  temporary @17 :Bool;          # The cluster ends with the program that has started it, and no node will join.
 }
 
 struct Queue {

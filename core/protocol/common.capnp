@@ -15,6 +15,8 @@ struct Failure {
   node @6 :UInt64;
   cause @7 :Failure;
   exception @8 :Data;       # what an exception of a listed type holds (runtime/call/own_exceptions.h)
+  errorNumber @9 :Int16;
+  waitStatus @10 :Int32 = -1;
 }
 
 struct Amount {

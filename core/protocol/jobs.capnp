@@ -45,6 +45,12 @@ struct JobSpec {
 
 enum BatchState { waiting @0; running @1; stopping @2; succeeded @3; failed @4; stopped @5; }
 
+enum WaitReason {
+  # core/cluster/job_states.h describes them.
+  none @0; held @1; dependency @2; arrayLimit @3; retryDelay @4; resources @5; queueLimit @6; newNodes @7;
+  unusableNodes @8; infeasible @9;
+}
+
 enum AttemptCause {
   # Why an attempt ended. Nodes report only the causes up to `notStarted`.
   none @0;         # It is still running.
@@ -88,6 +94,7 @@ struct BatchJob {
   endedUnixMs @11 :Int64;
   runMs @12 :Int64;            # Of all attempts together.
   history @13 :List(Attempt);  # The oldest is first. It has at most 50, or only the latest unless details are requested.
+  waitReason @14 :WaitReason;  # Only views have it.
 }
 
 struct Submission { id @0 :UInt64; spec @1 :JobSpec; arraySize @2 :UInt32; }  # arraySize is 0 for a single job.

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "core/s3/endpoint.h"
 #include "core/http/message.h"
+#include "core/s3/endpoint.h"
 
 namespace troupe::s3 {
 namespace {

@@ -3,10 +3,9 @@
 #include <fmt/core.h>
 
 #include <ctime>
-#include <fstream>
-#include <sstream>
 
 #include "core/blobs/hash.h"
+#include "core/os/files.h"
 
 namespace troupe::s3 {
 namespace {
@@ -66,11 +65,8 @@ Result<std::string> Bucket::add(std::string_view bytes) const {
 }
 
 Result<std::string> Bucket::add_file(const std::string& path) const {
-  std::ifstream in(path, std::ios::binary);
-  std::ostringstream bytes;
-  if (!in) return Error(ErrorKind::not_found, "cannot read " + path);
-  bytes << in.rdbuf();
-  return add(std::move(bytes).str());
+  auto bytes = read_file(path);
+  return bytes ? add(*bytes) : bytes;
 }
 
 bool Bucket::has(const std::string& blob) const { return is_hash(blob) && expect({blob}); }

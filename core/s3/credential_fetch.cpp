@@ -4,13 +4,14 @@
 
 #include <ctime>
 
+#include "core/os/capture.h"
+#include "core/os/process.h"
 #include "core/s3/address.h"
 #include "core/s3/environment.h"
 #include "core/s3/response.h"
 #include "core/s3/retry.h"
 #include "core/s3/values.h"
-#include "core/os/capture.h"
-#include "core/os/process.h"
+#include "core/text/strings.h"
 
 namespace troupe::s3 {
 namespace {
@@ -26,7 +27,7 @@ Error source_error(const std::string& message) { return {ErrorKind::unauthentica
 Result<std::string> read_token(const std::string& path, const std::string& what) {
   auto bytes = read_small_file(path, what);
   if (!bytes) return source_error(bytes.error().message);
-  std::string token(trim_space(*bytes));
+  std::string token(text::trim(*bytes));
   if (token.empty())
     return source_error(fmt::format("{} ({}) must contain a token, but is empty", path, what));
   return token;
@@ -115,7 +116,7 @@ Result<Credentials> fetch_from(const InstanceRole& role, const std::string& orig
   session.headers = {"X-aws-ec2-metadata-token-ttl-seconds: 300"};
   auto response = call_source(session, origin + ", asked for an IMDSv2 token,", "");
   if (!response) return response.error();
-  std::string token(trim_space(*response));
+  std::string token(text::trim(*response));
   if (token.empty() || has_control_characters(token))
     return source_error(origin + " returned an IMDSv2 token that is not one line of text");
 
@@ -123,10 +124,10 @@ Result<Credentials> fetch_from(const InstanceRole& role, const std::string& orig
   call.headers = {"X-aws-ec2-metadata-token: " + token};
   auto name = call_source(call, origin + ", asked for the instance's IAM role,", token);
   if (!name) return name.error();
-  if (trim_space(*name).empty())
+  if (text::trim(*name).empty())
     return source_error(origin + " lists no IAM role; attach one to the instance");
   // Role names may contain +=,.@-_, all of which are valid in a path and must arrive unescaped.
-  call.url += trim_space(name->substr(0, name->find('\n')));
+  call.url += text::trim(name->substr(0, name->find('\n')));
   auto json = call_source(call, origin, token);
   if (!json) return json.error();
   return parse_role_credentials(*json, origin);

@@ -2,9 +2,9 @@
 
 #include <fmt/core.h>
 
+#include "core/http/message.h"
 #include "core/s3/endpoint.h"
 #include "core/s3/values.h"
-#include "core/http/message.h"
 
 namespace troupe::s3 {
 namespace {

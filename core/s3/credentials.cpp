@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/s3/values.h"
+#include "core/text/strings.h"
 
 namespace troupe::s3 {
 namespace {
@@ -61,7 +62,7 @@ Result<Credentials> parse_role_credentials(const std::string& json, const std::s
 }
 
 Result<Credentials> parse_sts_credentials(const std::string& xml, const std::string& origin) {
-  auto field = [&](const char* name) { return std::string(trim_space(xml_text(xml, name))); };
+  auto field = [&](const char* name) { return std::string(text::trim(xml_text(xml, name))); };
   return read_fields(field, "SessionToken", origin);
 }
 

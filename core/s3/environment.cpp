@@ -1,15 +1,15 @@
 #include "core/s3/environment.h"
 
-#include <fcntl.h>
 #include <fmt/core.h>
 #include <pwd.h>
 
 #include <atomic>
 #include <cerrno>
 #include <cstdlib>
+#include <filesystem>
 
 #include "core/base/log.h"
-#include "core/os/fd.h"
+#include "core/os/files.h"
 
 namespace troupe::s3 {
 namespace {
@@ -57,16 +57,11 @@ std::string process_variable(const char* name) {
 }
 
 Result<std::string> read_small_file(const std::string& path, const std::string& what) {
-  UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
-  if (!file) return unreadable_file(errno, path, what);
-  std::string bytes;
-  while (bytes.size() <= kMaxFileBytes) {
-    char buffer[4096];
-    ssize_t size = ::read(file.get(), buffer, sizeof buffer);
-    if (size == 0) return bytes;
-    if (size < 0 && errno != EINTR) return unreadable_file(errno, path, what);
-    if (size > 0) bytes.append(buffer, static_cast<std::size_t>(size));
-  }
+  std::error_code ignored;  // Opening a FIFO would wait for a writer.
+  if (std::filesystem::is_fifo(path, ignored)) return unreadable_file(ESPIPE, path, what);
+  auto bytes = read_file(path, kMaxFileBytes);
+  if (bytes) return bytes;
+  if (bytes.error().error_number != 0) return unreadable_file(bytes.error().error_number, path, what);
   return Error(ErrorKind::invalid_argument, fmt::format("{} ({}) must be at most 16 MiB", path, what));
 }
 

@@ -6,6 +6,7 @@
 
 #include "core/blobs/names.h"
 #include "core/s3/values.h"
+#include "core/text/strings.h"
 
 namespace troupe::s3 {
 namespace {
@@ -23,7 +24,7 @@ Result<Page> parse_page(const std::string& text) {
   if (text.find("<ListBucketResult") == std::string::npos)
     return Error(ErrorKind::invalid_argument, "cannot parse the bucket's object listing");
   Page out;
-  std::string truncated(trim_space(xml_text(text, "IsTruncated")));
+  std::string truncated(text::trim(xml_text(text, "IsTruncated")));
   if (truncated != "true" && truncated != "false")
     return Error(
         ErrorKind::invalid_argument,

@@ -7,13 +7,14 @@
 
 #include "core/s3/values.h"
 #include "core/text/encoding.h"
+#include "core/text/strings.h"
 
 namespace troupe::s3 {
 namespace {
 
 using Sections = std::map<std::string, Section>;
 
-std::string key_name(std::string_view text) { return to_lower_case(trim_space(text)); }
+std::string key_name(std::string_view text) { return text::lowercase(text::trim(text)); }
 
 // Removes quotes and repeated spaces: `profile  "a b"` becomes `profile a b`.
 std::string section_name(std::string_view header) {
@@ -36,7 +37,7 @@ Result<Sections> parse_sections(const ProfileFile& file) {
   int number = 0;
   for (std::string raw; std::getline(lines, raw);) {
     ++number;
-    std::string_view line = trim_space(raw);
+    std::string_view line = text::trim(raw);
     if (line.empty() || line.front() == '#' || line.front() == ';') continue;
     std::size_t indent = raw.find_first_not_of(" \t");
     bool is_nested = section != nullptr && !parent.empty() && indent > parent_indent;
@@ -53,11 +54,11 @@ Result<Sections> parse_sections(const ProfileFile& file) {
           ErrorKind::invalid_argument,
           fmt::format("{}, line {}: expected [SECTION], or KEY = VALUE below a section", file.path, number));
     } else if (is_nested) {
-      (*section)[parent + "." + key_name(line.substr(0, separator))] = trim_space(line.substr(separator + 1));
+      (*section)[parent + "." + key_name(line.substr(0, separator))] = text::trim(line.substr(separator + 1));
     } else {
       parent = key_name(line.substr(0, separator));
       parent_indent = indent;
-      (*section)[parent] = trim_space(line.substr(separator + 1));
+      (*section)[parent] = text::trim(line.substr(separator + 1));
     }
   }
   return sections;

@@ -6,6 +6,7 @@
 #include <random>
 #include <thread>
 
+#include "core/base/backoff.h"
 #include "core/s3/response.h"
 
 namespace troupe::s3 {
@@ -38,7 +39,7 @@ std::optional<std::chrono::milliseconds> retry_pause(const RetryPolicy& policy, 
                                                      double jitter) {
   if (state.attempts >= policy.max_attempts || state.elapsed >= policy.max_time) return std::nullopt;
   double first = state.is_throttled ? kFirstThrottledPauseMs : kFirstPauseMs;
-  double ceiling = std::min(std::ldexp(first, std::min(state.attempts - 1, 30)), kMaxPauseMs);
+  double ceiling = Backoff(first, kMaxPauseMs).delay_after(state.attempts);
   std::chrono::milliseconds pause(std::lround(ceiling * jitter));
   return std::min(pause, policy.max_time - state.elapsed);
 }

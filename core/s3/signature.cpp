@@ -11,6 +11,7 @@
 #include "core/blobs/hash.h"
 #include "core/s3/endpoint.h"
 #include "core/s3/values.h"
+#include "core/text/strings.h"
 
 namespace troupe::s3 {
 namespace {
@@ -25,7 +26,7 @@ Bytes sign_text(const Bytes& key, std::string_view text) {
 
 std::string collapse_spaces(std::string_view value) {
   std::string collapsed;
-  for (char c : trim_space(value))
+  for (char c : text::trim(value))
     if (c != ' ' || !collapsed.ends_with(' ')) collapsed += c;
   return collapsed;
 }
@@ -35,7 +36,7 @@ std::string collapse_spaces(std::string_view value) {
 std::string host_header(std::string_view origin) {
   std::string_view default_port = origin.starts_with("https://") ? ":443" : ":80";
   if (origin.ends_with(default_port)) origin.remove_suffix(default_port.size());
-  std::string host = to_lower_case(origin.substr(origin.find("://") + 3));
+  std::string host = text::lowercase(origin.substr(origin.find("://") + 3));
   if (std::size_t zone = host.find('%'); host.starts_with('[') && zone != std::string::npos)
     host.erase(zone, host.find(']') - zone);
   return host;
@@ -59,13 +60,13 @@ std::vector<std::string> signed_headers(const UnsignedRequest& request, const Cr
   fields["x-amz-date"] = timestamp;
   if (!credentials.token.empty()) fields["x-amz-security-token"] = credentials.token;
   if (std::size_t colon = request.condition.find(':'); colon != std::string_view::npos)
-    fields[to_lower_case(request.condition.substr(0, colon))] = request.condition.substr(colon + 1);
+    fields[text::lowercase(request.condition.substr(0, colon))] = request.condition.substr(colon + 1);
 
   std::vector<std::string> headers;
   std::string canonical_headers;
   std::string names;
   for (const auto& [name, value] : fields) {
-    headers.push_back(fmt::format("{}: {}", name, trim_space(value)));
+    headers.push_back(fmt::format("{}: {}", name, text::trim(value)));
     canonical_headers += fmt::format("{}:{}\n", name, collapse_spaces(value));
     names += names.empty() ? name : ";" + name;
   }

@@ -2,9 +2,10 @@
 
 #include <algorithm>
 
-#include "core/s3/values.h"
 #include "core/http/curl.h"
 #include "core/http/message.h"
+#include "core/s3/values.h"
+#include "core/text/strings.h"
 
 namespace troupe::s3 {
 namespace {
@@ -18,7 +19,7 @@ std::size_t take_header(char* bytes, std::size_t, std::size_t size, void* to) {
   std::size_t colon = line.find(':');
   if (colon == std::string_view::npos) return size;
   std::string_view name = line.substr(0, colon);
-  std::string_view value = trim_space(line.substr(colon + 1));
+  std::string_view value = text::trim(line.substr(colon + 1));
   if (equals_ignoring_case(name, "etag")) answer.etag = value;
   if (equals_ignoring_case(name, "x-amz-bucket-region")) answer.bucket_region = value;
   return size;

@@ -5,6 +5,8 @@
 #include <ctime>
 #include <utility>
 
+#include "core/text/strings.h"
+
 namespace troupe::s3 {
 namespace {
 
@@ -27,18 +29,6 @@ char take_xml_character(std::string_view& text) {
 
 }  // namespace
 
-std::string_view trim_space(std::string_view text) {
-  std::size_t first = text.find_first_not_of(kSpace);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(kSpace) - first + 1);
-}
-
-std::string to_lower_case(std::string_view text) {
-  std::string lower;
-  for (char c : text) lower += c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return lower;
-}
-
 std::string xml_text(std::string_view xml, const std::string& element) {
   std::size_t from = xml.find("<" + element + ">");
   if (from == std::string_view::npos) return {};
@@ -58,7 +48,7 @@ std::optional<std::int64_t> parse_timestamp(const std::string& text) {
   if (rest == nullptr) return std::nullopt;
   while (*rest == '.' || std::isdigit(static_cast<unsigned char>(*rest)) != 0) ++rest;
   std::tm zone{};
-  if (*rest != '\0' && trim_space(rest) != "UTC") {
+  if (*rest != '\0' && text::trim(rest) != "UTC") {
     rest = ::strptime(rest, "%z", &zone);
     if (rest == nullptr || *rest != '\0') return std::nullopt;
   }

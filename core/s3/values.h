@@ -9,11 +9,6 @@
 
 namespace troupe::s3 {
 
-std::string_view trim_space(std::string_view text);
-
-// Unlike std::tolower, it does not depend on the locale of the user's program.
-std::string to_lower_case(std::string_view text);
-
 // Returns the text of the first element with this name, with entities decoded, or "" if there is none. The
 // element must have no attributes.
 std::string xml_text(std::string_view xml, const std::string& element);

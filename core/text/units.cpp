@@ -9,6 +9,8 @@
 #include <optional>
 #include <utility>
 
+#include "core/text/strings.h"
+
 namespace troupe::text {
 namespace {
 
@@ -17,11 +19,6 @@ constexpr double kHour = 3600;
 constexpr double kDay = 86400;
 constexpr double kMaxSeconds = 1e9;
 constexpr double kMaxBytes = 9e14;  // Resources stores 1/10,000 of a byte in 64 bits.
-
-std::string_view trimmed(std::string_view input) {
-  input.remove_prefix(std::min(input.find_first_not_of(' '), input.size()));
-  return input.substr(0, input.find_last_not_of(' ') + 1);
-}
 
 std::optional<double> seconds_per_unit(std::string_view unit) {
   constexpr std::pair<std::string_view, double> kUnits[] = {
@@ -54,13 +51,13 @@ std::optional<double> sum_of_terms(std::string_view input,
     double number = 0;
     auto [after, error] = std::from_chars(input.data(), input.data() + input.size(), number);
     if (error != std::errc() || !std::isfinite(number) || std::signbit(number)) return std::nullopt;
-    input = trimmed(input.substr(static_cast<std::size_t>(after - input.data())));
+    input = trim(input.substr(static_cast<std::size_t>(after - input.data())));
     std::string unit;
     while (!input.empty() && std::isalpha(static_cast<unsigned char>(input.front())) != 0) {
       unit += static_cast<char>(std::tolower(static_cast<unsigned char>(input.front())));
       input.remove_prefix(1);
     }
-    input = trimmed(input);
+    input = trim(input);
     if (unit.empty() && !input.empty()) return std::nullopt;  // "1 000" is not 1 + 0.
     std::optional<double> scale = unit.empty() ? 1 : scale_of(unit);
     if (!scale) return std::nullopt;
@@ -105,8 +102,8 @@ std::optional<double> clock_time(std::string_view input) {
 }  // namespace
 
 Result<double> try_parse_seconds(std::string_view input) {
-  std::optional<double> seconds = sum_of_terms(trimmed(input), seconds_per_unit);
-  if (!seconds) seconds = clock_time(trimmed(input));
+  std::optional<double> seconds = sum_of_terms(trim(input), seconds_per_unit);
+  if (!seconds) seconds = clock_time(trim(input));
   if (!seconds) {
     return Error(ErrorKind::invalid_argument,
                  fmt::format("expected a duration such as 90s, 20m, 1h30m or 01:30:00, got \"{}\"", input));
@@ -119,7 +116,7 @@ Result<double> try_parse_seconds(std::string_view input) {
 }
 
 Result<std::int64_t> try_parse_size(std::string_view input) {
-  std::optional<double> bytes = sum_of_terms(trimmed(input), bytes_per_unit);
+  std::optional<double> bytes = sum_of_terms(trim(input), bytes_per_unit);
   if (!bytes) {
     return Error(ErrorKind::invalid_argument,
                  fmt::format("expected a size such as 512MiB, 8Gi or 8GB, got \"{}\"", input));

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "core/base/backoff.h"
 #include "gcs/autoscaler/autoscaler.h"
 
 namespace troupe::gcs {
@@ -20,8 +21,7 @@ void Autoscaler::blame(const Known& one, const std::string& why, Time now) {
   Pause& pause = pauses_[one.record.type];
   pause.why = why;
   if (now < pause.until) return;
-  std::uint32_t doublings = std::min(pause.failures++, 20u);
-  pause.until = now + std::min(rules_.first_pause << doublings, rules_.most_pause);
+  pause.until = now + Backoff(rules_.first_pause, rules_.most_pause).delay_after(++pause.failures);
 }
 
 void Autoscaler::follow_one_that_comes(Known& one, Time now, Orders& out) {

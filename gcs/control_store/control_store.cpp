@@ -94,7 +94,7 @@ void ControlStore::on(Shutdown& e, Actions& out) {
   std::vector<JobId> jobs;
   for (const auto& [id, job] : jobs_) jobs.push_back(id);
   for (JobId id : jobs) {
-    end_job(id, "the cluster was shut down", out);
+    end_job(id, "the cluster was shut down", out, EndCause::cluster_shutdown);
     auto why = std::make_shared<Error>(ErrorKind::cancelled, "the cluster was shut down");
     jobs_.at(id).actors.each([&](ActorRecord& record) {
       if (!sleeps(record)) doomed_.push_back({record.spec->actor, why});
@@ -116,7 +116,7 @@ void ControlStore::on(Shutdown& e, Actions& out) {
     if (nodes_.at(id).phase == NodePhase::alive) {
       out.push_back({turn_, ShutdownNode{id, "the cluster was shut down"}});
     }
-    lose_node(id, "the cluster was shut down", out);
+    lose_node(id, "the cluster was shut down", out, EndCause::cluster_shutdown);
   }
   reply(e.request, Done{}, turn_, out);
 }

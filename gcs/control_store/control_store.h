@@ -75,9 +75,9 @@ class ControlStore {
   const JobTable& batch() const { return batch_; }
   // Returns the owner of a driver's job, a batch job or an array, or null if the ID is unknown.
   const std::string* owner_of(JobId id) const;
-  std::string reason_of(const BatchJob& job, Time now) const;  // Returns why it waits, or how it ended.
-  Time required_lifetime(GangId gang) const;                   // Returns how long its nodes must last, or 0.
-  std::set<std::string> missing_nodes() const;                 // Returns the lost nodes that jobs wait for.
+  JobReason reason_of(const BatchJob& job, Time now) const;
+  Time required_lifetime(GangId gang) const;    // Returns how long its nodes must last, or 0.
+  std::set<std::string> missing_nodes() const;  // Returns the lost nodes that jobs wait for.
   const Placement& placement() const { return placement_; }
   const TopologyLevels& topology_levels() const { return options_.topology_levels; }
   bool accepts_work(const NodeRecord& node) const;  // It is neither draining nor out of service.
@@ -187,6 +187,7 @@ class ControlStore {
   void list_limited_nodes();
   std::vector<NodeId> excluded_for_job(GangId gang) const;
   std::string explain_exclusions(const BatchJob& job) const;
+  JobReason explain_wait(const BatchJob& job, const GangRecord& gang) const;
   void follow_legacy_runners();
 
   // Actors.
@@ -271,10 +272,15 @@ class ControlStore {
 
   // Processes, jobs, nodes.
   void process_over(ProcessId id, Cause why, Actions& out, bool was_refused = false);
-  void end_job(JobId id, const std::string& reason, Actions& out);
+  void end_job(JobId id, const std::string& reason, Actions& out, EndCause cause = EndCause::lost);
   void end_job_on(NodeId node, JobId job, Actions& out);
   void close_job_if_gone(JobId id);
-  void lose_node(NodeId id, const std::string& reason, Actions& out);
+  // Makes the next turn judge the waiting gangs again, because the nodes that they may use have changed.
+  void reconsider_gangs() {
+    nodes_changed_ = true;
+    settled_changes_ = ~std::uint64_t{0};
+  }
+  void lose_node(NodeId id, const std::string& reason, Actions& out, EndCause cause = EndCause::lost);
   void add_to_placement(NodeId id, const NodeInfo& info, bool is_open);
   void return_node(NodeId id, NodeRecord& node, NodeJoin& join, Actions& out);
   void forget_awaited(Actions& out);

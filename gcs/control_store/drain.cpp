@@ -23,8 +23,7 @@ void ControlStore::on(NodeDrain& e, Actions& out) {
     persist(Table::nodes, id.value, out);
   }
   if (node.phase == NodePhase::alive) placement_.set_open(id, accepts_work(node));
-  nodes_changed_ = true;  // See suspects_to_avoid().
-  settled_changes_ = ~std::uint64_t{0};
+  reconsider_gangs();
   if (e.on && e.notice >= 0) drain(id, e.notice, out);
   reply(e.request, Done{"node " + e.name}, clears_faults ? turn_ : 0, out);
 }
@@ -32,7 +31,7 @@ void ControlStore::on(NodeDrain& e, Actions& out) {
 void ControlStore::drain(NodeId id, Time notice, Actions& out) {
   NodeRecord& node = nodes_.at(id);
   node.leave_by = now_ + notice;
-  node.spares_fixed_actors = false;
+  node.evicted_actors.reset();
   std::string why = fmt::format("node {} is being drained", node.info.name);
   std::vector<GangId> gangs;
   for (const auto& [gang, record] : gangs_) {
@@ -42,6 +41,7 @@ void ControlStore::drain(NodeId id, Time notice, Actions& out) {
   }
   for (GangId gang : gangs) {
     evict_batch_job(gang, AttemptCause::drained, why, notice);
+    gangs_.at(gang).was_evicted = true;
     warn_gang(gangs_.at(gang), notice, why, out);
   }
   if (notice == 0) return empty_node(id, out);
@@ -61,9 +61,9 @@ void ControlStore::empty_node(NodeId id, Actions& out) {
   std::vector<ActorRecord*> there;
   for (ProcessId process : node.processes)
     processes_.at(process).hosted.each([&](ActorRecord& record) { there.push_back(&record); });
-  if (node.spares_fixed_actors)
+  if (node.evicted_actors)
     std::erase_if(there,
-                  [&](const ActorRecord* one) { return !node.evicted_actors.contains(one->spec->actor); });
+                  [&](const ActorRecord* one) { return !node.evicted_actors->contains(one->spec->actor); });
   for (ActorRecord* record : there) move_out(*record, why_emptied(node), out);
 }
 
@@ -94,7 +94,7 @@ void ControlStore::on(Ready& e, Actions& out) {
     if (record.leaves) {
       leaving.emplace_back(&record, "preempted by other work");
     } else if (record.bundle == kAnyBundle) {
-      bool is_spared = node.spares_fixed_actors && !node.evicted_actors.contains(record.spec->actor);
+      bool is_spared = node.evicted_actors && !node.evicted_actors->contains(record.spec->actor);
       if (node.leave_by != 0 && !is_spared) leaving.emplace_back(&record, why_emptied(node));
     } else if (const GangRecord* of = gang(record.spec->seat.gang); of->phase == GangPhase::leaving) {
       leaving.emplace_back(&record, of->why);

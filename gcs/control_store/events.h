@@ -54,6 +54,7 @@ struct JobEnd {
   RequestId request = 0;
   JobId job;
   std::string reason;
+  EndCause cause = EndCause::lost;
 };
 struct SessionOpen {
   RequestId request = 0;

@@ -129,6 +129,7 @@ void ControlStore::settle_gangs(Actions& out) {
     if (preempt.is_overdue) why.insert(0, "exceeded the estimate on which it was backfilled, and was ");
     evict_batch_job(preempt.victim, preempt.is_overdue ? AttemptCause::overran : AttemptCause::preempted, why,
                     0);
+    victim.was_evicted = true;
     warn_gang(victim, victim.spec->demand.notice, why, out);
   }
   std::map<NodeId, Resources> held;
@@ -140,6 +141,7 @@ void ControlStore::settle_gangs(Actions& out) {
 void ControlStore::place_gang(const Start& start, Actions& out) {
   GangRecord& record = gangs_.at(start.gang);
   record.phase = GangPhase::placed;
+  record.was_evicted = false;
   ++record.epoch;
   scheduler_.started(start.gang, placement_.place_gang(start.gang, start.nodes), now_, start.backfilled);
   persist(Table::gangs, start.gang.value, out);

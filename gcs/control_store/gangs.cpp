@@ -53,18 +53,16 @@ GangState ControlStore::state_of(const GangRecord& record) const {
   if (record.phase == GangPhase::leaving) state.waiting = record.why;
   if (record.phase != GangPhase::waiting) return state;
   if (!record.infeasible || !knows_nodes()) {
-    state.waiting = nodes_.empty() ? "no node has joined yet" : scheduler_.reason(id);
-    // The scheduler knows numbers only.
     const GangRecord* first = gang(scheduler_.first());
-    std::string number = "gang " + to_string(scheduler_.first());
-    if (auto at = state.waiting.find(number);
-        first != nullptr && !first->spec->name.empty() && at != state.waiting.npos)
-      state.waiting.replace(at, number.size(), first->spec->name);
+    state.reason = nodes_.empty() ? WaitReason::new_nodes : scheduler_.wait_reason(id);
+    state.waiting = nodes_.empty() ? "no node has joined yet"
+                                   : scheduler_.reason(id, first == nullptr ? "" : first->spec->name);
     return state;
   }
   std::size_t count = record.spec->demand.bundles.size();
   const std::string& level = record.spec->demand.topology.required;
   std::string within = level.empty() ? "" : ", within one " + level;
+  state.reason = record.may_be ? WaitReason::new_nodes : WaitReason::infeasible;
   if (record.may_be) {
     state.waiting = "waiting for new nodes with capacity for ";
     if (count > 1) state.waiting += std::to_string(count) + " times ";

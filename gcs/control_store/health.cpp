@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/os/process_tree.h"
 #include "gcs/control_store/control_store.h"
 #include "gcs/placement/topology_plan.h"
 
@@ -86,12 +87,11 @@ void ControlStore::apply_faults(NodeId id) {
     placement_.set_gpu_in_service(id, static_cast<std::uint16_t>(gpu), is_healthy);
   }
   if (node.phase == NodePhase::alive) placement_.set_open(id, accepts_work(node));
-  if (node.spares_fixed_actors && fault_of_whole_node(node) == nullptr) {
+  if (node.evicted_actors && fault_of_whole_node(node) == nullptr) {
     drained_.erase({std::exchange(node.leave_by, 0), id});
-    node.spares_fixed_actors = false;
+    node.evicted_actors.reset();
   }
-  nodes_changed_ = true;
-  settled_changes_ = ~std::uint64_t{0};
+  reconsider_gangs();
 }
 
 void ControlStore::evict_for_faults(NodeId id, Actions& out) {
@@ -132,7 +132,7 @@ bool ControlStore::can_restart_elsewhere(const ActorRecord& record) {
 }
 
 std::string ControlStore::why_emptied(const NodeRecord& node) {
-  const NodeFault* fault = node.spares_fixed_actors ? fault_of_whole_node(node) : nullptr;
+  const NodeFault* fault = node.evicted_actors ? fault_of_whole_node(node) : nullptr;
   return fault != nullptr ? fault->describe(node.info.name)
                           : fmt::format("node {} is being drained", node.info.name);
 }
@@ -179,16 +179,15 @@ void ControlStore::evict_from_node(NodeId id, const NodeFault& fault, Actions& o
   }
   if (node.leave_by != 0) return;
   node.leave_by = now_ + kEvictionGrace;
-  node.spares_fixed_actors = true;
   drained_.insert({node.leave_by, id});
-  node.evicted_actors.clear();
+  node.evicted_actors.emplace();
   for (ProcessId process : node.processes) {
     bool stays = false;
     processes_.at(process).hosted.each([&](const ActorRecord& record) {
       auto could_hold = [&](const Host& host) { return host.slots->fits(record.spec->resources); };
       if (record.bundle == kAnyBundle && can_restart_elsewhere(record) &&
           std::ranges::any_of(others, could_hold))
-        node.evicted_actors.insert(record.spec->actor);
+        node.evicted_actors->insert(record.spec->actor);
       else
         stays = true;
     });
@@ -207,7 +206,7 @@ void ControlStore::report_task(const TaskStatus& status, Actions& out) {
     failures_.failed(submission, status.key.job, nodes[status.key.rank], *owner_of(status.key.job));
   batch_.report(status, now_);
   job = batch_.job(status.key.job);
-  if (has_exited && job != nullptr && job->state == BatchState::succeeded) {
+  if (has_exited && job != nullptr && job->state == JobState::succeeded) {
     for (const std::string& name : failures_.succeeded(submission, status.key.job, nodes)) {
       std::string reason = fmt::format("{} different jobs failed only on this node, and succeeded on others",
                                        options_.max_job_failures);
@@ -215,8 +214,7 @@ void ControlStore::report_task(const TaskStatus& status, Actions& out) {
     }
   }
   if (failures_.suspects_version() == version) return;
-  nodes_changed_ = true;
-  settled_changes_ = ~std::uint64_t{0};
+  reconsider_gangs();
 }
 
 // A retry on another node shows whether the job or the node is at fault. The result depends on which nodes
@@ -227,9 +225,8 @@ std::vector<NodeId> ControlStore::suspects_to_avoid(const BatchJob& job) const {
     if (NodeId id = node_named(name)) suspects.push_back(id);
   }
   // The node may lack the job's account, working directory or program.
-  constexpr std::int32_t kCouldNotRunStatus = 127;
-  for (const Attempt& attempt : job.history) {
-    if (attempt.cause != AttemptCause::exited || attempt.status != kCouldNotRunStatus) continue;
+  for (const JobAttempt& attempt : job.history) {
+    if (attempt.cause != AttemptCause::exited || attempt.status != kCannotRunStatus) continue;
     NodeId id = node_named(attempt.failed_node);
     if (id && std::ranges::count(suspects, id) == 0) suspects.push_back(id);
   }

@@ -23,8 +23,7 @@ void ControlStore::on(TasksReported& e, Actions& out) {
     node->second.is_closed = true;
     node->second.draining = true;
     placement_.set_open(e.node, false);
-    nodes_changed_ = true;  // See suspects_to_avoid().
-    settled_changes_ = ~std::uint64_t{0};
+    reconsider_gangs();
   }
   reply(e.request, Done{}, turn_, out);
 }
@@ -174,29 +173,31 @@ std::string ControlStore::explain_exclusions(const BatchJob& job) const {
   return reason;
 }
 
-std::string ControlStore::reason_of(const BatchJob& job, Time now) const {
-  std::string reason = batch_.obstacle(job, now);
-  if (const GangRecord* record = gang(job.gang); record != nullptr && job.state == BatchState::waiting) {
-    reason = explain_exclusions(job);
-    if (reason.empty()) {
-      auto state = state_of(*record);
-      reason = state.waiting;
-      if (const JobSpec& spec = batch_.spec(job);
-          state.failure && spec.launch != JobLaunch::once && spec.nodes > 1)
-        reason += fmt::format("; --launch needs {} separate nodes", spec.nodes);
-      auto has_fault = [](const auto& entry) {
-        return entry.second.phase != NodePhase::dead && !entry.second.faults.empty();
-      };
-      if ((state.failure || reason.find("even when idle") != std::string::npos) &&
-          std::ranges::any_of(nodes_, has_fault))
-        reason += "; some nodes or GPUs are out of service (see `troupe list nodes`)";
-      for (NodeId suspect : suspects_to_avoid(job))
-        reason += fmt::format("; it avoids node {}, on which it has failed", nodes_.at(suspect).info.name);
-    }
-  } else if (job.state == BatchState::running && reason.empty()) {
-    reason = job.history.back().message;  // The attempt is ending.
-  }
-  return job.note.empty() || reason.empty() ? job.note + reason : job.note + "; " + reason;
+JobReason ControlStore::explain_wait(const BatchJob& job, const GangRecord& gang) const {
+  if (std::string excluded = explain_exclusions(job); !excluded.empty())
+    return {WaitReason::unusable_nodes, excluded};
+  GangState state = state_of(gang);
+  const JobSpec& spec = batch_.spec(job);
+  if (state.reason == WaitReason::infeasible && spec.launch != JobLaunch::once && spec.nodes > 1)
+    state.waiting += fmt::format("; --launch needs {} separate nodes", spec.nodes);
+  auto has_fault = [](const auto& entry) {
+    return entry.second.phase != NodePhase::dead && !entry.second.faults.empty();
+  };
+  bool lacks_nodes = state.reason == WaitReason::infeasible || state.reason == WaitReason::unusable_nodes;
+  if (lacks_nodes && std::ranges::any_of(nodes_, has_fault))
+    state.waiting += "; some nodes or GPUs are out of service (see `troupe list nodes`)";
+  for (NodeId suspect : suspects_to_avoid(job))
+    state.waiting += fmt::format("; it avoids node {}, on which it has failed", nodes_.at(suspect).info.name);
+  return {state.reason, state.waiting};
+}
+
+JobReason ControlStore::reason_of(const BatchJob& job, Time now) const {
+  const GangRecord* record = job.state == JobState::waiting ? gang(job.gang) : nullptr;
+  JobReason reason = record != nullptr ? explain_wait(job, *record) : batch_.obstacle(job, now);
+  if (job.state == JobState::running && reason.text.empty())
+    reason.text = job.history.back().message;  // The attempt is ending.
+  reason.text = job.note + (job.note.empty() || reason.text.empty() ? "" : "; ") + reason.text;
+  return reason;
 }
 
 }  // namespace troupe::gcs

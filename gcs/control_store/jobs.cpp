@@ -56,7 +56,7 @@ void ControlStore::on(JobEnd& e, Actions& out) {
   }
   // A driver that goes by itself does not listen any more; one whose job is killed waits for what it called.
   if (e.request != 0) last_told_ = jobs_.at(e.job).driver;
-  end_job(e.job, e.reason, out);
+  end_job(e.job, e.reason, out, e.cause);
   // Asked for by name, the job takes its detached actors along; a driver that goes leaves them.
   if (e.request != 0) {
     auto why = std::make_shared<Error>(ErrorKind::cancelled, e.reason);
@@ -85,7 +85,7 @@ bool ControlStore::outlives_job(const ActorRecord& record, std::set<ProcessId> s
          spawner->second.hosted.any([&](const ActorRecord& one) { return outlives_job(one, seen); });
 }
 
-void ControlStore::end_job(JobId id, const std::string& reason, Actions& out) {
+void ControlStore::end_job(JobId id, const std::string& reason, Actions& out, EndCause cause) {
   JobRecord& job = jobs_.at(id);
   if (job.ended) return;
   job.ended = true;
@@ -93,6 +93,7 @@ void ControlStore::end_job(JobId id, const std::string& reason, Actions& out) {
   job.deadline = 0;
   job.ended_at = now_;
   job.reason = reason;
+  job.end_cause = cause;
   persist(Table::jobs, id.value, out);
   auto why = std::make_shared<Error>(ErrorKind::cancelled, fmt::format("its job finished: {}", reason));
   std::set<NodeId> kept;

@@ -47,7 +47,7 @@ void ControlStore::on(ImportJobs& e, Actions& out) {
     if (submitter != nullptr) inherit_environment(legacy.spec, submitter->info);
     if (job.is_finished()) continue;
     if (submitter == nullptr) {
-      job.held = job.state == BatchState::waiting;
+      job.held = job.state == JobState::waiting;
       job.note = "the earlier release did not store its environment, so it has only the variables of --env";
     }
     const ActorRecord* runner = actor(named(legacy_runner_name(job.id)));
@@ -84,8 +84,7 @@ void ControlStore::follow_legacy_runners() {
     TaskStatus status{job.key(0), AttemptCause::node_lost, kNoStatus, "the job's runner is gone"};
     if (job.history.back().cause != AttemptCause::none) {
       status.message.clear();
-    } else if (record != nullptr &&
-               (record->why.starts_with("preempted") || record->why.ends_with("drained"))) {
+    } else if (record != nullptr && record->was_evicted) {
       status.cause = AttemptCause::preempted;
       status.message = record->why;
     } else if (job.runner_incarnation != kAllIncarnations &&

@@ -70,7 +70,7 @@ void ControlStore::on(NodeJoin& e, Actions& out) {
   evict_for_faults(id, out);
   if (!ending_) return;
   out.push_back({turn_, ShutdownNode{id, "the cluster was shut down"}});
-  lose_node(id, "the cluster was shut down", out);
+  lose_node(id, "the cluster was shut down", out, EndCause::cluster_shutdown);
 }
 
 void ControlStore::on(NodeLost& e, Actions& out) { lose_node(e.node, e.reason, out); }
@@ -82,8 +82,7 @@ void ControlStore::on(NodeReturnFailed& e, Actions&) {
   at->second.deadline = now_ + options_.grace;
   deadlines_.insert(at->second.deadline);
   placement_.set_open(e.node, false);
-  nodes_changed_ = true;  // See suspects_to_avoid().
-  settled_changes_ = ~std::uint64_t{0};
+  reconsider_gangs();
 }
 
 void ControlStore::on(NodeRemove& e, Actions& out) {
@@ -96,11 +95,11 @@ void ControlStore::on(NodeRemove& e, Actions& out) {
   }
   if (nodes_.at(id).phase == NodePhase::alive) out.push_back({turn_, ShutdownNode{id, "it was removed"}});
   nodes_.at(id).is_closed = true;
-  lose_node(id, "it was removed", out);
+  lose_node(id, "it was removed", out, EndCause::killed);
   reply(e.request, Done{"node " + e.name}, turn_, out);
 }
 
-void ControlStore::lose_node(NodeId id, const std::string& reason, Actions& out) {
+void ControlStore::lose_node(NodeId id, const std::string& reason, Actions& out, EndCause cause) {
   auto at = nodes_.find(id);
   if (at == nodes_.end() || at->second.phase == NodePhase::dead) return;
   NodeRecord& node = at->second;
@@ -108,6 +107,7 @@ void ControlStore::lose_node(NodeId id, const std::string& reason, Actions& out)
   node.deadline = 0;
   drained_.erase({std::exchange(node.leave_by, 0), id});
   node.reason = reason;
+  node.end_cause = cause;
   persist(Table::nodes, id.value, out);
   // Before what takes the place of its actors. Where nothing does, they may end in order.
   if (!ending_) out.push_back({turn_, NodeGone{id}});

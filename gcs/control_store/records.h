@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -110,11 +111,12 @@ struct GangRecord {
   GangPhase phase = GangPhase::waiting;
   std::uint32_t epoch = 0;
   Time submitted = 0;
-  Time leave_by = 0;        // leaving: then its actors are ended
-  std::string why;          // it leaves
-  bool infeasible = false;  // unknown to the scheduler, then
-  bool may_be = false;      // infeasible, but nodes may come that hold it
-  bool removed = false;     // and goes when its last actor has gone
+  Time leave_by = 0;         // leaving: then its actors are ended
+  std::string why;           // it leaves
+  bool was_evicted = false;  // It leaves because of a preemption or a drain.
+  bool infeasible = false;   // unknown to the scheduler, then
+  bool may_be = false;       // infeasible, but nodes may come that hold it
+  bool removed = false;      // and goes when its last actor has gone
   Chain<&ActorRecord::in_gang> actors;
   std::vector<Waiter> waiters;
   // Its members start when all of its nodes have checked the program (refusals.cpp). This is not stored.
@@ -150,11 +152,12 @@ struct NodeRecord {
   Time deadline = 0;  // awaited: lost then
   Time leave_by = 0;  // draining: its actors are ended then; 0: they stay
   std::string reason;
+  EndCause end_cause = EndCause::lost;  // It is not stored.
   std::set<ProcessId> processes;
-  std::set<JobId> jobs;              // with an entry in JobRecord::nodes
-  std::vector<NodeFault> faults;     // A node that joins under the same name inherits them.
-  bool spares_fixed_actors = false;  // At `leave_by`, only `evicted_actors` must leave.
-  std::set<ActorId> evicted_actors;
+  std::set<JobId> jobs;           // with an entry in JobRecord::nodes
+  std::vector<NodeFault> faults;  // A node that joins under the same name inherits them.
+  // If it is set, only these actors must leave at `leave_by`.
+  std::optional<std::set<ActorId>> evicted_actors;
 };
 
 struct JobRecord {
@@ -171,6 +174,7 @@ struct JobRecord {
   Time ended_at = 0;
   Time deadline = 0;
   std::string reason;
+  EndCause end_cause = EndCause::lost;  // It is not stored.
   std::map<NodeId, OnNode> nodes;
   std::set<NodeId> refusing_nodes;  // They cannot run its program. The next head learns this again.
   std::set<NodeId> capable_nodes;   // They have confirmed that they can run it.

@@ -150,8 +150,7 @@ void ControlStore::on_refusal(ProcessId process, const Cause& why, Actions& out)
 void ControlStore::update_exclusions() {
   for (auto& [id, job] : jobs_) {
     if (job.refusing_nodes.empty()) continue;
-    nodes_changed_ = true;
-    settled_changes_ = ~std::uint64_t{0};
+    reconsider_gangs();
     std::vector<ActorRecord*> waiting;
     job.actors.each([&](ActorRecord& record) {
       if (placement_.waits(record.spec->actor)) waiting.push_back(&record);

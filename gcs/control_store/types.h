@@ -11,6 +11,7 @@
 #include "core/base/ids.h"
 #include "core/base/resources.h"
 #include "core/cluster/durability.h"
+#include "core/cluster/job_states.h"
 #include "core/cluster/records.h"
 #include "core/programs/manifest.h"
 #include "gcs/placement/bundles.h"
@@ -149,6 +150,9 @@ using GangPtr = std::shared_ptr<const GangSpec>;
 enum class GangPhase : std::uint8_t { waiting, placed, leaving };
 const char* to_string(GangPhase phase);
 
+// Why a node has left, or why the job of a driver has ended. Only `lost` is a failure.
+enum class EndCause : std::uint8_t { lost, finished, killed, cluster_shutdown };
+
 struct GangState {
   GangId gang;
   GangPhase phase = GangPhase::waiting;
@@ -156,6 +160,7 @@ struct GangState {
   std::vector<std::string> nodes;  // of each bundle, when it is placed
   std::string waiting;             // why it waits, in words
   Cause failure;                   // no cluster like this one could hold it
+  WaitReason reason = WaitReason::none;
 };
 
 inline ProcessId spawner_of(GangId gang) { return {gang.value >> kActorCounterBits}; }

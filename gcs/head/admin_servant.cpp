@@ -67,7 +67,7 @@ void AdminServant::view_job_for_caller(JobId id, wire::JobView::Builder to) cons
   view_job(head().core(), id, to, head().now());
   const BatchJob* job = head().core().batch().job(id);
   if (job != nullptr && job->starts > 0 && !may(Access::read, id))
-    to.setReason(job->is_finished() ? to_string(job->state) : "");
+    to.setReason(job->is_finished() ? name_of(job->state) : "");
 }
 
 kj::Promise<void> AdminServant::status(StatusContext context) {
@@ -117,7 +117,8 @@ kj::Promise<void> AdminServant::kill(KillContext context) {
     if (target.starts_with("job:")) {
       require(Access::own, job_target(target));
       return JobEnd{request, job_target(target),
-                    caller().has_cluster_token() ? "it was killed" : "it was killed by " + caller().user};
+                    caller().has_cluster_token() ? "it was killed" : "it was killed by " + caller().user,
+                    EndCause::killed};
     }
     if (!target.starts_with("node:"))
       return Kill{request, find_actor(target, Access::own).spec->actor, no_restart};

@@ -119,7 +119,11 @@ void Connections::client_gone(ProcessId process, std::uint64_t generation) {
   bool is_in_order = head_.observer() == nullptr || head_.observer()->session_gone(process);
   for (const auto& [id, job] : head_.core().jobs()) {
     if (job.driver == process && !job.ended)
-      head_.apply_later(JobEnd{0, id, is_in_order ? kDriverEnded : kDriverCrashed});
+      head_.apply_later(
+          is_in_order
+              ? JobEnd{0, id, "its driver exited", EndCause::finished}
+              : JobEnd{0, id,
+                       "its driver exited unexpectedly: it crashed, was killed or lost its connection"});
   }
   head_.background(kj::evalLater([this, process, generation] {
     ClientOutbox* still = client(process);

@@ -54,6 +54,7 @@ class HeadServer {
     std::function<Result<std::vector<LegacyJob>>(const std::vector<Entry>&)> read_legacy_jobs = {};
     std::optional<Token> token = {};  // The cluster token. Without it, the head cannot have users.
     bool requires_tls = false;        // Nodes must then present a certificate.
+    bool is_temporary = false;        // The cluster ends with the program that has started it.
     std::string audit_log = {};       // A path, or empty.
   };
 

@@ -107,8 +107,8 @@ kj::Promise<void> AdminServant::submitJob(SubmitJobContext context) {
     context.getResults().setId(id.value);
     const BatchJob* first = head().core().batch().job({id.value + (is_array ? 1 : 0)});
     audit("submit", "job " + to_string(id), first != nullptr ? describe_job(head().core(), first->id) : "");
-    if (first != nullptr && first->state == BatchState::waiting && first->starts == 0)
-      context.getResults().setReason(text(head().core().reason_of(*first, head().now())));
+    if (first != nullptr && first->state == JobState::waiting && first->starts == 0)
+      context.getResults().setReason(text(head().core().reason_of(*first, head().now()).text));
   });
 }
 
@@ -137,7 +137,9 @@ kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
   std::set<const Submission*> readable;  // A share may name one job of an array.
   for (unsigned i = 0; i < count; ++i) {
     write_view(jobs[i], *page[i], params.getDetails(), now);
-    jobs[i].setReason(text(core.reason_of(*page[i], now)));
+    JobReason reason = core.reason_of(*page[i], now);
+    jobs[i].setReason(text(reason.text));
+    jobs[i].setWaitReason(static_cast<wire::WaitReason>(reason.wait));
     if (may(Access::read, page[i]->id))
       readable.insert(core.batch().submission(page[i]->submission));
     else
@@ -191,7 +193,7 @@ kj::Promise<void> AdminServant::readJobLog(ReadJobLogContext context) {
   const BatchJob& job = find_batch_job(core.batch(), {params.getJob()});
   require(Access::read, job.id);
   auto attempt = std::find_if(job.history.begin(), job.history.end(),
-                              [&](const Attempt& one) { return one.number == params.getAttempt(); });
+                              [&](const JobAttempt& one) { return one.number == params.getAttempt(); });
   if (attempt == job.history.end() || params.getRank() >= attempt->tasks)
     refuse_call(ErrorKind::not_found, fmt::format("job {} has no log of attempt {} on node rank {}",
                                                   job.id.value, params.getAttempt(), params.getRank()));
@@ -227,7 +229,7 @@ kj::Promise<void> AdminServant::execInJob(ExecInJobContext context) {
     refuse_call(ErrorKind::invalid_argument,
                 job.runner
                     ? fmt::format("job {} was started by an earlier release", job.id.value)
-                    : fmt::format("job {} must be running, but is {}", job.id.value, to_string(job.state)));
+                    : fmt::format("job {} must be running, but is {}", job.id.value, name_of(job.state)));
   if (rank >= job.places.size())
     refuse_call(
         ErrorKind::invalid_argument,

@@ -10,10 +10,6 @@
 namespace troupe::gcs {
 namespace {
 
-static_assert(static_cast<int>(wire::JobLaunch::GPU) == static_cast<int>(JobLaunch::gpu));
-static_assert(static_cast<int>(wire::BatchState::STOPPED) == static_cast<int>(BatchState::stopped));
-static_assert(static_cast<int>(wire::AttemptCause::OVERRAN) == static_cast<int>(AttemptCause::overran));
-
 constexpr std::size_t kMaxTaskMessage = 2048;
 
 template <class Enum, class Wire>
@@ -22,54 +18,11 @@ Enum checked_enum(Wire from, Enum last) {
   return static_cast<Enum>(from);
 }
 
-std::string string_of(capnp::Data::Reader from) { return {from.asChars().begin(), from.size()}; }
-
-std::vector<std::string> strings_of(capnp::List<capnp::Data>::Reader from) {
-  std::vector<std::string> all;
-  all.reserve(from.size());
-  for (auto one : from) all.push_back(string_of(one));
-  return all;
-}
-
 std::vector<JobId> ids_of(capnp::List<std::uint64_t>::Reader from) {
   std::vector<JobId> all;
   all.reserve(from.size());
   for (auto id : from) all.push_back({id});
   return all;
-}
-
-void fill_strings(capnp::List<capnp::Data>::Builder to, const std::vector<std::string>& from) {
-  for (unsigned i = 0; i < to.size(); ++i) to.set(i, data_of(from[i]));
-}
-
-Attempt read_attempt(wire::Attempt::Reader from) {
-  Attempt attempt{from.getNumber(),
-                  {},
-                  from.getTasks(),
-                  from.getStartedUnixMs(),
-                  from.getEndedUnixMs(),
-                  checked_enum(from.getCause(), AttemptCause::overran),
-                  from.getStatus(),
-                  text(from.getMessage()),
-                  text(from.getFailedNode()),
-                  string_of(from.getLastLines())};
-  for (auto node : from.getNodes()) attempt.nodes.push_back(text(node));
-  KJ_REQUIRE(attempt.tasks >= 1 && attempt.tasks <= attempt.nodes.size());
-  return attempt;
-}
-
-void write_attempt(wire::Attempt::Builder to, const Attempt& from) {
-  to.setNumber(from.number);
-  auto nodes = to.initNodes(from.nodes.size());
-  for (unsigned i = 0; i < nodes.size(); ++i) nodes.set(i, text(from.nodes[i]));
-  to.setTasks(from.tasks);
-  to.setStartedUnixMs(from.started);
-  to.setEndedUnixMs(from.ended);
-  to.setCause(static_cast<wire::AttemptCause>(from.cause));
-  to.setStatus(from.status);
-  to.setMessage(text(from.message));
-  if (!from.failed_node.empty()) to.setFailedNode(text(from.failed_node));
-  if (!from.last_lines.empty()) to.setLastLines(data_of(from.last_lines));
 }
 
 void write_job(wire::BatchJob::Builder to, const BatchJob& from, std::size_t attempts) {
@@ -108,68 +61,24 @@ TaskStatus read(wire::TaskStatus::Reader from) {
           checked_enum(from.getCause(), AttemptCause::not_started),
           from.getStatus(),
           text(from.getMessage()).substr(0, kMaxTaskMessage),
-          string_of(from.getLastLines()).substr(0, kMaxTaskMessage),
+          bytes_of(from.getLastLines()).substr(0, kMaxTaskMessage),
           from.getPort(),
           from.getDurationMs(),
           from.getLogSize(),
-          string_of(from.getLogTail())};
+          bytes_of(from.getLogTail())};
 }
 
 JobSpec read(wire::JobSpec::Reader from) {
-  return {.name = text(from.getName()),
-          .user = text(from.getUser()),
-          .command = strings_of(from.getCommand()),
-          .workdir = string_of(from.getWorkdir()),
-          .environment = strings_of(from.getEnvironment()),
-          .tree = text(from.getTree()),
-          .upload_name = text(from.getUploadName()),
-          .resources = read(from.getResources()),
-          .nodes = from.getNodes(),
-          .launch = checked_enum(from.getLaunch(), JobLaunch::gpu),
-          .queue = text(from.getQueue()),
-          .priority = from.getPriority(),
-          .estimate = from.getEstimateMs(),
-          .time_limit = from.getTimeLimitMs(),
-          .grace = from.getGraceMs(),
-          .retries = from.getRetries(),
-          .preemptible = from.getPreemptible(),
-          .output = string_of(from.getOutput()),
-          .error = string_of(from.getError()),
-          .after = ids_of(from.getAfter()),
-          .array_limit = from.getArrayLimit(),
-          .interactive = from.getInteractive(),
-          .topology = read_topology(from.getTopology()),
-          .owner = text(from.getOwner())};
+  checked_enum(from.getLaunch(), JobLaunch::gpu);
+  return read_job_spec(from);
 }
 
 void write(wire::JobSpec::Builder to, const JobSpec& from, Secrets secrets) {
-  to.setName(text(from.name));
-  to.setUser(text(from.user));
-  fill_strings(to.initCommand(from.command.size()),
-               secrets == Secrets::hidden ? hide_values(from.command) : from.command);
-  to.setWorkdir(data_of(from.workdir));
-  if (secrets == Secrets::included)
-    fill_strings(to.initEnvironment(from.environment.size()), from.environment);
-  to.setTree(text(from.tree));
-  to.setUploadName(text(from.upload_name));
-  write_amounts([&](unsigned n) { return to.initResources(n); }, from.resources);
-  to.setNodes(from.nodes);
-  to.setLaunch(static_cast<wire::JobLaunch>(from.launch));
-  to.setQueue(text(from.queue));
-  to.setPriority(from.priority);
-  to.setEstimateMs(from.estimate);
-  to.setTimeLimitMs(from.time_limit);
-  to.setGraceMs(from.grace);
-  to.setRetries(from.retries);
-  to.setPreemptible(from.preemptible);
-  to.setOutput(data_of(from.output));
-  to.setError(data_of(from.error));
-  auto after = to.initAfter(from.after.size());
-  for (unsigned i = 0; i < after.size(); ++i) after.set(i, from.after[i].value);
-  to.setArrayLimit(from.array_limit);
-  to.setInteractive(from.interactive);
-  if (!from.topology.empty()) write_topology(to.initTopology(), from.topology);
-  if (!from.owner.empty()) to.setOwner(text(from.owner));
+  if (secrets == Secrets::included) return write_job_spec(to, from);
+  JobSpec shown = from;
+  shown.command = hide_values(from.command);
+  shown.environment.clear();
+  write_job_spec(to, shown);
 }
 
 JobFilter read(wire::JobFilter::Reader from) {
@@ -177,7 +86,7 @@ JobFilter read(wire::JobFilter::Reader from) {
                    text(from.getUser()),  text(from.getQueue()),
                    text(from.getName()),  text(from.getNode()),
                    text(from.getWords())};
-  for (auto state : from.getStates()) filter.states.push_back(checked_enum(state, BatchState::stopped));
+  for (auto state : from.getStates()) filter.states.push_back(checked_enum(state, JobState::stopped));
   return filter;
 }
 
@@ -265,7 +174,7 @@ BatchJob read(wire::BatchJobRecord::Reader from) {
   job.id = {view.getJob()};
   job.submission = {view.getSubmission()};
   job.array_index = view.getArrayIndex();
-  job.state = checked_enum(view.getState(), BatchState::stopped);
+  job.state = checked_enum(view.getState(), JobState::stopped);
   job.held = view.getHeld();
   job.note = text(view.getReason());
   job.status = view.getStatus();
@@ -275,7 +184,11 @@ BatchJob read(wire::BatchJobRecord::Reader from) {
   job.began = view.getBeganUnixMs();
   job.ended = view.getEndedUnixMs();
   job.ran = view.getRunMs();
-  for (auto attempt : view.getHistory()) job.history.push_back(read_attempt(attempt));
+  for (auto attempt : view.getHistory()) {
+    checked_enum(attempt.getCause(), AttemptCause::overran);
+    KJ_REQUIRE(attempt.getTasks() >= 1 && attempt.getTasks() <= attempt.getNodes().size());
+    job.history.push_back(read_attempt(attempt));
+  }
   for (auto place : from.getPlaces())
     job.places.push_back(
         {{place.getNode()}, checked_enum(place.getState(), TaskState::ended), place.getGiveUpUnixMs()});
@@ -298,7 +211,7 @@ std::vector<LogTail> read(wire::JobOutputRecord::Reader from) {
   std::vector<LogTail> tails;
   for (auto tail : from.getTails()) {
     KJ_REQUIRE(tail.getBytes().size() <= tail.getSize());
-    tails.push_back({tail.getAttempt(), tail.getRank(), tail.getSize(), string_of(tail.getBytes())});
+    tails.push_back({tail.getAttempt(), tail.getRank(), tail.getSize(), bytes_of(tail.getBytes())});
   }
   return tails;
 }

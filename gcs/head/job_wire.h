@@ -34,8 +34,4 @@ void write_view(wire::BatchJob::Builder to, const BatchJob& from, bool has_detai
 void write(wire::BatchJobRecord::Builder to, const BatchJob& from);
 void write(wire::JobOutputRecord::Builder to, const std::vector<LogTail>& from);
 
-inline capnp::Data::Reader data_of(std::string_view from) {
-  return {reinterpret_cast<const capnp::byte*>(from.data()), from.size()};
-}
-
 }  // namespace troupe::gcs

@@ -8,7 +8,7 @@
 
 #include "core/base/log.h"
 #include "core/blobs/blob_folder.h"
-#include "core/control/background.h"
+#include "core/blobs/blob_worker.h"
 #include "core/control/kj_error.h"
 #include "core/programs/elf_file.h"
 #include "gcs/head/head_state.h"
@@ -30,22 +30,12 @@ bool is_copy_of(const std::string& path, const ProgramFile& file) {
 class ProgramFiles::Disk {
  public:
   Disk(const std::string& cluster, std::string owner)
-      : owner_(std::move(owner)), names_("programs/" + (cluster.empty() ? "temporary" : cluster)) {}
+      : names_("programs/" + (cluster.empty() ? "temporary" : cluster)), worker_(std::move(owner)) {}
 
   kj::Promise<std::string> run(std::function<Result<std::string>(Disk&)> work) {
-    auto done = background_.run<Result<std::string>>([this, work = std::move(work)]() -> Result<std::string> {
-      if (!blobs_) {
-        auto path = blobs_path_of(owner_);
-        if (!path) return path;
-        auto opened = BlobFolder::open(*path);
-        if (!opened) return opened.error();
-        blobs_ = std::make_unique<BlobFolder>(std::move(*opened));
-      }
+    return worker_.run<std::string>([this, work = std::move(work)](BlobFolder& blobs) {
+      blobs_ = &blobs;
       return work(*this);
-    });
-    return done.then([](Result<std::string> result) -> kj::Promise<std::string> {
-      if (!result) return kj_exception(result.error());
-      return std::move(*result);
     });
   }
 
@@ -55,7 +45,8 @@ class ProgramFiles::Disk {
       return known->second;
     if (auto named = blobs_->find(name_of(file)); named && blobs_->has(*named)) return named;
     for (const std::string& path : {file.path, std::string(kOwnExecutable)}) {
-      if (!owner_.empty() && path != kOwnExecutable) continue;  // The user may have no right to read it.
+      if (!worker_.user().empty() && path != kOwnExecutable)
+        continue;  // The user may have no right to read it.
       if (is_copy_of(path, file)) return remember(file, blobs_->add_file(path));
     }
     return std::string();
@@ -102,12 +93,11 @@ class ProgramFiles::Disk {
     return blob;
   }
 
-  std::string owner_;
   std::string names_;
-  std::unique_ptr<BlobFolder> blobs_;
+  BlobFolder* blobs_ = nullptr;
   std::chrono::steady_clock::time_point next_collection_;
   std::map<std::string, std::string> known_;  // The blob of each build.
-  Background background_;                     // It is last, because its work uses the other members.
+  BlobWorker worker_;                         // It is last, because its work uses the other members.
 };
 
 struct ProgramFiles::Upload {

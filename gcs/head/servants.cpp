@@ -406,8 +406,10 @@ kj::Promise<void> SessionServant::limits(LimitsContext context) {
 kj::Promise<void> SessionServant::why(WhyContext context) {
   const auto& actors = head().core().actors();
   auto at = actors.find({context.getParams().getActor()});
-  if (at != actors.end()) require(Access::read, at->second);
-  if (at != actors.end()) context.getResults().setReason(text(describe_wait(head().core(), at->second)));
+  if (at == actors.end()) return kj::READY_NOW;
+  require(Access::read, at->second);
+  context.getResults().setReason(text(describe_wait(head().core(), at->second)));
+  context.getResults().setClassName(text(at->second.spec->class_name));
   return kj::READY_NOW;
 }
 
@@ -455,7 +457,7 @@ kj::Promise<void> SessionServant::leave(LeaveContext context) {
   allow_cancellation(context);
   JobId job = process->job;
   auto nodes = nodes_of(job);
-  head().apply_later(JobEnd{0, job, "its driver exited"});
+  head().apply_later(JobEnd{0, job, "its driver exited", EndCause::finished});
   return job_over(head_, job, nodes, head().timer().now() + kLeavePatience).then([this, job, nodes] {
     return output_told(job, nodes);
   });

@@ -129,7 +129,7 @@ kj::Promise<void> AdminServant::revokeUser(RevokeUserContext context) {
   }
   for (JobId id : stopped) {
     auto end = [&](RequestId request) {
-      return JobEnd{request, id, "it was killed because its user was revoked"};
+      return JobEnd{request, id, "it was killed because its user was revoked", EndCause::killed};
     };
     done.add(head().ask(end).ignoreResult());
   }

@@ -126,7 +126,7 @@ std::vector<JobId> listed_jobs(const ControlStore& core) {
   std::size_t waiting =
       std::min(kMaxWaiting, batch.jobs().size() - batch.finished().size() - batch.running().size());
   for (auto job = batch.jobs().begin(); waiting > 0; ++job) {
-    if (job->second.state != BatchState::waiting) continue;
+    if (job->second.state != JobState::waiting) continue;
     ids.insert(job->first);
     --waiting;
   }
@@ -135,8 +135,8 @@ std::vector<JobId> listed_jobs(const ControlStore& core) {
 
 void view_job(const ControlStore& core, JobId id, wire::JobView::Builder to, Time now) {
   if (const BatchJob* job = core.batch().job(id)) {
-    std::string reason = core.reason_of(*job, now);
-    if (job->is_finished()) reason = to_string(job->state) + (reason.empty() ? "" : ": " + reason);
+    std::string reason = core.reason_of(*job, now).text;
+    if (job->is_finished()) reason = name_of(job->state) + (reason.empty() ? "" : ": " + reason);
     to.setJob(id.value);
     to.setName(text(core.batch().spec(*job).name));
     to.setPhase(job->is_finished() ? "ended" : job->is_running() ? "running" : "waiting");
@@ -231,6 +231,7 @@ void view_cluster(const HeadState& head, const Visibility& visibility, wire::Clu
   to.setAlive(count(ActorPhase::alive));
   to.setRestarting(count(ActorPhase::restarting));
   to.setDead(count(ActorPhase::dead));
+  to.setTemporary(head.options().is_temporary);
   to.setEncrypted(head.options().requires_tls);
   to.setUsers(static_cast<std::uint32_t>(head.access().users().count_active()));
   std::vector<std::string> problems = isolation_problems(head);

@@ -24,11 +24,7 @@ static_assert(static_cast<int>(wire::ActorPhase::DEAD) == static_cast<int>(Actor
 
 }  // namespace
 
-Resources read(capnp::List<wire::Amount>::Reader from) {
-  Resources all;
-  for (auto amount : from) all.set_units(text(amount.getName()), amount.getUnits());
-  return all;
-}
+Resources read(capnp::List<wire::Amount>::Reader from) { return read_resources(from); }
 
 NodeInfo read(wire::NodeInfo::Reader from) {
   return {text(from.getName()),

@@ -15,16 +15,6 @@ std::shared_ptr<ActorSpec> read(wire::ActorSpec::Reader from);
 std::shared_ptr<GangSpec> read(wire::Gang::Reader from);
 std::vector<NodeFault> read(capnp::List<wire::NodeFault>::Reader from);
 
-// `init` is the builder's init function for the list, bound to its struct.
-template <class Init>
-void write_amounts(Init&& init, const Resources& from) {
-  auto list = init(static_cast<unsigned>(from.all().size()));
-  unsigned i = 0;
-  for (const auto& [name, units] : from.all()) {
-    list[i].setName(name.c_str());
-    list[i++].setUnits(units);
-  }
-}
 void write(wire::NodeInfo::Builder to, const NodeInfo& from);
 void write(wire::JobInfo::Builder to, const JobInfo& from);
 void write(wire::ActorSpec::Builder to, const ActorSpec& from);

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "core/base/backoff.h"
 #include "gcs/jobs/job_table.h"
 
 namespace troupe::gcs {
@@ -12,7 +13,6 @@ constexpr std::size_t kMaxHistory = 50;
 constexpr std::size_t kMaxLastLinesBytes = 8192;
 constexpr Time kReportDelay = 2'000;  // After the grace period, a node needs time to report the end.
 constexpr Time kSteadyRun = 600'000;  // The failure of an attempt that ran this long resets the backoff.
-constexpr std::uint32_t kMaxDoublings = 20;
 
 // Returns whether the job was not at fault, and so keeps its retries.
 bool is_eviction(AttemptCause cause) {
@@ -20,7 +20,7 @@ bool is_eviction(AttemptCause cause) {
          cause == AttemptCause::overran || cause == AttemptCause::not_started;
 }
 
-std::string describe_attempt_end(const Attempt& attempt) {
+std::string describe_attempt_end(const JobAttempt& attempt) {
   bool names_node =
       attempt.tasks > 1 && !attempt.failed_node.empty() && attempt.cause != AttemptCause::node_lost;
   return names_node ? fmt::format("{} on node {}", attempt.message, attempt.failed_node) : attempt.message;
@@ -30,14 +30,14 @@ std::string describe_attempt_end(const Attempt& attempt) {
 
 void JobTable::begin_attempt(BatchJob& job, const std::vector<PlacedOn>& nodes, Time now) {
   if (job.history.size() >= kMaxHistory) job.history.erase(job.history.begin());
-  Attempt& attempt = job.history.emplace_back();
+  JobAttempt& attempt = job.history.emplace_back();
   attempt.number = ++job.starts;
   attempt.started = now;
   attempt.tasks = spec(job).launch == JobLaunch::once ? 1 : static_cast<std::uint32_t>(nodes.size());
   for (const PlacedOn& node : nodes) attempt.nodes.push_back(node.name);
   for (std::uint32_t rank = 0; rank < attempt.tasks; ++rank) job.places.push_back({nodes[rank].id});
   ++job.attempts;
-  job.state = BatchState::running;
+  job.state = JobState::running;
   job.note.clear();
   job.port = 0;
   if (job.began == 0) job.began = now;
@@ -53,7 +53,7 @@ void JobTable::placed(JobId id, const std::vector<PlacedOn>& nodes, bool backfil
 }
 
 void JobTable::refuse_placement(JobId id, const std::string& message, Time now) {
-  finish(jobs_.at(id), BatchState::failed, message, now);
+  finish(jobs_.at(id), JobState::failed, message, now);
   resolve_dependencies(now);
 }
 
@@ -65,7 +65,7 @@ void JobTable::send(BatchJob& job, std::uint32_t rank) {
 void JobTable::report(const TaskStatus& status, Time now) {
   if (!expects(status.key)) return;
   BatchJob& job = jobs_.at(status.key.job);
-  Attempt& attempt = job.history.back();
+  JobAttempt& attempt = job.history.back();
   TaskPlace& place = job.places[status.key.rank];
   tails_.append(status.key, status.log_size, status.log_tail);
   bool has_ended = status.cause != AttemptCause::none;
@@ -113,7 +113,7 @@ void JobTable::report(const TaskStatus& status, Time now) {
 void JobTable::end_attempt(JobId id, AttemptCause cause, const std::string& message, Time grace, Time now) {
   BatchJob& job = jobs_.at(id);
   if (!job.is_running()) return;
-  Attempt& attempt = job.history.back();
+  JobAttempt& attempt = job.history.back();
   if (attempt.cause == AttemptCause::none) {
     attempt.cause = cause;
     attempt.message = message;
@@ -146,7 +146,7 @@ void JobTable::wait_for_node(BatchJob& job, TaskPlace& place, Time until) {
 void JobTable::node_lost(JobId id, std::uint32_t bundle, const std::string& reason, bool is_final, Time now) {
   BatchJob& job = jobs_.at(id);
   if (!job.is_running()) return;
-  Attempt& attempt = job.history.back();
+  JobAttempt& attempt = job.history.back();
   if (bundle >= job.places.size()) {
     // Only actors ran there, and they are gone. On the command's own node, the bundle returns with the task.
     if (attempt.cause != AttemptCause::none || attempt.nodes[bundle] == attempt.nodes.front()) return;
@@ -172,7 +172,7 @@ void JobTable::node_lost(JobId id, std::uint32_t bundle, const std::string& reas
 }
 
 void JobTable::give_up_on(BatchJob& job, std::uint32_t rank, const std::string& message, Time now) {
-  Attempt& attempt = job.history.back();
+  JobAttempt& attempt = job.history.back();
   job.places[rank].state = TaskState::ended;
   // The processes on the other nodes usually fail as soon as they lose this one.
   if (attempt.cause == AttemptCause::none || attempt.cause == AttemptCause::exited) {
@@ -184,7 +184,7 @@ void JobTable::give_up_on(BatchJob& job, std::uint32_t rank, const std::string& 
     attempt.status = kNoStatus;
     attempt.last_lines.clear();
     stop_tasks(job, spec(job).grace, now);
-  } else if (job.state == BatchState::stopping && attempt.message.empty()) {
+  } else if (job.state == JobState::stopping && attempt.message.empty()) {
     attempt.message =
         fmt::format("may still be running on node {}, which is unreachable", attempt.nodes[rank]);
   }
@@ -194,7 +194,7 @@ void JobTable::give_up_on(BatchJob& job, std::uint32_t rank, const std::string& 
 
 void JobTable::task_found(const TaskKey& task, const PlacedOn& node) {
   BatchJob& job = jobs_.at(task.job);
-  Attempt& attempt = job.history.back();
+  JobAttempt& attempt = job.history.back();
   job.places[task.rank] = {node.id, TaskState::started, 0};
   const std::string old_name = std::exchange(attempt.nodes[task.rank], node.name);
   std::replace(attempt.nodes.begin() + attempt.tasks, attempt.nodes.end(), old_name, node.name);
@@ -212,7 +212,7 @@ void JobTable::conclude_if_over(BatchJob& job, Time ended, Time now) {
   if (!std::all_of(job.places.begin(), job.places.end(),
                    [](const TaskPlace& place) { return place.is_over(); }))
     return;
-  Attempt& attempt = job.history.back();
+  JobAttempt& attempt = job.history.back();
   // The command may have finished just before it was asked to stop.
   if (std::all_of(job.places.begin(), job.places.end(),
                   [](const TaskPlace& place) { return place.state == TaskState::succeeded; })) {
@@ -232,33 +232,31 @@ void JobTable::conclude_if_over(BatchJob& job, Time ended, Time now) {
 }
 
 void JobTable::retry_or_finish(BatchJob& job, Time now) {
-  const Attempt& attempt = job.history.back();
+  const JobAttempt& attempt = job.history.back();
   std::string how = describe_attempt_end(attempt);
-  auto conclude = [&](BatchState state, const std::string& note) {
+  auto conclude = [&](JobState state, const std::string& note) {
     job.status = attempt.status;
     finish(job, state, note, attempt.ended);
   };
-  if (attempt.cause == AttemptCause::exited && attempt.status == 0)
-    return conclude(BatchState::succeeded, "");
-  if (job.state == BatchState::stopping) {
+  if (attempt.cause == AttemptCause::exited && attempt.status == 0) return conclude(JobState::succeeded, "");
+  if (job.state == JobState::stopping) {
     bool is_own_end = attempt.cause == AttemptCause::stopped || attempt.cause == AttemptCause::killed;
     std::string note = job.note + (how.empty() ? "" : is_own_end ? "; the command " : "; ") + how;
-    return conclude(job.was_killed ? BatchState::failed : BatchState::stopped, note);
+    return conclude(job.was_killed ? JobState::failed : JobState::stopped, note);
   }
   if (is_eviction(attempt.cause)) {
     --job.attempts;
     job.overran = job.overran || attempt.cause == AttemptCause::overran;
     job.retry_at = attempt.cause == AttemptCause::not_started ? now + options_.first_backoff : 0;
   } else if (attempt.cause == AttemptCause::time_limit || job.attempts > spec(job).retries) {
-    return conclude(BatchState::failed, how);
+    return conclude(JobState::failed, how);
   } else {
     if (attempt.ended - attempt.started >= kSteadyRun) job.failures = 0;
-    std::uint32_t doublings = std::min(job.failures++, kMaxDoublings);
-    Time backoff = std::min(options_.first_backoff << doublings, options_.max_backoff);
+    Time backoff = Backoff(options_.first_backoff, options_.max_backoff).delay_after(++job.failures);
     job.retry_at = std::max(job.retry_at, now + backoff);
   }
   withdraw(job);
-  job.state = BatchState::waiting;
+  job.state = JobState::waiting;
   job.note = fmt::format("attempt {}: {}", attempt.number, how);
   save(JobRecordKind::job, job.id);
   effects_.emplace_back(JobNews{job.id, true, !is_eviction(attempt.cause), job.note,

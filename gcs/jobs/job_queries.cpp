@@ -26,8 +26,8 @@ bool matches_filter(const BatchJob& job, const JobSpec& spec, const JobFilter& f
   if (filter.owner && *filter.owner != spec.owner) return false;
   if (!filter.queue.empty() && filter.queue != spec.queue) return false;
   if (!filter.name.empty() && filter.name != spec.name) return false;
-  if (!filter.node.empty() && (job.state == BatchState::waiting || job.history.empty() ||
-                               !has(job.history.back().nodes, filter.node)))
+  if (!filter.node.empty() &&
+      (job.state == JobState::waiting || job.history.empty() || !has(job.history.back().nodes, filter.node)))
     return false;
   return filter.words.empty() ||
          contains_ignoring_case(fmt::format("{}\n{}\n{}\n{}", job.id.value, spec.name, spec.user, spec.queue),
@@ -41,11 +41,6 @@ std::string time_until(Time then, Time now) {
 
 }  // namespace
 
-const char* to_string(BatchState state) {
-  constexpr const char* kNames[] = {"waiting", "running", "stopping", "succeeded", "failed", "stopped"};
-  return kNames[static_cast<int>(state)];
-}
-
 const BatchJob* JobTable::job(JobId id) const {
   auto found = jobs_.find(id);
   return found == jobs_.end() ? nullptr : &found->second;
@@ -58,7 +53,7 @@ const Submission* JobTable::submission(JobId id) const {
 
 std::optional<bool> JobTable::has_succeeded(JobId id) const {
   if (!is_finished(id)) return std::nullopt;
-  if (const BatchJob* found = job(id)) return found->state == BatchState::succeeded;
+  if (const BatchJob* found = job(id)) return found->state == JobState::succeeded;
   auto array = submissions_.find(id);
   return array == submissions_.end() || !array->second.has_failure;
 }
@@ -94,21 +89,24 @@ Result<std::vector<const BatchJob*>> JobTable::select(const JobFilter& filter) c
   return selected;
 }
 
-std::string JobTable::obstacle(const BatchJob& job, Time now) const {
+JobReason JobTable::obstacle(const BatchJob& job, Time now) const {
   for (std::size_t rank = 0; rank < job.places.size(); ++rank) {
     const TaskPlace& place = job.places[rank];
     if (!place.is_over() && place.give_up_at != 0)
-      return fmt::format("node {} is unreachable; waiting up to {} for it to come back",
-                         job.history.back().nodes[rank], time_until(place.give_up_at, now));
+      return {.text = fmt::format("node {} is unreachable; waiting up to {} for it to come back",
+                                  job.history.back().nodes[rank], time_until(place.give_up_at, now))};
   }
-  if (job.state != BatchState::waiting || job.gang) return {};
-  if (job.held) return fmt::format("held; release it with `troupe job release {}`", job.id.value);
-  if (job.retry_at > now) return "retrying in " + time_until(job.retry_at, now);
+  if (job.state != JobState::waiting || job.gang) return {};
+  if (job.held)
+    return {WaitReason::held, fmt::format("held; release it with `troupe job release {}`", job.id.value)};
+  if (job.retry_at > now) return {WaitReason::retry_delay, "retrying in " + time_until(job.retry_at, now)};
   const Group& group = submissions_.at(job.submission);
   if (!group.dependencies.empty())
-    return fmt::format("waiting for job {} to succeed", group.dependencies.begin()->value);
-  if (group.record.spec.array_limit == 0) return "about to be retried";
-  return fmt::format("its array runs at most {} jobs at once", group.record.spec.array_limit);
+    return {WaitReason::dependency,
+            fmt::format("waiting for job {} to succeed", group.dependencies.begin()->value)};
+  if (group.record.spec.array_limit == 0) return {WaitReason::retry_delay, "about to be retried"};
+  return {WaitReason::array_limit,
+          fmt::format("its array runs at most {} jobs at once", group.record.spec.array_limit)};
 }
 
 std::vector<JobUsage> JobTable::usage(Time now) const {
@@ -134,7 +132,7 @@ std::string JobTable::check() const {
     if (job.gang && (job.held || job.is_finished())) return broken("must not have a gang");
     bool is_ready = submissions_.at(job.submission).ready.contains(id);
     bool backs_off = wakes_.contains({job.retry_at, id});
-    if (job.state == BatchState::waiting && !job.gang && !job.held && !is_ready && !backs_off)
+    if (job.state == JobState::waiting && !job.gang && !job.held && !is_ready && !backs_off)
       return broken("waits for nothing");
     counts[job.submission].first += job.is_finished() ? 0 : 1;
     counts[job.submission].second += job.gang || job.is_running() ? 1 : 0;

@@ -11,7 +11,7 @@ JobTable::Group& JobTable::add(BatchJob job) {
   Group& group = submissions_.at(job.submission);
   ++group.kept;
   if (job.is_finished()) {
-    group.has_failure = group.has_failure || job.state != BatchState::succeeded;
+    group.has_failure = group.has_failure || job.state != JobState::succeeded;
     finished_.push_back(job.id);
     last_finish_order_ = std::max(last_finish_order_, job.finish_order);
   } else {
@@ -41,7 +41,7 @@ void JobTable::activate(const std::vector<JobId>& groups, Time now) {
     }
     JobId last{id.value + group.record.array_size};
     for (auto job = jobs_.lower_bound(id); job != jobs_.end() && job->first <= last; ++job)
-      if (job->second.state == BatchState::waiting) make_ready(job->second, now);
+      if (job->second.state == JobState::waiting) make_ready(job->second, now);
   }
   resolve_dependencies(now);
 }
@@ -164,7 +164,7 @@ void JobTable::withdraw(BatchJob& job) {
 
 bool JobTable::set_held(JobId id, bool held, Time now) {
   BatchJob& job = jobs_.at(id);
-  if (job.state != BatchState::waiting || job.held == held) return false;
+  if (job.state != JobState::waiting || job.held == held) return false;
   job.held = held;
   save(JobRecordKind::job, id);
   if (held) {
@@ -187,12 +187,12 @@ bool JobTable::cancel(JobId id, const std::string& note, bool kills, Time now) {
   auto found = jobs_.find(id);
   if (found == jobs_.end() || found->second.is_finished()) return false;
   BatchJob& job = found->second;
-  if (job.state == BatchState::waiting) {
+  if (job.state == JobState::waiting) {
     const char* when = job.starts == 0 ? " before it started" : " while waiting to restart";
-    finish(job, kills ? BatchState::failed : BatchState::stopped, note + when, now);
+    finish(job, kills ? JobState::failed : JobState::stopped, note + when, now);
     resolve_dependencies(now);
-  } else if (job.state == BatchState::running) {
-    job.state = BatchState::stopping;
+  } else if (job.state == JobState::running) {
+    job.state = JobState::stopping;
     job.was_killed = kills;
     job.note = note;
     end_attempt(id, kills ? AttemptCause::killed : AttemptCause::stopped, "", spec(job).grace, now);
@@ -200,7 +200,7 @@ bool JobTable::cancel(JobId id, const std::string& note, bool kills, Time now) {
   return true;
 }
 
-void JobTable::finish(BatchJob& job, BatchState state, std::string note, Time now) {
+void JobTable::finish(BatchJob& job, JobState state, std::string note, Time now) {
   withdraw(job);
   job.state = state;
   job.held = false;
@@ -210,16 +210,16 @@ void JobTable::finish(BatchJob& job, BatchState state, std::string note, Time no
   finished_.push_back(job.id);
   save(JobRecordKind::job, job.id);
   for (JobId shortened : tails_.finish(job.id)) save(JobRecordKind::output, shortened);
-  JobNews news{job.id, false, state == BatchState::failed && !job.was_killed, to_string(state), ""};
+  JobNews news{job.id, false, state == JobState::failed && !job.was_killed, name_of(state), ""};
   if (!job.note.empty()) news.cause += ": " + job.note;
   if (!job.history.empty()) {
-    const Attempt& attempt = job.history.back();
+    const JobAttempt& attempt = job.history.back();
     news.node = attempt.failed_node.empty() ? attempt.nodes.front() : attempt.failed_node;
   }
   effects_.emplace_back(std::move(news));
   unresolved_.push_back(job.id);
   Group& group = submissions_.at(job.submission);
-  group.has_failure = group.has_failure || state != BatchState::succeeded;
+  group.has_failure = group.has_failure || state != JobState::succeeded;
   if (--group.unfinished > 0) return admit(group);
   JobSpec& spec = group.record.spec;
   spec.environment = {};
@@ -244,7 +244,7 @@ void JobTable::resolve_dependencies(Time now) {
       JobId last{group->first.value + group->second.record.array_size};
       std::string note = fmt::format("job {}, which it depends on, did not succeed", dependency.value);
       for (auto job = jobs_.lower_bound(group->first); job != jobs_.end() && job->first <= last; ++job)
-        if (job->second.state == BatchState::waiting) finish(job->second, BatchState::failed, note, now);
+        if (job->second.state == JobState::waiting) finish(job->second, JobState::failed, note, now);
     }
   }
   for (std::size_t count = finished_.size(); count > options_.max_finished; --count) forget_oldest();
@@ -257,11 +257,10 @@ void JobTable::forget_oldest() {
   BatchJob& job = jobs_.at(id);
   JobId submission = job.submission;
   auto has_failed = [](const auto& one) {
-    return one.second.is_finished() && one.second.state != BatchState::succeeded;
+    return one.second.is_finished() && one.second.state != JobState::succeeded;
   };
   // An array's last failed job stays as long as the others, or the array would appear to have succeeded.
-  if (const Group& group = submissions_.at(submission);
-      job.state != BatchState::succeeded && group.kept > 1) {
+  if (const Group& group = submissions_.at(submission); job.state != JobState::succeeded && group.kept > 1) {
     auto end = jobs_.upper_bound({submission.value + group.record.array_size});
     if (std::none_of(jobs_.upper_bound(id), end, has_failed) &&
         std::none_of(jobs_.lower_bound(submission), jobs_.find(id), has_failed)) {
@@ -303,7 +302,7 @@ void JobTable::tick(Time now) {
     auto found = jobs_.find(wakes_.extract(wakes_.begin()).value().second);
     if (found == jobs_.end()) continue;
     BatchJob& job = found->second;
-    if (job.state == BatchState::waiting) make_ready(job, now);
+    if (job.state == JobState::waiting) make_ready(job, now);
     for (std::uint32_t rank = 0; rank < job.places.size(); ++rank) {
       const TaskPlace& place = job.places[rank];
       if (!place.is_over() && place.give_up_at != 0 && place.give_up_at <= now)

@@ -117,9 +117,8 @@ class JobTable {
   bool expects(const TaskKey& task) const;
   // Returns the jobs in the order of their IDs. Fails with not_found if the filter has an unknown ID.
   Result<std::vector<const BatchJob*>> select(const JobFilter& filter) const;
-  // Returns why a job that has no gang is waiting, or which node a running job is missing, or an empty
-  // string.
-  std::string obstacle(const BatchJob& job, Time now) const;
+  // Returns why a job that has no gang is waiting, or which node a running job is missing.
+  JobReason obstacle(const BatchJob& job, Time now) const;
   std::vector<JobUsage> usage(Time now) const;  // It includes the running attempts.
   const std::map<JobId, BatchJob>& jobs() const { return jobs_; }
   const std::set<JobId>& running() const { return running_; }
@@ -149,7 +148,7 @@ class JobTable {
   void admit(Group& group);
   void withdraw(BatchJob& job);
   bool cancel(JobId id, const std::string& note, bool kills, Time now);
-  void finish(BatchJob& job, BatchState state, std::string note, Time now);
+  void finish(BatchJob& job, JobState state, std::string note, Time now);
   void resolve_dependencies(Time now);
   void forget_oldest();
   std::optional<bool> has_succeeded(JobId id) const;

@@ -12,56 +12,10 @@
 #include <vector>
 
 #include "core/base/ids.h"
-#include "core/base/resources.h"
+#include "core/cluster/job_spec.h"
 #include "gcs/queue/demand.h"
 
 namespace troupe::gcs {
-
-enum class JobLaunch : std::uint8_t { once, node, gpu };
-enum class BatchState : std::uint8_t { waiting, running, stopping, succeeded, failed, stopped };
-enum class AttemptCause : std::uint8_t {
-  none,
-  exited,
-  time_limit,
-  out_of_memory,
-  node_lost,
-  stopped,
-  not_started,
-  killed,
-  preempted,
-  drained,
-  overran
-};
-const char* to_string(BatchState state);
-
-inline constexpr std::int32_t kNoStatus = -1;
-
-struct JobSpec {
-  std::string name, user;
-  std::vector<std::string> command;
-  std::string workdir;
-  std::vector<std::string> environment;  // It is erased when the last job of the submission has finished.
-  std::string tree, upload_name;
-  Resources resources;  // Of each bundle.
-  std::uint32_t nodes = 1;
-  JobLaunch launch = JobLaunch::once;
-  std::string queue = kDefaultQueue;
-  std::int32_t priority = 0;
-  Time estimate = 0, time_limit = 0, grace = 10'000;
-  std::uint32_t retries = 0;
-  bool preemptible = false;
-  std::string output, error;
-  std::vector<JobId> after;
-  std::uint32_t array_limit = 0;
-  bool interactive = false;
-  TopologyRequest topology = {};
-  std::string owner = {};
-
-  // Returns how long an attempt is expected to run, or 0 if that is unknown.
-  Time duration() const {
-    return estimate > 0 && (time_limit == 0 || estimate < time_limit) ? estimate : time_limit;
-  }
-};
 
 // A single job, or an array whose jobs have the IDs that follow its own.
 struct Submission {
@@ -88,22 +42,6 @@ struct TaskStatus {
   std::string log_tail = {};
 };
 
-struct Attempt {
-  std::uint32_t number = 0;
-  std::vector<std::string> nodes;
-  std::uint32_t tasks = 1;
-  Time started = 0, ended = 0;
-  AttemptCause cause = AttemptCause::none;  // It is set as soon as the attempt begins to end.
-  std::int32_t status = kNoStatus;
-  std::string message, failed_node, last_lines;
-
-  // The other ranks are sent only after rank 0 has started.
-  bool never_started(std::uint32_t rank) const {
-    return cause == AttemptCause::not_started &&
-           (failed_node == nodes.front() || failed_node == nodes.at(rank));
-  }
-};
-
 // The store has these numbers.
 enum class TaskState : std::uint8_t {
   unsent,  // It waits for the port of rank 0.
@@ -124,16 +62,16 @@ struct TaskPlace {
 struct BatchJob {
   JobId id, submission;
   std::int64_t array_index = -1;
-  BatchState state = BatchState::waiting;
+  JobState state = JobState::waiting;
   bool held = false;
   std::string note;  // How the job or its latest attempt ended, or who is stopping it.
   std::int32_t status = kNoStatus;
   std::uint32_t attempts = 0;  // The starts that count toward the retries.
   std::uint32_t starts = 0;
   Time submitted = 0, began = 0, ended = 0;
-  Time ran = 0;                  // In the attempts that have ended.
-  std::vector<Attempt> history;  // The latest attempt is last.
-  std::uint32_t failures = 0;    // In a row.
+  Time ran = 0;                     // In the attempts that have ended.
+  std::vector<JobAttempt> history;  // The latest attempt is last.
+  std::uint32_t failures = 0;       // In a row.
   Time retry_at = 0;
   std::uint64_t finish_order = 0;
   bool overran = false;  // Its estimate was wrong, so it is not backfilled again.
@@ -149,14 +87,20 @@ struct BatchJob {
 
   GangId gang;  // The reservation that it holds or waits for. It is not stored.
 
-  bool is_running() const { return state == BatchState::running || state == BatchState::stopping; }
-  bool is_finished() const { return state >= BatchState::succeeded; }
+  bool is_running() const { return state == JobState::running || state == JobState::stopping; }
+  bool is_finished() const { return state >= JobState::succeeded; }
   TaskKey key(std::uint32_t rank) const { return {id, starts, rank, history.back().started}; }
   // Returns whether an attempt before the latest may have run this rank.
   bool has_started_before(std::uint32_t rank) const {
-    auto never_started = [&](const Attempt& attempt) { return attempt.never_started(rank); };
+    auto never_started = [&](const JobAttempt& attempt) { return attempt.never_started(rank); };
     return starts > history.size() || !std::all_of(history.begin(), history.end() - 1, never_started);
   }
+};
+
+// Why a job waits or how it has ended, for programs and for people.
+struct JobReason {
+  WaitReason wait = WaitReason::none;
+  std::string text = {};
 };
 
 struct JobUsage {
@@ -168,7 +112,7 @@ struct JobUsage {
 // A job must match every field that is set.
 struct JobFilter {
   std::vector<JobId> ids = {};
-  std::vector<BatchState> states = {};
+  std::vector<JobState> states = {};
   std::string user = {}, queue = {}, name = {}, node = {}, words = {};
   std::optional<std::string> owner = {};  // Only the head sets it.
 };

@@ -1,6 +1,6 @@
 #include "gcs/observer/event_file.h"
 
-#include <cstdio>
+#include "core/os/files.h"
 
 namespace troupe::gcs {
 
@@ -18,10 +18,9 @@ void EventFile::add(const std::string& line) {
 }
 
 void EventFile::write_anew() {
-  std::string aside = path_ + ".new";
-  std::ofstream fresh(aside);
-  for (const std::string& line : log_.lines()) fresh << line << '\n';
-  if (!fresh.flush() || std::rename(aside.c_str(), path_.c_str()) != 0) std::remove(aside.c_str());
+  std::string content;
+  for (const std::string& line : log_.lines()) content.append(line).push_back('\n');
+  (void)replace_file(path_, content, {.mode = kSharedFileMode, .syncs = false});
   out_ = std::ofstream(path_, std::ios::app);
   added_ = 0;
 }

@@ -26,11 +26,6 @@ std::string title_of(const ActorRecord& actor) {
          (actor.spec->name.empty() ? "" : " " + actor.spec->name.substr(0, kLongestWords)) + ")";
 }
 
-bool is_on_purpose(const std::string& reason) {
-  return reason == kDriverEnded || reason.starts_with("it was killed") || reason == "it was removed" ||
-         reason == "the cluster was shut down";
-}
-
 }  // namespace
 
 std::string user_of(const ControlStore& core, JobId id) {
@@ -102,7 +97,7 @@ void Observer::look_at(NodeId id, Time now) {
   metrics_.forget(source_of(id));
   boards_.forget(source_of(id));
   if (node == nullptr) return;
-  bool failed = !is_on_purpose(node->reason) && !seen.mapped().leaves;
+  bool failed = node->end_cause == EndCause::lost && !seen.mapped().leaves;
   if (failed) count("troupe_nodes_lost_total", "Nodes that were lost unexpectedly.");
   tell({now,
         "node",
@@ -118,7 +113,7 @@ void Observer::look_at(JobId id, Time now) {
   if (job != nullptr && !job->ended) {
     if (running_.insert(id).second && variable_of(job->info, "TROUPE_TIMELINE") == "1") recorded_.insert(id);
   } else if (running_.erase(id) > 0 && job != nullptr) {
-    bool failed = !is_on_purpose(job->reason);
+    bool failed = job->end_cause == EndCause::lost;
     tell({now,
           "job",
           "job " + to_string(id),

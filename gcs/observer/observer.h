@@ -17,10 +17,6 @@
 
 namespace troupe::gcs {
 
-inline constexpr const char* kDriverEnded = "its driver exited";
-inline constexpr const char* kDriverCrashed =
-    "its driver exited unexpectedly: it crashed, was killed or lost its connection";
-
 // These describe a batch job or the job of a driver. They return an empty string for an unknown ID.
 std::string user_of(const ControlStore& core, JobId id);  // "ada@login1"
 std::string command_of(const ControlStore& core, JobId id);

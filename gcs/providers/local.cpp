@@ -12,8 +12,9 @@
 
 #include "core/config/home.h"
 #include "core/control/kj_error.h"
+#include "core/os/child_process.h"
 #include "core/os/fd.h"
-#include "core/os/process.h"
+#include "core/os/files.h"
 #include "gcs/providers/node_command.h"
 
 namespace troupe::gcs {
@@ -83,15 +84,12 @@ Result<pid_t> LocalProvider::start(const std::string& name, const NodeType& type
   spawn.arguments.insert(spawn.arguments.end(), type.options.begin(), type.options.end());
   spawn.environment = overlay_environment({}, {"TROUPE_HEAD"});
   spawn.fds = {{null.get(), 0}, {log.get(), 1}, {log.get(), 2}};
-  auto pid = spawn_process(spawn);
-  if (!pid) return pid;
-  // Should the head end before this: it finds the node when that has joined, or the node gives up.
-  if (auto written = replace_file(folder + kPid, std::to_string(*pid)); !written) {
-    ::kill(*pid, SIGKILL);
-    ::waitpid(*pid, nullptr, 0);
+  auto node = ChildProcess::spawn(spawn);
+  if (!node) return node.error();
+  // If the head exits before this, the next one finds the node when it has joined, or the node gives up.
+  if (auto written = replace_file(folder + kPid, std::to_string(node->pid())); !written)
     return written.error();
-  }
-  return pid;
+  return node->release();  // It outlives this head.
 }
 
 kj::Promise<void> LocalProvider::launch(const std::string& name, const NodeType& type) {

@@ -7,15 +7,9 @@
 #include <charconv>
 #include <cmath>
 
-namespace troupe::gcs::cells {
+#include "core/text/strings.h"
 
-std::string trim(std::string cell) {
-  auto is_space = [](char c) { return c == ' ' || c == '\r' || c == '\t'; };
-  while (!cell.empty() && is_space(cell.back())) cell.pop_back();
-  std::size_t begin = 0;
-  while (begin < cell.size() && is_space(cell[begin])) ++begin;
-  return cell.substr(begin);
-}
+namespace troupe::gcs::cells {
 
 // Cells may be quoted, and a quote in one is written twice.
 std::vector<std::string> split(const std::string& line, char separator) {
@@ -33,7 +27,7 @@ std::vector<std::string> split(const std::string& line, char separator) {
       cells.back() += line[i];
     }
   }
-  for (std::string& cell : cells) cell = trim(std::move(cell));
+  for (std::string& cell : cells) cell = std::string(text::trim(cell));
   return cells;
 }
 

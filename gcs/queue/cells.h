@@ -10,7 +10,6 @@
 
 namespace troupe::gcs::cells {
 
-std::string trim(std::string cell);
 char separator_of(const std::string& line);
 std::vector<std::string> split(const std::string& line, char separator);
 std::string plain_name(std::string name);  // "Job ID" is job_id

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "core/cluster/job_states.h"
 #include "gcs/placement/bundles.h"
 #include "gcs/queue/demand.h"
 
@@ -105,8 +106,10 @@ class Scheduler {
   const std::vector<Held>& held() const;  // since the last decide()
   // When the gang with the reservation starts at the latest, if all estimates hold. None: nobody can tell.
   std::optional<Expected> next_start() const;
-  GangId first() const;                   // for whom places are kept; none: nobody
-  std::string reason(GangId gang) const;  // why it waits, in words a user understands; empty: it does not
+  GangId first() const;  // for whom places are kept; none: nobody
+  // Returns why the gang waits, or an empty string. `first_name` is the name of first(), if it has one.
+  std::string reason(GangId gang, const std::string& first_name = {}) const;
+  WaitReason wait_reason(GangId gang) const;
   std::vector<QueueView> queues() const;  // parents before their children
   std::string check() const;              // empty, or which invariant is broken
 

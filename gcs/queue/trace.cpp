@@ -8,6 +8,7 @@
 #include <map>
 
 #include "core/text/encoding.h"
+#include "core/text/strings.h"
 #include "gcs/queue/cells.h"
 
 namespace troupe::gcs {
@@ -16,8 +17,6 @@ namespace {
 constexpr double kMostSeconds = 1e12;
 
 constexpr const char* kNeeded[] = {"job_id", "num_gpu", "submit_time", "duration"};
-
-using cells::trim;
 
 class Reader {
  public:
@@ -54,7 +53,7 @@ class Reader {
   }
 
   void take(const std::string& line) {
-    if (trim(line).find_first_not_of(",;\t") == std::string::npos) return;
+    if (text::trim(line).find_first_not_of(",;\t") == std::string::npos) return;
     if (columns_.empty()) return take_names(line);
     cells_ = cells::split(line, separator_);
     if (cells_ == names_) return;  // of files that were joined
@@ -91,7 +90,7 @@ class Reader {
     auto is_there = [&](const char* name) { return columns_.count(name) != 0; };
     if (std::none_of(std::begin(kNeeded), std::end(kNeeded), is_there)) return columns_.clear();
     for (const char* needed : kNeeded) {
-      if (!is_there(needed)) fail(fmt::format("column {} not found in \"{}\"", needed, trim(line)));
+      if (!is_there(needed)) fail(fmt::format("column {} not found in \"{}\"", needed, text::trim(line)));
     }
   }
 

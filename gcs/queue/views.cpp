@@ -68,7 +68,15 @@ Result<void> Scheduler::check_demand(const Demand& demand) const {
 
 GangId Scheduler::first() const { return state_->first; }
 
-std::string Scheduler::reason(GangId id) const {
+WaitReason Scheduler::wait_reason(GangId id) const {
+  const Gang* gang = state_->find(id);
+  if (gang == nullptr || gang->state != Gang::State::waiting) return WaitReason::none;
+  if (gang->shape->impossible == state_->cluster) return WaitReason::unusable_nodes;
+  bool is_at_limit = gang->looked_at == state_->round && gang->why == Why::limit;
+  return is_at_limit ? WaitReason::queue_limit : WaitReason::resources;
+}
+
+std::string Scheduler::reason(GangId id, const std::string& first_name) const {
   const Gang* gang = state_->find(id);
   if (gang == nullptr || gang->state != Gang::State::waiting) return {};
   std::string what = describe(*gang->shape), queue = state_->shares.queue(gang->queue).name;
@@ -87,7 +95,8 @@ std::string Scheduler::reason(GangId id) const {
                              ? ""
                              : ", expected in " + in_words(gang->expected - state_->now));
     case Why::behind:
-      return fmt::format("would delay gang {}, which is ahead of it", to_string(state_->first));
+      return fmt::format("would delay {}, which is ahead of it",
+                         first_name.empty() ? "gang " + to_string(state_->first) : first_name);
     case Why::leaving:
       return "next in line; waiting for preempted work to save its state and exit";
     case Why::turn:

@@ -205,6 +205,7 @@ Result<void> RedisProcess::relaunch() {
 }
 
 Result<void> RedisProcess::wait_until_it_answers() {
+  ::signal(SIGPIPE, SIG_IGN);  // The server can exit while hiredis writes to it.
   Clock::time_point deadline = Clock::now() + options_.patience, told = Clock::now();
   std::string trouble = "its socket was not created";
   std::uint64_t loaded = 0;
@@ -217,7 +218,6 @@ Result<void> RedisProcess::wait_until_it_answers() {
       return Error(ErrorKind::unavailable,
                    fmt::format("redis-server exited immediately: {}", why_it_ended(options_.directory)));
     }
-    ::signal(SIGPIPE, SIG_IGN);  // The server can exit while hiredis writes to it.
     timeval limit{1, 0};
     redisContext* context = redisConnectUnixWithTimeout(address_.unix_path.c_str(), limit);
     if (context != nullptr && context->err == 0) {

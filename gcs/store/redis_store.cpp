@@ -75,7 +75,7 @@ RedisStore::RedisStore(asio::io_context& io, RedisAddress address, Options optio
       options_(std::move(options)),
       owner_(random_owner()),
       dialer_(io, address_),
-      retry_(options_.first_retry),
+      retry_(options_.first_retry, options_.slowest_retry),
       retry_timer_(io),
       deadline_timer_(io),
       silence_timer_(io),
@@ -202,7 +202,7 @@ void RedisStore::replaced() { fence("another head has taken over the store " + a
 
 void RedisStore::ready() {
   ready_ = true;
-  retry_ = options_.first_retry;
+  retry_.reset();
   pump_load();
   pump();
   inspect_later();
@@ -250,8 +250,7 @@ void RedisStore::lost(const std::string& why) {
   connection_.reset();
   dialer_.drop();
   silence_timer_.cancel();
-  retry_timer_.expires_after(retry_);
-  retry_ = std::min(retry_ * 2, options_.slowest_retry);
+  retry_timer_.expires_after(retry_.next());
   retry_timer_.async_wait([this, alive = std::weak_ptr(alive_)](asio::error_code bad) {
     if (bad || alive.expired()) return;
     pausing_ = false;

@@ -25,6 +25,7 @@
 
 #include <asio/steady_timer.hpp>
 
+#include "core/base/backoff.h"
 #include "gcs/store/redis_dialer.h"
 #include "gcs/store/store.h"
 
@@ -114,7 +115,7 @@ class RedisStore : public Store {
   Clock::time_point sent_;  // what is in flight
   std::string trouble_ = "not connected yet";
   Clock::time_point away_since_ = Clock::now();
-  std::chrono::milliseconds retry_;
+  Backoff<std::chrono::milliseconds> retry_;
   asio::steady_timer retry_timer_;
   asio::steady_timer deadline_timer_;
   asio::steady_timer silence_timer_;

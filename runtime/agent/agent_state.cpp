@@ -1,7 +1,6 @@
 #include "runtime/agent/agent_state.h"
 
 #include <fmt/core.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -12,6 +11,7 @@
 #include "core/config/home.h"
 #include "core/control/kj_error.h"
 #include "core/os/process.h"
+#include "core/os/process_tree.h"
 #include "runtime/agent/line_reader.h"
 #include "runtime/agent/servants.h"
 #include "runtime/agent/tasks/task_host.h"

@@ -7,7 +7,8 @@
 #include <filesystem>
 #include <fstream>
 #include <set>
-#include <sstream>
+
+#include "core/text/strings.h"
 
 namespace troupe {
 namespace {
@@ -48,8 +49,7 @@ std::vector<GpuDevice> list_gpu_devices(const std::string& root) {
 GpuAccess plan_gpu_access(const std::string& visible, const std::string& root) {
   std::vector<GpuDevice> gpus = list_gpu_devices(root);
   GpuAccess access;
-  std::istringstream entries(visible);
-  for (std::string entry; std::getline(entries, entry, ',');) {
+  for (const std::string& entry : text::split(visible, ',')) {
     auto gpu = std::ranges::find_if(gpus, [&](const GpuDevice& one) {
       return one.index == entry || (entry.starts_with("GPU-") && one.uuid.starts_with(entry));
     });

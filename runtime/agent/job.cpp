@@ -290,7 +290,9 @@ Error Job::no_launcher(int wait_status) const {
   }
   if (!last_errors_.empty()) text += "; last stderr output:";
   for (const auto& line : last_errors_) text += "\n  " + line;
-  return Error(ErrorKind::actor_died, text);
+  Error error(ErrorKind::actor_died, text);
+  if (!too_slow_) error.wait_status = wait_status;
+  return error;
 }
 
 kj::Promise<void> Job::end() {

@@ -11,6 +11,7 @@
 #include "core/auth/claim.h"
 #include "core/auth/tls_settings.h"
 #include "core/config/home.h"
+#include "core/os/files.h"
 #include "core/os/job_cgroup.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/visible_gpus.h"
@@ -37,14 +38,6 @@ Result<void> make_account_directory(const std::string& users, const std::string&
   if (::faccessat(AT_FDCWD, path.c_str(), X_OK, AT_EACCESS) == 0) return {};
   return Error(ErrorKind::invalid_argument,
                fmt::format("--users-dir must be accessible to all accounts, got {}", users));
-}
-
-// Returns whether the directory is writable, or can be created in its parent.
-bool can_use_directory(const std::filesystem::path& path) {
-  auto is_writable = [](const std::filesystem::path& one) {
-    return ::faccessat(AT_FDCWD, one.c_str(), W_OK, AT_EACCESS) == 0;
-  };
-  return is_writable(path) || (errno == ENOENT && is_writable(path.parent_path()));
 }
 
 }  // namespace

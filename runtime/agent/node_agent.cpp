@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -15,6 +14,7 @@
 #include "core/os/memory_meter.h"
 #include "core/os/memory_use.h"
 #include "core/os/process.h"
+#include "core/os/process_tree.h"
 #include "runtime/agent/agent_state.h"
 #include "runtime/agent/node_health.h"
 #include "runtime/agent/node_reports.h"
@@ -147,7 +147,7 @@ kj::Promise<void> NodeAgent::join(kj::Own<RpcConnection> connection) {
   if (auto ready = state_->prepare(); !ready) return kj_exception(ready.error());
   if (auto ready = start_objects(); !ready) return kj_exception(ready.error());
   if (auto ready = start_tasks(); !ready) return kj_exception(ready.error());
-  if (state_->options().reaps_orphans) ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+  if (state_->options().reaps_orphans) become_subreaper();
   // The GPUs are monitored before the head can place work on them.
   if (state_->options().reports && !health_)
     health_ = std::make_unique<NodeHealth>(loop_, state_->options(),

@@ -6,7 +6,6 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 
 #include <array>
 #include <cerrno>
@@ -14,7 +13,7 @@
 #include <cstring>
 
 #include "core/codec/archive.h"
-#include "core/os/process.h"
+#include "core/os/child_process.h"
 #include "runtime/agent/program_stager.h"
 #include "runtime/agent/tasks/task_files.h"
 
@@ -89,8 +88,7 @@ Result<StagedProgram> stage_as_owner(const JobOwner& owner, std::uint64_t job, c
   UniqueFd file(::memfd_create("troupe-stage", MFD_CLOEXEC));
   int pair[2];
   if (!file ||
-      !node_tasks::write_fully(file.get(),
-                               {reinterpret_cast<const char*>(order.bytes().data()), order.size()}) ||
+      !write_fully(file.get(), {reinterpret_cast<const char*>(order.bytes().data()), order.size()}) ||
       ::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
     return system_error(errno, "cannot start the process that prepares the program");
   UniqueFd ours(pair[0]);
@@ -110,20 +108,14 @@ Result<StagedProgram> stage_as_owner(const JobOwner& owner, std::uint64_t job, c
   options.new_session = true;
   options.account = owner.account;
   options.cgroups = request.cgroups;
-  auto pid = spawn_process(options);
-  if (!pid) return pid.error();
+  auto child = ChildProcess::spawn(options);
+  if (!child) return child.error();
   theirs.reset();
   pollfd reply{ours.get(), POLLIN, 0};
   while (::poll(&reply, 1, kStagePollMs) <= 0 && !is_canceled()) {
   }
-  Result<StagedProgram> staged =
-      reply.revents != 0 ? receive_stage_reply(ours.get())
-                         : Error(ErrorKind::cancelled, "preparing the program was canceled or timed out");
-  if (::waitpid(*pid, nullptr, WNOHANG) == 0) {
-    ::kill(-*pid, SIGKILL);
-    ::waitpid(*pid, nullptr, 0);
-  }
-  return staged;
+  if (reply.revents != 0) return receive_stage_reply(ours.get());
+  return Error(ErrorKind::cancelled, "preparing the program was canceled or timed out");
 }
 
 int serve_stage_request() {

@@ -10,16 +10,14 @@ kj::Maybe<kj::Duration> StartRetry::failed(kj::TimePoint now) {
   if (!in_trouble_) {
     in_trouble_ = true;
     since_ = now;
-    wait_ = kFirstWait;
+    wait_.reset();
   }
   auto end = since_ + kPatience;
   if (now >= end) {
     in_trouble_ = false;
     return nullptr;
   }
-  auto wait = kj::min(wait_, end - now);  // the last try is when patience ends
-  wait_ = kj::min(2 * wait_, kLongestWait);
-  return wait;
+  return kj::min(wait_.next(), end - now);  // the last try is when patience ends
 }
 
 Error StartRetry::given_up(Error why) {

@@ -9,6 +9,7 @@
 
 #include <kj/time.h>
 
+#include "core/base/backoff.h"
 #include "core/base/error.h"
 
 namespace troupe {
@@ -32,7 +33,7 @@ class StartRetry {
  private:
   bool in_trouble_ = false;
   kj::TimePoint since_ = kj::origin<kj::TimePoint>();
-  kj::Duration wait_ = kFirstWait;
+  Backoff<kj::Duration> wait_{kFirstWait, kLongestWait};
 };
 
 }  // namespace troupe

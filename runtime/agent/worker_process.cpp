@@ -294,6 +294,7 @@ Error WorkerProcess::how_it_ended() const {
   if (ending_) return *ending_;
   Error error(ErrorKind::actor_died, "worker process " + std::to_string(process) + " (pid " +
                                          std::to_string(pid_) + ") " + describe_exit(wait_status_));
+  error.wait_status = wait_status_;
   if (WIFSIGNALED(wait_status_) && WTERMSIG(wait_status_) == SIGKILL) {
     error.message += "; unless it was killed on purpose, the system may have run out of memory (OOM)";
   }

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
-#include <thread>
 
 #include "core/base/clock.h"
+#include "runtime/device/polling_backoff.h"
 
 namespace troupe {
 namespace {
@@ -37,15 +37,13 @@ void install_device_driver(DeviceDriver* driver) { installed.store(driver, std::
 
 Result<void> wait_for_event(DeviceDriver& driver, int device, DeviceDriver::Event event,
                             std::int64_t deadline) {
-  constexpr auto kFirst = std::chrono::microseconds(2), kLongest = std::chrono::microseconds(500);
-  for (auto pause = kFirst;; pause = std::min(pause * 2, kLongest)) {
+  for (PollingBackoff backoff;; backoff.pause()) {
     auto done = driver.done(device, event);
     if (!done) return done.error();
     if (*done) return {};
     if (steady_ns() >= deadline)
       return Error(ErrorKind::deadline_exceeded,
                    fmt::format("cuda:{} did not finish a copy in time", device));
-    std::this_thread::sleep_for(pause);
   }
 }
 

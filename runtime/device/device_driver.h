@@ -59,6 +59,7 @@ class DeviceDriver {
   virtual Result<void> wait(int device, Stream stream, Event event) = 0;
   virtual Result<void> copy(int device, const Rows& rows, Stream stream) = 0;
 
+  // Fails with infeasible if the allocation is too small to be shared on its own.
   virtual Result<Exported> export_memory(int device, const void* pointer) = 0;
   virtual Result<void*> open(int device, const Handle& handle) = 0;  // the allocation's begin
   virtual void close(int device, void* begin) = 0;

@@ -2,20 +2,14 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <sstream>
 #include <vector>
+
+#include "core/text/strings.h"
 
 namespace troupe {
 namespace {
 
 constexpr std::string_view kAllDevices = "all";
-
-std::vector<std::string> entries_of(std::string_view list) {
-  std::vector<std::string> entries;
-  std::istringstream input{std::string(list)};
-  for (std::string entry; std::getline(input, entry, ',');) entries.push_back(entry);
-  return entries;
-}
 
 // Returns the hexadecimal digits of "GPU-1234-ab" or "MIG-1234-ab", and an empty string for an index.
 std::string uuid_digits(std::string_view name) {
@@ -36,12 +30,12 @@ bool is_visible_to(std::string_view other, std::string_view own, int index, std:
   if (other == kAllDevices) return true;
   std::string name = std::to_string(index);
   if (own != kAllDevices) {
-    auto entries = entries_of(own);
+    auto entries = text::split(own, ',');
     auto position = static_cast<std::size_t>(index);
     name = position < entries.size() ? entries[position] : "";
   }
   std::string uuid = uuid_digits(identity);
-  auto entries = entries_of(other);
+  auto entries = text::split(other, ',');
   return std::any_of(entries.begin(), entries.end(), [&](const std::string& entry) {
     std::string prefix = uuid_digits(entry);
     return entry == name || (!prefix.empty() && uuid.starts_with(prefix));

@@ -97,7 +97,7 @@ Devices& devices_for_arrival(const std::string& what) {
 // Small tensors are never exported, so only other reasons are worth a warning.
 void log_export_failure(const Error& why) {
   static std::atomic<bool> has_warned{false};
-  bool is_expected = why.message.find("2 MiB block") != std::string::npos;
+  bool is_expected = why.kind == ErrorKind::infeasible;
   log(is_expected || has_warned.exchange(true) ? Level::debug : Level::warning,
       "a GPU tensor is copied instead of shared: " + why.message);
 }

@@ -13,29 +13,15 @@
 #include <xxhash.h>
 
 #include "core/os/fd.h"
+#include "core/programs/elf_file.h"
 
 namespace troupe {
 namespace {
 
 // The linker's build id of the main program, when it has one.
 int build_id(dl_phdr_info* info, std::size_t, void* out) {
-  for (int i = 0; i < info->dlpi_phnum; ++i) {
-    const auto& header = info->dlpi_phdr[i];
-    if (header.p_type != PT_NOTE) continue;
-    const char* at = reinterpret_cast<const char*>(info->dlpi_addr + header.p_vaddr);
-    const char* end = at + header.p_memsz;
-    while (at + sizeof(ElfW(Nhdr)) <= end) {
-      ElfW(Nhdr) note;
-      std::memcpy(&note, at, sizeof note);
-      const char* name = at + sizeof note;
-      const char* data = name + ((note.n_namesz + 3) & ~3u);
-      if (note.n_type == NT_GNU_BUILD_ID && note.n_namesz == 4 && std::memcmp(name, "GNU", 4) == 0) {
-        *static_cast<std::uint64_t*>(out) = XXH3_64bits(data, note.n_descsz);
-        return 1;
-      }
-      at = data + ((note.n_descsz + 3) & ~3u);
-    }
-  }
+  if (std::string_view id = loaded_build_id(*info); !id.empty())
+    *static_cast<std::uint64_t*>(out) = XXH3_64bits(id.data(), id.size());
   return 1;  // the main program comes first; others do not count
 }
 

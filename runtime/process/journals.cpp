@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "core/config/home.h"
+#include "core/os/files.h"
 #include "runtime/process/store_journal.h"
 
 namespace troupe {

@@ -1,12 +1,9 @@
 #include "runtime/process/own_cluster.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
@@ -15,16 +12,15 @@
 #include <fstream>
 
 #include "core/config/cluster_file.h"
-#include "core/config/find_cluster.h"
 #include "core/config/home.h"
-#include "core/os/process.h"
+#include "core/text/strings.h"
 
 namespace troupe {
 namespace {
 
 using Clock = std::chrono::steady_clock;
 constexpr std::chrono::seconds kStart{95};  // `troupe local` gives up before
-constexpr const char* kPlace[] = {"TROUPE_HEAD", "TROUPE_TOKEN"};
+constexpr std::chrono::minutes kShutdownTimeout{2};
 
 bool is_set(const char* variable) {
   const char* value = std::getenv(variable);
@@ -55,8 +51,6 @@ bool is_from_before_the_boot() {
   }
   return false;
 }
-
-std::atomic<int> own_cluster_count = 0;
 
 Result<std::string> command() {
   if (auto found = find_troupe_command()) return *found;
@@ -90,38 +84,37 @@ bool OwnCluster::is_needed_after_all() {
   return true;
 }
 
-OwnCluster::OwnCluster(pid_t pid, UniqueFd lifeline, UniqueFd output)
-    : pid_(pid), lifeline_(std::move(lifeline)), output_(std::move(output)) {
-  ++own_cluster_count;
-}
-
-bool OwnCluster::exists() { return own_cluster_count > 0; }
-
-Result<std::unique_ptr<OwnCluster>> OwnCluster::start() {
+Result<std::unique_ptr<OwnCluster>> OwnCluster::launch(const std::vector<std::string>& options) {
   auto program = command();
   if (!program) return program.error();
-  int in[2], out[2];
-  if (::pipe2(in, O_CLOEXEC) != 0) return system_error(errno, "cannot create a pipe");
-  UniqueFd in_end(in[0]), lifeline(in[1]);
-  if (::pipe2(out, O_CLOEXEC) != 0) return system_error(errno, "cannot create a pipe");
-  UniqueFd output(out[0]), out_end(out[1]);
-  SpawnOptions options;
-  options.executable = *program;
-  options.arguments = {"troupe", "local"};
-  options.environment = overlay_environment({}, {});
-  options.fds = {{in_end.get(), 0}, {out_end.get(), 1}};
-  auto pid = spawn_process(options);
-  if (!pid) return pid.error();
-  out_end.reset();
-  std::unique_ptr<OwnCluster> made(new OwnCluster(*pid, std::move(lifeline), std::move(output)));
-  if (auto read = made->read_place(); !read) return read.error();
-  std::fprintf(stderr,
-               "troupe: no cluster found; starting a local cluster that runs until this program exits\n");
-  return made;
+  auto lifeline = open_pipe();
+  auto output = open_pipe();
+  if (!lifeline || !output) return lifeline ? output.error() : lifeline.error();
+  SpawnOptions spawn{.executable = *program,
+                     .arguments = {"troupe", "local"},
+                     .environment = overlay_environment({}, {}),
+                     .fds = {{lifeline->reader.get(), 0}, {output->writer.get(), 1}}};
+  spawn.arguments.insert(spawn.arguments.end(), options.begin(), options.end());
+  auto process = ChildProcess::spawn(spawn);
+  if (!process) return process.error();
+  output->writer.reset();
+  std::unique_ptr<OwnCluster> cluster(
+      new OwnCluster(std::move(*process), std::move(lifeline->writer), std::move(output->reader)));
+  if (auto read = cluster->read_location(); !read) return read.error();
+  return cluster;
 }
 
-// Two lines, NAME=VALUE. What went wrong it has said on standard error.
-Result<void> OwnCluster::read_place() {
+Result<std::unique_ptr<OwnCluster>> OwnCluster::start() {
+  auto cluster = launch();
+  if (!cluster) return cluster;
+  (*cluster)->make_current();
+  std::fprintf(stderr,
+               "troupe: no cluster found; starting a local cluster that runs until this program exits\n");
+  return cluster;
+}
+
+// The command prints TROUPE_HEAD=VALUE and TROUPE_TOKEN=VALUE as lines, or an error on standard error.
+Result<void> OwnCluster::read_location() {
   std::string text;
   auto end = Clock::now() + kStart;
   while (text.empty() || text.find('\n', text.find('\n') + 1) == text.npos) {
@@ -135,21 +128,26 @@ Result<void> OwnCluster::read_place() {
       return Error(ErrorKind::unavailable, "no cluster found, and a local cluster could not be started");
     text.append(bytes, static_cast<std::size_t>(n));
   }
-  std::size_t at = 0;
-  for (const char* name : kPlace) {
-    auto equals = text.find('=', at), line_end = text.find('\n', at);
-    ::setenv(name, text.substr(equals + 1, line_end - equals - 1).c_str(), 1);
-    at = line_end + 1;
-  }
+  std::vector<std::string> lines = text::split(text, '\n');
+  auto address = parse_address(lines[0].substr(lines[0].find('=') + 1));
+  auto token = Token::parse(lines[1].substr(lines[1].find('=') + 1));
+  if (!address || !token) return address ? token.error() : address.error();
+  location_ = ClusterLocation{{*address}, *token, "the temporary cluster"};
   return {};
 }
 
+void OwnCluster::make_current() {
+  is_current_ = true;
+  ::setenv("TROUPE_HEAD", location().text().c_str(), 1);
+  ::setenv("TROUPE_TOKEN", location().token.hex().c_str(), 1);
+}
+
 OwnCluster::~OwnCluster() {
-  --own_cluster_count;
   lifeline_.reset();
-  while (::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
-  }
-  for (const char* name : kPlace) ::unsetenv(name);
+  process_.wait_for(kShutdownTimeout);
+  if (!is_current_) return;
+  ::unsetenv("TROUPE_HEAD");
+  ::unsetenv("TROUPE_TOKEN");
 }
 
 }  // namespace troupe

@@ -1,16 +1,14 @@
-// A cluster of its own for a program that is started where there is none: `troupe local`, which ends with it.
+// A temporary cluster for a program that finds none: `troupe local`, which ends with the program.
 //
-// Owner: Process. Thread: whoever makes the Runtime.
+// One thread at a time may use an object.
 #pragma once
-
-#include <sys/types.h>
 
 #include <memory>
 #include <optional>
 #include <string>
 
-#include "core/base/error.h"
-#include "core/os/fd.h"
+#include "core/config/find_cluster.h"
+#include "core/os/child_process.h"
 
 namespace troupe {
 
@@ -26,21 +24,28 @@ class OwnCluster {
   // over. Then it is forgotten.
   static bool is_needed_after_all();
 
-  static bool exists();  // Returns whether this program currently has one. Any thread.
-
-  // Starts it, says so on standard error, and sets TROUPE_HEAD and TROUPE_TOKEN to it, also for programs that
-  // this one starts. not_found when there is no `troupe` command beside the program or in PATH.
+  // Starts one with these options of `troupe local`. Fails with not_found if there is no `troupe` command.
+  static Result<std::unique_ptr<OwnCluster>> launch(const std::vector<std::string>& options = {});
+  // Launches one for a Runtime, says so on standard error, and calls make_current().
   static Result<std::unique_ptr<OwnCluster>> start();
-  ~OwnCluster();  // waits until it has ended
+  ~OwnCluster();  // Waits until it has ended.
   OwnCluster(const OwnCluster&) = delete;
   OwnCluster& operator=(const OwnCluster&) = delete;
 
- private:
-  OwnCluster(pid_t pid, UniqueFd lifeline, UniqueFd output);
-  Result<void> read_place();
+  const ClusterLocation& location() const { return location_.value(); }
+  // Sets TROUPE_HEAD and TROUPE_TOKEN until the destructor, also for the programs that this one starts.
+  void make_current();
+  bool has_failed() { return process_.poll().has_value(); }
 
-  pid_t pid_;
+ private:
+  OwnCluster(ChildProcess process, UniqueFd lifeline, UniqueFd output)
+      : process_(std::move(process)), lifeline_(std::move(lifeline)), output_(std::move(output)) {}
+  Result<void> read_location();
+
+  ChildProcess process_;
   UniqueFd lifeline_, output_;
+  std::optional<ClusterLocation> location_;
+  bool is_current_ = false;
 };
 
 }  // namespace troupe

@@ -52,8 +52,7 @@ void WaitingNotices::tell(ActorId actor) {
         call.setActor(actor.value);
         return call.send().then([this, alive, actor](capnp::Response<wire::Session::WhyResults> answer) {
           std::string why = answer.getReason().cStr();  // "(Class) waits for …"
-          auto end = why.find(')');
-          if (alive.expired() || end == why.npos || hooks_.is_extra(why.substr(1, end - 1))) return;
+          if (alive.expired() || why.empty() || hooks_.is_extra(answer.getClassName())) return;
           log(Level::info, "actor " + to_string(actor) + " " + why);
         });
       },

@@ -17,12 +17,6 @@ ActorNews read_news(wire::ActorState::Reader from) {
   return out;
 }
 
-Resources read_resources(capnp::List<wire::Amount>::Reader from) {
-  Resources out;
-  for (auto amount : from) out.set_units(amount.getName().cStr(), amount.getUnits());
-  return out;
-}
-
 void write_spec(wire::ActorSpec::Builder to, const SpawnRequest& request) {
   to.setActor(request.actor.value);
   to.setClassName(request.class_name.c_str());

@@ -12,7 +12,6 @@
 namespace troupe {
 
 ActorNews read_news(wire::ActorState::Reader from);
-Resources read_resources(capnp::List<wire::Amount>::Reader from);
 void write_spec(wire::ActorSpec::Builder to, const SpawnRequest& request);
 
 }  // namespace troupe

@@ -12,8 +12,8 @@
 #include <filesystem>
 #include <optional>
 
-#include "runtime/agent/tasks/task_files.h"
 #include "core/os/process_tree.h"
+#include "runtime/agent/tasks/task_files.h"
 #include "runtime/supervisor/job_command.h"
 #include "runtime/supervisor/job_directories.h"
 

@@ -6,7 +6,6 @@
 
 #include <cerrno>
 #include <cstdlib>
-#include <cstring>
 
 #include "core/os/job_cgroup.h"
 #include "core/os/process.h"
@@ -36,7 +35,7 @@ class RaisedOomScore {
 };
 
 bool is_script_without_interpreter(const Launch& launch, const std::string& program, const Error& error) {
-  if (error.message.find(std::strerror(ENOEXEC)) == std::string::npos) return false;
+  if (error.error_number != ENOEXEC) return false;
   FileAccessAs as_owner(launch.account);
   UniqueFd file(::open(program.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
   char bytes[80];

@@ -23,16 +23,10 @@ bool is_writable_directory(const std::string& path) {
 std::optional<std::string> check_home(const Launch& launch) {
   std::string home = find_variable(launch.environment, "HOME").value_or("");
   if (!launch.account || launch.is_attached || !home.starts_with('/')) return std::nullopt;
-  std::filesystem::path existing = home;
-  while (!is_writable_directory(existing)) {
-    if (errno != ENOENT || !existing.has_relative_path())
-      return fmt::format(
-          "the job's account cannot write to HOME={} on node {}; use --env HOME=DIRECTORY if the job needs "
-          "one",
-          home, launch.node_name);
-    existing = existing.parent_path();
-  }
-  return std::nullopt;
+  if (can_use_directory(home)) return std::nullopt;
+  return fmt::format(
+      "the job's account cannot write to HOME={} on node {}; use --env HOME=DIRECTORY if the job needs one",
+      home, launch.node_name);
 }
 
 }  // namespace

@@ -2,7 +2,6 @@
 
 #include <poll.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -13,13 +12,11 @@
 #include <optional>
 
 #include "core/os/process.h"
-#include "tools/troupe/command.h"
 #include "core/os/process_tree.h"
 
-namespace troupe::tools {
+namespace troupe {
 namespace {
 
-constexpr int kCannotRun = 127;
 constexpr int kPollMs = 500;
 constexpr auto kExitGrace = std::chrono::seconds(2);
 
@@ -36,11 +33,11 @@ Result<pid_t> start_replica(std::vector<std::string> command) {
 
 // Returns the replica's wait status, or nothing if it has outlasted SIGTERM or the parent by the grace
 // period.
-std::optional<int> wait_for_replica(node_tasks::ProcessWatcher& watcher, pid_t replica, pid_t parent) {
+std::optional<int> wait_for_replica(ProcessWatcher& watcher, pid_t replica, pid_t parent) {
   std::optional<std::chrono::steady_clock::time_point> kill_at;
   while (!kill_at || std::chrono::steady_clock::now() < *kill_at) {
-    node_tasks::ProcessEvents seen = watcher.take_events();
-    for (const node_tasks::ChildExit& exit : seen.exits)
+    ProcessEvents seen = watcher.take_events();
+    for (const ChildExit& exit : seen.exits)
       if (exit.pid == replica) return exit.wait_status;
     // A death signal would come when the parent's starting thread ends, which is too early.
     if (!kill_at && (seen.is_terminated || ::getppid() != parent))
@@ -61,31 +58,31 @@ int exit_like(int wait_status) {
   sigaddset(&set, WTERMSIG(wait_status));
   ::raise(WTERMSIG(wait_status));
   ::sigprocmask(SIG_UNBLOCK, &set, nullptr);
-  return node_tasks::shell_status(wait_status);
+  return shell_status(wait_status);
 }
 
 }  // namespace
 
-int keep_replica(const std::vector<std::string>& arguments) {
-  if (arguments.size() < 2) return kUsage;
+int supervise_replica(const std::vector<std::string>& arguments) {
+  if (arguments.size() < 2) return 2;
   sigset_t all;
   sigfillset(&all);
   ::sigprocmask(SIG_BLOCK, &all, nullptr);  // Signals to the process group are meant for the replica.
   ::signal(SIGCHLD, SIG_DFL);
-  ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-  node_tasks::ProcessWatcher watcher;
+  become_subreaper();
+  ProcessWatcher watcher;
   Result<pid_t> replica = start_replica({arguments.begin() + 1, arguments.end()});
   if (!replica) {
     std::fprintf(stderr, "%s\n", replica.error().message.c_str());
-    return kCannotRun;
+    return kCannotRunStatus;
   }
   std::optional<int> status = wait_for_replica(watcher, *replica, std::atoi(arguments.front().c_str()));
   while (watcher.take_events().has_children) {
-    node_tasks::signal_descendants({SIGKILL});
+    signal_descendants({SIGKILL});
     pollfd events{watcher.descriptor(), POLLIN, 0};
     ::poll(&events, 1, kPollMs);
   }
-  return status ? exit_like(*status) : kFailed;
+  return status ? exit_like(*status) : 1;
 }
 
-}  // namespace troupe::tools
+}  // namespace troupe

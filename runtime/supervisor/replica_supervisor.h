@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-namespace troupe::tools {
+namespace troupe {
 
 // Takes the parent's process id, followed by the command.
-int keep_replica(const std::vector<std::string>& arguments);
+int supervise_replica(const std::vector<std::string>& arguments);
 
-}  // namespace troupe::tools
+}  // namespace troupe

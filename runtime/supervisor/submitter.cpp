@@ -25,9 +25,18 @@ constexpr std::uintmax_t kMaxScriptBytes = 4 << 20;
 std::optional<std::uint64_t> hash_script(const std::string& path) {
   std::error_code error;
   if (std::filesystem::file_size(path, error) > kMaxScriptBytes || error) return std::nullopt;
-  auto contents = read_fully(path);
+  auto contents = read_file(path);
   if (!contents) return std::nullopt;
   return XXH3_64bits(contents->data(), contents->size());
+}
+
+// umask() can read the mask only by changing it, which would affect the files of other threads.
+mode_t current_umask() {
+  constexpr std::string_view kField = "\nUmask:";
+  auto status = read_file("/proc/self/status");
+  std::size_t at = status ? status->find(kField) : std::string::npos;
+  if (at == std::string::npos) return S_IRWXG | S_IRWXO;
+  return static_cast<mode_t>(std::strtoul(status->c_str() + at + kField.size(), nullptr, 8));
 }
 
 std::istringstream take_variable(std::vector<std::string>& environment, const char* name) {
@@ -39,9 +48,7 @@ std::istringstream take_variable(std::vector<std::string>& environment, const ch
 }  // namespace
 
 std::string process_settings_entry() {
-  mode_t mask = ::umask(S_IRWXG | S_IRWXO);
-  ::umask(mask);
-  std::string entry = fmt::format("{}={} {}", kSettingsVariable, ::getuid(), mask);
+  std::string entry = fmt::format("{}={} {}", kSettingsVariable, ::getuid(), current_umask());
   for (int resource : kInheritedLimits) {
     rlimit limit{};
     ::getrlimit(resource, &limit);

@@ -1,7 +1,8 @@
 // Carries facts about the submitting process to a job's supervisor. They travel as entries of the job's
 // environment, which the supervisor removes.
 //
-// Thread: the process's only thread, because the umask and the resource limits belong to the whole process.
+// Thread: any, except that adopt_process_settings() needs the process's only thread, because the umask and
+// the resource limits belong to the whole process.
 #pragma once
 
 #include <optional>

@@ -11,6 +11,7 @@
 #include <optional>
 
 #include "core/os/process.h"
+#include "core/os/process_tree.h"
 #include "runtime/agent/tasks/launch.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_files.h"
@@ -50,7 +51,7 @@ std::optional<std::vector<UniqueFd>> receive_request() {
   ::close(kRequestSocket);
   ::setsid();
   ::signal(SIGCHLD, SIG_DFL);
-  ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+  become_subreaper();
   auto launch = load_launch(descriptors[0].get());
   descriptors[0].reset();
   if (!launch) ::_exit(1);
@@ -98,7 +99,7 @@ int serve_supervisor_requests() {
   for (int number = 1; number < NSIG; ++number) ::signal(number, SIG_DFL);
   // The kernel then reaps the supervisors, and the processes of any supervisor that is killed.
   ::signal(SIGCHLD, SIG_IGN);
-  ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+  become_subreaper();
   ::prctl(PR_SET_NAME, kSupervisorProcessName);
   if (::chdir("/") != 0) return 1;
   while (auto descriptors = receive_request()) {

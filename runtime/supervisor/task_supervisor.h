@@ -11,9 +11,9 @@
 
 #include "core/os/job_cgroup.h"
 #include "core/os/memory_meter.h"
+#include "core/os/process_tree.h"
 #include "runtime/agent/tasks/launch.h"
 #include "runtime/agent/tasks/task_files.h"
-#include "core/os/process_tree.h"
 #include "runtime/supervisor/job_directories.h"
 #include "runtime/supervisor/task_output.h"
 #include "runtime/supervisor/task_peers.h"

@@ -10,17 +10,16 @@
 #include <chrono>
 #include <cstdlib>
 #include <filesystem>
-#include <sstream>
 #include <thread>
 
-#include "actors/support/folders/tree.h"
 #include "core/auth/tls_settings.h"
+#include "core/base/throws_error.h"
 #include "core/blobs/cluster_blobs.h"
+#include "core/blobs/directory_listing.h"
+#include "core/os/child_process.h"
 #include "core/os/job_cgroup.h"
-#include "core/os/process.h"
 #include "core/os/signals.h"
 #include "runtime/agent/tasks/task_files.h"
-#include "troupe/errors.h"
 
 namespace troupe::node_tasks {
 namespace {
@@ -28,17 +27,17 @@ namespace {
 constexpr std::size_t kMaxFetchMessage = 2048;
 constexpr auto kHeadOutageTimeout = std::chrono::seconds(60);
 
-// Blobs fetches missing files by itself only in a process that has joined the cluster.
-void fetch_blob_here(const BlobFolder& cache, const std::string& blob) {
-  if (cache.has(blob)) return;
+// Returns the blob's path.
+std::string fetch_blob_here(const BlobFolder& cache, const std::string& blob) {
   auto deadline = std::chrono::steady_clock::now() + kHeadOutageTimeout;
-  for (;;) {
+  while (!cache.has(blob)) {
     auto fetched = ClusterBlobs(cache).fetch(blob);
-    if (fetched) return;
+    if (fetched) break;
     if (fetched.error().kind != ErrorKind::unavailable || std::chrono::steady_clock::now() >= deadline)
-      throw_failure(fetched.error());
+      throw ThrowsError(fetched.error());
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
+  return cache.path_of(blob);
 }
 
 void fetch_and_unpack(const Launch& launch) {
@@ -50,19 +49,17 @@ void fetch_and_unpack(const Launch& launch) {
     ::unsetenv(kTlsAuthorityVariable);
   }
   auto path = blobs_path();
-  if (!path) throw_failure(path.error());
+  if (!path) throw ThrowsError(path.error());
   auto cache = BlobFolder::open(*path);
-  if (!cache) throw_failure(cache.error());
+  if (!cache) throw ThrowsError(cache.error());
   fetch_blob_here(*cache, launch.tree);
-  Blobs blobs;
-  std::istringstream list(blobs.read(launch.tree));
-  for (std::string line; std::getline(list, line);) {
-    if (line.starts_with("- ") || line.starts_with("x "))
-      fetch_blob_here(*cache, line.substr(2, line.find(' ', 2) - 2));
-  }
+  auto listing = cache->read(launch.tree);
+  if (!listing) throw ThrowsError(listing.error());
   std::string partial = launch.tree_parent + kPartialWorkDirectory;
   std::filesystem::create_directories(partial);
-  folders::unpack(blobs, launch.tree, partial);
+  auto locate = [&](const std::string& blob) { return fetch_blob_here(*cache, blob); };
+  if (auto unpacked = unpack_listing(*listing, locate, partial); !unpacked)
+    throw ThrowsError(unpacked.error());
   std::filesystem::rename(partial, launch.tree_parent + kWorkDirectory);
 }
 
@@ -75,7 +72,7 @@ void fetch_and_unpack(const Launch& launch) {
   try {
     fetch_and_unpack(launch);
     ::_exit(0);
-  } catch (const Failure& failure) {
+  } catch (const ThrowsError& failure) {
     write_fully(messages, failure.error().message.substr(0, kMaxFetchMessage));
   } catch (const std::exception& failure) {
     write_fully(messages, std::string_view(failure.what()).substr(0, kMaxFetchMessage));
@@ -86,14 +83,13 @@ void fetch_and_unpack(const Launch& launch) {
 }  // namespace
 
 Result<void> WorkdirFetch::start(const Launch& launch) {
-  int ends[2];
-  if (::pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) return system_error(errno, "cannot create a pipe");
-  messages_.reset(ends[0]);
-  UniqueFd writer(ends[1]);
+  auto pipe = open_pipe(O_NONBLOCK);
+  if (!pipe) return pipe.error();
+  messages_ = std::move(pipe->reader);
   pid_t supervisor = ::getpid();
   pid_t pid = ::fork();
   if (pid < 0) return fork_error(errno, "cannot start a process to copy the uploaded working directory");
-  if (pid == 0) run_fetch_process(launch, supervisor, writer.get());
+  if (pid == 0) run_fetch_process(launch, supervisor, pipe->writer.get());
   pid_ = pid;
   return {};
 }

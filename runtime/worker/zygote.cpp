@@ -23,6 +23,7 @@
 #include "core/base/fault_point.h"
 #include "core/os/fd.h"
 #include "core/os/process.h"
+#include "core/os/process_tree.h"
 #include "runtime/worker/entropy.h"
 #include "runtime/worker/thread_libraries.h"
 
@@ -51,7 +52,7 @@ class Zygote {
     int flags = ::fcntl(socket_, F_GETFD);
     if (flags < 0) ::_exit(2);
     ::fcntl(socket_, F_SETFD, flags | FD_CLOEXEC);
-    ::prctl(PR_SET_CHILD_SUBREAPER, 1);  // what workers leave behind comes to us
+    become_subreaper();  // what workers leave behind comes to us
     // If the system itself runs out of memory: workers before agents, heads and stores.
     std::ofstream("/proc/self/oom_score_adj") << 500;
     if (program_.empty()) {

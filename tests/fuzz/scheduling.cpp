@@ -3,35 +3,37 @@
 #include <array>
 #include <cmath>
 
-#include "gcs/queue/trace.h"
-#include "tests/fuzz/file_readers.h"
-#include "tools/troupe/command.h"
-#include "tools/config/fleet_file.h"
 #include "actors/jobs/array_spec.h"
 #include "actors/jobs/job_file.h"
 #include "actors/jobs/slurm_hints.h"
+#include "actors/support/checked.h"
+#include "core/os/files.h"
+#include "core/text/encoding.h"
+#include "gcs/queue/trace.h"
+#include "tests/fuzz/file_readers.h"
+#include "tools/config/fleet_file.h"
 #include "tools/config/queue_file.h"
+#include "tools/troupe/command.h"
 
 namespace troupe::fuzz {
 namespace {
 
 void read_job(const std::string& file, const std::string&) {
-  tools::JobPlan plan = tools::read_job_file(file);
-  require(!plan.command.empty() && plan.nodes >= 1, "a job has a command and a node");
-  require(std::isfinite(plan.cpus) && plan.cpus >= 0, "cpus is finite and >= 0");
-  require(std::isfinite(plan.gpus) && plan.gpus >= 0, "gpus is finite and >= 0");
+  jobs::JobRequest request = jobs::read_job_file(file);
+  require(!request.command.empty() && request.nodes >= 1, "a job has a command and a node");
+  require(std::isfinite(request.cpus) && request.cpus >= 0, "cpus is finite and >= 0");
+  require(std::isfinite(request.gpus) && request.gpus >= 0, "gpus is finite and >= 0");
 }
 
 void read_script(const std::string& file, const std::string& content) {
-  tools::sbatch_note(content, file);
+  jobs::sbatch_note(content, file);
   std::string_view rest = content;
   for (std::size_t at = 0; (at = rest.find('%')) != std::string_view::npos; rest.remove_prefix(at + 1))
-    require(tools::output_pattern_length(rest.substr(at)) <= rest.size() - at,
-            "a pattern is within its text");
+    require(jobs::output_pattern_length(rest.substr(at)) <= rest.size() - at, "a pattern is within its text");
 }
 
 void read_array(const std::string&, const std::string& content) {
-  auto array = tools::parse_array_spec(content);
+  auto array = jobs::parse_array_spec(content);
   if (!array) throw tools::Failed(array.error());
   require(!array->indexes.empty(), "an array has a job");
   require(std::ranges::adjacent_find(array->indexes, std::greater_equal()) == array->indexes.end(),
@@ -52,7 +54,7 @@ void read_fleet(const std::string& file, const std::string&) {
 }
 
 void read_trace(const std::string& file, const std::string&) {
-  auto jobs = gcs::read_trace(tools::read_text(file), file);
+  auto jobs = gcs::read_trace(text::to_utf8(checked(read_file(file))), file);
   if (!jobs) throw tools::Failed(jobs.error());
   require(std::ranges::is_sorted(*jobs, {}, &gcs::TraceJob::submitted), "jobs are in submission order");
   for (const gcs::TraceJob& job : *jobs) require(job.duration >= 0 && job.gpus >= 0, "amounts are >= 0");

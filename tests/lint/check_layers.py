@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""The rules of the house, read off the includes: core <- gcs, core <- runtime <- actors <- tools, examples, and no circle
-between rooms (the folders of core, gcs and runtime). Exit status: 0 when they hold."""
+"""Checks the includes against the layering rules of docs/architecture.md. The exit status is 0 if they hold."""
 
 import pathlib
 import re
 import sys
+from collections.abc import Iterator
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 MAY_USE = {
@@ -15,77 +15,100 @@ MAY_USE = {
     "tools": {"tools", "actors", "runtime", "gcs", "core"},
     "examples": {"examples", "actors"},
 }
-# Libraries that users could have written: they see the public headers and themselves.
-ON_PUBLIC_HEADERS = ("actors/data", "actors/support", "actors/serve", "actors/sweep", "actors/train", "actors/workflow")
-# They grew together, and nothing may join them.
-KNOWN_CIRCLE = {"runtime/call", "runtime/durable", "runtime/lane"}
+# Libraries that users could have written. They include the public headers, actors/support and their own files.
+ON_PUBLIC_HEADERS = ("actors/data/", "actors/serve/", "actors/support/", "actors/sweep/", "actors/train/")
+# They may also include these, which know nothing of clusters.
+UTILITIES = {"core/base/backoff.h", "core/base/labels.h", "core/blobs/directory_listing.h", "core/blobs/hash.h",
+             "core/os/child_process.h", "core/os/files.h", "core/os/process.h", "core/os/signals.h", "core/programs/elf_file.h",
+             "core/text/strings.h"}
+COMMANDS = "tools/troupe/"
+# Directories of the troupe command that are not commands themselves, and that every command may include.
+SHARED_BY_COMMANDS = {"tools/troupe/cli", "tools/troupe/client"}
+# The only permitted cycle.
+KNOWN_CYCLE = {"runtime/call", "runtime/durable", "runtime/lane"}
 
-Rooms = dict[str, dict[str, str]]  # room -> room that it uses -> a file that does
+Graph = dict[str, dict[str, str]]  # directory -> directory that it includes -> a file that does
 
 
 def layer_of(path: str) -> str:
-    """The folder at the top that an include names; empty: none of ours."""
+    """Returns the layer of an included path, or an empty string for a third-party header."""
     first = path.split("/")[0]
     if first == "troupe":
         return "actors"
     return first if first in MAY_USE else ""
 
 
-def room_of(path: str) -> str:
+def directory_of(path: str) -> str:
+    """Returns the node of the include graph: a top directory of core, gcs or runtime, or any directory elsewhere."""
     parts = path.split("/")
-    return "/".join(parts[:2]) if parts[0] in ("core", "gcs", "runtime") else layer_of(path)
+    if parts[0] in ("core", "gcs", "runtime"):
+        return "/".join(parts[:2])
+    if parts[0] == "troupe" or (parts[0] == "actors" and "troupe" in parts):
+        return "the public headers"
+    return "tools/troupe/cli" if path.startswith("tools/troupe/command.") else "/".join(parts[:-1])
 
 
-def read_includes(top: pathlib.Path) -> tuple[list[str], Rooms]:
-    """What runs against the layers, and who uses whom."""
-    wrong: list[str] = []
-    rooms: Rooms = {}
-    for layer, allowed in MAY_USE.items():
+def includes(top: pathlib.Path) -> Iterator[tuple[str, str]]:
+    """Yields (file, included path) for each include of a header of this project."""
+    for layer in MAY_USE:
         for file in sorted((top / layer).rglob("*")):
-            if file.suffix not in (".h", ".cpp"):
-                continue
-            name = file.relative_to(top).as_posix()
-            for used in re.findall(r'^#include ["<]([^">]+)[">]', file.read_text(), re.MULTILINE):
-                target = layer_of(used) if "/" in used else ""
-                if not target:
-                    continue
-                own = next((one for one in ON_PUBLIC_HEADERS if name.startswith(one)), None)
-                if own and not used.startswith(("troupe/", "actors/support/", own)):
-                    wrong.append(f"{name} includes {used}: {own} may use <troupe/…>, actors/support and itself only")
-                if target not in allowed:
-                    wrong.append(f"{name} includes {used}: {layer} may use {', '.join(sorted(allowed))} only")
-                if room_of(used) != room_of(name):
-                    rooms.setdefault(room_of(name), {}).setdefault(room_of(used), name)
-    return wrong, rooms
+            if file.suffix in (".h", ".cpp"):
+                for used in re.findall(r'^#include ["<]([^">]+)[">]', file.read_text(), re.MULTILINE):
+                    if "/" in used and layer_of(used):
+                        yield file.relative_to(top).as_posix(), used
 
 
-def reachable(rooms: Rooms, start: str) -> set[str]:
+def violation(name: str, used: str) -> str:
+    """Returns the rule that the include breaks, or an empty string."""
+    allowed = MAY_USE[layer_of(name)]
+    if layer_of(used) not in allowed:
+        return f"{layer_of(name)} may include only {', '.join(sorted(allowed))}"
+    library = next((one for one in ON_PUBLIC_HEADERS if name.startswith(one)), None)
+    if library and not used.startswith(("troupe/", "actors/support/", library)) and used not in UTILITIES:
+        return f"{library} may include only <troupe/...>, actors/support, its own files and {', '.join(sorted(UTILITIES))}"
+    is_of_command = used.startswith(COMMANDS) and directory_of(used) not in SHARED_BY_COMMANDS
+    if is_of_command and directory_of(used) != directory_of(name) and name != COMMANDS + "main.cpp":
+        return "only a command itself and main.cpp may include its directory; move the shared code to a library"
+    return ""
+
+
+def reachable(graph: Graph, start: str) -> set[str]:
     found: set[str] = set()
     waiting = [start]
     while waiting:
-        for room in rooms.get(waiting.pop(), {}):
-            if room not in found:
-                found.add(room)
-                waiting.append(room)
+        for directory in graph.get(waiting.pop(), {}):
+            if directory not in found:
+                found.add(directory)
+                waiting.append(directory)
     return found
 
 
-def circles(rooms: Rooms) -> set[frozenset[str]]:
-    reach = {room: reachable(rooms, room) for room in rooms}
-    found = {frozenset(other for other in reach[room] if room in reach.get(other, set())) for room in rooms}
-    return {circle for circle in found if len(circle) > 1}
+def cycles(graph: Graph) -> set[frozenset[str]]:
+    reach = {directory: reachable(graph, directory) for directory in graph}
+    found = {frozenset(other for other in reach[one] if one in reach.get(other, set())) for one in graph}
+    return {cycle for cycle in found if len(cycle) > 1}
+
+
+def find_problems(top: pathlib.Path) -> list[str]:
+    problems: list[str] = []
+    graph: Graph = {}
+    for name, used in includes(top):
+        if rule := violation(name, used):
+            problems.append(f"{name} includes {used}: {rule}")
+        if directory_of(used) != directory_of(name):
+            graph.setdefault(directory_of(name), {}).setdefault(directory_of(used), name)
+    for cycle in cycles(graph):
+        if not cycle <= KNOWN_CYCLE:
+            edges = [f"{graph[a][b]} includes {b}" for a in sorted(cycle) for b in sorted(graph[a]) if b in cycle]
+            problems.append(f"a cycle between {', '.join(sorted(cycle))}:\n  " + "\n  ".join(edges))
+    return problems
 
 
 def main() -> int:
-    wrong, rooms = read_includes(TOP)
-    for circle in circles(rooms):
-        if circle <= KNOWN_CIRCLE:
-            continue
-        uses = [f"{rooms[a][b]} uses {b}" for a in sorted(circle) for b in sorted(rooms[a]) if b in circle]
-        wrong.append(f"a circle between {', '.join(sorted(circle))}: {'; '.join(uses)}")
-    for line in wrong:
+    problems = find_problems(TOP)
+    for line in problems:
         print(line)
-    return 1 if wrong else 0
+    return 1 if problems else 0
 
 
 if __name__ == "__main__":

@@ -160,16 +160,16 @@ std::uint64_t newest(const std::string& folder) {
 // The linker brings the library's calls here.
 // NOLINTBEGIN(bugprone-reserved-identifier): the linker chooses these names
 extern "C" {
-int __real_mkostemp(char* path, int flags);
+int __real_open(const char* path, int flags, mode_t mode);
 ssize_t __real_write(int file, const void* bytes, size_t size);
 int __real_fsync(int file);
 int __real_rename(const char* from, const char* to);
 int __real_unlink(const char* path);
 int __real_mkdir(const char* path, mode_t mode);
 
-int __wrap_mkostemp(char* path, int flags) {
-  int file = __real_mkostemp(path, flags);
-  if (file >= 0) note(Call::make, open_files[file] = path);
+int __wrap_open(const char* path, int flags, mode_t mode) {
+  int file = __real_open(path, flags, mode);
+  if (file >= 0 && (flags & O_EXCL) != 0) note(Call::make, open_files[file] = path);
   return file;
 }
 ssize_t __wrap_write(int file, const void* bytes, size_t size) {

@@ -13,7 +13,6 @@
 #include "tools/bench/actors.h"
 #include "tools/bench/baseline_stream.h"
 #include "tools/bench/harness.h"
-#include "tools/bench/tls_limit.h"
 
 namespace troupe::bench {
 
@@ -83,12 +82,6 @@ double pull_seconds() {
 
 double pull_gbps() { return kSize / pull_seconds() / 1e9; }
 
-double encrypted_limit_gbps() {
-  std::string sink = demand("TROUPE_BENCH_SINK");
-  return tls_limit_gbps(kSize, std::string(demand("TROUPE_BENCH_NAMESPACES")) + "1",
-                        sink.substr(0, sink.rfind(':')));
-}
-
 double broadcast_seconds() {
   static std::vector<Handle<Blob>> all = [] {
     std::vector<Handle<Blob>> blobs;
@@ -135,10 +128,6 @@ int serve_sink(int port) {
 std::vector<Case> object_host_cases() {
   Case pull{"object_pull", "GB/s", "fetch of a 1 GiB object from another host; floor: a TCP or TLS stream",
             pull_gbps, stream_gbps};
-  Case tls_limit{"object_pull_tls_limit", "GB/s",
-                 "an idealized encrypted transfer, with one copy and no protocol; floor: object_pull",
-                 encrypted_limit_gbps, pull_gbps};
-  tls_limit.remote = true;
   Case broadcast{"object_broadcast", "s",
                  "eight hosts fetch 1 GiB concurrently over 1 Gbit/s links; floor: one host",
                  broadcast_seconds, pull_seconds};
@@ -147,7 +136,7 @@ std::vector<Case> object_host_cases() {
                  broadcast_seconds, pull_seconds};
   pull.remote = broadcast.remote = unlimited.remote = true;
   broadcast.runs = unlimited.runs = 3;
-  return {pull, tls_limit, broadcast, unlimited};
+  return {pull, broadcast, unlimited};
 }
 
 }  // namespace troupe::bench

@@ -21,6 +21,7 @@
 #include "actors/serve/gateway/listening.h"
 #include "actors/serve/registry/registry.h"
 #include "core/os/process.h"
+#include "core/os/process_tree.h"
 #include "tools/bench/harness.h"
 #include "tools/bench/serving_support.h"
 

@@ -7,7 +7,7 @@ set(folder ${CMAKE_INSTALL_LIBDIR}/cmake/Troupe)
 install(TARGETS troupe RUNTIME COMPONENT command)
 install(FILES ${CMAKE_CURRENT_LIST_DIR}/chart.js.LICENSE DESTINATION share/doc/troupe COMPONENT command)
 install(TARGETS troupe_protocol troupe_core troupe_runtime troupe_actors troupe_settings troupe_sweep troupe_serve troupe_train troupe_data troupe_finetune
-        troupe_workflow EXPORT TroupeTargets ARCHIVE)
+        troupe_jobs troupe_workflow EXPORT TroupeTargets ARCHIVE)
 install(EXPORT TroupeTargets NAMESPACE troupe:: DESTINATION ${folder})
 foreach(layer core runtime)
   install(DIRECTORY ${troupe_SOURCE_DIR}/${layer} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe FILES_MATCHING

@@ -9,10 +9,8 @@
 #include "core/config/amounts.h"
 #include "gcs/providers/node_command.h"
 #include "gcs/providers/slurm_options.h"
-#include "tools/troupe/command.h"
 #include "tools/config/fleet_kubernetes.h"
 #include "tools/config/queue_file.h"
-#include "troupe/errors.h"
 
 namespace troupe::tools {
 namespace {
@@ -125,7 +123,7 @@ Resources read_resources(const Section& section) {
                                name.text),
                    name);
   }
-  for (const std::string& label : read_labels(section)) all = with_label(std::move(all), label);
+  for (const std::string& label : section.labels()) all = with_label(std::move(all), label);
   return all;
 }
 
@@ -160,31 +158,27 @@ gcs::NodeType read_type(const std::string& name, const Section& section) {
 }  // namespace
 
 FleetFile read_fleet(const std::string& path) {
-  try {
-    settings::YamlNode tree = settings::parse_yaml(read_text(path), path);
-    Section all(tree, path, "the file");
-    all.expect({"idle_timeout", "types", "kubernetes"}, {"idle"});
-    FleetFile file;
-    file.rules.idle = milliseconds(all, all.key("idle_timeout", "idle"), file.rules.idle);
-    file.rules.young = std::min(file.rules.young, file.rules.idle);
-    if (all.has("types")) (void)all.section("types", "types");  // a map, with no name twice
-    for (const auto& [name, settings] : all.node("types").pairs) {
-      if (!is_name(name.text))
-        all.fail(fmt::format("a node type's name must be 1 to {} lowercase letters, digits and dashes, and "
-                             "not start with a dash, got \"{}\"",
-                             kLongestName, name.text),
-                 name);
-      file.types.push_back(read_type(name.text, Section(settings, path, "type " + name.text)));
-    }
-    if (file.types.empty())
-      all.fail("types must define at least one node type, as in \"types: {small: {cpus: 4, max: 10}}\"");
-    auto is_pod = [](const gcs::NodeType& type) { return type.engine == "kubernetes"; };
-    if (all.has("kubernetes") || std::any_of(file.types.begin(), file.types.end(), is_pod))
-      read_kubernetes(all, file);
-    return file;
-  } catch (const Failure& failure) {
-    throw Failed(failure.error());
+  settings::YamlNode tree = settings::read_yaml_file(path);
+  Section all(tree, path, "the file");
+  all.expect({"idle_timeout", "types", "kubernetes"}, {"idle"});
+  FleetFile file;
+  file.rules.idle = milliseconds(all, all.key("idle_timeout", "idle"), file.rules.idle);
+  file.rules.young = std::min(file.rules.young, file.rules.idle);
+  if (all.has("types")) (void)all.section("types", "types");  // a map, with no name twice
+  for (const auto& [name, settings] : all.node("types").pairs) {
+    if (!is_name(name.text))
+      all.fail(fmt::format("a node type's name must be 1 to {} lowercase letters, digits and dashes, and "
+                           "not start with a dash, got \"{}\"",
+                           kLongestName, name.text),
+               name);
+    file.types.push_back(read_type(name.text, Section(settings, path, "type " + name.text)));
   }
+  if (file.types.empty())
+    all.fail("types must define at least one node type, as in \"types: {small: {cpus: 4, max: 10}}\"");
+  auto is_pod = [](const gcs::NodeType& type) { return type.engine == "kubernetes"; };
+  if (all.has("kubernetes") || std::any_of(file.types.begin(), file.types.end(), is_pod))
+    read_kubernetes(all, file);
+  return file;
 }
 
 }  // namespace troupe::tools

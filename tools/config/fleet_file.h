@@ -14,7 +14,7 @@
 //       startup_timeout: 2m      # time for a started node to join the cluster
 //       options: [--object-memory, 2GiB]  # arguments for the provider's command
 //
-// Thread: one at a time. Errors: Failed, with file and line.
+// Thread: one at a time. Errors: NotFound, and InvalidArgument with file and line.
 #pragma once
 
 #include <optional>

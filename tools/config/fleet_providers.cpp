@@ -8,18 +8,19 @@
 #include <filesystem>
 #include <functional>
 
+#include "actors/support/checked.h"
 #include "core/blobs/hash.h"
 #include "core/config/cluster_file.h"
 #include "core/config/home.h"
 #include "core/config/host_id.h"
 #include "core/control/rpc.h"
+#include "core/os/files.h"
 #include "core/os/process.h"
 #include "core/protocol/objects.capnp.h"
 #include "gcs/providers/kubernetes/provider.h"
 #include "gcs/providers/local.h"
 #include "gcs/providers/slurm.h"
 #include "gcs/providers/slurm_options.h"
-#include "tools/troupe/command.h"
 
 namespace troupe::tools {
 namespace {
@@ -46,7 +47,8 @@ std::string clusters_from_environment() {
     const char* value = std::getenv(name);
     if (value == nullptr) continue;
     if (std::string(value) == "all")
-      throw Failed(fmt::format("{} must list the Slurm clusters by name, got \"all\"", name));
+      throw_failure(ErrorKind::invalid_argument,
+                    fmt::format("{} must list the Slurm clusters by name, got \"all\"", name));
     return value;
   }
   return {};
@@ -55,12 +57,9 @@ std::string clusters_from_environment() {
 // Their home is a folder of their own, which has what they need to find this head, and the next one there.
 std::shared_ptr<gcs::Provider> make_slurm(const FleetFile& file, const HeadPlace& place) {
   std::string home = place.state + "/slurm";
-  auto need = [](Result<void> done) {
-    if (!done) throw Failed(done.error());
-  };
-  need(make_private_directory(home));
-  need(replace_file(home + "/token", place.token.hex() + "\n"));
-  need(write_cluster_file(home, {place.address, ::getpid(), host_id(), place.state}));
+  checked(make_private_directory(home));
+  checked(replace_file(home + "/token", place.token.hex() + "\n"));
+  checked(write_cluster_file(home, {place.address, ::getpid(), host_id(), place.state}));
   // Short, the same for each head on this state, and no secret.
   std::string mark = std::to_string(std::hash<std::string>()(place.token.hex() + place.state)).substr(0, 6);
   bool is_here = place.address.rfind("127.", 0) == 0;
@@ -72,7 +71,8 @@ std::shared_ptr<gcs::Provider> make_slurm(const FleetFile& file, const HeadPlace
 gcs::kubernetes::Cluster cluster_of_pods(const FleetFile& file, const HeadPlace& place) {
   std::string head = file.head_for_pods.empty() ? place.address : file.head_for_pods;
   if (head.starts_with("0.0.0.0:") || head.starts_with("[::]:"))
-    throw Failed(
+    throw_failure(
+        ErrorKind::invalid_argument,
         fmt::format("pods cannot reach the head at {}; set a reachable address with \"kubernetes: {{head: "
                     "'HOST:PORT'}}\" in the --autoscale file",
                     head));

@@ -15,12 +15,10 @@ namespace troupe::tools {
 namespace legacy {
 namespace {
 
-using gcs::BatchState;
-
 // These types have the layout of that release's snapshot. Times are Unix seconds.
 struct Job {
   std::string plan;  // JSON
-  BatchState state = BatchState::waiting;
+  JobState state = JobState::waiting;
   std::uint32_t attempts = 0;
   std::string node;
   std::uint64_t log = 0;
@@ -65,13 +63,13 @@ class Replay {
     if (found == jobs.end()) return;
     if (method == Method::wrote) return append(outputs[id], from);
     Job& job = found->second;
-    if (job.state >= BatchState::succeeded) return;
-    if (method == Method::stop) job.state = BatchState::stopping;
+    if (job.state >= JobState::succeeded) return;
+    if (method == Method::stop) job.state = JobState::stopping;
     if (method == Method::begin) begin(job, from);
     if (method == Method::end) end(job, from);
     if (method == Method::lose) {
       auto why = next<std::string>(from);
-      close(job, BatchState::failed, why, from);
+      close(job, JobState::failed, why, from);
     }
     if (method == Method::yield) interrupt(job, "preempted on node " + job.node, true, from);
     if (method == Method::lose_node && !job.node.empty())
@@ -87,8 +85,8 @@ class Replay {
   }
 
   // The last argument of each such call is the time.
-  static void close(Job& job, BatchState state, const std::string& note, Reader& from) {
-    job.state = job.state == BatchState::stopping ? BatchState::stopped : state;
+  static void close(Job& job, JobState state, const std::string& note, Reader& from) {
+    job.state = job.state == JobState::stopping ? JobState::stopped : state;
     job.note = note;
     job.ended = next<std::int64_t>(from);
   }
@@ -96,10 +94,10 @@ class Replay {
   static void begin(Job& job, Reader& from) {
     auto node = next<std::string>(from);
     job.log = next<std::uint64_t>(from);
-    if (job.state == BatchState::stopping) return close(job, BatchState::stopped, "before it started", from);
-    if (job.state == BatchState::running && has_no_retry(job))
-      return close(job, BatchState::failed, "node " + job.node + " or the job's runner on it was lost", from);
-    job.state = BatchState::running;
+    if (job.state == JobState::stopping) return close(job, JobState::stopped, "before it started", from);
+    if (job.state == JobState::running && has_no_retry(job))
+      return close(job, JobState::failed, "node " + job.node + " or the job's runner on it was lost", from);
+    job.state = JobState::running;
     job.note.clear();
     job.node = node;
     if (job.attempts++ == 0 && job.began == 0) job.began = next<std::int64_t>(from);
@@ -108,18 +106,16 @@ class Replay {
   static void end(Job& job, Reader& from) {
     job.status = next<std::int32_t>(from);
     auto how = next<std::string>(from);
-    if (job.state != BatchState::stopping && job.status == 0)
-      return close(job, BatchState::succeeded, "", from);
-    if (job.state == BatchState::stopping || has_no_retry(job))
-      return close(job, BatchState::failed, how, from);
-    job.state = BatchState::waiting;
+    if (job.state != JobState::stopping && job.status == 0) return close(job, JobState::succeeded, "", from);
+    if (job.state == JobState::stopping || has_no_retry(job)) return close(job, JobState::failed, how, from);
+    job.state = JobState::waiting;
     job.note = fmt::format("attempt {} {}", job.attempts, how);
   }
 
   static void interrupt(Job& job, const std::string& note, bool is_free, Reader& from) {
-    if (job.state == BatchState::stopping || (!is_free && has_no_retry(job)))
-      return close(job, BatchState::failed, note, from);
-    job.state = BatchState::waiting;
+    if (job.state == JobState::stopping || (!is_free && has_no_retry(job)))
+      return close(job, JobState::failed, note, from);
+    job.state = JobState::waiting;
     job.note = note;
     if (is_free && job.attempts > 0) --job.attempts;
   }
@@ -140,9 +136,9 @@ class Replay {
   }
 };
 
-gcs::JobSpec spec_of(std::uint64_t id, const nlohmann::json& plan) {
+JobSpec spec_of(std::uint64_t id, const nlohmann::json& plan) {
   constexpr double kLabelShare = 10'000;
-  gcs::JobSpec spec;
+  JobSpec spec;
   spec.name = plan.value("name", "");
   spec.command = plan.value("command", std::vector<std::string>());
   spec.workdir = plan.value("folder", "");
@@ -157,7 +153,8 @@ gcs::JobSpec spec_of(std::uint64_t id, const nlohmann::json& plan) {
   if (std::string node = plan.value("node", ""); !node.empty())
     (void)spec.resources.set(name_label(node), kLabelShare);
   spec.nodes = std::max(plan.value("nodes", 1U), 1U);
-  if (std::string queue = plan.value("queue", ""); !queue.empty()) spec.queue = queue;
+  spec.queue = plan.value("queue", "");
+  if (spec.queue.empty()) spec.queue = gcs::kDefaultQueue;
   spec.priority = plan.value("priority", 0);
   spec.estimate = plan.value("estimate_ms", gcs::Time{0});
   spec.grace = plan.value("notice_ms", spec.grace);
@@ -172,25 +169,24 @@ gcs::LegacyJob convert(std::uint64_t id, const Job& old, const Output& output) {
   gcs::BatchJob& job = out.job;
   job.id = {id};
   job.submission = {id};
-  job.state = old.state == BatchState::stopping && old.node.empty() ? BatchState::stopped : old.state;
+  job.state = old.state == JobState::stopping && old.node.empty() ? JobState::stopped : old.state;
   job.note = old.note;
   job.attempts = old.attempts;
   job.submitted = old.submitted * 1000;
   job.began = old.began * 1000;
   job.ended = job.is_finished() ? std::max(old.ended, old.submitted) * 1000 : 0;
-  if (job.state == BatchState::succeeded || (job.is_finished() && old.status != 0)) job.status = old.status;
+  if (job.state == JobState::succeeded || (job.is_finished() && old.status != 0)) job.status = old.status;
   if (old.began == 0) return out;
   // That release kept no history, so one attempt stands for all.
   job.starts = std::max(old.attempts, 1U);
-  gcs::Attempt& attempt = job.history.emplace_back();
+  JobAttempt& attempt = job.history.emplace_back();
   attempt.number = job.starts;
   attempt.nodes = {old.node};
   attempt.started = job.began;
-  if (job.state == BatchState::running) return out;
-  attempt.cause = job.state == BatchState::stopping || job.state == BatchState::stopped
-                      ? gcs::AttemptCause::stopped
-                  : job.state == BatchState::succeeded || old.status != 0 ? gcs::AttemptCause::exited
-                                                                          : gcs::AttemptCause::node_lost;
+  if (job.state == JobState::running) return out;
+  attempt.cause = job.state == JobState::stopping || job.state == JobState::stopped ? AttemptCause::stopped
+                  : job.state == JobState::succeeded || old.status != 0             ? AttemptCause::exited
+                                                                                    : AttemptCause::node_lost;
   if (job.is_running()) return out;
   attempt.ended = std::max(job.ended, job.began);
   attempt.status = job.status;

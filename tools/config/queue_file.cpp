@@ -2,24 +2,15 @@
 
 #include <fmt/core.h>
 
-#include <cerrno>
-#include <cmath>
-#include <cstring>
-#include <fstream>
-#include <sstream>
-
 #include "core/auth/claim.h"
 #include "core/base/labels.h"
-#include "tools/troupe/cli/options.h"
-#include "tools/troupe/command.h"
-#include "troupe/errors.h"
 
 namespace troupe::tools {
 namespace {
 
 using settings::Section;
 
-constexpr std::int64_t kMostNodes = 1'000'000;
+constexpr std::int64_t kMaxSimulatedNodes = 1'000'000;
 
 void set(Resources& all, const Section& section, const char* key, const std::string& name, double amount) {
   if (!section.has(key)) return;
@@ -37,24 +28,6 @@ Resources read_amounts(const Section& section) {
     Section others = section.section("resources", "resources");
     for (const auto& [name, value] : others.all().pairs)
       set(all, others, name.text.c_str(), name.text, others.number(name.text.c_str(), 0));
-  }
-  return all;
-}
-
-std::int64_t read_time_limit(const Section& section, const char* key) {
-  std::int64_t milliseconds = std::llround(section.seconds(key) * 1000);
-  if (std::string problem = describe_missing_time_unit(key, section.text(key)); !problem.empty())
-    section.fail(problem, section.node(key));
-  return milliseconds;
-}
-
-std::vector<std::string> read_labels(const Section& section) {
-  std::vector<std::string> all;
-  if (!section.has("labels")) return all;
-  Section labels = section.section("labels", "labels");
-  for (const auto& [key, value] : labels.all().pairs) {
-    all.push_back(key.text + "=" + value.text);
-    if (std::string fault = fault_of_label(all.back()); !fault.empty()) labels.fail(fault, key);
   }
   return all;
 }
@@ -88,8 +61,8 @@ std::vector<std::string> read_forbidden(const Section& queue, const Resources& l
 }
 
 void read_time_limits(const Section& section, gcs::Queue& queue) {
-  queue.default_time_limit = read_time_limit(section, "default_time_limit");
-  queue.max_time_limit = read_time_limit(section, "max_time_limit");
+  queue.default_time_limit = section.time_limit_ms("default_time_limit");
+  queue.max_time_limit = section.time_limit_ms("max_time_limit");
   if (queue.max_time_limit > 0 && queue.default_time_limit > queue.max_time_limit)
     section.fail(fmt::format("default_time_limit must not exceed max_time_limit ({}), got {}",
                              section.text("max_time_limit"), section.text("default_time_limit")),
@@ -164,8 +137,8 @@ std::vector<Resources> read_nodes(const Section& all) {
   for (const auto& item : all.node("nodes").items) {
     Section node(item, all.file(), "a node");
     node.expect({"count", "cpus", "gpus", "memory", "resources", "rack_size"});
-    std::int64_t count = node.integer("count", 1, 1, kMostNodes);
-    std::int64_t rack_size = node.integer("rack_size", 0, 1, kMostNodes);
+    std::int64_t count = node.integer("count", 1, 1, kMaxSimulatedNodes);
+    std::int64_t rack_size = node.integer("rack_size", 0, 1, kMaxSimulatedNodes);
     Resources resources = read_amounts(node);
     for (std::int64_t i = 0; i < count; ++i) {
       if (rack_size > 0 && i % rack_size == 0) ++racks;
@@ -176,33 +149,21 @@ std::vector<Resources> read_nodes(const Section& all) {
 }
 
 template <class Read>
-auto read_file(const std::string& path, std::initializer_list<const char*> keys, Read read) {
-  try {
-    settings::YamlNode tree = settings::parse_yaml(read_text(path), path);
-    Section all(tree, path, "the file");
-    all.expect(keys);
-    return read(all);
-  } catch (const Failure& failure) {
-    throw Failed(failure.error());
-  }
+auto read_keys(const std::string& path, std::initializer_list<const char*> keys, Read read) {
+  settings::YamlNode tree = settings::read_yaml_file(path);
+  Section all(tree, path, "the file");
+  all.expect(keys);
+  return read(all);
 }
 
 }  // namespace
 
-std::string read_text(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  std::ostringstream text;
-  if (in.peek() != std::ifstream::traits_type::eof()) text << in.rdbuf();  // which fails for nothing
-  if (!in.is_open() || in.bad()) throw Failed("cannot read " + path + ": " + std::strerror(errno));
-  return text::to_utf8(text.str());
-}
-
 gcs::QueueTree read_queues(const std::string& path) {
-  return read_file(path, {"half_life", "queues"}, read_tree);
+  return read_keys(path, {"half_life", "queues"}, read_tree);
 }
 
 ClusterPlan read_cluster(const std::string& path) {
-  return read_file(path, {"half_life", "queues", "nodes"}, [](const Section& all) {
+  return read_keys(path, {"half_life", "queues", "nodes"}, [](const Section& all) {
     return ClusterPlan{read_nodes(all), read_tree(all)};
   });
 }

@@ -11,7 +11,7 @@
 //   nodes:                                   # for `troupe simulate` only
 //   - {count: 4, gpus: 8, cpus: 96, memory: 1TB, resources: {tpu: 2}}
 //
-// Thread: one at a time. Errors: Failed, with file and line.
+// Thread: one at a time. Errors: NotFound, and InvalidArgument with file and line.
 #pragma once
 
 #include <string>
@@ -30,10 +30,6 @@ struct ClusterPlan {
 gcs::QueueTree read_queues(const std::string& path);
 ClusterPlan read_cluster(const std::string& path);
 
-std::string read_text(const std::string& path);            // UTF-8, whatever it was saved in
 Resources read_amounts(const settings::Section& section);  // its cpus, gpus, memory and resources
-std::vector<std::string> read_labels(const settings::Section& section);  // as KEY=VALUE
-// Returns milliseconds, or 0 if the key is absent. Throws Failure if the value has no unit.
-std::int64_t read_time_limit(const settings::Section& section, const char* key);
 
 }  // namespace troupe::tools

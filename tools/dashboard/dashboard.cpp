@@ -2,12 +2,14 @@
 
 #include <ctime>
 
+#include "actors/sweep/folder.h"
 #include "core/telemetry/scrape.h"
-#include "tools/dashboard/lists.h"
 #include "tools/dashboard/job_page.h"
+#include "tools/dashboard/lists.h"
 #include "tools/dashboard/rows.h"
 #include "tools/troupe/client/observer_queries.h"
 #include "tools/troupe/client/users.h"
+#include "troupe/errors.h"
 
 namespace troupe::tools {
 namespace {
@@ -60,10 +62,9 @@ std::optional<std::string> claim_of_bearer(const HttpRequest& request, const Tok
 void send_job(HeadClient& client, const std::string& id, HttpReply& reply) {
   try {
     reply.send(200, answer_job(client, id), "application/json", {kNoStore});
-  } catch (const std::runtime_error& failure) {
-    const auto* from_head = dynamic_cast<const HeadFailed*>(&failure);
-    if (from_head != nullptr && from_head->kind != ErrorKind::not_found) throw;
-    reply.send(404, to_text({{"error", failure.what()}}), "application/json", {kNoStore});
+  } catch (const Failure& failure) {
+    if (failure.kind() != ErrorKind::not_found && failure.kind() != ErrorKind::invalid_argument) throw;
+    reply.send(404, to_text({{"error", failure.error().message}}), "application/json", {kNoStore});
   }
 }
 
@@ -76,7 +77,7 @@ void send_log(HeadClient& client, const std::string& target, bool is_download, H
     try {
       log = client.wait(request.send()).getText().cStr();
     } catch (const HeadFailed& failure) {
-      if (failure.is_unreachable() || failure.kind == ErrorKind::unauthenticated || is_download) throw;
+      if (failure.is_unreachable() || failure.kind() == ErrorKind::unauthenticated || is_download) throw;
       log = std::string(failure.what()) + "\n";  // For example, the actor no longer exists.
     }
   }
@@ -97,24 +98,24 @@ struct Dashboard::Visit {
   bool is_administrator = true;
 
   // Runs the task with the visitor's rights.
-  void ask(Watcher& watcher, Watcher::Task task) const {
+  void ask(HeadWorker& worker, HeadWorker::Task task) const {
     auto as_visitor = [claim = claim, reply = reply, task = std::move(task)](HeadClient& client) {
       client.act_as(claim);
       KJ_DEFER(client.act_as(""));
       try {
         task(client);
       } catch (const HeadFailed& failure) {
-        if (failure.kind != ErrorKind::unauthenticated) throw;
+        if (failure.kind() != ErrorKind::unauthenticated) throw;
         send_denial(*reply, failure.what());
       }
     };
-    watcher.act(as_visitor, refusal(reply));
+    worker.act(as_visitor, refusal(reply));
   }
   void finish(const std::string& what) const { reply->send(200, to_text({{"done", what}})); }
 };
 
 Dashboard::Dashboard(const Token& token, const std::string& head)
-    : token_(token), visitors_(token), watcher_(head), log_watcher_(head), errand_(head) {}
+    : token_(token), logins_(token), worker_(head), log_worker_(head) {}
 
 Result<std::unique_ptr<Dashboard>> Dashboard::start(HttpOptions options, const Token& token,
                                                     const std::string& head) {
@@ -138,7 +139,7 @@ void Dashboard::answer(const HttpRequest& request, HttpReply reply) {
   if (path == "/open") return admit(request, std::move(reply));
   std::optional<std::string> claim = path == "/metrics"
                                          ? claim_of_bearer(request, token_)
-                                         : visitors_.identify(request.header("Cookie"), cookie_, now());
+                                         : logins_.identify(request.header("Cookie"), cookie_, now());
   if (!claim && path == "/metrics") return (void)telemetry::admit_scraper(request, reply, token_);
   if (!claim) return ask_for_login(reply);
   Visit visit{*claim,
@@ -155,12 +156,12 @@ void Dashboard::answer(const HttpRequest& request, HttpReply reply) {
 }
 
 void Dashboard::confirm(Visit visit) {
-  visit.ask(watcher_, [this, visit](HeadClient& client) mutable {
+  visit.ask(worker_, [this, visit](HeadClient& client) mutable {
     try {
       auto answer = client.wait(users_admin(client).whoAmIRequest().send());
       visit.is_administrator = answer.getUser().getRole() == wire::Role::ADMINISTRATOR;
     } catch (const HeadFailed& failure) {
-      if (failure.kind != ErrorKind::unauthenticated) throw;
+      if (failure.kind() != ErrorKind::unauthenticated) throw;
       return ask_for_login(*visit.reply);
     }
     answer_known(visit);
@@ -168,7 +169,7 @@ void Dashboard::confirm(Visit visit) {
 }
 
 void Dashboard::admit(const HttpRequest& request, HttpReply reply) {
-  std::string cookie = visitors_.admit(parse_query(request.query())["key"], now());
+  std::string cookie = logins_.admit(parse_query(request.query())["key"], now());
   if (cookie.empty())
     return reply.send(401,
                       "This link has expired or was already used. Run `troupe dashboard` to get a new one.\n",
@@ -184,14 +185,14 @@ void Dashboard::answer_known(const Visit& visit) {
   const std::string& path = visit.path;
   HttpReply& reply = *visit.reply;
   if (path == "/metrics")
-    return visit.ask(watcher_, [out = visit.reply](HeadClient& client) {
+    return visit.ask(worker_, [out = visit.reply](HeadClient& client) {
       out->send(200, client.wait(observer(client).metricsRequest().send()).getText().cStr(),
                 telemetry::kMetricsType);
     });
   if (visit.method == "POST") return act(visit);
   if (path == "/api/events") {
     // The client asks again by itself when the stream has ended.
-    (void)watcher_.follow(reply.stream("text/event-stream", {kNoStore}));
+    (void)worker_.follow(reply.stream("text/event-stream", {kNoStore}));
     return;
   }
   if (path.starts_with("/api/")) return answer_query(visit);
@@ -207,34 +208,28 @@ void Dashboard::answer_query(const Visit& visit) {
   auto query = visit.query;
   Later out = visit.reply;
   if (path == "/api/job")
-    return visit.ask(watcher_, [out, id = query["id"]](HeadClient& client) { send_job(client, id, *out); });
+    return visit.ask(worker_, [out, id = query["id"]](HeadClient& client) { send_job(client, id, *out); });
   if (path == "/api/logs")
-    return visit.ask(log_watcher_, [out, target = query["target"], is_download = query.contains("all")](
-                                       HeadClient& client) { send_log(client, target, is_download, *out); });
-  visit.ask(watcher_, [out, name = path.substr(5), query](HeadClient& client) {
+    return visit.ask(log_worker_, [out, target = query["target"], is_download = query.contains("all")](
+                                      HeadClient& client) { send_log(client, target, is_download, *out); });
+  visit.ask(worker_, [out, name = path.substr(5), query](HeadClient& client) {
     auto found = answer_page(client, name, query);
     out->send(found ? 200 : 404, found.value_or(R"({"error": "unknown list"})"), "application/json",
               {kNoStore});
   });
 }
 
-void Dashboard::stop_with_command(const Visit& visit, const std::string& target) {
-  std::string command = visit.path.substr(visit.path.rfind('/') + 1);
-  // A sweep is stopped through its directory, with the head's own file permissions.
-  if (command == "sweep" && !visit.is_administrator)
+// A sweep is stopped through its directory, with the head's own file permissions.
+void Dashboard::stop_sweep(const Visit& visit, const std::string& directory) {
+  if (!visit.is_administrator)
     return send_denial(
         *visit.reply,
         "permission denied: only administrators can stop a sweep here; run `troupe sweep stop DIR`");
-  errand_.start({"troupe", command, "stop", target},
-                visit.claim.empty() ? token_ : token_.derive(visit.claim),
-                [visit](bool is_good, const std::string& said) {
-                  if (is_good)
-                    visit.finish(said);
-                  else if (said.find("permission denied:") != std::string::npos)
-                    send_denial(*visit.reply, said);
-                  else
-                    refusal(visit.reply)(said);
-                });
+  visit.ask(log_worker_, [=](HeadClient&) {
+    if (!sweep::ask_to_stop(directory))
+      return refusal(visit.reply)("the sweep in " + directory + " is not running");
+    visit.finish("stopping the sweep; resume with: troupe sweep resume " + directory);
+  });
 }
 
 // Other sites cannot send JSON here, nor the cookie.
@@ -244,20 +239,21 @@ void Dashboard::act(const Visit& visit) {
   if (!visit.is_json || !asked.is_object() || !asked["target"].is_string())
     return visit.reply->send(400, R"({"error": "send {\"target\": \"…\"} as application/json"})");
   auto target = asked["target"].get<std::string>();
-  if ((path == "/api/stop/job" || path == "/api/stop/sweep") && !target.empty() && target[0] != '-')
-    return stop_with_command(visit, target);
+  if (path == "/api/stop/sweep" && !target.empty()) return stop_sweep(visit, target);
+  if (path == "/api/stop/job")
+    return visit.ask(worker_, [=](HeadClient& client) { visit.finish(stop_job(client, target)); });
   if (path == "/api/hold/job" || path == "/api/release/job")
-    return visit.ask(watcher_, [=](HeadClient& client) {
+    return visit.ask(worker_, [=](HeadClient& client) {
       visit.finish(set_job_held(client, target, path == "/api/hold/job"));
     });
   if (path == "/api/kill")
-    return visit.ask(watcher_, [=](HeadClient& client) {
+    return visit.ask(worker_, [=](HeadClient& client) {
       auto kill = client.admin().killRequest();
       kill.setTarget(target);
       visit.finish(client.wait(kill.send()).getWhat().cStr());
     });
   if (path == "/api/drain" || path == "/api/undrain")
-    return visit.ask(watcher_, [=](HeadClient& client) {
+    return visit.ask(worker_, [=](HeadClient& client) {
       auto drain = client.admin().drainRequest();
       drain.setNode(target);
       drain.setOn(path == "/api/drain");

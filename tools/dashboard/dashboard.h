@@ -1,7 +1,7 @@
 // The cluster to look at, in a browser: served to those whom `troupe dashboard` lets in, and /metrics to
 // clients with a token. The head checks each request with the rights of the visitor.
 //
-// Owner: the head's command. Thread: its server's, and the watcher's.
+// Owner: the head's command. Thread: its server's, and the workers'.
 #pragma once
 
 #include <cstdint>
@@ -9,9 +9,8 @@
 #include <string>
 
 #include "core/http/server.h"
-#include "tools/troupe/dashboard/errand.h"
-#include "tools/dashboard/login.h"
 #include "tools/dashboard/head_worker.h"
+#include "tools/dashboard/login.h"
 
 namespace troupe::tools {
 
@@ -32,15 +31,14 @@ class Dashboard {
   void answer_known(const Visit& visit);
   void answer_query(const Visit& visit);
   void act(const Visit& visit);
-  void stop_with_command(const Visit& visit, const std::string& target);
+  void stop_sweep(const Visit& visit, const std::string& directory);
 
   Token token_;
   std::string cookie_;
   bool is_encrypted_ = false;
-  Visitors visitors_;
-  Watcher watcher_;
-  Watcher log_watcher_;  // A node that is slow to read a log must not delay the other requests.
-  Errand errand_;
+  Logins logins_;
+  HeadWorker worker_;
+  HeadWorker log_worker_;  // A node that is slow to read a log must not delay the other requests.
   std::unique_ptr<HttpServer> server_;
 };
 

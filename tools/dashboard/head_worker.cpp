@@ -17,7 +17,7 @@ constexpr std::size_t kMostStreams = 200;
 
 }  // namespace
 
-Watcher::~Watcher() {
+HeadWorker::~HeadWorker() {
   {
     std::lock_guard hold(mutex_);
     ends_ = true;
@@ -26,7 +26,7 @@ Watcher::~Watcher() {
   thread_.join();
 }
 
-void Watcher::act(Task task, std::function<void(const std::string&)> failed) {
+void HeadWorker::act(Task task, std::function<void(const std::string&)> failed) {
   {
     std::lock_guard hold(mutex_);
     acts_.push_back({std::move(task), std::move(failed)});
@@ -34,7 +34,7 @@ void Watcher::act(Task task, std::function<void(const std::string&)> failed) {
   changed_.notify_all();
 }
 
-bool Watcher::follow(HttpStream stream) {
+bool HeadWorker::follow(HttpStream stream) {
   std::lock_guard hold(mutex_);
   if (streams_.size() >= kMostStreams) return false;
   if (!stream.write("data: " + std::to_string(number_) + "\n\n")) return true;
@@ -43,7 +43,7 @@ bool Watcher::follow(HttpStream stream) {
   return true;
 }
 
-void Watcher::run() {
+void HeadWorker::run() {
   std::unique_lock hold(mutex_);
   for (Clock::time_point due{}; !ends_;) {
     bool is_due = !streams_.empty() && Clock::now() >= due;
@@ -65,17 +65,20 @@ void Watcher::run() {
   client_.reset();  // on the thread of its loop
 }
 
-void Watcher::act_now(const Act& act) {
+void HeadWorker::act_now(const Act& act) {
   try {
     if (!client_) client_ = std::make_unique<HeadClient>(head_);
     act.task(*client_);
+  } catch (const ThrowsError& failure) {
+    act.failed(failure.error().message);
+    client_.reset();
   } catch (const std::exception& failure) {
     act.failed(failure.what());
     client_.reset();
   }
 }
 
-void Watcher::look(HeadClient& client) {
+void HeadWorker::look(HeadClient& client) {
   auto seen = client.wait(observer(client).changesRequest().send());
   auto now = Clock::now();
   auto after = [&](Clock::time_point last, Clock::duration least) {

@@ -14,17 +14,17 @@
 #include <thread>
 #include <vector>
 
+#include "core/config/head_client.h"
 #include "core/http/server.h"
-#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 
-class Watcher {
+class HeadWorker {
  public:
-  explicit Watcher(std::string head) : head_(std::move(head)), thread_([this] { run(); }) {}
-  ~Watcher();
-  Watcher(const Watcher&) = delete;
-  Watcher& operator=(const Watcher&) = delete;
+  explicit HeadWorker(std::string head) : head_(std::move(head)), thread_([this] { run(); }) {}
+  ~HeadWorker();
+  HeadWorker(const HeadWorker&) = delete;
+  HeadWorker& operator=(const HeadWorker&) = delete;
 
   // What the task throws is the reason.
   using Task = std::function<void(HeadClient& client)>;

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "actors/jobs/log_reader.h"
+#include "core/text/strings.h"
 #include "tools/troupe/client/job_views.h"
 
 namespace troupe::tools {
@@ -18,24 +19,24 @@ constexpr std::chrono::seconds kShowTimeout{15};
 constexpr std::chrono::seconds kDownloadTimeout{60};
 
 std::uint64_t job_id_of(HeadClient& client, const std::string& job) {
-  return resolve_job(client, parse_job_names({job}, "job").front());
+  return jobs::resolve_job(client, jobs::parse_job_names({job}, "job").front());
 }
 
 }  // namespace
 
 std::string answer_job(HeadClient& client, const std::string& job) {
-  BatchJob found = get_batch_job(client, job_id_of(client, job));
+  jobs::BatchJob found = jobs::get_batch_job(client, job_id_of(client, job));
   nlohmann::ordered_json details = job_details_json(found);
-  details["command_line"] = quoted_command(found.spec->command);
+  details["command_line"] = text::quoted_command(found.spec->command);
   return json_line(details);
 }
 
 std::optional<std::string> read_batch_log(HeadClient& client, const std::string& target, bool is_download) {
-  std::optional<JobName> name = try_parse_job_name(target);
-  if (!target.starts_with("job:") || !name || !is_batch_job(client, name->id)) return std::nullopt;
-  BatchJob job = get_batch_job(client, resolve_job(client, *name));
+  std::optional<jobs::JobName> name = jobs::try_parse_job_name(target);
+  if (!target.starts_with("job:") || !name || !jobs::is_batch_job(client, name->id)) return std::nullopt;
+  jobs::BatchJob job = jobs::get_batch_job(client, jobs::resolve_job(client, *name));
   std::uint32_t tasks = job.history.empty() ? 1 : std::max(job.history.back().tasks, 1U);
-  LogSelection selection{.bytes = (is_download ? kDownloadedLogBytes : kShownLogBytes) / tasks};
+  jobs::LogSelection selection{.bytes = (is_download ? kDownloadedLogBytes : kShownLogBytes) / tasks};
   selection.deadline = std::chrono::steady_clock::now() + (is_download ? kDownloadTimeout : kShowTimeout);
   if (!is_download) selection.lines = kShownLogLines;
   std::string log;
@@ -43,20 +44,29 @@ std::optional<std::string> read_batch_log(HeadClient& client, const std::string&
     if (!log.empty() && log.back() != '\n') log += '\n';
     log += line + "\n";
   };
-  LogSink sink{.write = [&](bool, std::string_view bytes) { log += bytes; },
-               .header = add_line,
-               .note = [&](const std::string& sentence) { add_line(fmt::format("[troupe: {}]", sentence)); },
-               .hint = fmt::format("{}run `troupe job logs {} --all`",
-                                   is_download ? "" : "download the log, or ", job.id)};
-  JobLogReader(selection, std::move(sink)).read(client, job);
+  jobs::LogSink sink{
+      .write = [&](bool, std::string_view bytes) { log += bytes; },
+      .header = add_line,
+      .note = [&](const std::string& sentence) { add_line(fmt::format("[troupe: {}]", sentence)); },
+      .hint = fmt::format("{}run `troupe job logs {} --all`", is_download ? "" : "download the log, or ",
+                          job.id)};
+  jobs::JobLogReader(selection, std::move(sink)).read(client, job);
   return log;
 }
 
+std::string stop_job(HeadClient& client, const std::string& job) {
+  jobs::JobFilter filter{.ids = {job_id_of(client, job)}};
+  jobs::stop_jobs(client, filter);
+  std::vector<jobs::BatchJob> stopped = jobs::list_batch_jobs(client, filter);
+  return fmt::format("job {}: {}", job, summarize_states(stopped));
+}
+
 std::string set_job_held(HeadClient& client, const std::string& job, bool held) {
-  JobFilter filter{.ids = {job_id_of(client, job)}};
-  JobIds changed = held ? hold_jobs(client, filter) : release_jobs(client, filter);
+  jobs::JobFilter filter{.ids = {job_id_of(client, job)}};
+  jobs::JobIds changed = held ? jobs::hold_jobs(client, filter) : jobs::release_jobs(client, filter);
   if (changed.empty())
-    throw Failed(fmt::format("job {} is {}", job, held ? "already held or no longer waiting" : "not held"));
+    throw_failure(ErrorKind::invalid_argument,
+                  fmt::format("job {} is {}", job, held ? "already held or no longer waiting" : "not held"));
   return fmt::format("job {} {}", job, held ? "held" : "released");
 }
 

@@ -1,12 +1,12 @@
 // The requests of the dashboard's page for one batch job.
 //
-// Thread: the client's. Errors: Failed, and UsageError for an invalid job number.
+// Thread: the client's. Errors: Failure.
 #pragma once
 
 #include <optional>
 #include <string>
 
-#include "tools/troupe/client/head_client.h"
+#include "core/config/head_client.h"
 
 namespace troupe::tools {
 
@@ -17,7 +17,8 @@ std::string answer_job(HeadClient& client, const std::string& job);
 // "job:N" of a batch job. A download has a much higher size limit.
 std::optional<std::string> read_batch_log(HeadClient& client, const std::string& target, bool is_download);
 
-// Returns a confirmation. Fails if nothing has changed.
+// These return a confirmation, and do not wait for the job. Holding fails if nothing has changed.
+std::string stop_job(HeadClient& client, const std::string& job);
 std::string set_job_held(HeadClient& client, const std::string& job, bool held);
 
 }  // namespace troupe::tools

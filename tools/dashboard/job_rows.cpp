@@ -7,9 +7,10 @@
 #include <ctime>
 #include <utility>
 
+#include "actors/jobs/queries.h"
+#include "core/text/strings.h"
 #include "tools/dashboard/rows.h"
 #include "tools/troupe/client/job_views.h"
-#include "actors/jobs/queries.h"
 #include "tools/troupe/client/observer_queries.h"
 
 namespace troupe::tools {
@@ -46,39 +47,39 @@ KnownJobs known_jobs(HeadClient& client) {
 }
 
 const char* phase_of(JobState state) {
-  if (state >= JobState::SUCCEEDED) return "ended";
-  return state == JobState::WAITING ? "waiting" : "running";
+  if (state >= JobState::succeeded) return "ended";
+  return state == JobState::waiting ? "waiting" : "running";
 }
 
-json batch_row(const BatchJob& job, const KnownJobs& known) {
+json batch_row(const jobs::BatchJob& job, const KnownJobs& known) {
   auto found = known.batch.find(job.id);
   json row =
       found != known.batch.end() ? found->second : json{{"pid", 0}, {"host", ""}, {"actors", 0}, {"cost", 0}};
   row.update(json(job_summary_json(job)));
-  std::string ending = job_state_name(job.state) + (job.reason.empty() ? "" : ": " + job.reason);
+  std::string ending = name_of(job.state) + (job.reason.empty() ? "" : ": " + job.reason);
   row["batch"] = true;
   row["submitted"] = true;
   row["phase"] = phase_of(job.state);
   row["reason"] = job.has_finished() ? ending : job.reason;
-  row["command"] = quoted_command(job.spec->command);
+  row["command"] = text::quoted_command(job.spec->command);
   row["started"] = job.submitted_ms / 1000;
   row["run_time"] = job.began_ms == 0 ? json() : json(run_seconds(job));
   return row;
 }
 
 // Returns nothing if no batch job can match.
-std::optional<JobFilter> filter_of(HeadClient& client, JobQuery& query) {
-  JobFilter filter{
+std::optional<jobs::JobFilter> filter_of(HeadClient& client, JobQuery& query) {
+  jobs::JobFilter filter{
       .user = query["user"], .queue = query["queue"], .name = query["name"], .node = query["node"]};
-  for (JobState state : kJobStates) {
+  for (JobState state : jobs::kJobStates) {
     bool has_phase = query["phase"].empty() || query["phase"] == phase_of(state);
-    if (has_phase && (query["state"].empty() || query["state"] == job_state_name(state)))
+    if (has_phase && (query["state"].empty() || query["state"] == name_of(state)))
       filter.states.push_back(state);
   }
   if (filter.states.empty()) return std::nullopt;
   if (query["job"].empty()) return filter;
   filter.ids = {std::strtoull(query["job"].c_str(), nullptr, 10)};
-  if (!is_batch_job(client, filter.ids.front())) return std::nullopt;
+  if (!jobs::is_batch_job(client, filter.ids.front())) return std::nullopt;
   return filter;
 }
 
@@ -97,20 +98,22 @@ json sorted_by_id(json rows, bool newest_first) {
   return rows;
 }
 
-json page_from_head(HeadClient& client, const JobFilter& filter, JobQuery& query, const KnownJobs& known) {
+json page_from_head(HeadClient& client, const jobs::JobFilter& filter, JobQuery& query,
+                    const KnownJobs& known) {
   Rows drivers(known.drivers);
   json rows = json::array();
   for (const json* row : drivers.matching(query)) rows.push_back(*row);
-  std::size_t total = rows.size() + count_jobs(client, filter);
+  std::size_t total = rows.size() + jobs::count_jobs(client, filter);
   std::size_t pages = std::max<std::size_t>((total + Rows::kOnAPage - 1) / Rows::kOnAPage, 1);
   std::size_t page = std::clamp<std::size_t>(std::strtoul(query["page"].c_str(), nullptr, 10), 1, pages);
   // Even if all drivers precede the page, so do `skip` batch jobs. Of the rest, `lead` rows precede it.
   std::size_t offset = (page - 1) * Rows::kOnAPage;
   std::size_t lead = std::min(offset, rows.size());
-  JobRange range{.skip = static_cast<std::uint32_t>(offset - lead),
-                 .limit = static_cast<std::uint32_t>(lead + Rows::kOnAPage),
-                 .newest_first = query["sort"] == "-job"};
-  for (const BatchJob& job : list_job_page(client, filter, range).jobs) rows.push_back(batch_row(job, known));
+  jobs::JobRange range{.skip = static_cast<std::uint32_t>(offset - lead),
+                       .limit = static_cast<std::uint32_t>(lead + Rows::kOnAPage),
+                       .newest_first = query["sort"] == "-job"};
+  for (const jobs::BatchJob& job : jobs::list_job_page(client, filter, range).jobs)
+    rows.push_back(batch_row(job, known));
   rows = sorted_by_id(std::move(rows), range.newest_first);
   json shown = json::array();
   for (std::size_t i = lead; i < std::min(lead + Rows::kOnAPage, rows.size()); ++i)
@@ -121,14 +124,14 @@ json page_from_head(HeadClient& client, const JobFilter& filter, JobQuery& query
 }  // namespace
 
 json select_job_rows(HeadClient& client, JobQuery query) {
-  for (JobState state : kJobStates) {
-    if (query["phase"] == job_state_name(state) && query["phase"] != phase_of(state))
+  for (JobState state : jobs::kJobStates) {
+    if (query["phase"] == name_of(state) && query["phase"] != phase_of(state))
       query["state"] = std::exchange(query["phase"], "");
   }
   KnownJobs known = known_jobs(client);
-  std::optional<JobFilter> filter = filter_of(client, query);
+  std::optional<jobs::JobFilter> filter = filter_of(client, query);
   if (!filter) return Rows(known.drivers).select(query);
-  bool is_long = count_jobs(client, *filter) > kMaxFetchedJobs;
+  bool is_long = jobs::count_jobs(client, *filter) > kMaxFetchedJobs;
   if (is_long) filter->words = query["q"];
   std::string note =
       filter->words.empty() ? "" : "the search covers the ID, name, user and queue of batch jobs";
@@ -136,9 +139,10 @@ json select_job_rows(HeadClient& client, JobQuery query) {
   if (is_long && head_can_page(query)) {
     out = page_from_head(client, *filter, query, known);
   } else {
-    JobPage newest = list_job_page(client, *filter, {.limit = kMaxFetchedJobs, .newest_first = true});
+    jobs::JobPage newest =
+        jobs::list_job_page(client, *filter, {.limit = kMaxFetchedJobs, .newest_first = true});
     json rows = known.drivers;
-    for (const BatchJob& job : newest.jobs) rows.push_back(batch_row(job, known));
+    for (const jobs::BatchJob& job : newest.jobs) rows.push_back(batch_row(job, known));
     out = Rows(sorted_by_id(std::move(rows), false)).select(query);
     if (newest.total > newest.jobs.size())
       note = fmt::format("only the newest {} of {} batch jobs; sort by Job to see all", newest.jobs.size(),

@@ -1,13 +1,13 @@
 // The dashboard's list of jobs: the jobs of drivers and the batch jobs together.
 //
-// Thread: the client's. Errors: Failed.
+// Thread: the client's. Errors: Failure.
 #pragma once
 
 #include <map>
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "tools/troupe/client/head_client.h"
+#include "core/config/head_client.h"
 
 namespace troupe::tools {
 

@@ -2,13 +2,13 @@
 
 #include <fmt/core.h>
 
-#include "tools/troupe/client/views.h"
+#include "actors/jobs/queries.h"
 #include "tools/dashboard/job_rows.h"
 #include "tools/dashboard/rows.h"
 #include "tools/dashboard/workflow_rows.h"
 #include "tools/troupe/client/fleet_view.h"
-#include "actors/jobs/queries.h"
 #include "tools/troupe/client/observer_queries.h"
+#include "tools/troupe/client/views.h"
 
 namespace troupe::tools {
 namespace {
@@ -95,7 +95,7 @@ std::optional<std::string> answer_page(HeadClient& client, const std::string& na
     out = Rows(queues_of(client.wait(client.admin().queuesRequest().send()))).select(query);
   if (name == "gangs") out = Rows(gangs_of(client.wait(client.admin().queuesRequest().send()))).select(query);
   if (name == "gangs") {
-    if (std::size_t waiting = count_waiting_jobs(client); waiting > Rows::kOnAPage)
+    if (std::size_t waiting = jobs::count_waiting_jobs(client); waiting > Rows::kOnAPage)
       out["note"] = fmt::format("only some of the {} waiting jobs are listed here; see Jobs", waiting);
   }
   if (out.is_null()) return {};

@@ -1,11 +1,11 @@
-// What the page asks for under /api/. Throws Failed.
+// What the page asks for under /api/. Throws Failure.
 #pragma once
 
 #include <map>
 #include <optional>
 #include <string>
 
-#include "tools/troupe/client/head_client.h"
+#include "core/config/head_client.h"
 
 namespace troupe::tools {
 

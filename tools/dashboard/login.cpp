@@ -17,8 +17,8 @@ Result<std::string> sign_pass(const Token& token, const char* purpose, std::int6
 
 }  // namespace
 
-std::optional<Token> Visitors::signer_of(std::string_view signed_pass, const char* purpose,
-                                         std::int64_t now) const {
+std::optional<Token> Logins::signer_of(std::string_view signed_pass, const char* purpose,
+                                       std::int64_t now) const {
   std::size_t end = signed_pass.rfind(kClaimSeparator);
   bool has_claim = end != std::string_view::npos;
   if (has_claim && !Claim::parse(signed_pass.substr(0, end))) return std::nullopt;
@@ -31,7 +31,7 @@ Result<std::string> make_key(const Token& token, std::int64_t now) {
   return sign_pass(token, kKey, now + kKeyLasts);
 }
 
-std::string Visitors::admit(std::string_view key, std::int64_t now) {
+std::string Logins::admit(std::string_view key, std::int64_t now) {
   std::optional<Token> signer = signer_of(key, kKey, now);
   if (!signer) return {};
   std::lock_guard hold(mutex_);
@@ -41,8 +41,8 @@ std::string Visitors::admit(std::string_view key, std::int64_t now) {
   return cookie ? *cookie : std::string();
 }
 
-std::optional<std::string> Visitors::identify(std::string_view cookies, std::string_view name,
-                                              std::int64_t now) const {
+std::optional<std::string> Logins::identify(std::string_view cookies, std::string_view name,
+                                            std::int64_t now) const {
   while (!cookies.empty()) {
     std::string_view one = cookies.substr(0, cookies.find(';'));
     cookies.remove_prefix(std::min(one.size() + 1, cookies.size()));

@@ -17,9 +17,9 @@ namespace troupe::tools {
 
 Result<std::string> make_key(const Token& token, std::int64_t now);
 
-class Visitors {
+class Logins {
  public:
-  explicit Visitors(const Token& token) : token_(token) {}
+  explicit Logins(const Token& token) : token_(token) {}
 
   // The cookie's value; empty: the key was used, is too old, or is none.
   std::string admit(std::string_view key, std::int64_t now);

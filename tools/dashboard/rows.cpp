@@ -1,21 +1,15 @@
 #include "tools/dashboard/rows.h"
 
 #include <algorithm>
-#include <cctype>
 #include <cstdlib>
 
 #include "core/http/message.h"
+#include "core/text/strings.h"
 
 namespace troupe::tools {
 namespace {
 
 using nlohmann::json;
-
-std::string in_small_letters(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  return text;
-}
 
 std::string as_text(const json& value) {
   return value.is_string() ? value.get<std::string>()
@@ -25,7 +19,7 @@ std::string as_text(const json& value) {
 std::string words_of(const json& row) {
   std::string out;
   for (const auto& value : row) out += as_text(value) + '\n';
-  return in_small_letters(out);
+  return text::lowercase(out);
 }
 
 const json& at(const json& row, const std::string& name) {
@@ -55,7 +49,7 @@ std::vector<const json*> Rows::matching(const std::map<std::string, std::string>
   std::vector<std::pair<std::string, std::string>> values;
   for (const auto& [name, value] : query) {
     if (name == "q")
-      wanted = in_small_letters(value);
+      wanted = text::lowercase(value);
     else if (name == "sort")
       sort = value;
     else if (name != "page" && !value.empty())

@@ -3,17 +3,18 @@
 #include <filesystem>
 #include <map>
 
-#include "actors/workflow/definition.h"
-#include "tools/troupe/client/job_views.h"
 #include "actors/jobs/queries.h"
 #include "actors/workflow/controller.h"
+#include "actors/workflow/definition.h"
+#include "tools/troupe/client/job_views.h"
 
 namespace troupe::tools {
 namespace {
 
 // Returns the workflow's file and the step, which is empty for the controller. Both are empty for other jobs.
 std::pair<std::string, std::string> find_workflow_step(const JobSpec& spec) {
-  if (spec.command.size() > 2 && spec.command[1] == kControllerArgument) return {spec.command[2], ""};
+  if (spec.command.size() > 2 && spec.command[1] == workflow::kControllerArgument)
+    return {spec.command[2], ""};
   // A step writes to DIRECTORY/.troupe-workflow/FILE/logs/STEP.log.
   std::filesystem::path log = spec.output;
   std::filesystem::path state = log.parent_path().parent_path();
@@ -28,15 +29,16 @@ std::pair<std::string, std::string> find_workflow_step(const JobSpec& spec) {
 nlohmann::json workflow_rows(HeadClient& client) {
   constexpr std::uint32_t kMaxJobs = 1000;
   std::map<std::pair<std::string, std::string>, nlohmann::json> latest;
-  for (const BatchJob& job : list_job_page(client, {}, {.limit = kMaxJobs, .newest_first = true}).jobs) {
+  for (const jobs::BatchJob& job :
+       jobs::list_job_page(client, {}, {.limit = kMaxJobs, .newest_first = true}).jobs) {
     auto step = find_workflow_step(*job.spec);
-    if (step.first.empty() || (step.second.empty() && job.state == JobState::SUCCEEDED)) continue;
+    if (step.first.empty() || (step.second.empty() && job.state == JobState::succeeded)) continue;
     latest.try_emplace(
         step,
         nlohmann::json{{"workflow", step.first},
                        {"step", step.second.empty() ? "(controller)" : step.second},
                        {"job", job.id},
-                       {"phase", job_state_name(job.state)},
+                       {"phase", name_of(job.state)},
                        {"user", job.spec->user},
                        {"started", job.submitted_ms / 1000},
                        {"run_time", job.began_ms == 0 ? nlohmann::json() : nlohmann::json(run_seconds(job))},

@@ -1,9 +1,9 @@
-// The rows of the dashboard's list of workflows. Thread: the client's. Throws Failed.
+// The rows of the dashboard's list of workflows. Thread: the client's. Throws Failure.
 #pragma once
 
 #include <nlohmann/json.hpp>
 
-#include "tools/troupe/client/head_client.h"
+#include "core/config/head_client.h"
 
 namespace troupe::tools {
 

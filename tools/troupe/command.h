@@ -20,7 +20,8 @@ using Run = std::function<int()>;
 struct Command {
   const char* name;
   const char* help;
-  Run (*add)(App& app);  // adds its options to `app`, the subcommand
+  Run (*add)(App& app);    // adds its options to `app`, the subcommand
+  bool is_server = false;  // Its output is only a log, so losing it is not a failure.
 };
 
 // One clear line, exit status 1.
@@ -74,7 +75,7 @@ Run add_drain(App& app);
 Run add_doctor(App& app);
 Run add_simulate(App& app);
 
-// A command that has commands of its own, which throw Failure too.
+// A command that has commands of its own, as in `troupe job submit`.
 Run add_family(App& app, std::span<const Command> commands);
 
 }  // namespace troupe::tools

@@ -10,34 +10,34 @@
 #include <cstring>
 #include <optional>
 #include <string_view>
-#include <utility>
+#include <tuple>
 
 #include <filesystem>
 #include "actors/serve/model/process/make_processes.h"
+#include "actors/workflow/controller.h"
 #include "core/base/version.h"
 #include "core/os/open_files.h"
 #include "runtime/agent/stage_process.h"
 #include "runtime/agent/tasks/launch.h"
 #include "runtime/process/workers_folder.h"
+#include "runtime/supervisor/replica_supervisor.h"
+#include "runtime/supervisor/supervise.h"
 #include "runtime/worker/worker_start.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/parse.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/doctor/cluster_checks.h"
 #include "tools/troupe/observe/commands.h"
-#include "runtime/supervisor/replica_supervisor.h"
-#include "runtime/supervisor/supervise.h"
-#include "actors/workflow/controller.h"
 #include "troupe/runtime.h"
 
 namespace troupe::tools {
 namespace {
 
 const Command kCommands[] = {
-    {"head", "start the head of a cluster on this machine", add_head},
-    {"node", "add this machine to a cluster as a node", add_node},
+    {"head", "start the head of a cluster on this machine", add_head, true},
+    {"node", "add this machine to a cluster as a node", add_node, true},
     {"run", "run a program on the current cluster or on a temporary one", add_run},
-    {"local", "run a temporary cluster for the calling process", add_local},
+    {"local", "run a temporary cluster for the calling process", add_local, true},
     {"job", "submit and manage batch jobs", add_job},
     {"queue", "list and configure scheduling queues", add_queue},
     {"user", "manage users and their tokens, and share jobs", add_user},
@@ -83,11 +83,6 @@ int finish_output(const std::string& command) {
   return kFailed;
 }
 
-// The output of a server is only its log, so losing it is not a failure.
-bool is_server_command(const std::string& name) {
-  return name == "head" || name == "node" || name == "local";
-}
-
 int run_command(int argc, char** argv) {
   App app("troupe", "Troupe runs distributed C++ actors, jobs, sweeps and model serving on a cluster.",
           troupe::version());
@@ -97,10 +92,10 @@ int run_command(int argc, char** argv) {
                  .examples = {"troupe run ./my_program", "troupe job submit --gpus 1 -- python3 train.py",
                               "troupe status"}});
   app.allow_one_subcommand();  // after it, "model" and "events" are words like others
-  std::vector<std::pair<App*, Run>> runs;
+  std::vector<std::tuple<App*, Run, bool>> runs;
   for (const auto& command : kCommands) {
     auto* sub = &app.add_subcommand(command.name, command.help);
-    runs.emplace_back(sub, command.add(*sub));
+    runs.emplace_back(sub, command.add(*sub), command.is_server);
   }
   if (argc < 2) {
     std::fputs(app.help().c_str(), stderr);
@@ -108,14 +103,19 @@ int run_command(int argc, char** argv) {
   }
   if (auto status = parse_command_line(app, {argv + 1, argv + argc}))
     return *status == kOk ? finish_output("troupe") : *status;
-  for (auto& [sub, run] : runs) {
+  for (auto& [sub, run, is_server] : runs) {
     if (!sub->parsed()) continue;
     try {
       int status = run();
-      if (status != kOk || is_server_command(sub->get_name())) return status;
+      if (status != kOk || is_server) return status;
       return finish_output("troupe " + sub->get_name());
     } catch (const UsageError& error) {
       return report_usage_error(selected_command(app), error.what());
+    } catch (const jobs::InvalidOption& error) {
+      return report_usage_error(selected_command(app), error.error().message);
+    } catch (const Failure& failure) {
+      std::fprintf(stderr, "troupe %s: %s\n", sub->get_name().c_str(), failure.error().message.c_str());
+      return kFailed;
     } catch (const Failed& error) {
       std::fprintf(stderr, "troupe %s: %s\n", sub->get_name().c_str(), error.what());
       return kFailed;
@@ -148,9 +148,9 @@ int main(int argc, char** argv) {
   if (command == troupe::node_tasks::kSuperviseArgument)
     return troupe::node_tasks::serve_supervisor_requests();
   if (command == troupe::kStageArgument) return troupe::serve_stage_request();
-  if (command == troupe::serve::kKeeperArgument) return troupe::tools::keep_replica({argv + 2, argv + argc});
-  if (command == troupe::tools::kControllerArgument)
-    return troupe::tools::control_workflow({argv + 2, argv + argc});
+  if (command == troupe::serve::kKeeperArgument) return troupe::supervise_replica({argv + 2, argv + argc});
+  if (command == troupe::workflow::kControllerArgument)
+    return troupe::workflow::control_workflow({argv + 2, argv + argc});
   troupe::tools::program_arguments() = {argc, argv};
   // Sweeps, serving and data pipelines are programs of the cluster, and their workers are this executable
   // too.

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "actors/api/alarm.h"
-#include "actors/api/lost_arguments.h"
+#include "actors/api/internal/alarm.h"
+#include "actors/api/internal/lost_arguments.h"
 #include "core/base/clock.h"
 #include "core/base/throws_error.h"
 #include "runtime/call/route.h"

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "actors/api/alarm.h"
+#include "actors/api/internal/alarm.h"
 #include "actors/api/workers/crew.h"
 #include "core/base/clock.h"
 #include "core/base/log.h"

@@ -4,11 +4,11 @@
 
 #include <algorithm>
 
-#include "actors/api/alarm.h"
-#include "actors/api/built_in.h"
+#include "actors/api/internal/alarm.h"
+#include "actors/api/internal/built_in.h"
+#include "actors/api/internal/reservation.h"
 #include "actors/api/workers/function_pools.h"
 #include "actors/api/workers/lending.h"
-#include "actors/api/reservation.h"
 #include "core/base/clock.h"
 #include "core/base/log.h"
 #include "runtime/call/route.h"

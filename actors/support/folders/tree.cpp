@@ -10,7 +10,8 @@
 #include <set>
 #include <sstream>
 
-#include "troupe/errors.h"
+#include "actors/support/checked.h"
+#include "core/blobs/directory_listing.h"
 #include "troupe/http.h"
 #include "troupe/program.h"
 
@@ -19,8 +20,6 @@ namespace {
 
 namespace fs = std::filesystem;
 using namespace std::chrono_literals;
-
-constexpr const char* kFormat = "troupe tree 1";
 
 [[noreturn]] void refuse(const std::string& why) { throw_failure(Error(ErrorKind::invalid_argument, why)); }
 
@@ -95,7 +94,7 @@ std::vector<std::string> files_of(const std::string& folder, const std::set<std:
 Tree pack_files(Blobs& blobs, const std::string& folder, const std::vector<std::string>& files,
                 std::uint64_t most_bytes) {
   Tree out;
-  std::string list = std::string(kFormat) + "\n";
+  std::string list = std::string(kDirectoryListingFormat) + "\n";
   for (const std::string& path : files) {
     fs::path file = fs::path(folder) / path;
     if (fs::is_symlink(file)) {
@@ -144,24 +143,8 @@ Tree pack_whole(Blobs& blobs, const std::string& folder) {
 }
 
 void unpack(Blobs& blobs, const std::string& tree, const std::string& folder) {
-  std::istringstream in(blobs.read(tree));
-  std::string line;
-  if (!std::getline(in, line) || line != kFormat)
-    throw_failure(Error(ErrorKind::mismatch, "the directory was uploaded by a newer version of Troupe"));
-  for (std::string kind, what, path; in >> kind >> what >> path;) {
-    fs::path place = fs::path(folder) / decode_url(path);
-    if (place.lexically_relative(folder).begin()->string() == "..")
-      refuse(fmt::format("the path {} is outside the uploaded directory", path));
-    fs::create_directories(kind == "d" ? place : place.parent_path());
-    if (kind == "d") continue;
-    if (kind == "l") {
-      fs::create_symlink(decode_url(what), place);
-      continue;
-    }
-    fs::copy_file(blobs.path(what), place);
-    fs::permissions(place,
-                    kind == "x" ? fs::perms::owner_all : fs::perms::owner_read | fs::perms::owner_write);
-  }
+  checked(unpack_listing(
+      blobs.read(tree), [&](const std::string& blob) { return blobs.path(blob); }, folder));
 }
 
 }  // namespace troupe::folders

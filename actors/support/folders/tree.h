@@ -1,12 +1,6 @@
-// A folder as blobs: each file once, whoever has it, and a list of them that is a blob too.
+// Stores a directory as blobs, in the format of core/blobs/directory_listing.h.
 //
-//   troupe tree 1
-//   x 1f3a… bin/run          a file that may be executed; "-": one that may not
-//   l ../data train/data     a link, and where it points
-//   d - out                  a folder, which may be empty
-//
-// Spaces, line breaks and percent signs in names are written as in a URL. Thread: any. Errors:
-// InvalidArgument, NotFound, Failure.
+// Thread: any. Errors: InvalidArgument, NotFound, Failure.
 #pragma once
 
 #include <cstdint>

@@ -8,6 +8,10 @@
 #include <numeric>
 #include <set>
 
+#include "actors/support/checked.h"
+#include "core/base/labels.h"
+#include "core/os/files.h"
+#include "core/text/strings.h"
 #include "troupe/errors.h"
 
 namespace troupe::settings {
@@ -189,6 +193,54 @@ std::string Section::choice(const char* key, std::initializer_list<const char*> 
   fail(fmt::format("{} must be one of {}, got \"{}\"{}", key, joined(names), chosen,
                    suggestion(chosen, {names.begin(), names.end()})),
        node(key));
+}
+
+std::string describe_missing_time_unit(const std::string& field, const std::string& duration) {
+  std::string number(text::trim(duration));
+  char* end = nullptr;
+  if (std::strtod(number.c_str(), &end) == 0 || *end != 0) return "";
+  return fmt::format("{0}: expected a duration with a unit, such as {1}s or {1}min, got \"{1}\"", field,
+                     duration);
+}
+
+YamlNode read_yaml_file(const std::string& path) {
+  constexpr std::uint64_t kMaxBytes = 64 << 20;
+  return parse_yaml(text::to_utf8(checked(read_file(path, kMaxBytes))), path);
+}
+
+std::vector<YamlNode> Section::items(const char* key) const {
+  const YamlNode& value = node(key);
+  if (value.kind == YamlNode::Kind::null) return {};
+  std::vector<YamlNode> list = value.kind == YamlNode::Kind::list ? value.items : std::vector{value};
+  for (const YamlNode& item : list) {
+    if (item.kind != YamlNode::Kind::scalar)
+      fail(fmt::format("{} must be a value or a list of values", key), item);
+  }
+  return list;
+}
+
+std::vector<std::string> Section::texts(const char* key) const {
+  std::vector<std::string> list;
+  for (const YamlNode& item : items(key)) list.push_back(item.text);
+  return list;
+}
+
+std::int64_t Section::time_limit_ms(const char* key) const {
+  std::int64_t milliseconds = std::llround(seconds(key) * 1000);
+  if (std::string problem = describe_missing_time_unit(key, text(key)); !problem.empty())
+    fail(problem, node(key));
+  return milliseconds;
+}
+
+std::vector<std::string> Section::labels() const {
+  std::vector<std::string> entries;
+  if (!has("labels")) return entries;
+  Section mapping = section("labels", "labels");
+  for (const auto& [key, value] : mapping.all().pairs) {
+    entries.push_back(key.text + "=" + value.text);
+    if (std::string fault = fault_of_label(entries.back()); !fault.empty()) mapping.fail(fault, key);
+  }
+  return entries;
 }
 
 }  // namespace troupe::settings

@@ -18,6 +18,11 @@ Value to_value(const YamlNode& node);
 // The nearest of the candidates, if it is near: "; did you mean X?".
 std::string suggestion(const std::string& wrong, const std::vector<std::string>& candidates);
 
+// Returns a message if the duration is a number other than 0 without a unit, and otherwise an empty string.
+std::string describe_missing_time_unit(const std::string& field, const std::string& duration);
+// Reads and parses a file in any of the encodings in which editors save it. Also throws NotFound.
+YamlNode read_yaml_file(const std::string& path);
+
 // One map of the file, which outlives this.
 class Section {
  public:
@@ -48,6 +53,12 @@ class Section {
   bool truth(const char* key, bool otherwise) const;
   double seconds(const char* key) const;  // A duration (<troupe/text.h>), or 0 if the key is absent.
   double bytes(const char* key) const;    // A size, or 0 if the key is absent.
+  // Accepts a single value or a list of values, and returns none if the key is absent.
+  std::vector<YamlNode> items(const char* key) const;
+  std::vector<std::string> texts(const char* key) const;
+  // Like seconds(), but the value must have a unit, because Slurm would read a plain number as minutes.
+  std::int64_t time_limit_ms(const char* key) const;
+  std::vector<std::string> labels() const;  // Returns the mapping under the key `labels` as KEY=VALUE.
   // One of the names; the first is the default.
   std::string choice(const char* key, std::initializer_list<const char*> names) const;
 

@@ -42,7 +42,7 @@ constexpr bool listed_once(MethodList<Listed...> list) {
   return once;
 }
 
-// The methods that every class has (actors/api/built_in.h).
+// The methods that every class has (actors/api/internal/built_in.h).
 Invocation* decode_ping(Reader& args);
 Invocation* decode_vigil(Reader& args);
 

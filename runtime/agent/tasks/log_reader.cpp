@@ -48,7 +48,7 @@ Result<std::vector<std::uint64_t>> list_segments(const std::string& directory) {
 // A segment that was deleted in the meantime is empty. A partly written frame yields the bytes that it has.
 Result<Segment> load_segment(const std::string& directory, std::uint64_t start) {
   Segment segment{start};
-  auto content = read_fully(segment_path(directory, start));
+  auto content = read_file(segment_path(directory, start));
   if (!content && content.error().kind == ErrorKind::not_found) return segment;
   if (!content) return content.error();
   std::string_view rest = *content;

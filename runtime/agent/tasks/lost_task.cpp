@@ -30,7 +30,7 @@ bool kill_marked_processes(const TaskId& id) {
        at.increment(error)) {
     pid_t pid = std::atoi(at->path().filename().c_str());
     if (pid <= 0 || pid == ::getpid()) continue;
-    auto environment = read_fully(at->path() / "environ");
+    auto environment = read_file(at->path() / "environ");
     if (!environment) continue;
     environment->insert(0, 1, '\0');
     if (environment->find(marker) == std::string::npos || environment->find(role) != std::string::npos)

@@ -10,6 +10,7 @@
 
 #include "core/base/log.h"
 #include "core/os/process.h"
+#include "core/os/process_tree.h"
 #include "runtime/agent/tasks/task_files.h"
 
 namespace troupe::node_tasks {
@@ -93,7 +94,7 @@ void SupervisorStarter::parent_exited() {
   log(Level::warning, fmt::format("the process that starts job supervisors {}", describe_exit(status)));
   orphans_.clear();
   for (pid_t child : children_of_this_process()) {
-    auto name = read_fully(fmt::format("/proc/{}/comm", child));
+    auto name = read_file(fmt::format("/proc/{}/comm", child));
     if (name && *name == fmt::format("{}\n", kSupervisorProcessName)) orphans_.push_back(child);
   }
   if (pending_.empty()) return;

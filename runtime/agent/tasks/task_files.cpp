@@ -47,7 +47,7 @@ Result<void> write_description(const std::string& directory, const TaskDescripti
 }
 
 std::optional<TaskDescription> read_description(const std::string& directory) {
-  auto content = read_fully(directory + "/description");
+  auto content = read_file(directory + "/description");
   if (!content) return std::nullopt;
   std::istringstream in(*content);
   std::string format;
@@ -85,7 +85,7 @@ Result<void> write_result(const std::string& directory, const TaskResult& result
 }
 
 Result<TaskResult> read_result(const std::string& directory) {
-  auto content = read_fully(directory + "/result");
+  auto content = read_file(directory + "/result");
   if (!content) return content.error();
   std::istringstream in(*content);
   std::string format;
@@ -138,31 +138,6 @@ bool is_locked(int file) {
   struct flock lock {};
   lock.l_type = F_WRLCK;
   return ::fcntl(file, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-}
-
-bool write_fully(int file, std::string_view bytes) {
-  while (!bytes.empty()) {
-    ssize_t count = ::write(file, bytes.data(), bytes.size());
-    if (count < 0 && errno == EINTR) continue;
-    if (count <= 0) return false;
-    bytes.remove_prefix(static_cast<std::size_t>(count));
-  }
-  return true;
-}
-
-Result<std::string> read_fully(const std::string& path) {
-  UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!file && errno == ENOENT) return Error(ErrorKind::not_found, path + " does not exist");
-  std::string content;
-  char buffer[1 << 15];
-  while (file) {
-    ssize_t count = ::read(file.get(), buffer, sizeof buffer);
-    if (count == 0) return content;
-    if (count > 0) content.append(buffer, static_cast<std::size_t>(count));
-    if (count < 0 && errno != EINTR) break;
-  }
-  int number = errno;
-  return system_error(number, "cannot read " + path);
 }
 
 void remove_tree(const std::string& path) {

@@ -20,7 +20,8 @@
 #include <vector>
 
 #include "core/base/error.h"
-#include "core/os/fd.h"
+#include "core/os/files.h"
+#include "core/os/process_tree.h"
 #include "core/protocol/jobs.capnp.h"
 #include "runtime/agent/tasks/task_id.h"
 
@@ -32,8 +33,6 @@ inline constexpr const char* kWorkDirectory = "/work";
 inline constexpr const char* kPartialWorkDirectory = "/work.new";
 inline constexpr const char* kAttachedFile = "/attached";
 inline constexpr const char* kAcknowledgedFile = "/acknowledged";
-
-inline constexpr int kCannotRunStatus = 127;  // As in shells.
 
 struct TaskDescription {
   TaskId id;
@@ -82,10 +81,6 @@ enum class LockMode { shared, exclusive };
 Result<UniqueFd> lock_file(const std::string& path, LockMode mode);
 bool is_locked(int file);
 
-// Returns false, with errno set, if not all bytes were written.
-bool write_fully(int file, std::string_view bytes);
-// Fails with not_found if the file does not exist.
-Result<std::string> read_fully(const std::string& path);
 // Also removes directories that a job has made read-only.
 void remove_tree(const std::string& path);
 

@@ -116,7 +116,7 @@ class CudaDriver final : public DeviceDriver {
     if (auto bad = cuda_.address_range(&begin, &size, at); bad != CUDA_SUCCESS)
       return driver_error(bad, "cuMemGetAddressRange", device);
     if (begin % kBlock != 0 || size % kBlock != 0)
-      return Error(ErrorKind::invalid_argument,
+      return Error(ErrorKind::infeasible,
                    fmt::format("memory on cuda:{} shares its 2 MiB block with other allocations; pass a copy",
                                device));
     cudaIpcMemHandle_t handle;

@@ -1,4 +1,4 @@
-#include "actors/api/reservation.h"
+#include "actors/api/internal/reservation.h"
 
 #include <gtest/gtest.h>
 

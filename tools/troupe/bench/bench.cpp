@@ -61,13 +61,9 @@ Run add_bench(App& app) {
           "separately "
           "from the other cases");
     // How many far hosts a case needs, and the rate of each host's link.
-    static const std::map<std::string, std::string> remote = {{"actor_remote_sync", "1"},
-                                                              {"actor_remote_async", "1"},
-                                                              {"silent_host", "1"},
-                                                              {"object_pull", "1"},
-                                                              {"object_pull_tls_limit", "1"},
-                                                              {"object_broadcast", "8@1gbit"},
-                                                              {"object_broadcast_unlimited", "8"}};
+    static const std::map<std::string, std::string> remote = {
+        {"actor_remote_sync", "1"}, {"actor_remote_async", "1"},     {"silent_host", "1"},
+        {"object_pull", "1"},       {"object_broadcast", "8@1gbit"}, {"object_broadcast_unlimited", "8"}};
     std::set<std::string> places;  // "": this host alone
     for (auto& name : options->cases) {
       auto at = remote.find(name);

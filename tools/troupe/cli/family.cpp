@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "tools/troupe/command.h"
-#include "troupe/errors.h"
 
 namespace troupe::tools {
 
@@ -20,8 +19,6 @@ Run add_family(App& app, std::span<const Command> commands) {
     try {
       for (const auto& [sub, run] : *runs)
         if (sub->parsed()) return run();
-    } catch (const Failure& failure) {
-      throw Failed(failure.error());
     } catch (const std::filesystem::filesystem_error& error) {
       throw Failed(error.code().message() + (error.path1().empty() ? "" : ": " + error.path1().string()));
     }

@@ -103,13 +103,6 @@ std::int64_t parse_size_option(const char* option, const std::string& value) {
   return *bytes;
 }
 
-std::string describe_missing_time_unit(const std::string& field, const std::string& duration) {
-  double number = 0;
-  if (!parse_option_value(CLI::detail::trim_copy(duration), number) || number == 0) return "";
-  return fmt::format("{0}: expected a duration with a unit, such as {1}s or {1}min, got \"{1}\"", field,
-                     duration);
-}
-
 std::string list_choices(const std::vector<std::string>& choices) {
   std::string out;
   for (std::size_t i = 0; i < choices.size(); ++i) {

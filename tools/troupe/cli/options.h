@@ -64,8 +64,6 @@ Option* limit_to(Option* option, const std::vector<std::string>& choices);
 
 // Returns bytes. Throws UsageError, which names the option.
 std::int64_t parse_size_option(const char* option, const std::string& value);
-// Returns an error message if the duration is a plain number other than 0, which Slurm would read as minutes.
-std::string describe_missing_time_unit(const std::string& field, const std::string& duration);
 // Returns "a, b or c".
 std::string list_choices(const std::vector<std::string>& choices);
 

@@ -4,13 +4,10 @@
 
 #include <cerrno>
 #include <cstring>
-#include <filesystem>
 
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {
-
-std::string own_program() { return std::filesystem::read_symlink("/proc/self/exe"); }
 
 void replace_process(std::vector<std::string> command) {
   std::vector<char*> pointers;
@@ -23,7 +20,7 @@ void replace_process(std::vector<std::string> command) {
 }
 
 void restart_with(std::vector<std::string> arguments) {
-  arguments.insert(arguments.begin(), own_program());
+  arguments.insert(arguments.begin(), own_executable());
   replace_process(std::move(arguments));
 }
 

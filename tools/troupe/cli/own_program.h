@@ -4,9 +4,10 @@
 #include <string>
 #include <vector>
 
+#include "core/os/process.h"
+
 namespace troupe::tools {
 
-std::string own_program();  // Returns the path of this executable.
 // The first word of the command is a path.
 [[noreturn]] void replace_process(std::vector<std::string> command);
 // Replaces this process with `troupe ARGUMENTS`.

@@ -84,16 +84,4 @@ std::string show_age(std::int64_t since_unix) {
   return since_unix <= 0 ? "-" : text::format_duration(static_cast<double>(std::time(nullptr) - since_unix));
 }
 
-std::string count_of(std::size_t count, const char* singular, const char* plural) {
-  return std::to_string(count) + " " + (count == 1 ? singular : plural);
-}
-
-std::string one_line(std::string text, std::size_t max_bytes) {
-  std::replace_if(
-      text.begin(), text.end(), [](unsigned char c) { return c < 0x20 || c == 0x7f; }, ' ');
-  if (text.size() <= max_bytes) return text;
-  while (max_bytes > 0 && (text[max_bytes] & 0xc0) == 0x80) --max_bytes;
-  return text.substr(0, max_bytes) + "…";
-}
-
 }  // namespace troupe::tools

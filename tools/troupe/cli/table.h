@@ -7,6 +7,7 @@
 
 #include "core/base/resources.h"
 #include "core/protocol/common.capnp.h"
+#include "core/text/strings.h"
 
 namespace troupe::tools {
 
@@ -26,9 +27,7 @@ std::string show_amounts(const Resources& amounts);
 // As "free of total" for each of the totals.
 std::string show_free(capnp::List<wire::Amount>::Reader free, capnp::List<wire::Amount>::Reader total);
 std::string show_age(std::int64_t since_unix);  // "3m12s"
-// Returns, for example, "1 job" or "3 jobs".
-std::string count_of(std::size_t count, const char* singular, const char* plural);
-// Replaces control characters, which a terminal would interpret, by spaces. Table does this for its cells.
-std::string one_line(std::string text, std::size_t max_bytes = 200);
+using text::count_of;
+using text::one_line;  // Table applies it to its cells.
 
 }  // namespace troupe::tools

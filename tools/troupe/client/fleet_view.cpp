@@ -18,7 +18,7 @@ FleetAnswer ask_for_fleet(HeadClient& client) {
   try {
     auto answer = client.wait(request.send());
     return FleetAnswer(kj::heap(kj::mv(answer)));
-  } catch (const Failed&) {
+  } catch (const HeadFailed&) {
     return {};  // a head of an earlier version
   }
 }

@@ -4,8 +4,8 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "core/config/head_client.h"
 #include "core/protocol/fleet.capnp.h"
-#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 

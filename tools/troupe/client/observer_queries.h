@@ -1,11 +1,12 @@
-// What commands and the dashboard ask the head's observer, as JSON. Thread: the client's. They throw Failed.
+// What commands and the dashboard ask the head's observer, as JSON. Thread: the client's. They throw
+// HeadFailed.
 #pragma once
 
 #include <nlohmann/json.hpp>
 
+#include "core/config/head_client.h"
 #include "core/protocol/telemetry.capnp.h"
 #include "gcs/observer/event_log.h"
-#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 

@@ -14,7 +14,7 @@ std::vector<StoreClient> object_stores(HeadClient& head, std::vector<std::string
       auto connection = head.connect(address);
       auto peer = connection->bootstrap().castAs<wire::OtherStore>();
       out.push_back({node.getName().cStr(), kj::mv(connection), kj::mv(peer)});
-    } catch (const Failed& failure) {
+    } catch (const HeadFailed& failure) {
       missing.push_back(std::string(node.getName().cStr()) + ": " + failure.what());
     }
   }

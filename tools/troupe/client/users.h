@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
+#include "core/config/head_client.h"
 #include "core/protocol/users.capnp.h"
-#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 
@@ -13,13 +13,14 @@ inline wire::UsersAdmin::Client users_admin(HeadClient& client) {
   return client.admin().castAs<wire::UsersAdmin>();
 }
 
-// Throws Failed, which explains it if the head is too old to have users.
+// Throws HeadFailed, which explains it if the head is too old to have users.
 template <class Request>
 auto ask_about_users(HeadClient& client, Request request) {
   try {
     return client.wait(request.send());
   } catch (const HeadFailed& failure) {
-    if (failure.is_unimplemented) throw Failed("the head runs a release without users; upgrade it first");
+    if (failure.is_unimplemented)
+      throw HeadFailed(Error(ErrorKind::mismatch, "the head runs a release without users; upgrade it first"));
     throw;
   }
 }

@@ -38,7 +38,7 @@ int down(const Options& options) {
   HeadClient client(options.head);
   try {
     client.wait(ask(client, options).then([] { return true; }));
-  } catch (const Failed&) {
+  } catch (const HeadFailed&) {
     if (!client.wait_for_end(0 * kj::SECONDS)) throw;
   }
   if (!client.wait_for_end(20 * kj::SECONDS))

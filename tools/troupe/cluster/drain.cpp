@@ -5,11 +5,11 @@
 #include <cstdio>
 #include <thread>
 
+#include "actors/jobs/queries.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
-#include "actors/jobs/queries.h"
 
 namespace troupe::tools {
 namespace {
@@ -50,7 +50,7 @@ int drain(const DrainOptions& options) {
     auto left = actors_on(client, options.node);
     if (!left) break;
     std::size_t jobs =
-        count_jobs(client, {.states = {JobState::RUNNING, JobState::STOPPING}, .node = options.node});
+        jobs::count_jobs(client, {.states = {JobState::running, JobState::stopping}, .node = options.node});
     if (*left == 0 && jobs == 0) break;
     std::string remaining = jobs > 0 ? fmt::format("{} still running", count_of(jobs, "job is", "jobs are"))
                                      : fmt::format("{} actors or placement groups remain", *left);

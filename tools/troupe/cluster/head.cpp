@@ -29,16 +29,16 @@
 #include "gcs/store/redis_lease.h"
 #include "gcs/store/redis_process.h"
 #include "gcs/store/redis_store.h"
+#include "tools/config/fleet_file.h"
+#include "tools/config/fleet_providers.h"
+#include "tools/config/legacy_table.h"
+#include "tools/dashboard/dashboard.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cluster/credentials.h"
 #include "tools/troupe/cluster/lifeline.h"
 #include "tools/troupe/cluster/standby.h"
 #include "tools/troupe/command.h"
-#include "tools/dashboard/dashboard.h"
-#include "tools/config/fleet_providers.h"
-#include "tools/config/fleet_file.h"
-#include "tools/config/legacy_table.h"
 
 namespace troupe::tools {
 namespace {
@@ -230,7 +230,8 @@ int head(Options options) {
   gcs::HeadServer::Options server_options;
   server_options.address = bound.text();
   server_options.version = troupe::version();
-  if (options.lifeline < 0)
+  server_options.is_temporary = options.lifeline >= 0;
+  if (!server_options.is_temporary)
     server_options.cluster_key = hash_of(std::filesystem::absolute(state).string()).substr(0, 16);
   server_options.events = state + "/events.jsonl";
   server_options.audit_log = state + "/audit.jsonl";

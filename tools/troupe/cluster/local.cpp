@@ -1,15 +1,13 @@
 // troupe local
 #include <poll.h>
 #include <signal.h>
-#include <sys/prctl.h>
-#include <sys/signalfd.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstdio>
 
 #include "core/os/fd.h"
+#include "core/os/process_tree.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cluster/local_cluster.h"
@@ -19,36 +17,30 @@ namespace troupe::tools {
 namespace {
 
 // Until the input ends, a signal asks for the end, or the cluster can do no more.
-int wait_until_released(LocalCluster& cluster, int signals) {
+int wait_until_released(LocalCluster& cluster, ProcessWatcher& watcher) {
   for (;;) {
-    pollfd waits[2] = {{signals, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
+    pollfd waits[2] = {{watcher.descriptor(), POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
     if (::poll(waits, 2, -1) < 0 && errno != EINTR) return kFailed;
-    signalfd_siginfo info;
-    while (::read(signals, &info, sizeof info) == sizeof info) {
-      if (info.ssi_signo != SIGCHLD) return kOk;
-    }
-    int status = 0;
-    for (pid_t pid; (pid = ::waitpid(-1, &status, WNOHANG)) > 0;) {
-      if (cluster.ended(pid, status) && !cluster.can_go_on()) return kFailed;
-    }
+    ProcessEvents events = watcher.take_events();
+    bool has_failed = false;
+    for (const ChildExit& exit : events.exits)
+      has_failed |= cluster.ended(exit.pid, exit.wait_status) && !cluster.can_go_on();
+    if (events.is_terminated || has_failed) return events.is_terminated ? kOk : kFailed;
     char bytes[512];
     if (waits[1].revents != 0 && ::read(STDIN_FILENO, bytes, sizeof bytes) <= 0) return kOk;
   }
 }
 
-int run_local_cluster(int nodes, const ResourceOptions& resources) {
+int run_local_cluster(int nodes, const ResourceOptions& resources, bool is_current) {
   (void)resources.resources();  // bad ones are reported before anything starts
-  ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-  sigset_t set;
-  sigemptyset(&set);
-  for (int number : {SIGCHLD, SIGINT, SIGTERM, SIGHUP}) sigaddset(&set, number);
-  ::sigprocmask(SIG_BLOCK, &set, nullptr);
+  become_subreaper();
+  ProcessWatcher watcher({SIGINT, SIGTERM, SIGHUP});
   ::signal(SIGPIPE, SIG_IGN);  // whoever started this may be gone: then there is something to tidy up
-  UniqueFd signals(::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
-  LocalCluster cluster(nodes, resources.arguments());
+  LocalCluster cluster(nodes, resources.arguments(),
+                       is_current ? LocalCluster::Whose::users : LocalCluster::Whose::programs);
   std::printf("TROUPE_HEAD=%s\nTROUPE_TOKEN=%s\n", cluster.address().c_str(), cluster.token().hex().c_str());
   std::fflush(stdout);
-  return wait_until_released(cluster, signals.get());
+  return wait_until_released(cluster, watcher);
 }
 
 }  // namespace
@@ -61,7 +53,10 @@ Run add_local(App& app) {
                  .examples = {"troupe local --nodes 2 --cpus 4"}});
   add_integer(app, *nodes, {"--nodes", "N", "number of nodes"}, 1, 1000);
   resources->add_to(app);
-  return [nodes, resources] { return run_local_cluster(*nodes, *resources); };
+  auto is_current = std::make_shared<bool>(false);
+  app.add_flag("--current", *is_current,
+               "let other commands of this user find the cluster, and keep its state");
+  return [nodes, resources, is_current] { return run_local_cluster(*nodes, *resources, *is_current); };
 }
 
 }  // namespace troupe::tools

@@ -16,6 +16,7 @@
 #include "core/blobs/blob_folder.h"
 #include "core/config/find_cluster.h"
 #include "core/os/process.h"
+#include "core/os/process_tree.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {

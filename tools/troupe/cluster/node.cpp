@@ -15,6 +15,7 @@
 #include <optional>
 
 #include "core/auth/tls_settings.h"
+#include "core/base/backoff.h"
 #include "core/base/labels.h"
 #include "core/base/log.h"
 #include "core/config/head_connection.h"
@@ -71,21 +72,22 @@ struct Options {
 
 // Tries until the head has taken the node in; errors that waiting does not mend end it at once.
 kj::Promise<void> join_patiently(ControlLoop& loop, const std::optional<std::string>& head_option,
-                                 NodeAgent& agent, kj::TimePoint deadline, kj::Duration pause) {
+                                 NodeAgent& agent, kj::TimePoint deadline, Backoff<kj::Duration> backoff) {
+  kj::Duration pause = backoff.next();
   // Each try reads the head's address again, because a restarted head may listen on another port.
   auto cluster = find_cluster(head_option);
   if (!cluster) cluster = Error(ErrorKind::unavailable, cluster.error().message);
   auto connected = cluster ? connect_to_head(loop, std::move(*cluster))
                            : kj::Promise<kj::Own<RpcConnection>>(kj_exception(cluster.error()));
   return connected.then([&agent](kj::Own<RpcConnection> head) { return agent.join(kj::mv(head)); })
-      .catch_([&loop, &head_option, &agent, deadline, pause](kj::Exception&& failure) -> kj::Promise<void> {
+      .catch_([&loop, &head_option, &agent, deadline, pause,
+               backoff](kj::Exception&& failure) -> kj::Promise<void> {
         ErrorKind kind = error_of(failure).kind;
         bool passes =
             kind == ErrorKind::unavailable || (kind == ErrorKind::already_exists && agent.drop_chosen_name());
         if (!passes || loop.timer().now() + pause > deadline) return kj::mv(failure);
-        return loop.timer().afterDelay(pause).then([&loop, &head_option, &agent, deadline, pause] {
-          return join_patiently(loop, head_option, agent, deadline,
-                                std::min<kj::Duration>(pause * 2, kSlowestRetry));
+        return loop.timer().afterDelay(pause).then([&loop, &head_option, &agent, deadline, backoff] {
+          return join_patiently(loop, head_option, agent, deadline, backoff);
         });
       });
 }
@@ -319,7 +321,9 @@ int node(Options options) {
   try {
     auto deadline = loop.timer().now() + kPatience;
     auto taken_in =
-        join_patiently(loop, options.head, agent, deadline, kFirstRetry).then([] { return true; });
+        join_patiently(loop, options.head, agent, deadline, {kFirstRetry, kSlowestRetry}).then([] {
+          return true;
+        });
     if (!taken_in.exclusiveJoin(kj::mv(stopped.promise)).wait(loop.scope())) {
       if (!keeps_jobs) agent.stop_adopted_tasks().wait(loop.scope());
       return kOk;

@@ -2,7 +2,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -18,12 +17,13 @@
 
 #include "core/config/find_cluster.h"
 #include "core/os/process.h"
+#include "core/os/process_tree.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
+#include "tools/troupe/client/timeline.h"
 #include "tools/troupe/cluster/local_cluster.h"
 #include "tools/troupe/cluster/resource_options.h"
-#include "tools/troupe/observe/commands.h"
 
 namespace troupe::tools {
 namespace {
@@ -148,7 +148,7 @@ int interrupted(sigset_t set) {
 // The part that does the work. It is the reaper of all that the program starts, and tidies up when `lifeline`
 // ends.
 int work(const Options& options, const std::string& path, std::optional<Cluster> cluster, UniqueFd lifeline) {
-  ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+  become_subreaper();
   sigset_t set;
   UniqueFd signals = take_signals(set);
   std::optional<LocalCluster> local;
@@ -173,7 +173,7 @@ int work(const Options& options, const std::string& path, std::optional<Cluster>
   try {
     HeadClient client(cluster->address);
     write_timeline(client, options.timeline, 0, recorded);
-  } catch (const Failed& failure) {
+  } catch (const std::exception& failure) {
     std::fprintf(stderr, "troupe run: cannot write the timeline: %s\n", failure.what());
     if (status == 0) return kFailed;
   }

@@ -6,21 +6,16 @@
 #include <memory>
 #include <optional>
 
+#include "actors/support/checked.h"
 #include "core/config/find_cluster.h"
 #include "core/protocol/fleet.capnp.h"
+#include "tools/dashboard/dashboard.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/command.h"
-#include "tools/dashboard/dashboard.h"
 
 namespace troupe::tools {
 namespace {
-
-template <class T>
-T value(Result<T> result) {
-  if (!result) throw Failed(result.error());
-  return std::move(*result);
-}
 
 int show(const std::optional<std::string>& head, bool opens) {
   HeadClient client(head);
@@ -31,7 +26,8 @@ int show(const std::optional<std::string>& head, bool opens) {
     throw Failed(
         "the head has no dashboard: it was started with --dashboard-port -1, or the port was in use");
   std::string url = answer.getUrl().size() > 0 ? answer.getUrl().cStr() : "http://127.0.0.1:" + port;
-  std::string link = url + "/open?key=" + value(make_key(value(cluster_token(false)), std::time(nullptr)));
+  std::string link =
+      url + "/open?key=" + checked(make_key(checked(cluster_token(false)), std::time(nullptr)));
   std::printf("%s\n", link.c_str());
   std::fflush(stdout);
   if (opens) {

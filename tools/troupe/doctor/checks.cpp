@@ -4,9 +4,9 @@
 #include <sys/resource.h>
 
 #include <algorithm>
-#include <sstream>
 #include <utility>
 
+#include "core/text/strings.h"
 #include "core/text/units.h"
 
 namespace troupe::tools {
@@ -114,8 +114,7 @@ bool nccl_selects(std::string list, const std::string& interface) {
   bool excludes = list.starts_with('^');
   if (excludes) list.erase(0, 1);
   bool is_exact = list.starts_with('=');
-  std::istringstream entries(list.substr(is_exact ? 1 : 0));
-  for (std::string entry; std::getline(entries, entry, ',');) {
+  for (const std::string& entry : text::split(list.substr(is_exact ? 1 : 0), ',')) {
     if (is_exact ? interface == entry : interface.starts_with(entry)) return !excludes;
   }
   return excludes;

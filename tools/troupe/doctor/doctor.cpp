@@ -9,8 +9,8 @@
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
-#include "tools/troupe/doctor/cluster_checks.h"
 #include "tools/troupe/client/users.h"
+#include "tools/troupe/doctor/cluster_checks.h"
 
 namespace troupe::tools {
 namespace {

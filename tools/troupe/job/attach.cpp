@@ -7,7 +7,9 @@
 #include <cerrno>
 #include <cstdlib>
 
+#include "tools/troupe/client/job_output.h"
 #include "tools/troupe/client/job_views.h"
+#include "tools/troupe/command.h"
 
 namespace troupe::tools {
 namespace {
@@ -25,7 +27,7 @@ const char* variable_or(const char* name, const char* fallback) {
 
 wire::AttachedProcess::Client start_attached(HeadClient& client, const AttachRequest& wanted,
                                              bool has_terminal, TerminalSize size) {
-  auto request = jobs_admin(client).execInJobRequest();
+  auto request = jobs::jobs_admin(client).execInJobRequest();
   request.setJob(wanted.job);
   request.setRank(wanted.rank);
   std::vector<std::string> command = wanted.command;
@@ -37,7 +39,7 @@ wire::AttachedProcess::Client start_attached(HeadClient& client, const AttachReq
   exec.setRows(size.rows);
   exec.setColumns(size.columns);
   exec.setTerm(variable_or("TERM", "dumb"));
-  return call_jobs_admin(client, request).getProcess();
+  return jobs::call_jobs_admin(client, request).getProcess();
 }
 
 // Its promises refer to it, so it must outlive them.

@@ -3,13 +3,13 @@
 
 #include <memory>
 
+#include "actors/jobs/array_spec.h"
+#include "actors/jobs/queries.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
-#include "actors/jobs/array_spec.h"
-#include "tools/troupe/job/commands.h"
 #include "tools/troupe/client/job_views.h"
-#include "actors/jobs/queries.h"
+#include "tools/troupe/job/commands.h"
 #include "tools/troupe/job/wait.h"
 
 namespace troupe::tools {
@@ -24,7 +24,7 @@ std::vector<std::string> expand_index_ranges(const std::vector<std::string>& wor
       expanded.push_back(word);
       continue;
     }
-    Result<ArraySpec> array = parse_array_spec(word.substr(open + 2, word.size() - open - 3));
+    Result<jobs::ArraySpec> array = jobs::parse_array_spec(word.substr(open + 2, word.size() - open - 3));
     if (!array) throw UsageError("JOB: " + array.error().message);
     for (std::uint32_t index : array->indexes)
       expanded.push_back(fmt::format("{}_{}", word.substr(0, open), index));
@@ -35,22 +35,22 @@ std::vector<std::string> expand_index_ranges(const std::vector<std::string>& wor
 struct ControlOptions {
   std::optional<std::string> head;
   std::vector<std::string> jobs;
-  JobFilter filter;
+  jobs::JobFilter filter;
   bool all = false;
 
   bool has_filter() const { return !filter.name.empty() || !filter.user.empty() || !filter.queue.empty(); }
 };
 
-int run_stop(JobSession& session, const JobFilter& filter, bool is_by_number) {
-  JobIds stopped = session.retry([&](HeadClient& client) { return stop_jobs(client, filter); });
+int run_stop(jobs::JobSession& session, const jobs::JobFilter& filter, bool is_by_number) {
+  jobs::JobIds stopped = session.retry([&](HeadClient& client) { return jobs::stop_jobs(client, filter); });
   if (is_by_number) {
     stopped = filter.ids;
   } else {
     // An earlier request may have begun to stop other matches.
-    JobFilter stopping = filter;
-    stopping.states = {JobState::STOPPING};
-    for (const BatchJob& job :
-         session.retry([&](HeadClient& client) { return list_batch_jobs(client, stopping); }))
+    jobs::JobFilter stopping = filter;
+    stopping.states = {JobState::stopping};
+    for (const jobs::BatchJob& job :
+         session.retry([&](HeadClient& client) { return jobs::list_batch_jobs(client, stopping); }))
       stopped.push_back(job.id);
     std::ranges::sort(stopped);
     stopped.erase(std::unique(stopped.begin(), stopped.end()), stopped.end());
@@ -63,7 +63,7 @@ int run_stop(JobSession& session, const JobFilter& filter, bool is_by_number) {
   return kOk;
 }
 
-void print_changed(const JobIds& changed, const char* verb) {
+void print_changed(const jobs::JobIds& changed, const char* verb) {
   if (changed.size() == 1) {
     fmt::print("job {} {}\n", changed.front(), verb);
   } else {
@@ -73,30 +73,30 @@ void print_changed(const JobIds& changed, const char* verb) {
 }
 
 // Naming a job that cannot be held is an error, because the user expects that it will not run.
-int run_hold(JobSession& session, const JobFilter& filter, bool is_by_number) {
-  print_changed(hold_jobs(session.client(), filter), "held");
-  JobFilter others = filter;
-  others.states = {JobState::RUNNING, JobState::STOPPING};
+int run_hold(jobs::JobSession& session, const jobs::JobFilter& filter, bool is_by_number) {
+  print_changed(jobs::hold_jobs(session.client(), filter), "held");
+  jobs::JobFilter others = filter;
+  others.states = {JobState::running, JobState::stopping};
   if (is_by_number)
-    others.states.insert(others.states.end(), {JobState::SUCCEEDED, JobState::FAILED, JobState::STOPPED});
-  std::vector<BatchJob> unaffected = list_batch_jobs(session.client(), others);
+    others.states.insert(others.states.end(), {JobState::succeeded, JobState::failed, JobState::stopped});
+  std::vector<jobs::BatchJob> unaffected = jobs::list_batch_jobs(session.client(), others);
   if (unaffected.empty()) return kOk;
-  auto named = std::ranges::find_if(unaffected, [&](const BatchJob& job) {
+  auto named = std::ranges::find_if(unaffected, [&](const jobs::BatchJob& job) {
     return std::ranges::find(filter.ids, job.id) != filter.ids.end();
   });
   if (named != unaffected.end())
     throw Failed(fmt::format("only a waiting job can be held, and the state of job {} is {}",
-                             job_label(*named), job_state_name(named->state)));
+                             job_label(*named), name_of(named->state)));
   fmt::print(stderr, "note: only waiting jobs can be held; not affected: {}\n", summarize_states(unaffected));
   return kOk;
 }
 
-int run_release(JobSession& session, const JobFilter& filter, bool /*is_by_number*/) {
-  print_changed(release_jobs(session.client(), filter), "released");
+int run_release(jobs::JobSession& session, const jobs::JobFilter& filter, bool /*is_by_number*/) {
+  print_changed(jobs::release_jobs(session.client(), filter), "released");
   return kOk;
 }
 
-Run add_control(App& app, int (*action)(JobSession&, const JobFilter&, bool)) {
+Run add_control(App& app, int (*action)(jobs::JobSession&, const jobs::JobFilter&, bool)) {
   auto options = std::make_shared<ControlOptions>();
   app.add_option("JOB", options->jobs, "job or array numbers");
   add_head_option(app, options->head);
@@ -119,10 +119,10 @@ Run add_control(App& app, int (*action)(JobSession&, const JobFilter&, bool)) {
   return [options, action] {
     if (options->jobs.empty() && !options->has_filter() && !options->all)
       throw UsageError("JOB is required, unless --name, --user, --queue or --all selects the jobs");
-    std::vector<JobName> names = parse_job_names(expand_index_ranges(options->jobs));
-    JobSession session(options->head);
-    JobFilter filter = options->filter;
-    filter.ids = session.retry([&](HeadClient& client) { return resolve_jobs(client, names); });
+    std::vector<jobs::JobName> names = jobs::parse_job_names(expand_index_ranges(options->jobs));
+    jobs::JobSession session(options->head);
+    jobs::JobFilter filter = options->filter;
+    filter.ids = session.retry([&](HeadClient& client) { return jobs::resolve_jobs(client, names); });
     return action(session, filter, !names.empty() && !options->has_filter());
   };
 }

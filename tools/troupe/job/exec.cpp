@@ -20,9 +20,9 @@ struct ExecOptions {
 int run_exec(const App& app, const ExecOptions& options) {
   AttachRequest request = options.request;
   request.command = command_after_options(app);
-  JobName name = parse_job_names({options.job}).front();
+  jobs::JobName name = jobs::parse_job_names({options.job}).front();
   HeadClient client(options.head);
-  request.job = get_batch_job(client, resolve_job(client, name)).id;
+  request.job = jobs::get_batch_job(client, jobs::resolve_job(client, name)).id;
   Interruption interruption;
   return run_attached(client, request, interruption);
 }

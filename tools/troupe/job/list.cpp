@@ -1,11 +1,12 @@
 // troupe job list
 #include <memory>
 
+#include "actors/jobs/queries.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/job/commands.h"
+#include "tools/troupe/client/job_output.h"
 #include "tools/troupe/client/job_views.h"
-#include "actors/jobs/queries.h"
+#include "tools/troupe/job/commands.h"
 
 namespace troupe::tools {
 namespace {
@@ -14,24 +15,24 @@ struct ListOptions {
   std::optional<std::string> head;
   std::vector<std::string> jobs;
   std::vector<std::string> states;
-  JobFilter filter;
+  jobs::JobFilter filter;
   bool active = false;
   bool json = false;
 };
 
 int run_list(const ListOptions& options) {
-  std::vector<JobName> names = parse_job_names(options.jobs);
-  JobFilter filter = options.filter;
-  for (JobState state : kJobStates) {
-    bool is_named = std::ranges::find(options.states, job_state_name(state)) != options.states.end();
-    if (is_named || (options.active && state < JobState::SUCCEEDED)) filter.states.push_back(state);
+  std::vector<jobs::JobName> names = jobs::parse_job_names(options.jobs);
+  jobs::JobFilter filter = options.filter;
+  for (JobState state : jobs::kJobStates) {
+    bool is_named = std::ranges::find(options.states, name_of(state)) != options.states.end();
+    if (is_named || (options.active && state < JobState::succeeded)) filter.states.push_back(state);
   }
   HeadClient client(options.head);
-  filter.ids = resolve_jobs(client, names);
-  std::vector<BatchJob> jobs = list_batch_jobs(client, filter);
+  filter.ids = jobs::resolve_jobs(client, names);
+  std::vector<jobs::BatchJob> jobs = jobs::list_batch_jobs(client, filter);
   std::string out;
   if (options.json) {
-    for (const BatchJob& job : jobs) out += json_line(job_summary_json(job));
+    for (const jobs::BatchJob& job : jobs) out += json_line(job_summary_json(job));
   } else {
     out = job_table(jobs);
   }
@@ -46,7 +47,7 @@ Run add_job_list(App& app) {
   app.add_option("JOB", options->jobs, "job or array numbers");
   add_head_option(app, options->head);
   std::vector<std::string> states;
-  for (JobState state : kJobStates) states.emplace_back(job_state_name(state));
+  for (JobState state : jobs::kJobStates) states.emplace_back(name_of(state));
   limit_to(add_repeated(app, options->states, {"--state", "STATE", "", "all states"})
                ->description("state filter, which may be repeated"),
            states);

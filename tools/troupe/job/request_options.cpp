@@ -4,12 +4,12 @@
 
 #include <string_view>
 
-#include "actors/support/settings/section.h"
-#include "tools/troupe/cli/options.h"
-#include "tools/troupe/command.h"
 #include "actors/jobs/array_spec.h"
 #include "actors/jobs/job_file.h"
 #include "actors/jobs/slurm_hints.h"
+#include "actors/support/settings/section.h"
+#include "tools/troupe/cli/options.h"
+#include "tools/troupe/command.h"
 
 namespace troupe::tools {
 namespace {
@@ -18,7 +18,7 @@ namespace {
 std::string without_value(const std::string& word) { return word.substr(0, word.find('=')); }
 
 std::string unknown_option_hint(const App& app, const std::string& name) {
-  std::string equivalent = slurm_equivalent(name.starts_with("--") ? name : name.substr(0, 2), "");
+  std::string equivalent = jobs::slurm_equivalent(name.starts_with("--") ? name : name.substr(0, 2), "");
   bool applies = app.has_option(equivalent.substr(0, equivalent.find(' ')));
   if (!equivalent.empty() && (applies || app.get_name() == "submit"))
     return "; the equivalent of this Slurm option is " + equivalent;
@@ -37,88 +37,89 @@ bool has_time_spelling(std::size_t command_size) {
 
 }  // namespace
 
-void add_allocation_options(App& app, PlanOptions& options) {
-  JobPlan& plan = options.plan;
-  add_value(app, plan.name, {"--name", "NAME", "name of the job", "the name of the program or job file"});
-  add_value(app, plan.workdir,
+void add_allocation_options(App& app, RequestOptions& options) {
+  jobs::JobRequest& request = options.request;
+  add_value(app, request.name, {"--name", "NAME", "name of the job", "the name of the program or job file"});
+  add_value(app, request.workdir,
             {"--workdir,--chdir,--working-dir,--folder", "DIR",
              "working directory, which must exist on the node unless it is uploaded",
              "the current directory, or the job file's directory"});
   app.add_flag(
-      "--upload-workdir,--ship", plan.uploads,
+      "--upload-workdir,--ship", request.uploads,
       "run in an uploaded copy of the working directory, without the files that .gitignore excludes");
   add_repeated(
-      app, plan.environment,
+      app, request.environment,
       {"--env", "NAME=VALUE", "environment variable for the command; NAME alone passes its current value"});
-  add_amount(app, plan.cpus, {"--cpus", "N", "number of CPUs to reserve"});
-  add_amount(app, plan.gpus, {"--gpus", "N", "number of GPUs to reserve; 0.5 shares a GPU"});
+  add_amount(app, request.cpus, {"--cpus", "N", "number of CPUs to reserve"});
+  add_amount(app, request.gpus, {"--gpus", "N", "number of GPUs to reserve; 0.5 shares a GPU"});
   add_value(app, options.memory,
             {"--memory,--mem", "SIZE", "memory reservation and limit, such as 2GiB", "none"});
-  add_repeated(app, plan.resources, {"--resource", "NAME=AMOUNT", "custom resource to reserve"});
-  add_value(app, plan.node, {"--node", "NAME", "node to run on", "any node"});
-  add_repeated(app, plan.labels, {"--label", "KEY=VALUE", "required node label"});
-  add_integer(app, plan.nodes,
+  add_repeated(app, request.resources, {"--resource", "NAME=AMOUNT", "custom resource to reserve"});
+  add_value(app, request.node, {"--node", "NAME", "node to run on", "any node"});
+  add_repeated(app, request.labels, {"--label", "KEY=VALUE", "required node label"});
+  add_integer(app, request.nodes,
               {"-N,--nodes", "N",
                "number of bundles of these resources to reserve together; by default, the command runs in "
                "the first, and "
                "its actors can use all"},
               1, UINT32_MAX);
-  add_value(app, plan.required_topology,
+  add_value(app, request.required_topology,
             {"--require-topology", "LEVEL",
              "topology level, such as rack, within one domain of which all bundles must be", "none"});
-  add_value(app, plan.preferred_topology,
+  add_value(app, request.preferred_topology,
             {"--prefer-topology", "LEVEL",
              "topology level of which the bundles use as few domains as possible", "none"});
   add_duration(
-      app, plan.topology_wait,
+      app, request.topology_wait,
       {"--topology-wait", "DURATION",
        "time for which the job, once it is next in line, waits for the placement of --prefer-topology",
        "0s"});
-  add_value(app, plan.queue,
+  add_value(app, request.queue,
             {"--queue", "NAME", "queue to submit to", "your first queue, or the queue named default"});
-  add_integer(app, plan.priority, {"--priority", "N", "priority within the queue; higher values run first"},
-              INT32_MIN, INT32_MAX);
-  add_duration(app, plan.time_limit,
+  add_integer(app, request.priority,
+              {"--priority", "N", "priority within the queue; higher values run first"}, INT32_MIN,
+              INT32_MAX);
+  add_duration(app, request.time_limit,
                {"--time-limit", "DURATION",
                 "maximum run time of an attempt; a job that reaches it is stopped and fails",
                 "the queue's default, or none"});
-  add_duration(app, plan.estimate,
+  add_duration(app, request.estimate,
                {"--estimate,--time", "DURATION",
                 "expected run time, which lets the scheduler backfill short jobs; unlike --time-limit, it "
                 "does not stop the job",
                 "unknown"});
 }
 
-void add_batch_options(App& app, JobPlan& plan) {
-  limit_to(add_value(app, plan.launch,
+void add_batch_options(App& app, jobs::JobRequest& request) {
+  limit_to(add_value(app, request.launch,
                      {"--launch", "MODE",
                       "run the command once per node or once per GPU, on distinct nodes and with PyTorch's "
                       "rank variables",
                       "run it once"}),
            {"node", "gpu"});
-  add_integer(app, plan.retries, {"--retries", "N", "number of retries after the command or its node fails"},
-              0, UINT32_MAX);
-  app.add_flag("--preemptible", plan.preemptible,
+  add_integer(app, request.retries,
+              {"--retries", "N", "number of retries after the command or its node fails"}, 0, UINT32_MAX);
+  app.add_flag("--preemptible", request.preemptible,
                "allow higher-priority jobs to preempt this job; it is requeued");
-  add_duration(app, plan.grace_period,
+  add_duration(app, request.grace_period,
                {"--grace-period,--notice", "DURATION",
                 "time between SIGTERM and SIGKILL when the job is stopped or preempted", "10s"});
-  add_value(app, plan.output,
+  add_value(app, request.output,
             {"--output", "FILE", "file on the node for standard output, relative to the working directory",
              "only the job's log"});
-  add_value(app, plan.error,
+  add_value(app, request.error,
             {"--error", "FILE", "file on the node for standard error", "the file of --output"});
-  add_value(app, plan.array,
+  add_value(app, request.array,
             {"--array", "INDEXES",
              "submit one job per index, such as 0-99, 1,3,5 or 0-10:2; a suffix such as %8 limits how many "
              "run at once",
              "a single job"})
       ->check([](const std::string& input) -> std::string {
-        auto parsed = parse_array_spec(input);
+        auto parsed = jobs::parse_array_spec(input);
         return parsed ? "" : parsed.error().message;
       });
-  add_repeated(app, plan.after, {"--after", "JOB", "job or array that must succeed first"});
-  app.add_flag("--hold", plan.hold, "do not start the job until `troupe job release`");
+  add_repeated(app, request.after, {"--after", "JOB", "job or array that must succeed first"});
+  app.add_flag("--hold", request.hold, "do not start the job until `troupe job release`");
 }
 
 std::vector<std::string> command_after_options(const App& app) {
@@ -133,63 +134,62 @@ std::vector<std::string> command_after_options(const App& app) {
   return command;
 }
 
-JobPlan parsed_plan(const App& app, const PlanOptions& options) {
-  JobPlan plan = options.plan;
-  plan.command = command_after_options(app);
+jobs::JobRequest parsed_request(const App& app, const RequestOptions& options) {
+  jobs::JobRequest request = options.request;
+  request.command = command_after_options(app);
   if (!options.memory.empty()) {
-    plan.memory = static_cast<double>(parse_size_option("--memory", options.memory));
-    if (memory_lacks_unit(plan.memory)) throw UsageError(describe_missing_unit("--memory", plan.memory));
+    request.memory = static_cast<double>(parse_size_option("--memory", options.memory));
   }
-  if (app.count("--require-topology") > 0 && plan.required_topology.empty())
+  if (app.count("--require-topology") > 0 && request.required_topology.empty())
     throw UsageError("--require-topology: expected a level, such as rack, got an empty value");
   for (const char* option : {"--time-limit", "--estimate"}) {
     if (app.count(option) == 0) continue;
-    std::string problem = describe_missing_time_unit(option, app.results(option).back());
+    std::string problem = settings::describe_missing_time_unit(option, app.results(option).back());
     if (!problem.empty()) throw UsageError(problem);
   }
-  if (plan.estimate && !plan.time_limit && has_time_spelling(plan.command.size()))
+  if (request.estimate && !request.time_limit && has_time_spelling(request.command.size()))
     std::fputs("note: --time is an estimate and does not stop the job; to set a limit, use --time-limit\n",
                stderr);
-  return plan;
+  return request;
 }
 
-void merge_job_file(const App& app, JobPlan& plan) {
-  const std::string path = plan.command.front();
-  if (plan.command.size() > 1)
+void merge_job_file(const App& app, jobs::JobRequest& request) {
+  const std::string path = request.command.front();
+  if (request.command.size() > 1)
     throw UsageError(fmt::format("options must come before the job file {}, got \"{}\" after it", path,
-                                 without_value(plan.command[1])));
-  JobPlan file = read_job_file(path);
-  auto take = [&](const char* option, auto JobPlan::*field) {
-    if (app.count(option) == 0) plan.*field = file.*field;
+                                 without_value(request.command[1])));
+  jobs::JobRequest file = jobs::read_job_file(path);
+  auto take = [&](const char* option, auto jobs::JobRequest::*field) {
+    if (app.count(option) == 0) request.*field = file.*field;
   };
-  take("--name", &JobPlan::name);
-  take("--workdir", &JobPlan::workdir);
-  take("--cpus", &JobPlan::cpus);
-  take("--gpus", &JobPlan::gpus);
-  take("--memory", &JobPlan::memory);
-  take("--node", &JobPlan::node);
-  take("--label", &JobPlan::labels);
-  take("--nodes", &JobPlan::nodes);
-  take("--require-topology", &JobPlan::required_topology);
-  take("--prefer-topology", &JobPlan::preferred_topology);
-  take("--topology-wait", &JobPlan::topology_wait);
-  take("--launch", &JobPlan::launch);
-  take("--retries", &JobPlan::retries);
-  take("--queue", &JobPlan::queue);
-  take("--priority", &JobPlan::priority);
-  take("--estimate", &JobPlan::estimate);
-  take("--time-limit", &JobPlan::time_limit);
-  take("--grace-period", &JobPlan::grace_period);
-  take("--preemptible", &JobPlan::preemptible);
-  take("--output", &JobPlan::output);
-  take("--error", &JobPlan::error);
-  take("--array", &JobPlan::array);
-  take("--after", &JobPlan::after);
-  take("--hold", &JobPlan::hold);
-  plan.command = file.command;
-  plan.uploads |= file.uploads;
-  plan.environment.insert(plan.environment.begin(), file.environment.begin(), file.environment.end());
-  plan.resources.insert(plan.resources.begin(), file.resources.begin(), file.resources.end());
+  take("--name", &jobs::JobRequest::name);
+  take("--workdir", &jobs::JobRequest::workdir);
+  take("--cpus", &jobs::JobRequest::cpus);
+  take("--gpus", &jobs::JobRequest::gpus);
+  take("--memory", &jobs::JobRequest::memory);
+  take("--node", &jobs::JobRequest::node);
+  take("--label", &jobs::JobRequest::labels);
+  take("--nodes", &jobs::JobRequest::nodes);
+  take("--require-topology", &jobs::JobRequest::required_topology);
+  take("--prefer-topology", &jobs::JobRequest::preferred_topology);
+  take("--topology-wait", &jobs::JobRequest::topology_wait);
+  take("--launch", &jobs::JobRequest::launch);
+  take("--retries", &jobs::JobRequest::retries);
+  take("--queue", &jobs::JobRequest::queue);
+  take("--priority", &jobs::JobRequest::priority);
+  take("--estimate", &jobs::JobRequest::estimate);
+  take("--time-limit", &jobs::JobRequest::time_limit);
+  take("--grace-period", &jobs::JobRequest::grace_period);
+  take("--preemptible", &jobs::JobRequest::preemptible);
+  take("--output", &jobs::JobRequest::output);
+  take("--error", &jobs::JobRequest::error);
+  take("--array", &jobs::JobRequest::array);
+  take("--after", &jobs::JobRequest::after);
+  take("--hold", &jobs::JobRequest::hold);
+  request.command = file.command;
+  request.uploads |= file.uploads;
+  request.environment.insert(request.environment.begin(), file.environment.begin(), file.environment.end());
+  request.resources.insert(request.resources.begin(), file.resources.begin(), file.resources.end());
 }
 
 }  // namespace troupe::tools

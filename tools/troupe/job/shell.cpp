@@ -7,13 +7,13 @@
 #include <memory>
 #include <thread>
 
+#include "actors/jobs/submission.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
+#include "tools/troupe/client/job_views.h"
 #include "tools/troupe/job/attach.h"
 #include "tools/troupe/job/commands.h"
 #include "tools/troupe/job/request_options.h"
-#include "tools/troupe/client/job_views.h"
-#include "actors/jobs/submission.h"
 #include "tools/troupe/job/wait.h"
 
 namespace troupe::tools {
@@ -24,7 +24,7 @@ constexpr std::chrono::seconds kAttachTimeout{30};
 constexpr std::chrono::seconds kReleaseTimeout{5};
 
 struct ShellOptions {
-  PlanOptions job;
+  RequestOptions job;
   std::optional<std::string> head;
   bool terminal = false;
 };
@@ -35,11 +35,11 @@ int attach_when_running(HeadClient& client, const AttachRequest& request, const 
   std::optional<std::chrono::steady_clock::time_point> deadline;
   for (;; std::this_thread::sleep_for(kStartPollInterval)) {
     if (std::optional<int> status = interruption.status()) return *status;
-    BatchJob job = get_batch_job(client, request.job);
+    jobs::BatchJob job = jobs::get_batch_job(client, request.job);
     if (job.has_finished())
-      throw Failed(fmt::format("job {} {} before the command could start: {}", job.id,
-                               job_state_name(job.state), one_line(job.reason, std::string::npos)));
-    if (job.state != JobState::RUNNING) {
+      throw Failed(fmt::format("job {} {} before the command could start: {}", job.id, name_of(job.state),
+                               one_line(job.reason, std::string::npos)));
+    if (job.state != JobState::running) {
       if (!job.reason.empty() && !std::exchange(has_shown_reason, true))
         fmt::print(stderr, "job {} is waiting for resources: {}\n", job.id,
                    one_line(job.reason, std::string::npos));
@@ -48,13 +48,13 @@ int attach_when_running(HeadClient& client, const AttachRequest& request, const 
     if (!deadline) {
       deadline = std::chrono::steady_clock::now() + kAttachTimeout;
       fmt::print(stderr, "job {} is running on {}\n", job.id,
-                 one_line(fmt::to_string(fmt::join(current_nodes(job), ", "))));
+                 one_line(fmt::to_string(fmt::join(jobs::current_nodes(job), ", "))));
     }
     try {
       return run_attached(client, request, interruption);
     } catch (const HeadFailed& failure) {
       // The node may not have started the task yet.
-      bool may_pass = failure.kind == ErrorKind::unavailable || failure.kind == ErrorKind::not_found;
+      bool may_pass = failure.kind() == ErrorKind::unavailable || failure.kind() == ErrorKind::not_found;
       if (!may_pass || std::chrono::steady_clock::now() > *deadline) throw;
     }
   }
@@ -63,36 +63,38 @@ int attach_when_running(HeadClient& client, const AttachRequest& request, const 
 // An allocation ends by itself when its command detaches, but not if none was attached.
 void end_allocation(HeadClient& client, std::uint64_t id, bool has_command_exited) {
   try {
-    if (has_command_exited && await_jobs(client, {id}, kReleaseTimeout)) {
-      if (BatchJob job = get_batch_job(client, id); job.state != JobState::SUCCEEDED) report_job_end(job);
+    if (has_command_exited && jobs::await_jobs(client, {id}, kReleaseTimeout)) {
+      if (jobs::BatchJob job = jobs::get_batch_job(client, id); job.state != JobState::succeeded)
+        report_job_end(job);
       return;
     }
-    stop_jobs(client, {.ids = {id}});
-  } catch (const Failed& failure) {
+    jobs::stop_jobs(client, {.ids = {id}});
+  } catch (const HeadFailed& failure) {
     fmt::print(stderr, "warning: job {0} may still hold its resources ({1}); run `troupe job stop {0}`\n", id,
                failure.what());
   }
 }
 
 int run_shell(const App& app, const ShellOptions& options) {
-  JobPlan plan = parsed_plan(app, options.job);
+  jobs::JobRequest wanted = parsed_request(app, options.job);
   bool is_on_terminal = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0;
-  AttachRequest request{.command = std::exchange(plan.command, {}),
+  AttachRequest request{.command = std::exchange(wanted.command, {}),
                         .terminal = options.terminal || is_on_terminal};
-  if (plan.name.empty())
-    plan.name = request.command.empty() ? "shell"
-                                        : std::filesystem::path(request.command.front()).filename().string();
-  JobSpec spec = make_job_spec(plan);
-  spec.interactive = true;
-  HeadClient client(options.head);
-  if (plan.uploads) upload_workdir(spec, options.head);
+  if (wanted.name.empty())
+    wanted.name = request.command.empty()
+                      ? "shell"
+                      : std::filesystem::path(request.command.front()).filename().string();
+  jobs::PreparedJob job{jobs::make_job_spec(wanted), wanted.uploads};
+  job.spec.interactive = true;
+  jobs::JobSession session(options.head);
+  HeadClient& client = session.client();
   Interruption interruption;
-  request.job = submit_job(client, spec).id;
+  request.job = jobs::submit_job(session, job).id;
   try {
     int status = attach_when_running(client, request, interruption);
     end_allocation(client, request.job, !interruption.status());
     return status;
-  } catch (const Failed&) {
+  } catch (const std::exception&) {
     end_allocation(client, request.job, false);
     throw;
   }

@@ -5,12 +5,14 @@
 #include <ctime>
 #include <memory>
 
+#include "actors/jobs/queries.h"
+#include "core/text/strings.h"
 #include "core/text/units.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
-#include "tools/troupe/job/commands.h"
+#include "tools/troupe/client/job_output.h"
 #include "tools/troupe/client/job_views.h"
-#include "actors/jobs/queries.h"
+#include "tools/troupe/job/commands.h"
 #include "tools/troupe/job/wait.h"
 
 namespace troupe::tools {
@@ -46,32 +48,33 @@ std::string describe_spec(const JobSpec& spec) {
   std::string out = field_line("User", spec.user);
   out += field_line("Queue", spec.queue);
   out += field_line("Priority", fmt::format("{}{}", spec.priority, spec.preemptible ? ", preemptible" : ""));
-  out += field_line("Command", spec.interactive ? "(interactive)" : quoted_command(spec.command));
+  out += field_line("Command", spec.interactive ? "(interactive)" : text::quoted_command(spec.command));
   out += field_line("Workdir", spec.workdir + (spec.tree.empty() ? "" : " (uploaded)"));
   out +=
       field_line("Resources", spec.nodes == 1 ? resources : fmt::format("{} x ({})", spec.nodes, resources));
-  if (spec.launch != wire::JobLaunch::ONCE) out += field_line("Launch", launch_name(spec.launch));
+  if (spec.launch != JobLaunch::once) out += field_line("Launch", name_of(spec.launch));
   if (!spec.topology.required.empty()) out += field_line("Topology", "within one " + spec.topology.required);
   if (!spec.topology.preferred.empty())
     out += field_line("Topology", "preferably within one " + spec.topology.preferred);
-  out += field_line("Time limit", duration_or_empty(spec.time_limit_ms));
-  out += field_line("Estimate", duration_or_empty(spec.estimate_ms));
+  out += field_line("Time limit", duration_or_empty(spec.time_limit));
+  out += field_line("Estimate", duration_or_empty(spec.estimate));
   out += field_line("Output", spec.output);
   out += field_line("Error", spec.error);
-  out += field_line("After", fmt::to_string(fmt::join(spec.after, ", ")));
+  out += field_line("After", fmt::to_string(fmt::join(dependencies_of(spec), ", ")));
   return out;
 }
 
-std::string describe_history(const BatchJob& job) {
+std::string describe_history(const jobs::BatchJob& job) {
   if (job.history.empty()) return "";
   Table table({"ATTEMPT", "NODES", "STARTED", "TIME", "CAUSE", "STATUS", "NOTE"});
   for (const JobAttempt& attempt : job.history) {
     std::string time =
-        attempt.ended_ms == 0
-            ? show_age(attempt.started_ms / 1000)
-            : text::format_duration(static_cast<double>(attempt.ended_ms - attempt.started_ms) / 1000);
-    table.add({std::to_string(attempt.number), fmt::to_string(fmt::join(distinct_nodes(attempt.nodes), ",")),
-               local_time(attempt.started_ms), time, attempt_cause_name(attempt.cause),
+        attempt.ended == 0
+            ? show_age(attempt.started / 1000)
+            : text::format_duration(static_cast<double>(attempt.ended - attempt.started) / 1000);
+    table.add({std::to_string(attempt.number),
+               fmt::to_string(fmt::join(jobs::distinct_nodes(attempt.nodes), ",")),
+               local_time(attempt.started), time, name_of(attempt.cause),
                attempt.status < 0 ? "-" : std::to_string(attempt.status), attempt.message});
   }
   std::string out = "\n" + table.text();
@@ -82,15 +85,15 @@ std::string describe_history(const BatchJob& job) {
   return out;
 }
 
-std::string describe_job(const BatchJob& job) {
+std::string describe_job(const jobs::BatchJob& job) {
   std::string out = field_line("Job", job_label(job));
   out += field_line("Name", job.spec->name);
-  out += field_line("State", fmt::format("{}{}", job_state_name(job.state), job.held ? " (held)" : ""));
+  out += field_line("State", fmt::format("{}{}", name_of(job.state), job.held ? " (held)" : ""));
   out += field_line("Reason", job.reason);
   if (job.status >= 0) out += field_line("Exit status", std::to_string(job.status));
   out += describe_spec(*job.spec);
-  out += field_line("Nodes", fmt::to_string(fmt::join(current_nodes(job), ", ")));
-  out += field_line("Submitted", local_time(job.submitted_ms));
+  out += field_line("Nodes", fmt::to_string(fmt::join(jobs::current_nodes(job), ", ")));
+  out += field_line("jobs::Submitted", local_time(job.submitted_ms));
   out += field_line("Started", local_time(job.began_ms));
   out += field_line("Ended", local_time(job.ended_ms));
   if (job.began_ms != 0) out += field_line("Run time", text::format_duration(run_seconds(job)));
@@ -99,8 +102,8 @@ std::string describe_job(const BatchJob& job) {
   return out + describe_history(job);
 }
 
-std::string describe_array(const std::vector<BatchJob>& jobs) {
-  const BatchJob& first = jobs.front();
+std::string describe_array(const std::vector<jobs::BatchJob>& jobs) {
+  const jobs::BatchJob& first = jobs.front();
   std::string out = field_line("Array", std::to_string(first.submission));
   out += field_line("Name", first.spec->name);
   out += field_line("Jobs", fmt::format("{} ({})", jobs.size(), summarize_states(jobs)));
@@ -109,30 +112,30 @@ std::string describe_array(const std::vector<BatchJob>& jobs) {
   return out + describe_spec(*first.spec) + "\n" + job_table(jobs);
 }
 
-nlohmann::ordered_json array_json(const std::vector<BatchJob>& jobs) {
-  const BatchJob& first = jobs.front();
+nlohmann::ordered_json array_json(const std::vector<jobs::BatchJob>& jobs) {
+  const jobs::BatchJob& first = jobs.front();
   nlohmann::ordered_json out = {{"job", first.submission},
                                 {"name", first.spec->name},
                                 {"user", first.spec->user},
                                 {"queue", first.spec->queue},
                                 {"array_limit", first.spec->array_limit}};
-  for (JobState state : kJobStates)
-    out["states"][job_state_name(state)] = std::ranges::count(jobs, state, &BatchJob::state);
+  for (JobState state : jobs::kJobStates)
+    out["states"][name_of(state)] = std::ranges::count(jobs, state, &jobs::BatchJob::state);
   nlohmann::ordered_json& list = out["jobs"];
-  for (const BatchJob& job : jobs) list.push_back(job_summary_json(job));
+  for (const jobs::BatchJob& job : jobs) list.push_back(job_summary_json(job));
   return out;
 }
 
 int run_status(const StatusOptions& options) {
-  JobName name = parse_job_names({options.job}).front();
+  jobs::JobName name = jobs::parse_job_names({options.job}).front();
   HeadClient client(options.head);
-  std::uint64_t id = resolve_job(client, name);
-  std::vector<BatchJob> jobs = list_batch_jobs(client, {.ids = {id}});
+  std::uint64_t id = jobs::resolve_job(client, name);
+  std::vector<jobs::BatchJob> jobs = jobs::list_batch_jobs(client, {.ids = {id}});
   if (!jobs.empty() && jobs.front().id != id) {
     write_output(stdout, options.json ? json_line(array_json(jobs)) : describe_array(jobs));
     return kOk;
   }
-  BatchJob job = get_batch_job(client, id);
+  jobs::BatchJob job = jobs::get_batch_job(client, id);
   write_output(stdout, options.json ? json_line(job_details_json(job)) : describe_job(job));
   return kOk;
 }

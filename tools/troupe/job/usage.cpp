@@ -4,12 +4,13 @@
 #include <map>
 #include <memory>
 
+#include "actors/jobs/queries.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
-#include "tools/troupe/job/commands.h"
+#include "tools/troupe/client/job_output.h"
 #include "tools/troupe/client/job_views.h"
-#include "actors/jobs/queries.h"
+#include "tools/troupe/job/commands.h"
 
 namespace troupe::tools {
 namespace {
@@ -32,8 +33,8 @@ int run_usage(const UsageOptions& options) {
   bool by_user = options.by != "queue";
   bool by_queue = options.by != "user";
   HeadClient client(options.head);
-  auto request = jobs_admin(client).jobUsageRequest();
-  auto response = call_jobs_admin(client, request);
+  auto request = jobs::jobs_admin(client).jobUsageRequest();
+  auto response = jobs::call_jobs_admin(client, request);
   std::map<std::pair<std::string, std::string>, UsageTotal> totals;
   for (auto usage : response.getUsage()) {
     UsageTotal& total =

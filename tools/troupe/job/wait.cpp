@@ -6,70 +6,66 @@
 #include <sstream>
 #include <unordered_map>
 
+#include "actors/jobs/queries.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
-#include "tools/troupe/job/commands.h"
 #include "tools/troupe/client/job_views.h"
-#include "actors/jobs/queries.h"
+#include "tools/troupe/job/commands.h"
 
 namespace troupe::tools {
 namespace {
 
 constexpr std::size_t kMaxReportedJobs = 20;
-constexpr std::chrono::seconds kAwaitTimeout{10};
 
 struct WaitOptions {
   std::optional<std::string> head;
   std::vector<std::string> jobs;
 };
 
-int exit_status_of(const BatchJob& job) {
-  return job.state == JobState::SUCCEEDED ? kOk : std::max(job.status, 1);
+int exit_status_of(const jobs::BatchJob& job) {
+  return job.state == JobState::succeeded ? kOk : std::max(job.status, 1);
 }
 
 // Sorts the jobs by the first position in `ids` of the job or its array.
-void sort_as_listed(std::vector<BatchJob>& jobs, const JobIds& ids) {
+void sort_as_listed(std::vector<jobs::BatchJob>& jobs, const jobs::JobIds& ids) {
   std::unordered_map<std::uint64_t, std::size_t> positions;
   for (std::size_t i = 0; i < ids.size(); ++i) positions.try_emplace(ids[i], i);
   auto position_of = [&](std::uint64_t id) {
     auto found = positions.find(id);
     return found == positions.end() ? ids.size() : found->second;
   };
-  auto key = [&](const BatchJob& job) { return std::min(position_of(job.id), position_of(job.submission)); };
+  auto key = [&](const jobs::BatchJob& job) {
+    return std::min(position_of(job.id), position_of(job.submission));
+  };
   if (!std::ranges::is_sorted(jobs, {}, key)) std::ranges::stable_sort(jobs, {}, key);
 }
 
-std::vector<BatchJob> fetch_as_listed(JobSession& session, const JobIds& ids) {
-  auto jobs = session.retry([&](HeadClient& client) { return list_batch_jobs(client, {.ids = ids}); });
+std::vector<jobs::BatchJob> fetch_as_listed(jobs::JobSession& session, const jobs::JobIds& ids) {
+  auto jobs = session.retry([&](HeadClient& client) { return jobs::list_batch_jobs(client, {.ids = ids}); });
   sort_as_listed(jobs, ids);
   return jobs;
 }
 
-void block_until_finished(JobSession& session, const JobIds& ids) {
-  while (!session.retry([&](HeadClient& client) { return await_jobs(client, ids, kAwaitTimeout); })) {
-  }
+int fetch_and_report(jobs::JobSession& session, std::uint64_t id) {
+  return report_job_end(session.retry([&](HeadClient& client) { return jobs::get_batch_job(client, id); }));
 }
 
-int fetch_and_report(JobSession& session, std::uint64_t id) {
-  return report_job_end(session.retry([&](HeadClient& client) { return get_batch_job(client, id); }));
-}
-
-int wait_for_each(JobSession& session, const std::vector<BatchJob>& jobs) {
+int wait_for_each(jobs::JobSession& session, const std::vector<jobs::BatchJob>& jobs) {
   int first_status = kOk;
-  for (const BatchJob& job : jobs) {
-    block_until_finished(session, {job.id});
+  for (const jobs::BatchJob& job : jobs) {
+    jobs::wait_until_finished(session, {job.id});
     int status = fetch_and_report(session, job.id);
     if (first_status == kOk) first_status = status;
   }
   return first_status;
 }
 
-int report_summary(JobSession& session, const std::vector<BatchJob>& jobs, Expected expected) {
+int report_summary(jobs::JobSession& session, const std::vector<jobs::BatchJob>& jobs, Expected expected) {
   int first_status = kOk;
   std::size_t failures = 0;
-  for (const BatchJob& job : jobs) {
+  for (const jobs::BatchJob& job : jobs) {
     if (first_status == kOk) first_status = exit_status_of(job);
-    if (job.state == JobState::SUCCEEDED || expected == Expected::stop) continue;
+    if (job.state == JobState::succeeded || expected == Expected::stop) continue;
     if (++failures <= kMaxReportedJobs) fetch_and_report(session, job.id);
   }
   if (failures > kMaxReportedJobs)
@@ -81,8 +77,8 @@ int report_summary(JobSession& session, const std::vector<BatchJob>& jobs, Expec
 
 }  // namespace
 
-std::string describe_first_failure(const BatchJob& job) {
-  if (job.spec->launch == wire::JobLaunch::ONCE || job.history.empty()) return "";
+std::string describe_first_failure(const jobs::BatchJob& job) {
+  if (job.spec->launch == JobLaunch::once || job.history.empty()) return "";
   const JobAttempt& attempt = job.history.back();
   if (attempt.failed_node.empty()) return "";
   std::string out =
@@ -93,21 +89,21 @@ std::string describe_first_failure(const BatchJob& job) {
   return out;
 }
 
-int report_job_end(const BatchJob& job) {
-  std::string out = job.state == JobState::FAILED ? describe_first_failure(job) : "";
-  out += fmt::format("job {} {}{}{}\n", job_label(job), job_state_name(job.state),
-                     job.reason.empty() ? "" : ": ", one_line(job.reason, std::string::npos));
+int report_job_end(const jobs::BatchJob& job) {
+  std::string out = job.state == JobState::failed ? describe_first_failure(job) : "";
+  out += fmt::format("job {} {}{}{}\n", job_label(job), name_of(job.state), job.reason.empty() ? "" : ": ",
+                     one_line(job.reason, std::string::npos));
   std::fputs(out.c_str(), stderr);
   return exit_status_of(job);
 }
 
-int wait_for_jobs(JobSession& session, const JobIds& ids, Expected expected) {
-  std::vector<BatchJob> jobs = fetch_as_listed(session, ids);
-  auto is_listed = [&](const BatchJob& job) { return std::ranges::find(ids, job.id) != ids.end(); };
+int wait_for_jobs(jobs::JobSession& session, const jobs::JobIds& ids, Expected expected) {
+  std::vector<jobs::BatchJob> jobs = fetch_as_listed(session, ids);
+  auto is_listed = [&](const jobs::BatchJob& job) { return std::ranges::find(ids, job.id) != ids.end(); };
   if (jobs.size() <= kMaxReportedJobs && std::ranges::all_of(jobs, is_listed))
     return wait_for_each(session, jobs);
-  if (!std::ranges::all_of(jobs, &BatchJob::has_finished)) {
-    block_until_finished(session, ids);
+  if (!std::ranges::all_of(jobs, &jobs::BatchJob::has_finished)) {
+    jobs::wait_until_finished(session, ids);
     jobs = fetch_as_listed(session, ids);
   }
   return report_summary(session, jobs, expected);
@@ -120,10 +116,10 @@ Run add_job_wait(App& app) {
   set_help(app, {.notes = {"For an array or more than 20 jobs, only failures and a summary are printed."},
                  .examples = {"troupe job wait 7", "troupe job wait 7 8 9"}});
   return [options] {
-    std::vector<JobName> names = parse_job_names(options->jobs);
-    JobSession session(options->head);
-    return wait_for_jobs(session,
-                         session.retry([&](HeadClient& client) { return resolve_jobs(client, names); }));
+    std::vector<jobs::JobName> names = jobs::parse_job_names(options->jobs);
+    jobs::JobSession session(options->head);
+    return wait_for_jobs(
+        session, session.retry([&](HeadClient& client) { return jobs::resolve_jobs(client, names); }));
   };
 }
 

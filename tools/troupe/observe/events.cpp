@@ -6,9 +6,9 @@
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
+#include "tools/troupe/client/observer_queries.h"
 #include "tools/troupe/client/views.h"
 #include "tools/troupe/observe/commands.h"
-#include "tools/troupe/client/observer_queries.h"
 
 namespace troupe::tools {
 namespace {

@@ -3,12 +3,12 @@
 #include <map>
 #include <sstream>
 
+#include "actors/jobs/queries.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
+#include "tools/troupe/client/job_output.h"
 #include "tools/troupe/client/log_news.h"
-#include "tools/troupe/job/logs.h"
-#include "actors/jobs/queries.h"
 
 namespace troupe::tools {
 namespace {
@@ -70,11 +70,11 @@ int follow(HeadClient& client, const Options& options) {
 // Returns false if the target is not a batch job.
 bool print_batch_job_log(const Options& options) {
   if (!options.target.starts_with("job:")) return false;
-  std::optional<JobName> name = try_parse_job_name(options.target);
+  std::optional<jobs::JobName> name = jobs::try_parse_job_name(options.target);
   if (!name) return false;
-  JobSession session(options.head);
-  if (!is_batch_job(session.client(), name->id)) return false;
-  print_job_log(session, resolve_job(session.client(), *name),
+  jobs::JobSession session(options.head);
+  if (!jobs::is_batch_job(session.client(), name->id)) return false;
+  print_job_log(session, jobs::resolve_job(session.client(), *name),
                 {.lines = options.lines, .follows = options.follows});
   return true;
 }

@@ -2,8 +2,8 @@
 #include <fmt/core.h>
 
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/observe/commands.h"
 #include "tools/troupe/client/observer_queries.h"
+#include "tools/troupe/observe/commands.h"
 
 namespace troupe::tools {
 namespace {

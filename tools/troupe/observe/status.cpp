@@ -1,14 +1,14 @@
 // troupe status
 #include <cstdio>
 
+#include "actors/jobs/queries.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/head_client.h"
-#include "tools/troupe/client/views.h"
 #include "tools/troupe/client/fleet_view.h"
-#include "actors/jobs/queries.h"
+#include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/observer_queries.h"
 #include "tools/troupe/client/queue_table.h"
+#include "tools/troupe/client/views.h"
 
 namespace troupe::tools {
 namespace {
@@ -59,7 +59,7 @@ int status(const Options& options) {
   if (fleet.getTypes().size() > 0) std::printf("\n%s", show_fleet(fleet).c_str());
   auto queues = client.wait(client.admin().queuesRequest().send());
   constexpr std::size_t kMaxWaitingRows = 20;
-  std::size_t waiting_jobs = count_waiting_jobs(client);
+  std::size_t waiting_jobs = jobs::count_waiting_jobs(client);
   if (queues.getGangs().size() > 0 || waiting_jobs > 0)
     std::printf("\n%s", show_queues(queues, waiting_jobs, kMaxWaitingRows).c_str());
   if (cluster.getWarnings().size() > 0) std::printf("\n");

@@ -5,15 +5,15 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "actors/jobs/queries.h"
 #include "gcs/head/wire.h"
 #include "gcs/jobs/records.h"
+#include "tools/config/queue_file.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
-#include "tools/troupe/client/views.h"
-#include "actors/jobs/queries.h"
-#include "tools/config/queue_file.h"
 #include "tools/troupe/client/queue_table.h"
+#include "tools/troupe/client/views.h"
 
 namespace troupe::tools {
 namespace {
@@ -42,7 +42,7 @@ int list(const QueueOptions& options) {
     }
     return kOk;
   }
-  std::fputs(show_queues(answer, count_waiting_jobs(client)).c_str(), stdout);
+  std::fputs(show_queues(answer, jobs::count_waiting_jobs(client)).c_str(), stdout);
   return kOk;
 }
 
@@ -66,7 +66,8 @@ std::vector<std::string> find_removed_queues(HeadClient& client, const gcs::Queu
 }
 
 void warn_about_remaining_jobs(HeadClient& client, const std::string& queue) {
-  std::size_t count = count_jobs(client, {.states = {JobState::WAITING, JobState::RUNNING}, .queue = queue});
+  std::size_t count =
+      jobs::count_jobs(client, {.states = {JobState::waiting, JobState::running}, .queue = queue});
   if (count == 0) return;
   fmt::print(
       stderr,
@@ -75,12 +76,11 @@ void warn_about_remaining_jobs(HeadClient& client, const std::string& queue) {
       queue, count_of(count, "unfinished job", "unfinished jobs"));
 }
 
-void warn_about_remaining_gangs(HeadClient& client, const std::string& queue) {
-  auto current = client.wait(client.admin().queuesRequest().send());
+void warn_about_remaining_gangs(wire::Admin::QueuesResults::Reader current, const std::string& queue) {
   std::size_t count = 0;
   for (auto gang : current.getGangs()) {
-    bool is_batch_job = gcs::job_of_gang({gang.getSpec().getGang()}).value != 0;
-    if (!gang.getRemoved() && !is_batch_job && gang.getSpec().getQueue() == queue.c_str()) ++count;
+    bool is_of_job = gcs::job_of_gang({gang.getSpec().getGang()}).value != 0;
+    if (!gang.getRemoved() && !is_of_job && gang.getSpec().getQueue() == queue.c_str()) ++count;
   }
   if (count == 0) return;
   fmt::print(stderr,
@@ -92,9 +92,10 @@ void replace_queues(const QueueOptions& options, const gcs::QueueTree& tree) {
   HeadClient client(options.head);
   std::vector<std::string> removed = find_removed_queues(client, tree);
   send(client, tree);
+  auto current = client.wait(client.admin().queuesRequest().send());
   for (const std::string& queue : removed) {
     warn_about_remaining_jobs(client, queue);
-    warn_about_remaining_gangs(client, queue);
+    warn_about_remaining_gangs(current, queue);
   }
 }
 

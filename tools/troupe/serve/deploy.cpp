@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 #include <signal.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 
 #include <unistd.h>
 #include <algorithm>
@@ -20,6 +19,7 @@
 #include "actors/serve/gateway/listening.h"
 #include "actors/serve/plan/engine_plan.h"
 #include "actors/serve/plan/plan.h"
+#include "actors/support/checked.h"
 #include "core/os/port.h"
 #include "core/text/encoding.h"
 #include "runtime/process/own_cluster.h"
@@ -27,9 +27,8 @@
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
-#include "tools/troupe/cluster/local_cluster.h"
-#include "tools/troupe/serve/live.h"
 #include "tools/troupe/client/users.h"
+#include "tools/troupe/serve/live.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 
@@ -256,10 +255,10 @@ bool needs_cluster(const std::optional<std::string>& head) {
   }
   if (OwnCluster::is_needed()) return true;
   try {
-    HeadClient client({});
+    HeadClient client(std::nullopt);
     client.wait(client.admin().statusRequest().send());
     return false;
-  } catch (const Failed&) {
+  } catch (const HeadFailed&) {
     if (OwnCluster::is_needed_after_all()) return true;
     throw;
   }
@@ -275,24 +274,21 @@ class TemporaryCluster {
     for (int number : kEnds) sigaddset(&signals_, number);
     sigaddset(&signals_, SIGCHLD);
     ::pthread_sigmask(SIG_BLOCK, &signals_, nullptr);
-    cluster_.emplace(1, std::vector<std::string>(), LocalCluster::Whose::users);
-    ::setenv("TROUPE_HEAD", cluster_->address().c_str(), 1);
-    ::setenv("TROUPE_TOKEN", cluster_->token().hex().c_str(), 1);
+    cluster_ = checked(OwnCluster::launch({"--current"}));
+    cluster_->make_current();
   }
   // Blocks until a termination signal arrives or the cluster fails.
   int wait() {
     for (int number = 0;;) {
       ::sigwait(&signals_, &number);
       if (number != SIGCHLD) return kOk;
-      int status = 0;
-      for (pid_t pid = 0; (pid = ::waitpid(-1, &status, WNOHANG)) > 0;)
-        if (cluster_->ended(pid, status) && !cluster_->can_go_on()) return kFailed;
+      if (cluster_->has_failed()) return kFailed;
     }
   }
 
  private:
   sigset_t signals_{};
-  std::optional<LocalCluster> cluster_;
+  std::unique_ptr<OwnCluster> cluster_;
 };
 
 // Workers print to the standard output of the command that has started their gateway. This sends their lines

@@ -8,13 +8,14 @@
 
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/registry.h"
+#include "core/text/strings.h"
 #include "core/text/units.h"
 #include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/metadata.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
-#include "tools/troupe/command.h"
 #include "tools/troupe/client/job_views.h"
-#include "tools/troupe/cli/metadata.h"
+#include "tools/troupe/command.h"
 #include "tools/troupe/serve/lineage.h"
 
 namespace troupe::tools {
@@ -117,9 +118,9 @@ int push(const ModelOptions& options) {
     if (found.is_adapter)
       std::printf("%s\n", found.hint.c_str());
     else if (problems.empty())
-      std::printf("serve it with: %s\n", quoted_command(command).c_str());
+      std::printf("serve it with: %s\n", text::quoted_command(command).c_str());
     if (found.candidates.size() > 1)
-      std::printf("serve one of its files with: %s --file FILE\n", quoted_command(command).c_str());
+      std::printf("serve one of its files with: %s --file FILE\n", text::quoted_command(command).c_str());
   }
   std::fflush(stdout);
   for (const std::string& problem : problems)

@@ -13,8 +13,8 @@
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/observer_queries.h"
-#include "tools/troupe/serve/live.h"
 #include "tools/troupe/client/users.h"
+#include "tools/troupe/serve/live.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 

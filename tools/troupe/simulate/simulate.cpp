@@ -5,11 +5,14 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
+#include "actors/support/checked.h"
+#include "core/os/files.h"
+#include "core/text/encoding.h"
+#include "tools/config/queue_file.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/command.h"
-#include "tools/config/queue_file.h"
 #include "tools/troupe/simulate/chart.h"
 
 namespace troupe::tools {
@@ -83,7 +86,7 @@ void print_rest(const gcs::Replay& replay, const std::vector<gcs::TraceJob>& tra
 
 int simulate(const SimulateOptions& options) {
   ClusterPlan cluster = read_cluster(options.cluster);
-  auto trace = gcs::read_trace(read_text(options.trace), options.trace);
+  auto trace = gcs::read_trace(text::to_utf8(checked(read_file(options.trace))), options.trace);
   if (!trace) throw Failed(trace.error());
   std::vector<gcs::Replay> replays;
   Table table({"POLICY", "AVERAGE", "MEDIAN", "P90", "P99", "MAKESPAN", "UTILIZATION", "PREEMPTIONS"});

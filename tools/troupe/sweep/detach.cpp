@@ -6,6 +6,8 @@
 #include <filesystem>
 #include <thread>
 
+#include "actors/jobs/environment.h"
+#include "actors/jobs/submission.h"
 #include "actors/sweep/driver.h"
 #include "actors/sweep/folder.h"
 #include "actors/sweep/view.h"
@@ -13,8 +15,6 @@
 #include "core/os/fd.h"
 #include "core/os/process.h"
 #include "runtime/process/own_cluster.h"
-#include "actors/jobs/environment.h"
-#include "actors/jobs/submission.h"
 #include "tools/troupe/sweep/conduct.h"
 #include "troupe/runtime.h"
 
@@ -36,13 +36,13 @@ void submit_sweep(const std::string& directory, const std::optional<std::string>
   spec.name = "sweep-" + std::filesystem::path(directory).filename().string();
   spec.command = {own_executable(), "sweep", "resume", directory};
   spec.workdir = directory;
-  spec.grace_ms = std::chrono::milliseconds(plan.grace_period + std::chrono::seconds(25)).count();
-  inherit_environment(spec, {});
+  spec.grace = std::chrono::milliseconds(plan.grace_period + std::chrono::seconds(25)).count();
+  jobs::inherit_environment(spec, {});
   if (std::string node = find_node_with_access(directory, head); !node.empty())
-    require_label(spec, name_label(node));
-  HeadClient client(head);
+    jobs::require_label(spec, name_label(node));
+  jobs::JobSession session(head);
   fmt::print("the sweep runs as job {0}; `troupe job logs {0}` shows its output\n",
-             submit_job(client, spec).id);
+             jobs::submit_job(session, {spec}).id);
 }
 
 void start_in_background(const std::string& directory) {
@@ -50,14 +50,12 @@ void start_in_background(const std::string& directory) {
   UniqueFd output(::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666));
   UniqueFd input(::open("/dev/null", O_RDONLY | O_CLOEXEC));
   if (!output) throw Failed(system_error(errno, "cannot write " + log));
-  auto setsid = find_program("setsid");
-  if (!setsid) throw Failed(setsid.error());
   SpawnOptions options;
-  options.executable = *setsid;
-  options.arguments = {"setsid", own_executable(), "sweep", "resume", directory};
+  options.executable = own_executable();
+  options.arguments = {own_executable(), "sweep", "resume", directory};
   options.environment = overlay_environment({}, {});
   options.fds = {{input.get(), 0}, {output.get(), 1}, {output.get(), 2}};
-  options.new_group = false;  // Otherwise, setsid would fork.
+  options.new_session = true;
   auto pid = spawn_process(options);
   if (!pid) throw Failed(pid.error());
   fmt::print("no cluster is running, so the sweep runs as process {} on this machine; its output is in {}\n",

@@ -9,10 +9,10 @@
 #include <memory>
 
 #include "actors/finetune/rank_resources.h"
+#include "actors/jobs/queries.h"
 #include "core/os/process.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/own_program.h"
-#include "actors/jobs/queries.h"
 #include "troupe/errors.h"
 
 namespace troupe::tools {
@@ -26,7 +26,7 @@ struct TrainOptions {
 
 std::string find_trainer() {
   if (const char* given = std::getenv("TROUPE_TRAINER"); given != nullptr && *given != 0) return given;
-  std::filesystem::path beside = std::filesystem::path(own_program()).replace_filename("troupe-train");
+  std::filesystem::path beside = std::filesystem::path(own_executable()).replace_filename("troupe-train");
   if (std::filesystem::exists(beside)) return beside;
   if (auto found = find_program("troupe-train")) return *found;
   throw Failed(
@@ -48,9 +48,9 @@ std::vector<finetune::NodeCapacity> reserved_capacity(const TrainOptions& option
   if (id == nullptr || options.head) return {};
   HeadClient client(options.head);
   std::uint64_t number = std::strtoull(id, nullptr, 10);
-  if (!is_batch_job(client, number)) return {};
-  std::shared_ptr<const JobSpec> spec = get_batch_job(client, number).spec;
-  if (spec->launch != wire::JobLaunch::ONCE)
+  if (!jobs::is_batch_job(client, number)) return {};
+  std::shared_ptr<const JobSpec> spec = jobs::get_batch_job(client, number).spec;
+  if (spec->launch != JobLaunch::once)
     throw Failed(
         "`troupe train` starts its ranks itself; submit the job without --launch, and set parallel.ranks");
   double cpus = spec->resources.amount("cpu");

@@ -57,19 +57,6 @@ int show_audit_log(const AuditOptions& options) {
 
 }  // namespace
 
-void record_action(const std::optional<std::string>& head, const std::string& action,
-                   const std::string& target) {
-  HeadClient client(head);
-  auto request = users_admin(client).recordActionRequest();
-  request.setAction(action);
-  request.setTarget(target);
-  try {
-    client.wait(request.send());
-  } catch (const HeadFailed& failure) {
-    if (!failure.is_unimplemented) throw;
-  }
-}
-
 Run add_audit(App& app) {
   auto options = std::make_shared<AuditOptions>();
   add_head_option(app, options->head);

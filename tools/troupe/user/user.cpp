@@ -6,11 +6,11 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "actors/jobs/queries.h"
 #include "gcs/head/user_wire.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"
-#include "actors/jobs/queries.h"
 #include "tools/troupe/client/users.h"
 
 namespace troupe::tools {
@@ -127,7 +127,8 @@ int show_own_user(const UserOptions& options) {
 }
 
 void warn_about_jobs_of_viewer(HeadClient& client, const std::string& name) {
-  std::size_t count = count_jobs(client, {.states = {JobState::WAITING, JobState::RUNNING}, .user = name});
+  std::size_t count =
+      jobs::count_jobs(client, {.states = {JobState::waiting, JobState::running}, .user = name});
   if (count == 0) return;
   fmt::print(stderr, "warning: {0} has {1}, which will still run; see `troupe job stop --user {0}`\n", name,
              count_of(count, "unfinished job", "unfinished jobs"));
@@ -176,9 +177,9 @@ int change_share(const UserOptions& options, bool removes) {
   HeadClient client(options.head);
   JobId job;
   if (options.job) {
-    JobName name = parse_job_names({*options.job}, "--job").front();
+    jobs::JobName name = jobs::parse_job_names({*options.job}, "--job").front();
     // A number may also be that of a program, which is not in the table of batch jobs.
-    job = {name.index ? resolve_job(client, name) : name.id};
+    job = {name.index ? jobs::resolve_job(client, name) : name.id};
   }
   auto request = users_admin(client).shareRequest();
   request.setRemoves(removes);
@@ -218,7 +219,7 @@ void add_role_options(App& app, UserOptions& options, bool is_new) {
 // An empty value or 0 would otherwise share all jobs.
 void add_shared_job_option(App& app, UserOptions& options) {
   auto check = [](const std::string& value) -> std::string {
-    std::optional<JobName> name = try_parse_job_name(value);
+    std::optional<jobs::JobName> name = jobs::try_parse_job_name(value);
     return name && name->id != 0
                ? ""
                : fmt::format("expected a job number, such as 12 or 12_3, got \"{}\"", value);

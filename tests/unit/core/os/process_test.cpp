@@ -2,11 +2,7 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
-#include <linux/filter.h>
-#include <linux/seccomp.h>
 #include <signal.h>
-#include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include <atomic>
@@ -17,17 +13,6 @@
 
 namespace troupe {
 namespace {
-
-// Makes clone3 fail in the calling thread, as it does in some containers.
-void disable_clone3() {
-  sock_filter steps[] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
-                         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_clone3, 0, 1),
-                         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS),
-                         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
-  sock_fprog program{std::size(steps), steps};
-  ASSERT_EQ(::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
-  ASSERT_EQ(::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program), 0);
-}
 
 SpawnOptions shell_command(const std::string& script) {
   SpawnOptions options;
@@ -45,39 +30,23 @@ std::string outcome_of(const SpawnOptions& options) {
   return describe_exit(status);
 }
 
-// The parameter says whether clone3 is available.
-class SpawnTest : public testing::TestWithParam<bool> {
- protected:
-  template <class Body>
-  void run(Body body) {
-    std::thread([&] {
-      if (!GetParam()) disable_clone3();
-      body();
-    }).join();
-  }
-};
-
-TEST_P(SpawnTest, ReportsTheExitStatus) {
-  run([] { EXPECT_EQ(outcome_of(shell_command("exit 3")), "exited with status 3"); });
+TEST(SpawnProcess, ReportsTheExitStatus) {
+  EXPECT_EQ(outcome_of(shell_command("exit 3")), "exited with status 3");
 }
 
-TEST_P(SpawnTest, ReportsAFailureWhateverDescriptorsTheChildGets) {
-  run([] {
-    UniqueFd nothing(::open("/dev/null", O_WRONLY | O_CLOEXEC));
-    SpawnOptions options = shell_command("");
-    options.executable = "/nowhere/sh";
-    for (int target = 3; target < 40; ++target) options.fds.emplace_back(nothing.get(), target);
-    EXPECT_NE(outcome_of(options).find("cannot execute /nowhere/sh"), std::string::npos);
-  });
+TEST(SpawnProcess, ReportsAFailureWhateverDescriptorsTheChildGets) {
+  UniqueFd nothing(::open("/dev/null", O_WRONLY | O_CLOEXEC));
+  SpawnOptions options = shell_command("");
+  options.executable = "/nowhere/sh";
+  for (int target = 3; target < 40; ++target) options.fds.emplace_back(nothing.get(), target);
+  EXPECT_NE(outcome_of(options).find("cannot execute /nowhere/sh"), std::string::npos);
 }
 
-TEST_P(SpawnTest, KeepsIgnoredSignalsExceptSigpipe) {
+TEST(SpawnProcess, KeepsIgnoredSignalsExceptSigpipe) {
   auto* hangup = ::signal(SIGHUP, SIG_IGN);
   auto* pipe = ::signal(SIGPIPE, SIG_IGN);
-  run([] {
-    EXPECT_EQ(outcome_of(shell_command("kill -HUP $$")), "exited with status 0");
-    EXPECT_EQ(outcome_of(shell_command("kill -PIPE $$")), "was killed by signal 13 (SIGPIPE)");
-  });
+  EXPECT_EQ(outcome_of(shell_command("kill -HUP $$")), "exited with status 0");
+  EXPECT_EQ(outcome_of(shell_command("kill -PIPE $$")), "was killed by signal 13 (SIGPIPE)");
   ::signal(SIGHUP, hangup);
   ::signal(SIGPIPE, pipe);
 }
@@ -86,7 +55,7 @@ std::atomic<pid_t> spawning_process;
 std::atomic<int> calls_in_children;
 
 // SIGWINCH is ignored by default, so it harms no other process in the group.
-TEST_P(SpawnTest, ChildDoesNotRunTheSignalHandlersOfItsParent) {
+TEST(SpawnProcess, ChildDoesNotRunTheSignalHandlersOfItsParent) {
   const pid_t group = ::getpgrp();
   if (group != ::getpid()) {
     ASSERT_EQ(::setpgid(0, 0), 0);
@@ -97,18 +66,14 @@ TEST_P(SpawnTest, ChildDoesNotRunTheSignalHandlersOfItsParent) {
     for (; !stop.stop_requested(); std::this_thread::sleep_for(std::chrono::microseconds(20)))
       ::kill(0, SIGWINCH);
   });
-  run([] {
-    SpawnOptions options = shell_command("");
-    options.new_group = false;
-    for (int i = 0; i < 200; ++i) ASSERT_EQ(outcome_of(options), "exited with status 0");
-  });
+  SpawnOptions options = shell_command("");
+  options.new_group = false;
+  for (int i = 0; i < 200; ++i) ASSERT_EQ(outcome_of(options), "exited with status 0");
   sender = {};
   ::signal(SIGWINCH, previous);
   ::setpgid(0, group);
   EXPECT_EQ(calls_in_children, 0);
 }
-
-INSTANTIATE_TEST_SUITE_P(Clone3, SpawnTest, testing::Bool());
 
 }  // namespace
 }  // namespace troupe

@@ -22,12 +22,12 @@ TEST(BatchJobs, ARestartedAgentKeepsItsJobAndItsGpu) {
   cluster.restart_head();
   cluster.join("a");
   cluster.advance(1'000'000);
-  EXPECT_EQ(cluster.job(second).state, BatchState::running);
+  EXPECT_EQ(cluster.job(second).state, JobState::running);
   EXPECT_EQ(cluster.core().placement().bundles().part(cluster.job(second).gang, 0)->gpus, taken);
-  EXPECT_EQ(cluster.job(both).state, BatchState::waiting);
+  EXPECT_EQ(cluster.job(both).state, JobState::waiting);
   cluster.exit("a", second, 0);
   EXPECT_EQ(cluster.job(second).starts, 1U);
-  EXPECT_EQ(cluster.job(both).state, BatchState::running);
+  EXPECT_EQ(cluster.job(both).state, JobState::running);
 }
 
 TEST(BatchJobs, ANodeThatStaysAwayCostsARetryAndItsTaskIsStoppedLater) {
@@ -57,7 +57,7 @@ TEST(BatchJobs, TheFirstFailureStopsTheOtherNodes) {
   EXPECT_TRUE(cluster.agents[nodes[1]].tasks.empty());  // It needs the port of rank 0.
   cluster.report(nodes[0]);
   cluster.exit(nodes[1], id, 3);
-  EXPECT_EQ(cluster.job(id).state, BatchState::running);
+  EXPECT_EQ(cluster.job(id).state, JobState::running);
   cluster.exit(nodes[0], id, 143);
   EXPECT_EQ(cluster.job(id).status, 3);
   EXPECT_EQ(cluster.reason(id), "exited with status 3 on node " + nodes[1]);
@@ -110,12 +110,12 @@ TEST(BatchJobs, RetriesBackOff) {
   for (Time pause : {1'000, 2'000, 4'000}) {
     cluster.exit("a", id, 1);
     cluster.advance(pause - 1);
-    EXPECT_EQ(cluster.job(id).state, BatchState::waiting);
+    EXPECT_EQ(cluster.job(id).state, JobState::waiting);
     cluster.advance(1);
-    EXPECT_EQ(cluster.job(id).state, BatchState::running);
+    EXPECT_EQ(cluster.job(id).state, JobState::running);
   }
   cluster.exit("a", id, 1);
-  EXPECT_EQ(cluster.job(id).state, BatchState::failed);
+  EXPECT_EQ(cluster.job(id).state, JobState::failed);
 }
 
 TEST(BatchJobs, AnOverdueJobGivesWayOnlyWhenThatHelps) {
@@ -135,7 +135,28 @@ TEST(BatchJobs, AnOverdueJobGivesWayOnlyWhenThatHelps) {
   cluster.exit("a", overdue, 143);
   EXPECT_EQ(cluster.job(overdue).history.back().cause, AttemptCause::overran);
   EXPECT_EQ(cluster.job(overdue).attempts, 0U);
-  EXPECT_EQ(cluster.job(large).state, BatchState::running);
+  EXPECT_EQ(cluster.job(large).state, JobState::running);
+}
+
+TEST(BatchJobs, AJobIsInfeasibleExactlyIfTheIdleClusterCannotFitIt) {
+  for (JobLaunch launch : {JobLaunch::once, JobLaunch::node}) {
+    for (std::uint32_t bundles = 1; bundles <= 5; ++bundles) {
+      for (std::uint32_t cpus = 1; cpus <= 3; ++cpus) {
+        JobCluster cluster;
+        for (const char* name : {"a", "b"}) {
+          cluster.add_node(name, 2);
+          cluster.submit(spec_of(2));
+        }
+        JobSpec spec = spec_of(cpus);
+        spec.nodes = bundles;
+        spec.launch = launch;
+        std::uint32_t per_node = launch == JobLaunch::once ? 2 / cpus : std::min(2 / cpus, 1U);
+        EXPECT_EQ(cluster.wait_reason(cluster.submit(spec)),
+                  bundles > 2 * per_node ? WaitReason::infeasible : WaitReason::resources)
+            << bundles << " bundles of " << cpus << " CPUs, launch " << name_of(launch);
+      }
+    }
+  }
 }
 
 TEST(BatchJobs, AJobAvoidsANodeThatExpiresFirst) {
@@ -148,8 +169,9 @@ TEST(BatchJobs, AJobAvoidsANodeThatExpiresFirst) {
   cluster.advance(40'000);
   cluster.exit("a", blocker, 0);
   EXPECT_EQ(cluster.reason(id), "it needs 30s, but node a reaches its time limit in 20s");
+  EXPECT_EQ(cluster.wait_reason(id), WaitReason::unusable_nodes);
   spec.preemptible = true;
-  EXPECT_EQ(cluster.job(cluster.submit(spec)).state, BatchState::running);
+  EXPECT_EQ(cluster.job(cluster.submit(spec)).state, JobState::running);
 }
 
 TEST(BatchJobs, AFailureRunsDownALongChainOfDependencies) {
@@ -163,7 +185,7 @@ TEST(BatchJobs, AFailureRunsDownALongChainOfDependencies) {
     last = cluster.submit(spec);
   }
   cluster.exit("a", first, 1);
-  EXPECT_EQ(cluster.job(last).state, BatchState::failed);
+  EXPECT_EQ(cluster.job(last).state, JobState::failed);
   EXPECT_EQ(cluster.started.size(), 1U);
 }
 
@@ -190,7 +212,7 @@ TEST(BatchJobs, AnArrayKeepsItsFailureWhenItsOldJobsAreForgotten) {
   cluster.join("a");
   JobSpec dependent = spec_of(1);
   dependent.after = {array};
-  EXPECT_EQ(cluster.job(cluster.submit(dependent)).state, BatchState::failed);
+  EXPECT_EQ(cluster.job(cluster.submit(dependent)).state, JobState::failed);
 }
 
 TEST(BatchJobs, TheHeadBoundsTheOutputThatItKeeps) {
@@ -264,7 +286,7 @@ class Storm {
       EXPECT_TRUE(job.is_finished()) << cluster_.reason(id);
       bool has_run =
           cluster_.started.contains({id, job.starts, 0, job.starts == 0 ? 0 : job.history.back().started});
-      EXPECT_TRUE(has_run || job.state != BatchState::succeeded);
+      EXPECT_TRUE(has_run || job.state != JobState::succeeded);
     }
     for (const auto& [id, environment] : environments_) EXPECT_TRUE(cluster_.core().batch().knows(id));
     for (const auto& [key, environment] : cluster_.started)
@@ -313,7 +335,7 @@ class Storm {
   std::mt19937 random_;
   JobCluster cluster_;
   std::map<JobId, std::vector<std::string>> environments_;
-  std::map<JobId, BatchState> final_states_;
+  std::map<JobId, JobState> final_states_;
 };
 
 TEST(BatchJobs, EveryJobReachesOneFinalStateWhateverCrashes) {

@@ -13,7 +13,7 @@ class NodeFaults : public ::testing::Test {
     return *cluster.core().node(cluster.agents.at(node).id);
   }
   std::string node_of(JobId job) {
-    return cluster.job(job).state == BatchState::running ? cluster.job(job).history.back().nodes.at(0) : "";
+    return cluster.job(job).state == JobState::running ? cluster.job(job).history.back().nodes.at(0) : "";
   }
   // Runs a job that starts on the node "bad", fails there, and exits with `status_elsewhere` on other nodes.
   void run_from_bad_node(int status_elsewhere) {

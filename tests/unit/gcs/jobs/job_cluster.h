@@ -45,7 +45,8 @@ class JobCluster {
 
   const ControlStore& core() const { return *core_; }
   const BatchJob& job(JobId id) const { return core_->batch().jobs().at(id); }
-  std::string reason(JobId id) const { return core_->reason_of(job(id), now); }
+  std::string reason(JobId id) const { return core_->reason_of(job(id), now).text; }
+  WaitReason wait_reason(JobId id) const { return core_->reason_of(job(id), now).wait; }
 
   // The head crashes before the event's changes are stored, so none of its orders is sent.
   void crash_during(Event event) {

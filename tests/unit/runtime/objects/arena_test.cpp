@@ -10,6 +10,7 @@
 
 #include "core/os/mapping.h"
 #include "core/os/process.h"
+#include "core/os/process_tree.h"
 #include "runtime/objects/arena_copy.h"
 #include "runtime/objects/populate.h"
 

@@ -1,11 +1,11 @@
-#include "actors/api/lost_arguments.h"
+#include "actors/api/internal/lost_arguments.h"
 
 #include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>
 
-#include "actors/api/alarm.h"
+#include "actors/api/internal/alarm.h"
 #include "troupe/detail/call_turn.h"
 #include "troupe/handle.h"
 

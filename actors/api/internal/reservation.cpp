@@ -1,4 +1,4 @@
-#include "actors/api/reservation.h"
+#include "actors/api/internal/reservation.h"
 
 #include <cstdlib>
 #include <sstream>

@@ -1,0 +1,162 @@
+// The classes of <troupe/jobs.h>.
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "actors/jobs/job_file.h"
+#include "actors/jobs/log_reader.h"
+#include "actors/jobs/submission.h"
+#include "core/text/units.h"
+#include "troupe/jobs.h"
+
+namespace troupe::jobs {
+namespace {
+
+using std::chrono::milliseconds;
+
+// Gives the head's errors the exception types of the public API.
+template <class Work>
+auto with_session(const std::optional<std::string>& head, const Work& work) {
+  try {
+    JobSession session(head);
+    return work(session);
+  } catch (const HeadFailed& failure) {
+    throw_failure(failure.error());
+  }
+}
+
+std::vector<Status> list_statuses(JobSession& session, const JobIds& ids) {
+  std::vector<Status> statuses;
+  for (BatchJob& job :
+       session.retry([&](HeadClient& client) { return list_batch_jobs(client, {.ids = ids}); }))
+    statuses.emplace_back(std::move(job));
+  return statuses;
+}
+
+std::vector<Status> wait_for_statuses(JobSession& session, const JobIds& ids,
+                                      std::optional<milliseconds> timeout) {
+  wait_until_finished(session, ids, timeout);
+  std::vector<Status> statuses = list_statuses(session, ids);
+  for (const Status& job : statuses) {
+    if (job.has_finished()) continue;
+    throw_failure(ErrorKind::deadline_exceeded,
+                  fmt::format("job {} is still {} after {}{}{}", job.id(), name_of(job.state()),
+                              text::format_duration(
+                                  std::chrono::duration<double>(timeout.value_or(milliseconds())).count()),
+                              job.message().empty() ? "" : ": ", job.message()));
+  }
+  return statuses;
+}
+
+}  // namespace
+
+Job Job::from_file(const std::string& path) {
+  Job job({});
+  job.request_ = read_job_file(path);
+  return job;
+}
+
+Job& Job::env(const std::string& name, const std::string& value) {
+  if (name.find('=') != std::string::npos)
+    throw InvalidOption("env: expected a variable name without '=', got one that contains it");
+  request_.environment.push_back(name + "=" + value);
+  return *this;
+}
+
+Job& Job::resource(const std::string& name, double amount) {
+  request_.resources.push_back(fmt::format("{}={}", name, amount));
+  return *this;
+}
+
+Job& Job::label(const std::string& key, const std::string& value) {
+  request_.labels.push_back(key + "=" + value);
+  return *this;
+}
+
+Job& Job::launch(JobLaunch mode) {
+  return set(request_.launch, mode == JobLaunch::once ? "" : name_of(mode));
+}
+
+Job& Job::after(JobNumber job) {
+  request_.after.push_back(std::to_string(job));
+  return *this;
+}
+
+Status::Status(BatchJob job) : job_(std::make_shared<const BatchJob>(std::move(job))) {}
+JobNumber Status::id() const { return job_->id; }
+const std::string& Status::name() const { return job_->spec->name; }
+JobState Status::state() const { return job_->state; }
+WaitReason Status::wait_reason() const { return job_->wait_reason; }
+std::uint32_t Status::starts() const { return job_->starts; }
+std::vector<std::string> Status::nodes() const { return current_nodes(*job_); }
+const std::string& Status::message() const { return job_->reason; }
+
+std::optional<std::uint32_t> Status::array_index() const {
+  return job_->is_in_array() ? std::optional(static_cast<std::uint32_t>(job_->array_index)) : std::nullopt;
+}
+
+AttemptCause Status::end_cause() const {
+  return job_->history.empty() ? AttemptCause::none : job_->history.back().cause;
+}
+
+std::optional<int> Status::exit_status() const {
+  return job_->status == kNoStatus ? std::nullopt : std::optional(job_->status);
+}
+
+Client::Client(const std::string& head) : head_(head.empty() ? std::nullopt : std::optional(head)) {}
+
+JobNumber Client::submit(const Job& job) const {
+  PreparedJob prepared = prepare_job(job.request_);
+  return with_session(head_, [&](JobSession& session) { return submit_job(session, prepared).id; });
+}
+
+Status Client::status(JobNumber job) const {
+  return with_session(head_,
+                      [&](JobSession& session) { return Status(get_batch_job(session.client(), job)); });
+}
+
+Status Client::wait(JobNumber job, std::optional<milliseconds> timeout) const {
+  return with_session(head_, [&](JobSession& session) {
+    get_batch_job(session.client(), job);  // It refuses an array.
+    return wait_for_statuses(session, {job}, timeout).front();
+  });
+}
+
+Status Client::watch(JobNumber job,
+                     const std::function<void(OutputStream, std::string_view)>& on_output) const {
+  auto write = [&](bool is_error, std::string_view bytes) {
+    on_output(is_error ? OutputStream::error : OutputStream::output, bytes);
+  };
+  return with_session(head_, [&](JobSession& session) { return Status(relay_job_log(session, job, write)); });
+}
+
+std::vector<Status> Client::list() const {
+  return with_session(head_, [&](JobSession& session) { return list_statuses(session, {}); });
+}
+
+std::vector<Status> Client::list(const std::vector<JobNumber>& jobs) const {
+  if (jobs.empty()) return {};
+  return with_session(head_, [&](JobSession& session) { return list_statuses(session, jobs); });
+}
+
+std::vector<Status> Client::wait_all(const std::vector<JobNumber>& jobs,
+                                     std::optional<milliseconds> timeout) const {
+  if (jobs.empty()) return {};
+  return with_session(head_, [&](JobSession& session) { return wait_for_statuses(session, jobs, timeout); });
+}
+
+void Client::stop(JobNumber job) const {
+  with_session(head_, [&](JobSession& session) { stop_and_wait(session, {job}); });
+}
+
+bool Client::hold(JobNumber job) const {
+  return with_session(
+      head_, [&](JobSession& session) { return !hold_jobs(session.client(), {.ids = {job}}).empty(); });
+}
+
+bool Client::release(JobNumber job) const {
+  return with_session(
+      head_, [&](JobSession& session) { return !release_jobs(session.client(), {.ids = {job}}).empty(); });
+}
+
+}  // namespace troupe::jobs

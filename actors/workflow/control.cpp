@@ -1,0 +1,187 @@
+#include "actors/workflow/control.h"
+
+#include <fmt/core.h>
+
+#include <cstdlib>
+#include <thread>
+
+#include "actors/workflow/cluster_jobs.h"
+#include "actors/workflow/step_files.h"
+#include "core/os/files.h"
+#include "core/text/strings.h"
+
+namespace troupe::workflow {
+namespace {
+
+// This file exists if the jobs in the journal were submitted to a temporary cluster.
+std::filesystem::path temporary_mark(const Workflow& workflow) {
+  return workflow.state_directory() / "temporary";
+}
+
+std::vector<std::string> running_jobs_in(const History& history) {
+  std::vector<std::string> names;
+  for (const auto& entry : history.steps) {
+    if (entry.second.state == StepState::running) names.push_back(entry.second.job_name);
+  }
+  return names;
+}
+
+bool has_cluster(const HeadAddress& head) {
+  const char* named = std::getenv("TROUPE_HEAD");
+  if (head || (named != nullptr && *named != 0)) return true;
+  auto found = find_cluster();
+  if (!found && has_user_token()) throw_failure(found.error());
+  return bool(found);
+}
+
+void check_that_no_job_is_elsewhere(const Workflow& workflow) {
+  if (running_jobs_in(read_history(workflow)).empty() || std::filesystem::exists(temporary_mark(workflow)))
+    return;
+  throw_failure(ErrorKind::unavailable,
+                "no cluster is running here, but steps of this workflow were running on one; start its head, "
+                "or name it with --head. If that cluster is gone, put `troupe run` before this command");
+}
+
+// The controller of a job that has just been stopped takes a moment to exit.
+bool runs_elsewhere(const Workflow& workflow) {
+  constexpr int kChecks = 20;
+  for (int check = 0; check < kChecks; ++check) {
+    if (!has_controller(workflow)) return false;
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+  return true;
+}
+
+// Stands for a cluster that this process cannot ask, and whose controller keeps the journal current.
+class RecordedJobs : public ClusterJobs {
+ public:
+  explicit RecordedJobs(const Workflow& workflow) : ClusterJobs(nullptr, workflow) {}
+  std::optional<JobView> find(const std::string& /*name*/) override { return JobView(); }
+};
+
+std::vector<StepReport> with_logs(const Workflow& workflow, std::vector<StepReport> reports) {
+  for (StepReport& report : reports) {
+    if (std::filesystem::path log = workflow.log_of({report.name}); std::filesystem::exists(log))
+      report.log = log;
+  }
+  return reports;
+}
+
+}  // namespace
+
+WorkflowFile read_workflow_file(const std::string& path) {
+  std::string text = read_definition(path);
+  WorkflowFile file{path, text, parse_workflow(text, path)};
+  for (const Step& step : file.workflow.steps) {
+    if (!step.gate) job_of_step(file.workflow, step);
+  }
+  return file;
+}
+
+bool needs_temporary_cluster(const WorkflowFile& file, const HeadAddress& head, bool detaches) {
+  std::error_code ignored;
+  if (const char* own = std::getenv("TROUPE_WORKFLOW");
+      own != nullptr && std::filesystem::equivalent(own, file.path, ignored))
+    throw_failure(
+        ErrorKind::cycle,
+        fmt::format("a step of {} cannot run its own workflow, which would wait for that step", file.path));
+  if (has_cluster(head)) return false;
+  check_that_no_job_is_elsewhere(file.workflow);
+  if (detaches)
+    throw_failure(
+        ErrorKind::not_found,
+        "a detached workflow requires a running cluster; start one with `troupe head` and `troupe node`");
+  std::fputs("no cluster is running, so the workflow gets a temporary one, which ends with this command\n",
+             stderr);
+  return true;
+}
+
+Controller start_workflow(jobs::JobSession& session, const WorkflowFile& file, const std::string& program,
+                          bool detaches) {
+  bool is_temporary = is_temporary_cluster(session);
+  if (detaches && is_temporary)
+    std::fputs(
+        "warning: the workflow runs on this program's own cluster, and is interrupted when that ends\n",
+        stderr);
+  for (const Controller& controller : find_controllers(session, file.workflow)) {
+    if (controller.awaits_retry) {
+      jobs::stop_and_wait(session, {controller.job});
+      continue;
+    }
+    if (controller.definition != digest_of_text(file.text))
+      throw_failure(
+          ErrorKind::already_exists,
+          fmt::format(
+              "job {} is running an earlier version of {}; wait for it, or run `troupe workflow stop` first",
+              controller.job, file.path));
+    fmt::print(stderr, "the workflow is already running under job {}\n", controller.job);
+    return controller;
+  }
+  if (runs_elsewhere(file.workflow)) throw_failure(ErrorKind::already_exists, kRunsElsewhere);
+  std::filesystem::create_directories(file.workflow.state_directory());
+  if (is_temporary) {
+    checked(replace_file(temporary_mark(file.workflow), "", {.mode = kSharedFileMode}));
+  } else {
+    std::filesystem::remove(temporary_mark(file.workflow));
+  }
+  Controller controller = submit_controller(session, file.workflow, file.text, program);
+  fmt::print(stderr, "the workflow runs under job {}\n", controller.job);
+  return controller;
+}
+
+std::vector<StepReport> follow_workflow(jobs::JobSession& session, const WorkflowFile& file,
+                                        Controller controller, const jobs::WriteOutput& write) {
+  for (std::uint64_t job = controller.job; job != 0; job = find_successor(session, controller)) {
+    controller.job = job;
+    jobs::stream_job_log(session, job, {.follows = true}, write);
+  }
+  History history = read_history(file.workflow);
+  if (!history.successes.contains(controller.run))
+    throw_failure(
+        ErrorKind::cancelled,
+        fmt::format("the workflow has not finished; see `troupe job status {}`, and continue with `{}`",
+                    controller.job, text::quoted_command({"troupe", "workflow", "resume", file.path})));
+  return with_logs(file.workflow, history.reports[controller.run]);
+}
+
+WorkflowStatus inspect_workflow(const WorkflowFile& file, const HeadAddress& head) {
+  using Running = WorkflowStatus::Running;
+  const Workflow& workflow = file.workflow;
+  History history = read_history(workflow);
+  std::optional<jobs::JobSession> session;
+  if (has_cluster(head)) session.emplace(head);
+  Running running = Running::here;
+  if (!session || find_controllers(*session, workflow).empty())
+    running = has_controller(workflow) ? Running::elsewhere : Running::no;
+  if (!session && running == Running::no) check_that_no_job_is_elsewhere(workflow);
+  ClusterJobs here(session ? &*session : nullptr, workflow);
+  RecordedJobs recorded(workflow);
+  std::vector<StepStatus> steps = inspect(workflow, history, running == Running::elsewhere ? recorded : here);
+  return {running, with_logs(workflow, reports_of(workflow, steps))};
+}
+
+std::optional<std::size_t> stop_workflow(const std::string& path, const HeadAddress& head) {
+  if (!std::filesystem::exists(path)) throw_failure(ErrorKind::not_found, path + " does not exist");
+  Workflow workflow{std::filesystem::absolute(path).lexically_normal()};
+  Error elsewhere(ErrorKind::unavailable, fmt::format("{}; stop it there", kRunsElsewhere));
+  if (!has_cluster(head)) {
+    if (has_controller(workflow)) throw_failure(elsewhere);
+    check_that_no_job_is_elsewhere(workflow);
+    return std::nullopt;
+  }
+  jobs::JobSession session(head);
+  jobs::JobIds controllers;
+  for (const Controller& controller : find_controllers(session, workflow))
+    controllers.push_back(controller.job);
+  if (controllers.empty() && runs_elsewhere(workflow)) throw_failure(elsewhere);
+  jobs::stop_and_wait(session, controllers);
+  ClusterJobs cluster(&session, workflow);
+  jobs::JobIds steps;
+  for (const std::string& name : running_jobs_in(read_history(workflow))) {
+    if (auto job = cluster.find(name); job && job->state == StepState::running) steps.push_back(job->id);
+  }
+  jobs::stop_and_wait(session, steps);
+  return controllers.empty() && steps.empty() ? std::nullopt : std::optional(steps.size());
+}
+
+}  // namespace troupe::workflow

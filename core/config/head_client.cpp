@@ -1,0 +1,62 @@
+#include "core/config/head_client.h"
+
+#include <fmt/core.h>
+
+#include "core/protocol/users.capnp.h"
+
+namespace troupe {
+namespace {
+
+ClusterLocation locate_head(const std::optional<std::string>& head) {
+  auto found = find_cluster(head);
+  if (!found) throw HeadFailed(found.error());
+  return std::move(*found);
+}
+
+std::shared_ptr<ControlLoop> loop_of_this_thread() {
+  thread_local std::weak_ptr<ControlLoop> current;
+  std::shared_ptr<ControlLoop> loop = current.lock();
+  if (!loop) current = loop = std::make_shared<ControlLoop>();
+  return loop;
+}
+
+}  // namespace
+
+HeadClient::HeadClient(const std::optional<std::string>& head) : HeadClient(locate_head(head)) {}
+
+HeadClient::HeadClient(const ClusterLocation& cluster) : loop_(loop_of_this_thread()), token_(cluster.token) {
+  try {
+    connection_ = connect_to_head(*loop_, cluster).wait(loop_->scope());
+  } catch (const kj::Exception& failure) {
+    Error error = error_of(failure);
+    if (error.kind == ErrorKind::unavailable) {
+      error.message =
+          fmt::format("cannot connect to the head at {} (from {}): {}; start one with `troupe head`",
+                      cluster.text(), cluster.source, error.message);
+    }
+    throw HeadFailed(error);
+  }
+  admin_ = connection_->bootstrap().castAs<wire::Head>().adminRequest().send().getAdmin();
+  own_admin_ = admin_;
+}
+
+void HeadClient::act_as(const std::string& claim) {
+  admin_ = own_admin_;
+  if (claim.empty()) return;
+  auto request = own_admin_.castAs<wire::UsersAdmin>().actAsRequest();
+  request.setClaim(claim);
+  admin_ = request.send().getAdmin();
+}
+
+kj::Own<RpcConnection> HeadClient::connect(const Address& address) {
+  return wait(rpc_connect(*loop_, address, token_));
+}
+
+bool HeadClient::wait_for_end(kj::Duration timeout) {
+  return connection_->on_disconnect()
+      .then([] { return true; }, [](kj::Exception&&) { return true; })
+      .exclusiveJoin(loop_->timer().afterDelay(timeout).then([] { return false; }))
+      .wait(loop_->scope());
+}
+
+}  // namespace troupe

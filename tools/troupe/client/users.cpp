@@ -1,0 +1,18 @@
+#include "tools/troupe/client/users.h"
+
+namespace troupe::tools {
+
+void record_action(const std::optional<std::string>& head, const std::string& action,
+                   const std::string& target) {
+  HeadClient client(head);
+  auto request = users_admin(client).recordActionRequest();
+  request.setAction(action);
+  request.setTarget(target);
+  try {
+    client.wait(request.send());
+  } catch (const HeadFailed& failure) {
+    if (!failure.is_unimplemented) throw;
+  }
+}
+
+}  // namespace troupe::tools
