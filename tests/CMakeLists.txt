@@ -27,10 +27,9 @@ troupe_test(Lint.Tiers LABELS scripts NEEDS test_chaos_unit  # It compares with 
 
 # Serving.
 troupe_script_tests(Serve serve ON_CLUSTER LABELS serve NEEDS digits ${TROUPE_BACKENDS}
-  TESTS Api Batches Capacity Clients Completions Doors Engines Environment Everyday Folders Formats Habits Life Machines
-        Operation Plain Queue Replicas Results Setbacks Trials)
-troupe_test_needs(Serve.Folders watched)
-troupe_test_needs(Serve.Plain snippet_handler snippet_model)
+  TESTS Batching Capacity Clients Commands Completions Engines Environment Formats Gateway Handlers Https Nodes OpenaiApi
+        PythonModels Queue Recovery Replicas Results Updates Warmup)
+troupe_test_needs(Serve.Handlers snippet_handler snippet_model)
 troupe_test(Serve.ManyStreams LABELS serve NEEDS troupe troupe-bench COMMAND troupe bench serve_llm_streams --runs 1)
 troupe_test(Examples.ServeDigits LABELS serve NEEDS troupe digits
             COMMAND ${python_on_cluster} ../../examples/serve_digits/update.py)
@@ -38,21 +37,21 @@ troupe_test(Examples.ServeDigits LABELS serve NEEDS troupe digits
 # Training.
 troupe_test_program(crashes SOURCES train/crashes.cpp DEPENDS troupe_train)
 target_link_options(crashes PRIVATE -Wl,--wrap=open,--wrap=write,--wrap=fsync,--wrap=rename,--wrap=unlink,--wrap=mkdir)
-troupe_test(Train.crashes LABELS train NEEDS crashes TIMEOUT ${short_limit} COMMAND crashes --points 1000)
+troupe_test(Train.Crashes LABELS train NEEDS crashes TIMEOUT ${short_limit} COMMAND crashes --points 1000)
 troupe_test_program(trainee SOURCES train/trainee.cpp DEPENDS troupe_sweep troupe_train)
-troupe_script_tests(Train train ON_CLUSTER LABELS train NEEDS digits trainee TESTS digits folders models places)
-troupe_script_tests(Train train ON_CLUSTER LABELS train NEEDS digits trainee TIMEOUT ${chaos_limit} TESTS s3)
+troupe_script_tests(Train train ON_CLUSTER LABELS train NEEDS digits trainee TESTS Checkpoints Digits ModelFaults NodeLoss)
+troupe_script_tests(Train train ON_CLUSTER LABELS train NEEDS digits trainee TIMEOUT ${chaos_limit} TESTS S3)
 if(TROUPE_HAS_TORCH)
   troupe_gtest_program(test_torch FILES torch/*.cpp DEPENDS troupe_torch troupe_train)
   troupe_gtests(test_torch torch)
   troupe_test_program(torch_trainee SOURCES train/torch/trainee.cpp DEPENDS troupe_torch troupe_train)
   troupe_script_tests(TorchEngine train/torch LABELS torch train NEEDS torch_trainee TIMEOUT ${chaos_limit}
-                      TESTS checkpoints parity recovery)
+                      TESTS Checkpoints Parity Recovery)
   troupe_script_tests(TorchEngine train/torch LABELS torch train NEEDS snippet_torch_parallel TIMEOUT ${chaos_limit}
-                      TESTS parallel_modules)
+                      TESTS ParallelModules)
   troupe_test_program(regression_trainee SOURCES train/regression/trainee.cpp DEPENDS troupe_train)
   troupe_script_tests(Train train/regression LABELS train NEEDS regression_trainee TIMEOUT ${chaos_limit}
-                      TESTS local_sgd parameter_server)
+                      TESTS LocalSgd ParameterServer)
   troupe_test(Conv.ReachesItsAccuracy LABELS torch NEEDS troupe conv
               COMMAND troupe run --nodes 2 --cpus 4 $<TARGET_FILE:conv>)
   troupe_test(Snippets.TorchTraining LABELS torch NEEDS troupe snippet_torch_training
@@ -63,7 +62,7 @@ if(TROUPE_HAS_TORCH)
   troupe_test_program(language_model_answers SOURCES train/language_model/answers.cpp
                       DEPENDS troupe_data troupe_serve troupe_torch)
   target_include_directories(language_model_answers SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
-  troupe_test(Train.language_model LABELS torch NEEDS troupe language_model language_model_answers TIMEOUT ${chaos_limit}
+  troupe_test(Train.LanguageModel LABELS torch NEEDS troupe language_model language_model_answers TIMEOUT ${chaos_limit}
               COMMAND ${python_on_cluster} ../train/language_model/run.py 60)
 endif()
 
@@ -74,21 +73,22 @@ foreach(target data_probe records_probe)
   target_include_directories(${target} SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 endforeach()
 troupe_script_tests(Data data ON_CLUSTER LABELS data NEEDS data_probe
-                    TESTS cache command containers files formats memory mishaps near records resume s3 tokens workers)
-troupe_test_needs(Data.command records_probe)
-troupe_test_needs(Data.records records_probe)
+                    TESTS BadRecords Cache Command Containers Files Formats Memory NearDuplicates Records Resume S3 Tokens Workers)
+troupe_test_needs(Data.Command records_probe)
+troupe_test_needs(Data.Records records_probe)
 
 # Sweeps.
 foreach(program limited_functions pareto_functions)
   troupe_test_program(${program} SOURCES sweep/${program}.cpp DEPENDS troupe_sweep)
 endforeach()
-troupe_script_tests(Sweep sweep ON_CLUSTER LABELS sweep TESTS endings launch population report_page search)
-troupe_test_needs(Sweep.endings limited_functions)
-troupe_test_needs(Sweep.population pbt_digits sweep_digits)
-troupe_test_needs(Sweep.report_page sweep_digits)
-troupe_test_needs(Sweep.search pareto_functions)
-foreach(file python scikit)
-  troupe_test(Examples.Sweep.${file} LABELS sweep NEEDS troupe
+troupe_script_tests(Sweep sweep ON_CLUSTER LABELS sweep TESTS Launch Population ReportPage Search Termination)
+troupe_test_needs(Sweep.Termination limited_functions)
+troupe_test_needs(Sweep.Population pbt_digits sweep_digits)
+troupe_test_needs(Sweep.ReportPage sweep_digits)
+troupe_test_needs(Sweep.Search pareto_functions)
+foreach(name Python Scikit)
+  string(TOLOWER ${name} file)
+  troupe_test(Examples.Sweep.${name} LABELS sweep NEEDS troupe
               PROPERTIES PASS_REGULAR_EXPRESSION "best accuracy: 0.* 0 failed"
               COMMAND troupe run --local --cpus 2 $<TARGET_FILE:troupe> sweep run
                       ${troupe_SOURCE_DIR}/examples/sweep_digits/${file}.yaml --trials 2)
@@ -100,73 +100,74 @@ add_library(fake_nvml MODULE dashboard/fake_nvml.cpp)
 set_target_properties(fake_nvml PROPERTIES OUTPUT_NAME nvidia-ml SUFFIX .so.1
                       LIBRARY_OUTPUT_DIRECTORY ${troupe_BINARY_DIR}/bin/fake_nvml)
 troupe_script_tests(Dashboard dashboard ON_CLUSTER LABELS dashboard NEEDS digits fake_nvml sweep_digits watched
-                    TESTS browser dashboard events metrics timeline)
-troupe_test_needs(Dashboard.browser health_probe)
-troupe_test_needs(Dashboard.dashboard hello)
-troupe_test_needs(Dashboard.metrics snippet_metrics)
-troupe_test_needs(Dashboard.timeline snippet_metrics)
+                    TESTS Browser Events Http Metrics Timeline)
+troupe_test_needs(Dashboard.Browser health_probe)
+troupe_test_needs(Dashboard.Http hello)
+troupe_test_needs(Dashboard.Metrics snippet_metrics)
+troupe_test_needs(Dashboard.Timeline snippet_metrics)
 
 # Batch jobs, queues and workflows.
-troupe_script_tests(Jobs jobs ON_CLUSTER LABELS jobs TESTS jobs nodes queues)
-troupe_test_needs(Jobs.jobs hello snippet_gang)
-troupe_test_needs(Jobs.queues digits)
-troupe_script_tests(Jobs jobs LABELS jobs TESTS agents chaos commands environment exec heads launch limits output)
+troupe_script_tests(Jobs jobs ON_CLUSTER LABELS jobs TESTS Nodes Queues Submit)
+troupe_test_needs(Jobs.Submit hello snippet_gang)
+troupe_test_needs(Jobs.Queues digits)
+troupe_script_tests(Jobs jobs LABELS jobs TESTS Agents Chaos Commands Environment Exec Heads Launch Limits Output)
 troupe_gtest_program(test_job_client FILES jobs/client_test.cpp DEPENDS troupe_jobs)
 troupe_test(Jobs.client LABELS jobs NEEDS troupe test_job_client
             COMMAND troupe run --local --cpus 2 $<TARGET_FILE:test_job_client>)
 troupe_test_program(workflow_probe SOURCES jobs/workflow_probe.cpp DEPENDS troupe_workflow)
-troupe_script_tests(Jobs jobs LABELS workflow jobs TESTS workflow workflow_api workflow_chaos)
-troupe_test_needs(Jobs.workflow_api snippet_workflow workflow_probe)
+troupe_script_tests(Jobs jobs LABELS workflow jobs TESTS Workflow WorkflowApi WorkflowChaos)
+troupe_test_needs(Jobs.WorkflowApi snippet_workflow workflow_probe)
 # The measured shares follow the weights only while both sweeps submit their trials promptly.
 troupe_test(Examples.Queue LABELS jobs NEEDS troupe digits sweep_digits PROPERTIES RUN_SERIAL ON
             COMMAND ${with_programs} troupe run --local --nodes 2 --cpus 4 /usr/bin/python3
                     ${troupe_SOURCE_DIR}/examples/queue/share.py)
 
 # Autoscaling.
-troupe_script_tests(Autoscaler autoscaler LABELS autoscaler TESTS local slurm)
-troupe_test_needs(Autoscaler.local probe)
-set_tests_properties(Autoscaler.local Autoscaler.slurm PROPERTIES ${mostly_waiting})
+troupe_script_tests(Autoscaler autoscaler LABELS autoscaler TESTS Local Slurm)
+troupe_test_needs(Autoscaler.Local probe)
+set_tests_properties(Autoscaler.Local Autoscaler.Slurm PROPERTIES ${mostly_waiting})
 troupe_test(Examples.Autoscale LABELS autoscaler NEEDS troupe
             COMMAND ${python_with_programs} ${troupe_SOURCE_DIR}/examples/autoscale/grow.py)
 
 # Failures of heads, machines and Redis servers.
-troupe_script_tests(Operations operations LABELS operations TESTS heads machines redis)
-troupe_test_needs(Operations.heads hello watched)
-troupe_test_needs(Operations.machines fake_nvml hello watched)
+troupe_script_tests(Operations operations LABELS operations TESTS Heads Nodes Redis)
+troupe_test_needs(Operations.Heads hello watched)
+troupe_test_needs(Operations.Nodes fake_nvml hello watched)
 
 # Users, permissions and encryption.
 troupe_test_program(security_probe SOURCES security/probe.cpp DEPENDS troupe_actors)
 troupe_test_program(rpc_request SOURCES security/request.cpp DEPENDS troupe_core capnpc)
 troupe_script_tests(Security security LABELS security NEEDS hello rpc_request security_probe
-                    TESTS accounts encryption permissions users)
-troupe_test_needs(Security.accounts compatibility_accounts)
+                    TESTS Accounts Encryption Permissions Users)
+troupe_test_needs(Security.Accounts compatibility_accounts)
 
 # Topology, hardware faults and stalls.
 troupe_test_program(health_probe SOURCES health/probe.cpp DEPENDS troupe_train)
 troupe_test_program(gpu_fault SOURCES health/gpu_fault.cpp DEPENDS troupe_core)
-troupe_script_tests(Health health LABELS health NEEDS gpu_fault health_probe ${emulator} TESTS nodes stalls topology training)
+troupe_script_tests(Health health LABELS health NEEDS gpu_fault health_probe ${emulator} TESTS Nodes Stalls Topology Training)
 
 # The command line.
-troupe_script_tests(Cli cli LABELS cli TESTS aliases help plan)
+troupe_script_tests(Cli cli LABELS cli TESTS Aliases Help Plan)
 
 # Programs and state of earlier releases.
 include(compatibility/programs.cmake)
 troupe_gtest_program(test_aliases FILES compatibility/aliases_test.cpp DEPENDS troupe_data troupe_train troupe_sweep)
 troupe_gtests(test_aliases compatibility)
-troupe_test(Compatibility.samples LABELS compatibility NEEDS troupe compatibility_programs
+troupe_test(Compatibility.Samples LABELS compatibility NEEDS troupe compatibility_programs
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/stored_test.py)
 
 # troupe_guide_test(GUIDE COMPONENT [TARGET…]): runs the shell blocks of a guide.
-function(troupe_guide_test guide component)
-  troupe_test(Guides.${guide} LABELS ${component} guides NEEDS troupe ${ARGN}
+function(troupe_guide_test name component)
+  string(TOLOWER ${name} guide)
+  troupe_test(Guides.${name} LABELS ${component} guides NEEDS troupe ${ARGN}
               COMMAND ${troupe_SOURCE_DIR}/docs/guides/run ${troupe_SOURCE_DIR}/docs/guides/${guide}.md ${troupe_BINARY_DIR}/bin)
 endfunction()
-troupe_guide_test(autoscaling autoscaler)
-troupe_guide_test(jobs jobs)
-troupe_guide_test(serving serve digits snippet_handler snippet_model ${TROUPE_BACKENDS})
-troupe_guide_test(slurm autoscaler)
-troupe_guide_test(sweeps sweep sweep_digits)
-troupe_guide_test(workflows workflow)
+troupe_guide_test(Autoscaling autoscaler)
+troupe_guide_test(Jobs jobs)
+troupe_guide_test(Serving serve digits snippet_handler snippet_model ${TROUPE_BACKENDS})
+troupe_guide_test(Slurm autoscaler)
+troupe_guide_test(Sweeps sweep sweep_digits)
+troupe_guide_test(Workflows workflow)
 
 # troupe_snippet_test(NAME COMPONENT PROGRAM [OPTIONS OPTION_OF_RUN…] [ARGUMENTS ARGUMENT…])
 function(troupe_snippet_test name component program)

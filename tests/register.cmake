@@ -56,12 +56,13 @@ endfunction()
 
 # troupe_script_tests(SUITE DIRECTORY [ON_CLUSTER] TESTS NAME… ARGUMENTS_OF_TROUPE_TEST…)
 #
-# Registers SUITE.NAME for each script DIRECTORY/name_test.py. The scripts find this build's programs in the PATH. With
-# ON_CLUSTER, each runs on a temporary cluster of its own.
+# Registers SUITE.NAME for each NAME. The test NodeLoss is the script DIRECTORY/node_loss_test.py. The scripts find this
+# build's programs in the PATH. With ON_CLUSTER, each runs on a temporary cluster of its own.
 function(troupe_script_tests suite directory)
   cmake_parse_arguments(ARG "ON_CLUSTER" "TIMEOUT" "TESTS;LABELS;NEEDS" ${ARGN})
   foreach(test ${ARG_TESTS})
-    string(TOLOWER ${directory}/${test}_test.py script)
+    string(REGEX REPLACE "(.)([A-Z])" "\\1_\\2" script ${test})
+    string(TOLOWER ${directory}/${script}_test.py script)
     if(ARG_ON_CLUSTER)
       set(command ${python_on_cluster} ../${script})
     else()

@@ -174,7 +174,7 @@ class Selection(unittest.TestCase):
 
     def test_filters_need_only_the_programs_of_their_tests(self):
         self.assertEqual(self.needs("-R", r"^Lint\.Docs$"), set())
-        self.assertEqual(self.needs("-R", r"^Jobs\.jobs$"), {"troupe", "hello", "snippet_gang"})
+        self.assertEqual(self.needs("-R", r"^Jobs\.Submit$"), {"troupe", "hello", "snippet_gang"})
         self.assertEqual(self.needs("-R", r"^Policies/HistoryTest\."), {"test_unit_gcs"})
         self.assertEqual(self.needs("-L", "^finetune$", "-LE", "fuzz"), {"test_unit_finetune"})
 

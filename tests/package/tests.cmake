@@ -1,19 +1,20 @@
 # The library in other projects, and what the compiler tells their authors.
 set(check ${CMAKE_CURRENT_SOURCE_DIR}/package/check)
-troupe_test(Package.installed LABELS package NEEDS packaged TIMEOUT 3000 COMMAND ${check} installed ${troupe_BINARY_DIR})
+troupe_test(Package.Installed LABELS package NEEDS packaged TIMEOUT 3000 COMMAND ${check} installed ${troupe_BINARY_DIR})
 if(TROUPE_SANITIZE)
   get_directory_property(sanitizer_flags LINK_OPTIONS)
   list(JOIN sanitizer_flags " " sanitizer_flags)
-  set_property(TEST Package.installed APPEND PROPERTY ENVIRONMENT "LDFLAGS=${sanitizer_flags}")
+  set_property(TEST Package.Installed APPEND PROPERTY ENVIRONMENT "LDFLAGS=${sanitizer_flags}")
 else()
   # These ways build Troupe again, without this build's sanitizer.
-  foreach(way fetched vendored)
-    troupe_test(Package.${way}_program LABELS package COMMAND ${check} ${way} ${troupe_BINARY_DIR} --program-only)
-    troupe_test(Package.${way} LABELS package slow TIMEOUT 3000 PROPERTIES PROCESSORS 2 RESOURCE_LOCK compiler
+  foreach(name Fetched Vendored)
+    string(TOLOWER ${name} way)
+    troupe_test(Package.${name}Program LABELS package COMMAND ${check} ${way} ${troupe_BINARY_DIR} --program-only)
+    troupe_test(Package.${name} LABELS package slow TIMEOUT 3000 PROPERTIES PROCESSORS 2 RESOURCE_LOCK compiler
                 COMMAND ${check} ${way} ${troupe_BINARY_DIR})
   endforeach()
   if(TROUPE_INSTALL)
-    troupe_test(Package.contents LABELS package NEEDS packaged
+    troupe_test(Package.Contents LABELS package NEEDS packaged
                 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/contents ${troupe_BINARY_DIR})
   endif()
 endif()

@@ -8,5 +8,5 @@ endforeach()
 troupe_test_program(shipped SOURCES shipped.cpp DEPENDS answer_42 troupe_serve troupe_sweep troupe_train resolv)
 set_target_properties(shipped PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/lib")
 add_dependencies(shipped answer_41)
-troupe_test(Shipping LABELS shipping NEEDS troupe shipped
-            COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/shipping_test.py)
+troupe_script_tests(Shipping shipping LABELS shipping NEEDS shipped TESTS Programs)
+troupe_script_tests(Shipping shipping LABELS shipping jobs serve sweep NEEDS watched TESTS Files)
