@@ -19,11 +19,12 @@ foreach(check Layers Wording Docs)
   string(TOLOWER ${check} name)
   troupe_test(Lint.${check} LABELS lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_${name}.py)
 endforeach()
-troupe_test(Lint.Registered LABELS lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_registered.py ${troupe_BINARY_DIR})
+troupe_test(Lint.Registered LABELS lint
+            COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_registered.py ${troupe_BINARY_DIR})
 troupe_test(Snippets.AreInTheDocs LABELS lint COMMAND ${troupe_SOURCE_DIR}/docs/snippets/check)
-troupe_test(Lint.Plugin LABELS scripts COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint/plugin_test.py)
+troupe_test(Lint.Plugin LABELS scripts COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/lint/plugin_test.py)
 troupe_test(Lint.Tiers LABELS scripts NEEDS test_chaos_unit  # It compares with what a compiler and GoogleTest report.
-            COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint/tiers_test.py ${troupe_BINARY_DIR})
+            COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/lint/tiers_test.py ${troupe_BINARY_DIR})
 
 # Serving.
 troupe_script_tests(Serve serve ON_CLUSTER LABELS serve NEEDS digits ${TROUPE_BACKENDS}
@@ -32,7 +33,7 @@ troupe_script_tests(Serve serve ON_CLUSTER LABELS serve NEEDS digits ${TROUPE_BA
 troupe_test_needs(Serve.Handlers snippet_handler snippet_model)
 troupe_test(Serve.ManyStreams LABELS serve NEEDS troupe troupe-bench COMMAND troupe bench serve_llm_streams --runs 1)
 troupe_test(Examples.ServeDigits LABELS serve NEEDS troupe digits
-            COMMAND ${python_on_cluster} ../../examples/serve_digits/update.py)
+            COMMAND ${python_on_cluster} ${troupe_SOURCE_DIR}/examples/serve_digits/update.py)
 
 # Training.
 troupe_test_program(crashes SOURCES train/crashes.cpp DEPENDS troupe_train)
@@ -63,7 +64,7 @@ if(TROUPE_HAS_TORCH)
                       DEPENDS troupe_data troupe_serve troupe_torch)
   target_include_directories(language_model_answers SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
   troupe_test(Train.LanguageModel LABELS torch NEEDS troupe language_model language_model_answers TIMEOUT ${chaos_limit}
-              COMMAND ${python_on_cluster} ../train/language_model/run.py 60)
+              COMMAND ${python_on_cluster} ${CMAKE_CURRENT_SOURCE_DIR}/train/language_model/run.py 60)
 endif()
 
 # Data pipelines.

@@ -5,28 +5,25 @@ import os
 import secrets
 import ssl
 import subprocess
-import sys
 import urllib.request
 from pathlib import Path
 from typing import Any
 
-from cluster import eventually
-
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-from ports import free_ports  # noqa: E402
+from support.ports import free_ports
+from support.waiting import wait_until
 
 
 class ApiServer:
-    def __init__(self, folder: Path) -> None:
-        self.folder, self.admin = folder, secrets.token_hex()
+    def __init__(self, directory: Path) -> None:
+        self.directory, self.admin = directory, secrets.token_hex()
         self.port, etcd, peers = free_ports(3)
         self.url, self.etcd, self.peers = f"https://127.0.0.1:{self.port}", f"http://127.0.0.1:{etcd}", f"http://127.0.0.1:{peers}"
-        self.ca = folder / "apiserver.crt"
+        self.ca = directory / "apiserver.crt"
         self.processes: list[subprocess.Popen[bytes]] = []
 
     def start(self) -> None:
         """From now on kubectl and heads of this process know no other server."""
-        os.environ.update(KUBECONFIG=str(self.folder / "config"), KUBECACHEDIR=str(self.folder / "cache"), no_proxy="127.0.0.1")
+        os.environ.update(KUBECONFIG=str(self.directory / "config"), KUBECACHEDIR=str(self.directory / "cache"), no_proxy="127.0.0.1")
         os.environ.update(KUBERNETES_SERVICE_HOST="127.0.0.1", KUBERNETES_SERVICE_PORT=str(self.port))
         config = {
             "clusters": [{"name": "test", "cluster": {"server": self.url, "certificate-authority": str(self.ca)}}],
@@ -35,10 +32,10 @@ class ApiServer:
             "current-context": "test",
         }
         audit = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": "Metadata", "userGroups": ["system:serviceaccounts"]}]}
-        (self.folder / "config").write_text(json.dumps(config))
-        (self.folder / "audit.json").write_text(json.dumps(audit))
-        (self.folder / "tokens.csv").write_text(f"{self.admin},admin,1,system:masters\n")
-        subprocess.run(["openssl", "genrsa", "-out", self.folder / "accounts.key", "2048"], check=True, capture_output=True)
+        (self.directory / "config").write_text(json.dumps(config))
+        (self.directory / "audit.json").write_text(json.dumps(audit))
+        (self.directory / "tokens.csv").write_text(f"{self.admin},admin,1,system:masters\n")
+        subprocess.run(["openssl", "genrsa", "-out", self.directory / "accounts.key", "2048"], check=True, capture_output=True)
         self.run(f"""etcd --unsafe-no-fsync --listen-client-urls={self.etcd} --advertise-client-urls={self.etcd}
             --listen-peer-urls={self.peers} --initial-advertise-peer-urls={self.peers} --initial-cluster=default={self.peers}""")
         # Without its cache it forgets versions when etcd does. No controller makes a namespace's default account.
@@ -46,12 +43,12 @@ class ApiServer:
             --cert-dir=. --service-account-issuer={self.url} --service-account-signing-key-file=accounts.key --service-account-key-file=accounts.key
             --service-cluster-ip-range=10.0.0.0/24 --endpoint-reconciler-type=none --token-auth-file=tokens.csv --authorization-mode=RBAC
             --audit-policy-file=audit.json --audit-log-path=audit.log --watch-cache=false --disable-admission-plugins=ServiceAccount""")
-        eventually(lambda: self.is_ready() or any(one.poll() is not None for one in self.processes))
-        assert self.is_ready(), (self.folder / "log").read_text()[-3000:]
+        wait_until(lambda: self.is_ready() or any(one.poll() is not None for one in self.processes))
+        assert self.is_ready(), (self.directory / "log").read_text()[-3000:]
 
     def run(self, command: str) -> None:
-        with (self.folder / "log").open("a") as log:
-            self.processes.append(subprocess.Popen(command.split(), cwd=self.folder, stdout=log, stderr=log))
+        with (self.directory / "log").open("a") as log:
+            self.processes.append(subprocess.Popen(command.split(), cwd=self.directory, stdout=log, stderr=log))
 
     def stop(self) -> None:
         for process in self.processes:
@@ -81,7 +78,7 @@ class ApiServer:
 
     def lists(self) -> list[str]:
         """The pages that heads have asked for."""
-        events = map(json.loads, (self.folder / "audit.log").read_text().split("\n")[:-1])
+        events = map(json.loads, (self.directory / "audit.log").read_text().split("\n")[:-1])
         return [one["requestURI"] for one in events if one["verb"] == "list" and one["stage"] == "ResponseComplete"]
 
     def forget_versions(self) -> None:

@@ -52,12 +52,12 @@ class Kubelet(threading.Thread):
             self.begin(name, container)
             self.report(name, "Running", {"running": {}})
         elif process.poll() is not None:
-            end = {"exitCode": process.returncode, "reason": "Error", "message": (self.api.folder / name / "log").read_text()[-2048:]}
+            end = {"exitCode": process.returncode, "reason": "Error", "message": (self.api.directory / name / "log").read_text()[-2048:]}
             self.report(name, "Failed" if process.returncode else "Succeeded", {"terminated": end})
 
     def begin(self, name: str, container: dict[str, Any]) -> None:
         """With nothing of the head's but what the pod says."""
-        home = self.api.folder / name
+        home = self.api.directory / name
         home.mkdir(exist_ok=True)
         environment = {"PATH": os.environ["PATH"], "HOME": str(home)}
         for one in container["env"]:

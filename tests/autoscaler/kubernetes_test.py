@@ -8,11 +8,15 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from api_server import ApiServer, free_ports
-from cluster import Cluster, eventually
+from support import TOP
+from support.namespaces import can_create_namespace, in_namespace
+from support.ports import free_port
+from support.waiting import wait_until
+
+from api_server import ApiServer
+from autoscaling_cluster import AutoscalingCluster
 from kubelet import Kubelet
 
-TOP = Path(__file__).resolve().parents[2]
 POD = 'provider: kubernetes, cpus: 2, memory: 1GB, max: 3, image: "troupe:1", options: [--object-memory, 64MiB]'
 WAIT = ("sh", "-c", "until [ -e go ]; do sleep 0.1; done")
 
@@ -28,7 +32,7 @@ class Kubernetes(unittest.TestCase):
         cls.addClassCleanup(cls.api.stop)
         cls.api.start()
         subprocess.run(["kubectl", "apply", "-f", TOP / "tools/kubernetes"], check=True)
-        cls.account = cls.api.folder / "account"
+        cls.account = cls.api.directory / "account"
         cls.account.mkdir()
         (cls.account / "token").write_text(cls.api.ask("POST", "serviceaccounts/troupe-head/token", {"spec": {}})["status"]["token"])
         (cls.account / "namespace").write_text("troupe")
@@ -38,42 +42,42 @@ class Kubernetes(unittest.TestCase):
         cls.addClassCleanup(cls.kubelet.stop)
 
     def tearDown(self) -> None:
-        self.assertTrue(eventually(lambda: not self.api.pods() and all(one.poll() is not None for one in self.kubelet.processes.values())))
+        wait_until(lambda: not self.api.pods() and all(one.poll() is not None for one in self.kubelet.processes.values()))
 
-    def cluster(self, types: str = "", **other: str) -> Cluster:
+    def cluster(self, types: str = "", **other: str) -> AutoscalingCluster:
         access = {"server": self.api.url, "token_file": f"{self.account}/token", "ca_file": str(self.api.ca), "namespace": "troupe"} | other
         fleet = f"idle_timeout: 2s\nkubernetes: {json.dumps(access)}\ntypes:\n{types}  pod: {{{POD}}}\n"
-        return Cluster(fleet, head=("troupe", "head", "--port", str(free_ports(1)[0])))
+        return AutoscalingCluster(fleet, "--port", free_port())
 
     def test_grows_and_shrinks_to_nothing_also_with_the_head_killed(self) -> None:
         for kills in (False, True):
             with self.subTest(kills=kills), self.cluster() as cluster:
                 self.assertFalse(self.api.pods())
-                job = cluster.submit("--workdir", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
-                self.assertTrue(eventually(lambda: len(cluster.instances()) == 3), cluster.words())
+                job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+                wait_until(lambda: len(cluster.instances()) == 3, cluster.head_log)
                 if kills:
                     cluster.kill_head()
-                    cluster.head = cluster.start_head()
-                self.assertTrue(eventually(lambda: cluster.nodes() == 3), cluster.words())
+                    cluster.start_head()
+                wait_until(lambda: cluster.nodes() == 3, cluster.head_log)
                 self.assertEqual([one["metadata"]["name"][-5:] for one in self.api.pods()], ["pod-1", "pod-2", "pod-3"])
                 self.assertIn({"name": "troupe-shm", "emptyDir": {"medium": "Memory"}}, self.api.pods()[0]["spec"]["volumes"])
-                self.assertNotIn((cluster.folder / "home/token").read_text().strip(), json.dumps(self.api.pods()))
-                (cluster.folder / "go").touch()
+                self.assertNotIn((cluster.directory / "home/token").read_text().strip(), json.dumps(self.api.pods()))
+                (cluster.directory / "go").touch()
                 cluster.troupe("job", "wait", job)
-                self.assertTrue(eventually(lambda: not cluster.instances() and not self.api.pods()), cluster.words())
+                wait_until(lambda: not cluster.instances() and not self.api.pods(), cluster.head_log)
 
     def test_where_pods_are_refused_or_do_not_start_another_type_does(self) -> None:
         bad = {"refused": POD + ", pod: {dnsPolicy: odd}", "late": POD.replace("troupe:1", "odd") + ", startup_timeout: 3s", "ends": POD.replace("64MiB", "odd")}
         for (name, text), words in zip(bad.items(), ("HTTP status 422", "ErrImagePull", "--object-memory"), strict=True):
             with self.subTest(name), self.cluster(f"  {name}: {{{text}, cost: 1, min: 1}}\n") as cluster:
-                self.assertTrue(eventually(lambda words=words: words in cluster.notes()), cluster.words())
+                wait_until(lambda words=words: words in cluster.notes(), cluster.head_log)
                 cluster.troupe("job", "submit", "--wait", "--", "true")
 
     def test_the_job_of_a_pod_that_is_deleted_saves_and_goes_on(self) -> None:
         with self.cluster() as cluster:
             script = "trap 'echo saved | tee state; exit 1' TERM; if [ -e state ]; then echo goes on; else touch runs; sleep 1000 & wait; fi"
-            job = cluster.submit("--workdir", str(cluster.folder), "--", "sh", "-c", script)
-            self.assertTrue(eventually((cluster.folder / "runs").exists), cluster.words())
+            job = cluster.submit("--workdir", str(cluster.directory), "--", "sh", "-c", script)
+            wait_until((cluster.directory / "runs").exists, cluster.head_log)
             self.api.ask("DELETE", "pods")
             cluster.troupe("job", "wait", job)
             self.assertEqual(cluster.log(job), "saved\ngoes on\n")
@@ -81,39 +85,39 @@ class Kubernetes(unittest.TestCase):
     def test_a_watch_that_has_expired_is_followed_by_a_list_in_pages(self) -> None:
         many = POD.replace("max: 3", "max: 110, min: 110, pod: {nodeSelector: {a: b}}")
         with self.cluster(f"  many: {{{many}}}\n") as cluster:
-            self.assertTrue(eventually(lambda: len(self.api.pods()) == 110), cluster.words())
+            wait_until(lambda: len(self.api.pods()) == 110, cluster.head_log)
             before, names = len(self.api.lists()), {one["name"] for one in cluster.instances()}
             self.api.forget_versions()
-            self.assertTrue(eventually(lambda: any(not one.endswith("continue=") for one in self.api.lists()[before:])), cluster.notes())
+            wait_until(lambda: any(not one.endswith("continue=") for one in self.api.lists()[before:]), cluster.notes)
             self.api.ask("DELETE", "pods/" + self.api.pods()[0]["metadata"]["name"])
-            self.assertTrue(eventually(lambda: "many-111" in cluster.troupe("status")), cluster.words())
+            wait_until(lambda: "many-111" in cluster.troupe("status"), cluster.head_log)
             self.assertEqual({one["name"] for one in cluster.instances()} ^ names, {"many-1", "many-111"})
 
     def test_wrong_access_is_told_and_a_new_token_is_read(self) -> None:
-        token, ca = self.api.folder / "renewed", self.api.folder / "other.crt"
-        subprocess.run(["openssl", "req", "-x509", "-key", self.api.folder / "accounts.key", "-subj", "/CN=other", "-out", ca], check=True)
+        token, ca = self.api.directory / "renewed", self.api.directory / "other.crt"
+        subprocess.run(["openssl", "req", "-x509", "-key", self.api.directory / "accounts.key", "-subj", "/CN=other", "-out", ca], check=True)
         token.write_text("old")
         with self.cluster(token_file=str(token), ca_file=str(ca), namespace="default") as cluster:
-            self.assertTrue(eventually(lambda: "certificate" in cluster.notes()), cluster.words())
+            wait_until(lambda: "certificate" in cluster.notes(), cluster.head_log)
             shutil.copy(self.api.ca, ca)
-            self.assertTrue(eventually(lambda: "HTTP status 401" in cluster.notes()), cluster.words())
+            wait_until(lambda: "HTTP status 401" in cluster.notes(), cluster.head_log)
             shutil.copy(self.account / "token", token)
-            self.assertTrue(eventually(lambda: "pods is forbidden" in cluster.notes()), cluster.words())
+            wait_until(lambda: "pods is forbidden" in cluster.notes(), cluster.head_log)
 
     def test_a_head_in_a_pod_needs_no_more_than_the_manifest_says(self) -> None:
-        if subprocess.run(["unshare", "--mount", "true"], check=False, capture_output=True).returncode != 0:
+        if not can_create_namespace("mount"):
             self.skipTest("the files of a pod need a mount namespace")
-        port = str(free_ports(1)[0])
+        port = str(free_port())
         fleet = self.api.ask("GET", "configmaps/troupe-fleet")["data"]["fleet.yaml"].replace("troupe-head:7000", f"localhost:{port}")
         place = "/var/run/secrets/kubernetes.io"
-        in_pod = f'mount -n -t tmpfs none /var/run && mkdir -p {place} && cp -r {self.account} {place}/serviceaccount && exec "$@"'
-        with Cluster(fleet, head=("unshare", "--mount", "sh", "-c", in_pod, "sh", "troupe", "head", "--port", port)) as cluster:
+        in_pod = f'mount -n -t tmpfs none /var/run && mkdir -p {place} && cp -r {self.account} {place}/serviceaccount'
+        with AutoscalingCluster(fleet, "--port", port, prefix=in_namespace("mount", in_pod)) as cluster:
             cluster.troupe("job", "submit", "--wait", "--", "true")
             self.assertEqual(self.api.pods()[0]["spec"]["containers"][0]["resources"]["requests"]["cpu"], "2")
 
     def test_the_guide(self) -> None:
         programs = Path(str(shutil.which("troupe"))).parent
-        given = {"ACCOUNT": str(self.account), "SERVER": self.api.url, "PORT": str(free_ports(1)[0])}
+        given = {"ACCOUNT": str(self.account), "SERVER": self.api.url, "PORT": str(free_port())}
         done = subprocess.run([TOP / "docs/guides/run", TOP / "docs/guides/kubernetes.md", programs], env=os.environ | given, check=False, timeout=300)
         self.assertEqual(done.returncode, 0)
 

@@ -9,7 +9,10 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from cluster import Cluster, eventually
+from support.processes import troupe
+from support.waiting import wait_until
+
+from autoscaling_cluster import AutoscalingCluster
 
 FLEET = """
 idle_timeout: 2s
@@ -22,126 +25,126 @@ WAIT = ("sh", "-c", "until [ -e go ]; do sleep 0.1; done")
 
 class Local(unittest.TestCase):
     def test_grows_for_a_job_and_shrinks_to_nothing(self) -> None:
-        with Cluster(FLEET) as cluster:
+        with AutoscalingCluster(FLEET) as cluster:
             self.assertEqual(cluster.nodes(), 0)
-            job = cluster.submit("--workdir", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
-            self.assertTrue(eventually(lambda: cluster.nodes() == 3), cluster.words())
+            job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+            wait_until(lambda: cluster.nodes() == 3, cluster.head_log)
             self.assertIn("small-1", cluster.troupe("status"))
-            (cluster.folder / "go").touch()
+            (cluster.directory / "go").touch()
             cluster.troupe("job", "wait", job)
-            self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
+            wait_until(lambda: not cluster.instances(), cluster.head_log)
             self.assertEqual(cluster.nodes(), 0)
             self.assertFalse([line for line in cluster.processes() if " node " in line])
             self.assertEqual(cluster.job(job)["state"], "succeeded")
             cluster.troupe("down")
-            self.assertTrue(eventually(lambda: not cluster.processes()), str(cluster.processes()))
+            wait_until(lambda: not cluster.processes(), lambda: str(cluster.processes()))
 
     def test_job_commands_on_a_cluster_scaled_to_zero_start_no_node(self) -> None:
-        with Cluster(FLEET) as cluster:
+        with AutoscalingCluster(FLEET) as cluster:
             self.assertEqual(cluster.troupe("job", "list", "--json"), "")
             job = cluster.submit("--", "echo", "hello")
             cluster.troupe("job", "wait", job)
-            self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
+            wait_until(lambda: not cluster.instances(), cluster.head_log)
             for restarts_head in (False, True):
                 if restarts_head:
                     cluster.kill_head()
-                    cluster.head = cluster.start_head()
+                    cluster.start_head()
                 self.assertIn("succeeded", cluster.troupe("job", "list"))
                 self.assertIn("succeeded", cluster.troupe("job", "status", job))
                 self.assertEqual(cluster.log(job), "hello\n")
                 # The note about this job shows that the autoscaler has made a decision since those commands.
                 too_large = cluster.submit("--cpus", "64", "--", "true")
-                self.assertTrue(eventually(lambda: "no node type can fit cpu 64" in cluster.notes()), cluster.words())
+                wait_until(lambda: "no node type can fit cpu 64" in cluster.notes(), cluster.head_log)
                 cluster.troupe("job", "stop", too_large)
                 self.assertEqual(cluster.launched(), ["small-1"])
 
     def test_a_head_that_was_killed_goes_on_with_its_nodes(self) -> None:
-        with Cluster(FLEET) as cluster:
-            job = cluster.submit("--workdir", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
-            self.assertTrue(eventually(lambda: bool(cluster.instances())))
+        with AutoscalingCluster(FLEET) as cluster:
+            job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+            wait_until(lambda: cluster.instances())
             cluster.kill_head()  # they are on their way
-            cluster.head = cluster.start_head()
-            self.assertTrue(eventually(lambda: cluster.nodes() == 3), cluster.words())
+            cluster.start_head()
+            wait_until(lambda: cluster.nodes() == 3, cluster.head_log)
             before = {one["name"] for one in cluster.instances()}
             cluster.kill_head()
-            cluster.head = cluster.start_head()
-            self.assertTrue(eventually(lambda: cluster.nodes() == 3), cluster.words())
-            (cluster.folder / "go").touch()
+            cluster.start_head()
+            wait_until(lambda: cluster.nodes() == 3, cluster.head_log)
+            (cluster.directory / "go").touch()
             cluster.troupe("job", "wait", job)
             self.assertEqual({one["name"] for one in cluster.instances()} - before, set())
-            self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
+            wait_until(lambda: not cluster.instances(), cluster.head_log)
 
     def test_one_that_is_killed_is_replaced_also_below_a_relative_state(self) -> None:
-        head = ("troupe", "head", "--state", "state", "--job-node-timeout", "3s")
-        with tempfile.TemporaryDirectory() as here, contextlib.chdir(here), Cluster(FLEET, head=head) as cluster:
-            os.chdir(cluster.folder)
+        options = ("--state", "state", "--job-node-timeout", "3s")
+        with tempfile.TemporaryDirectory() as here, contextlib.chdir(here), AutoscalingCluster(FLEET, *options) as cluster:
+            os.chdir(cluster.directory)
             script = "[ -e runs ] || { touch runs; while [ -e runs ]; do sleep 0.1; done; }"
             job = cluster.submit("--retries", "1", "--grace-period", "1s", "--", "sh", "-c", script)
-            self.assertTrue(eventually(Path("runs").exists), cluster.words())
+            wait_until(Path("runs").exists, cluster.head_log)
             os.kill(json.loads(cluster.troupe("list", "nodes", "--json"))[0]["pid"], signal.SIGKILL)
             cluster.troupe("job", "wait", job)
-            self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
+            wait_until(lambda: not cluster.instances(), cluster.head_log)
 
     def test_a_node_stays_for_an_object_that_somebody_holds(self) -> None:
-        with Cluster(FLEET) as cluster:
-            holder = subprocess.Popen(["probe", "objects_wait"], env=cluster.environment, cwd=cluster.folder)
+        with AutoscalingCluster(FLEET) as cluster:
+            holder = subprocess.Popen(["probe", "objects_wait"], env=cluster.env, cwd=cluster.directory)
             self.addCleanup(holder.kill)
-            self.assertTrue(eventually(lambda: "stores 1 objects that are still referenced" in cluster.troupe("status")), cluster.words())
-            (cluster.folder / "go").touch()
+            wait_until(lambda: "stores 1 objects that are still referenced" in cluster.troupe("status"), cluster.head_log)
+            (cluster.directory / "go").touch()
             self.assertEqual(holder.wait(60), 0)
-            self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
+            wait_until(lambda: not cluster.instances(), cluster.head_log)
 
     def test_objects_move_before_their_node_goes_and_labels_choose_types(self) -> None:
         types = "".join(f"  {zone}: {{cpus: 1, max: 1, labels: {{zone: {zone}}}, options: [--object-memory, 64MiB]}}\n" for zone in "ab")
-        with Cluster("idle_timeout: 1s\ntypes:\n" + types) as cluster:
-            done = subprocess.run(["probe", "objects_move"], env=cluster.environment, check=False, timeout=200)
-            self.assertEqual(done.returncode, 0, cluster.words())
+        with AutoscalingCluster("idle_timeout: 1s\ntypes:\n" + types) as cluster:
+            done = subprocess.run(["probe", "objects_move"], env=cluster.env, check=False, timeout=200)
+            self.assertEqual(done.returncode, 0, cluster.head_log())
             self.assertIn("cpu 1, zone=b", cluster.troupe("status"))
 
     def test_nothing_is_left_when_the_cluster_ends(self) -> None:
-        with Cluster(FLEET) as cluster:
+        with AutoscalingCluster(FLEET) as cluster:
             cluster.submit("--nodes", "3", "--cpus", "2", "--", "sleep", "1000")
             cluster.troupe("down")
-            self.assertTrue(eventually(lambda: not cluster.processes()), str(cluster.processes()))
+            wait_until(lambda: not cluster.processes(), lambda: str(cluster.processes()))
 
     def test_nodes_that_do_not_come_are_told_with_their_reason(self) -> None:
-        with Cluster(FLEET.replace("max: 3", "max: 3, startup_timeout: 5s").replace("64MiB", "much")) as cluster:
+        with AutoscalingCluster(FLEET.replace("max: 3", "max: 3, startup_timeout: 5s").replace("64MiB", "much")) as cluster:
             job = cluster.submit("--", "true")
-            self.assertTrue(eventually(lambda: "cannot launch nodes of type small" in cluster.notes()), cluster.words())
+            wait_until(lambda: "cannot launch nodes of type small" in cluster.notes(), cluster.head_log)
             self.assertIn("--object-memory", cluster.notes())
             self.assertEqual(cluster.job(job)["state"], "waiting")
 
     def test_what_no_type_could_serve_is_said_in_words(self) -> None:
-        with Cluster(FLEET) as cluster:
+        with AutoscalingCluster(FLEET) as cluster:
             job = cluster.submit("--cpus", "64", "--", "true")
-            self.assertTrue(eventually(lambda: "no node type can fit cpu 64" in cluster.notes()), cluster.words())
+            wait_until(lambda: "no node type can fit cpu 64" in cluster.notes(), cluster.head_log)
             self.assertIn("no node type can fit cpu 64", cluster.troupe("status"))
             cluster.troupe("job", "stop", job)
-            self.assertTrue(eventually(lambda: not cluster.notes()), cluster.notes())
+            wait_until(lambda: not cluster.notes(), cluster.notes)
 
     def test_a_job_that_needs_too_many_nodes_says_so_and_starts_none(self) -> None:
-        with Cluster(FLEET + "  clock: {cpus: 1, max: 1, cost: 9, labels: {is: clock}, options: [--object-memory, 0]}\n") as cluster:
+        with AutoscalingCluster(FLEET + "  clock: {cpus: 1, max: 1, cost: 9, labels: {is: clock}, options: [--object-memory, 0]}\n") as cluster:
             self.assertIn("can never fit 4", cluster.troupe("job", "submit", "--nodes", "4", "--cpus", "2", "--", "true"))
-            self.assertTrue(eventually(lambda: "more nodes than the maximum allows" in cluster.notes()), cluster.notes())
-            with subprocess.Popen(["troupe", "job", "wait", "1"], env=cluster.environment) as waiting:
+            wait_until(lambda: "more nodes than the maximum allows" in cluster.notes(), cluster.notes)
+            with subprocess.Popen(["troupe", "job", "wait", "1"], env=cluster.env) as waiting:
                 try:
                     # Another node starts, becomes idle and shuts down in the meantime.
                     cluster.troupe("job", "submit", "--wait", "--label", "is=clock", "--", "true")
-                    self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
+                    wait_until(lambda: not cluster.instances(), cluster.head_log)
                     self.assertEqual(cluster.launched(), ["clock-1"])
                 finally:
                     waiting.kill()
 
     def test_jobs_go_on_unasked_when_the_cluster_begins_anew(self) -> None:
-        with Cluster(FLEET.replace("2s", "1m")) as cluster:
-            runs = cluster.folder / "runs"
+        with AutoscalingCluster(FLEET.replace("2s", "1m")) as cluster:
+            runs = cluster.directory / "runs"
             cluster.submit("--retries", "1", "--", "sh", "-c", f"touch {runs}; exec sleep 1000")
-            self.assertTrue(eventually(runs.exists))
+            wait_until(runs.exists)
             cluster.troupe("down")
             cluster.head.communicate()
             runs.unlink()
-            cluster.head = cluster.start_head()
-            self.assertTrue(eventually(runs.exists), cluster.words())
+            cluster.start_head()
+            wait_until(runs.exists, cluster.head_log)
 
     def test_a_wrong_file_is_refused_with_its_line(self) -> None:
         for text, words in {
@@ -165,7 +168,7 @@ class Local(unittest.TestCase):
         }.items():
             file = Path(self.id() + ".fleet.yaml").absolute()
             file.write_text(text)
-            done = subprocess.run(["troupe", "head", "--autoscale", str(file)], capture_output=True, text=True, check=False, timeout=60)
+            done = troupe("head", "--autoscale", file, status=None, timeout=60)
             file.unlink()
             self.assertEqual(done.returncode, 1, done.stdout)
             self.assertIn(words, done.stderr)

@@ -5,15 +5,15 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-from cluster import Cluster, eventually
+from support import skip_script
+from support.ports import free_ports
+from support.waiting import wait_until
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-from ports import free_ports  # noqa: E402
+from autoscaling_cluster import AutoscalingCluster
 
 ENGINE = Path(__file__).with_name("slurm")
 FLEET = """
@@ -25,21 +25,21 @@ WAIT = ("sh", "-c", "until [ -e go ]; do sleep 0.1; done")
 
 
 class Slurm(unittest.TestCase):
-    folder: Path
+    directory: Path
     environment: dict[str, str]
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.folder = Path(tempfile.mkdtemp(prefix="slurm-"))
-        cls.folder.chmod(0o755)  # munged wants to be reached by all
+        cls.directory = Path(tempfile.mkdtemp(prefix="slurm-"))
+        cls.directory.chmod(0o755)  # munged wants to be reached by all
         cls.addClassCleanup(cls.stop)  # also what a start that fails has left
-        subprocess.run([ENGINE, "start", cls.folder, str(free_ports(4)[0])], check=True)
-        cls.environment = {"SLURM_CONF": str(cls.folder / "slurm.conf")}
+        subprocess.run([ENGINE, "start", cls.directory, str(free_ports(4)[0])], check=True)
+        cls.environment = {"SLURM_CONF": str(cls.directory / "slurm.conf")}
 
     @classmethod
     def stop(cls) -> None:
-        subprocess.run([ENGINE, "stop", cls.folder], check=False)
-        shutil.rmtree(cls.folder, ignore_errors=True)
+        subprocess.run([ENGINE, "stop", cls.directory], check=False)
+        shutil.rmtree(cls.directory, ignore_errors=True)
 
     def slurm(self, *command: str) -> str:
         return subprocess.run(command, env={**os.environ, **self.environment}, stdout=subprocess.PIPE, text=True, check=True).stdout
@@ -48,114 +48,113 @@ class Slurm(unittest.TestCase):
         return self.slurm("squeue", "-h", "-o", form).split()
 
     def test_grows_for_a_job_and_shrinks_to_nothing(self) -> None:
-        with Cluster(FLEET, self.environment) as cluster:
-            job = cluster.submit("--workdir", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
-            self.assertTrue(eventually(lambda: cluster.nodes() == 3), cluster.words())
+        with AutoscalingCluster(FLEET, **self.environment) as cluster:
+            job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+            wait_until(lambda: cluster.nodes() == 3, cluster.head_log)
             self.assertEqual(len(self.queue()), 3)
-            token = (cluster.folder / "home" / "token").read_text().strip()
+            token = (cluster.directory / "home" / "token").read_text().strip()
             for line in cluster.processes():
                 self.assertNotIn(token, line)
-            (cluster.folder / "go").touch()
+            (cluster.directory / "go").touch()
             cluster.troupe("job", "wait", job)
-            self.assertTrue(eventually(lambda: not cluster.instances()), cluster.words())
-            self.assertTrue(eventually(lambda: not self.queue()))
+            wait_until(lambda: not cluster.instances(), cluster.head_log)
+            wait_until(lambda: not self.queue())
 
     def test_a_head_that_was_killed_goes_on_with_its_jobs(self) -> None:
-        with Cluster(FLEET, self.environment) as cluster:
-            job = cluster.submit("--workdir", str(cluster.folder), "--nodes", "3", "--cpus", "2", "--", *WAIT)
-            self.assertTrue(eventually(lambda: bool(self.queue())))
+        with AutoscalingCluster(FLEET, **self.environment) as cluster:
+            job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+            wait_until(lambda: self.queue())
             cluster.kill_head()
-            cluster.head = cluster.start_head()
-            self.assertTrue(eventually(lambda: cluster.nodes() == 3), cluster.words())
+            cluster.start_head()
+            wait_until(lambda: cluster.nodes() == 3, cluster.head_log)
             self.assertEqual(len(self.queue()), 3)
-            (cluster.folder / "go").touch()
+            (cluster.directory / "go").touch()
             cluster.troupe("job", "wait", job)
             cluster.troupe("down")
-            self.assertTrue(eventually(lambda: not self.queue()))
+            wait_until(lambda: not self.queue())
 
     def test_where_sbatch_fails_another_type_does(self) -> None:
         bad = "types:\n  wrong: {provider: slurm, partition: nowhere, cpus: 2, cost: 1, max: 3}"
-        with Cluster(FLEET.replace("types:", bad), self.environment) as cluster:
+        with AutoscalingCluster(FLEET.replace("types:", bad), **self.environment) as cluster:
             cluster.troupe("job", "submit", "--wait", "--cpus", "2", "--", "true")
             notes = cluster.notes()
             self.assertIn("cannot launch nodes of type wrong: sbatch exited with status 1", notes)
             self.assertIn("Invalid partition", notes)
             cluster.troupe("down")
-        self.assertTrue(eventually(lambda: not self.queue()))
+        wait_until(lambda: not self.queue())
 
     def test_gpus_come_from_nothing(self) -> None:
         types = "types:\n  gpu: {provider: slurm, cpus: 1, gpus: 2, max: 1}"
-        with Cluster(FLEET.replace("types:", types), self.environment) as cluster:
+        with AutoscalingCluster(FLEET.replace("types:", types), **self.environment) as cluster:
             words = cluster.troupe("job", "submit", "--wait", "--gpus", "1", "--", "sh", "-c", "echo sees $CUDA_VISIBLE_DEVICES")
             self.assertRegex(words, r"sees [01]\n")
 
     def test_one_that_slurm_ends_is_replaced(self) -> None:
         # After SIGKILL, only the provider can tell the head that the job is gone before the node timeout has passed.
         for options in ((), ("--signal=KILL", "--full")):
-            with self.subTest(options=options), Cluster(FLEET, self.environment, ("troupe", "head", "--job-node-timeout", "1h")) as cluster:
+            with self.subTest(options=options), AutoscalingCluster(FLEET, "--job-node-timeout", "1h", **self.environment) as cluster:
                 again = ("sh", "-c", "echo x >> seen; [ $(wc -l < seen) = 2 ] || while [ -e seen ]; do sleep 0.1; done")
-                job = cluster.submit("--workdir", str(cluster.folder), "--retries", "1", "--cpus", "2", "--", *again)
-                self.assertTrue(eventually((cluster.folder / "seen").exists), cluster.words())
+                job = cluster.submit("--workdir", str(cluster.directory), "--retries", "1", "--cpus", "2", "--", *again)
+                wait_until((cluster.directory / "seen").exists, cluster.head_log)
                 self.slurm("scancel", *options, *self.queue())
                 cluster.troupe("job", "wait", job)
                 self.assertEqual((cluster.job(job)["restarts"], cluster.job(job)["node"]), (1, "batch-2"))
                 cluster.troupe("down")
-            self.assertTrue(eventually(lambda: not self.queue()))
+            wait_until(lambda: not self.queue())
 
     def test_a_job_longer_than_the_time_limit_starts_no_node_and_says_why(self) -> None:
         for fleet in (FLEET, FLEET.replace("time: 30m", "time: 9h").replace("--comment=test", "-t, '0-0:30'")):
-            with self.subTest(fleet=fleet), Cluster(fleet, self.environment) as cluster:
+            with self.subTest(fleet=fleet), AutoscalingCluster(fleet, **self.environment) as cluster:
                 jobs = [cluster.submit(option, "5h", "--", "true") for option in ("--time-limit", "--estimate")]
                 for job in jobs:
-                    self.assertTrue(eventually(lambda job=job: "time limit" in cluster.job(job)["note"]), cluster.job(job))
-                self.assertTrue(eventually(lambda: "time limit" in cluster.notes()), cluster.notes())
+                    wait_until(lambda job=job: "time limit" in cluster.job(job)["note"], lambda job=job: cluster.job(job))
+                wait_until(lambda: "time limit" in cluster.notes(), cluster.notes)
                 self.assertEqual(cluster.launched(), [])
                 cluster.troupe("job", "submit", "--wait", "--time-limit", "5m", "--", "true")
                 self.assertEqual([cluster.job(job)["attempts"] for job in jobs], [0, 0])
                 self.assertEqual(cluster.launched(), ["batch-1"])
-            self.assertTrue(eventually(lambda: not self.queue()))
+            wait_until(lambda: not self.queue())
 
     def test_a_node_knows_the_default_time_limit_of_its_partition(self) -> None:
-        with Cluster(FLEET.replace("time: 30m", "min: 1"), self.environment) as cluster:
-            self.assertTrue(eventually(lambda: cluster.nodes() == 1), cluster.words())
+        with AutoscalingCluster(FLEET.replace("time: 30m", "min: 1"), **self.environment) as cluster:
+            wait_until(lambda: cluster.nodes() == 1, cluster.head_log)
             node = next(one for one in json.loads(cluster.troupe("list", "nodes", "--json")) if one["alive"])
             words = Path(f"/proc/{node['pid']}/cmdline").read_text().split("\0")
             self.assertIn(int(words[words.index("--lifetime") + 1].removesuffix("s")), range(2, 9 * 60 + 1))
-        self.assertTrue(eventually(lambda: not self.queue()))
+        wait_until(lambda: not self.queue())
 
     def test_a_pending_job_survives_an_outage_of_the_controller(self) -> None:
         other = self.slurm("sbatch", "--parsable", "--hold", "--job-name=a|b\nc", "--wrap=true").strip()
         self.addCleanup(self.slurm, "scancel", other)
         fleet = FLEET.replace("--comment=test", "--hold").replace("max: 3", "min: 1, max: 3")
         filters = {"SQUEUE_NAMES": "none", "SQUEUE_STATES": "RUNNING", "SCANCEL_STATE": "RUNNING"}
-        with Cluster(fleet, self.environment | filters) as cluster:
-            self.assertTrue(eventually(lambda: "JobHeldUser" in cluster.troupe("status")), cluster.words())
+        with AutoscalingCluster(fleet, **self.environment | filters) as cluster:
+            wait_until(lambda: "JobHeldUser" in cluster.troupe("status"), cluster.head_log)
             before = sorted(self.queue())
-            os.kill(int((self.folder / "run" / "slurmctld.pid").read_text()), signal.SIGTERM)
+            os.kill(int((self.directory / "run" / "slurmctld.pid").read_text()), signal.SIGTERM)
             try:
-                self.assertTrue(eventually(lambda: "Unable to contact slurm controller" in cluster.notes()), cluster.words())
+                wait_until(lambda: "Unable to contact slurm controller" in cluster.notes(), cluster.head_log)
             finally:
                 self.slurm("slurmctld")
-            self.assertTrue(eventually(lambda: not cluster.notes()), cluster.notes())
+            wait_until(lambda: not cluster.notes(), cluster.notes)
             self.assertEqual(sorted(self.queue()), before)
             self.assertEqual(cluster.launched(), ["batch-1"])
-        self.assertTrue(eventually(lambda: self.queue() == [other]))
+        wait_until(lambda: self.queue() == [other])
 
-    def proof_of_the_notice(self) -> None:
+    def check_the_grace_period(self) -> None:
         """It waits for a time limit: `tools/test --slurm-notice`."""
-        with Cluster(FLEET.replace("time: 30m", "time: 1m, grace_period: 20s"), self.environment) as cluster:
+        with AutoscalingCluster(FLEET.replace("time: 30m", "time: 1m, grace_period: 20s"), **self.environment) as cluster:
             script = "trap 'sleep 2; echo saved | tee state; exit 1' TERM; if [ -e state ]; then echo goes on; else sleep 1000 & wait; fi"
-            job = cluster.submit("--workdir", str(cluster.folder), "--cpus", "2", "--", "sh", "-c", script)
+            job = cluster.submit("--workdir", str(cluster.directory), "--cpus", "2", "--", "sh", "-c", script)
             cluster.troupe("job", "wait", job)
             self.assertEqual(cluster.log(job), "saved\ngoes on\n")
             state = cluster.job(job)
             self.assertEqual((state["node"], state["attempts"]), ("batch-2", 1))
-            self.assertTrue(eventually(lambda: not self.queue()))
-            self.assertNotIn("Time limit exhausted", (self.folder / "log" / "slurmctld.log").read_text())
+            wait_until(lambda: not self.queue())
+            self.assertNotIn("Time limit exhausted", (self.directory / "log" / "slurmctld.log").read_text())
 
 
 if __name__ == "__main__":
     if shutil.which("slurmctld") is None or os.geteuid() != 0:
-        print("Slurm is not installed (tools/test installs it), or this is not root")
-        sys.exit(77)
+        skip_script("Slurm is not installed (tools/test installs it), or the user is not root")
     unittest.main()

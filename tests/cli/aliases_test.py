@@ -1,22 +1,20 @@
 """Old and new names of flags and keys, the units that they accept, and --head."""
 
 import json
-import sys
 import unittest
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "operations"))
-from operating import Operating
+from support.cluster import ClusterCase
+from support.waiting import wait_until
 
 RESOURCE_UNITS = 10_000  # TROUPE_GANG_PLACES counts in ten-thousandths.
 
 
-class Commands(Operating):
+class Commands(ClusterCase):
     def troupe(self, *words: str, status: int = 0) -> str:
-        return self.done("troupe", *words, status=status)
+        return self.call("troupe", *words, status=status)
 
     def write(self, name: str, text: str) -> str:
-        path = self.folder / name
+        path = self.directory / name
         path.parent.mkdir(exist_ok=True)
         path.write_text(text)
         return str(path)
@@ -34,9 +32,9 @@ class Files(Commands):
     def test_a_sweep_file_means_the_same_in_every_encoding(self) -> None:
         text = "program: a\r\nmethod: grid\r\nmetric: {name: loss}\r\nparameters:\r\n  a: {values: [é€]}\r\n"
         for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32", "cp1252"):
-            file = self.folder / f"{encoding}.yaml"
+            file = self.directory / f"{encoding}.yaml"
             file.write_bytes(text.encode(encoding))
-            self.assertIn('"a":"é€"', self.troupe("sweep", "ask", str(self.folder / encoding), "--file", str(file)), encoding)
+            self.assertIn('"a":"é€"', self.troupe("sweep", "ask", str(self.directory / encoding), "--file", str(file)), encoding)
 
     def test_help_is_also_a_command(self) -> None:
         self.assertEqual(self.troupe("help", "job"), self.troupe("job", "--help"))
@@ -45,15 +43,14 @@ class Files(Commands):
 class Jobs(Commands):
     def setUp(self) -> None:
         super().setUp()
-        self.head()
-        node = self.start("troupe", "node", "--cpus", "4", "--memory", "16GiB", "--object-memory", "16MiB")
-        self.says(node, "node: joined")
+        self.start_head()
+        self.start_node("--cpus", "4", "--memory", "16GiB")
 
     def with_flags(self, script: str, *flags: str) -> list[str]:
         return [*flags, "--", "sh", "-c", script]
 
     def with_keys(self, script: str, *lines: str) -> list[str]:
-        name = f"job{len(list(self.folder.glob('job*.yaml')))}.yaml"
+        name = f"job{len(list(self.directory.glob('job*.yaml')))}.yaml"
         return [self.write(name, "\n".join([f"command: {json.dumps(script)}", *lines, ""]))]
 
     def output(self, words: list[str]) -> str:
@@ -73,7 +70,7 @@ class Jobs(Commands):
             self.assertEqual(self.output(self.with_flags(script, "--workdir", "code", flag)), "found", flag)
         for key in ("upload_workdir", "ship"):
             self.assertEqual(self.output(self.with_keys(script, "workdir: code", f"{key}: true")), "found", key)
-        self.assertTrue((self.folder / "code/marker").exists())
+        self.assertTrue((self.directory / "code/marker").exists())
 
     def test_grace_period_and_durations(self) -> None:
         script = "echo $TROUPE_NOTICE_MS"
@@ -95,7 +92,7 @@ class Jobs(Commands):
             self.with_keys("sleep 1000", "cpus: 3", "time: 1h30m"),
         ):
             running = self.submit(*first)
-            self.soon(lambda running=running: self.state(running) == "running")
+            wait_until(lambda running=running: self.state(running) == "running")
             large = self.submit("--cpus", "4", "--", "true")
             longer = self.submit("--estimate", "100min", "--", "true")
             self.submit("--wait", "--estimate", "80min", "--", "true")
@@ -154,10 +151,10 @@ class Names(Commands):
             self.assertEqual(result["jobs"][1]["start_time"], 150, value)
 
     def test_head_timeout(self) -> None:
-        head = self.head("--grace", "1h30m")
-        nodes = [self.node("--head-timeout", "1s"), self.node("--head-patience", "1")]
-        staying = self.node("--head-timeout", "01:30:00")
-        self.end_alone(head)
+        head = self.start_head("--grace", "1h30m")
+        nodes = [self.start_node("--head-timeout", "1s"), self.start_node("--head-patience", "1")]
+        staying = self.start_node("--head-timeout", "01:30:00")
+        self.stop_head(head)
         for node in nodes:
             node.wait(60)  # The default is 10 minutes.
         self.assertIsNone(staying.poll())
@@ -174,13 +171,13 @@ class Autoscaler(Commands):
 
     def test_old_and_new_keys_have_the_same_effect(self) -> None:
         for idle, provider, low, high in (("idle_timeout", "provider", "min", "max"), ("idle", "engine", "least", "most")):
-            self.env["TROUPE_HOME"] = str(self.folder / idle)
+            self.env["TROUPE_HOME"] = str(self.directory / idle)
             settings = f"{provider}: local, cpus: 1, memory: 8gb, {low}: 1, {high}: 2, options: [--object-memory, 0]"
-            head = self.head("--autoscale", self.write("fleet.yaml", f"{idle}: 1\ntypes:\n  a: {{{settings}}}\n"))
+            head = self.start_head("--autoscale", self.write("fleet.yaml", f"{idle}: 1\ntypes:\n  a: {{{settings}}}\n"))
             (found,) = json.loads(self.troupe("status", "--json"))["autoscaler"]["types"]
             self.assertEqual((found["least"], found["most"], found["resources"]["memory"]), (1, 2, 8 * 10**9))
             self.submit("--wait", "--nodes", "2", "--", "true")
-            self.soon(lambda: sum(node["alive"] for node in self.listed("nodes")) == 1)  # The default is 5 minutes.
+            wait_until(lambda: sum(node["alive"] for node in self.listed("nodes")) == 1)  # The default is 5 minutes.
             self.troupe("down")
             head.wait(60)
 
@@ -209,10 +206,10 @@ class OtherCluster(Commands):
     def setUp(self) -> None:
         super().setUp()
         self.env["PATH"] = self.env["PATH"].replace(":", ":/usr/bin:", 1)  # Models run on the system's Python.
-        self.head()
-        self.address = self.head("--state", str(self.folder / "other")).address
+        self.start_head()
+        self.address = self.start_head("--state", str(self.directory / "other")).address
         self.other = ("--head", self.address)
-        self.node(*self.other)
+        self.start_node(*self.other)
 
     def tearDown(self) -> None:
         self.assertEqual((self.listed("nodes"), self.listed("jobs")), ([], []))

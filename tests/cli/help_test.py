@@ -12,6 +12,9 @@ import unittest
 from collections.abc import Iterator
 from pathlib import Path
 
+from support import TOP
+from support.processes import troupe
+
 Command = tuple[str, ...]
 
 OLD_FLAGS = re.compile(r"--(folder|ship|time|notice|head-patience|fact)(?![\w-])")
@@ -22,16 +25,16 @@ WITHOUT_HEAD = re.compile(r"head|local|bench|simulate|completion|version|model \
 RUNS_A_PROGRAM = {("run",), ("job", "submit")}
 
 
-def troupe(*words: str) -> subprocess.CompletedProcess[str]:
+def without_cluster(*words: str) -> subprocess.CompletedProcess[str]:
     environment = {name: value for name, value in os.environ.items() if not name.startswith("TROUPE_")}
     with tempfile.TemporaryDirectory() as home:
         environment["TROUPE_HOME"] = home
-        return subprocess.run(["troupe", *words], capture_output=True, text=True, check=False, timeout=60, env=environment, cwd=home)
+        return troupe(*words, status=None, timeout=60, env=environment, cwd=home)
 
 
 @functools.cache
 def help_of(command: Command) -> str:
-    done = troupe(*command, "--help")
+    done = without_cluster(*command, "--help")
     assert (done.returncode, done.stderr) == (0, ""), done
     return done.stdout
 
@@ -122,12 +125,12 @@ class Help(unittest.TestCase):
                 if flags(command)[word]:
                     next(rest)
         # The parser validates the values before it prints the help.
-        self.assertEqual(troupe(*command, "--help", *arguments).stdout, help_of(command))
+        self.assertEqual(without_cluster(*command, "--help", *arguments).stdout, help_of(command))
 
     def test_a_group_without_a_subcommand_lists_its_subcommands(self) -> None:
         for command in commands():
             if entries(command, "Subcommands"):
-                done = troupe(*command)
+                done = without_cluster(*command)
                 self.assertEqual((done.returncode, done.stdout, done.stderr), (2, "", help_of(command)))
 
 
@@ -155,14 +158,14 @@ class UsageErrors(unittest.TestCase):
             "sweep tell here 1 high": 'VALUE: expected a number, got "high"',
         }.items():
             with self.subTest(line):
-                done = troupe(*shlex.split(line))
+                done = without_cluster(*shlex.split(line))
                 self.assertEqual(done.returncode, 2, done.stderr)
                 self.assertIn(message, done.stderr)
 
 
 class Generated(unittest.TestCase):
     def test_completion_offers_the_documented_words(self) -> None:
-        script = troupe("completion", "bash").stdout
+        script = without_cluster("completion", "bash").stdout
         for command in list(commands())[1:]:
             request = f"COMP_WORDS=(troupe {' '.join(command)} ''); COMP_CWORD={len(command) + 1}; _troupe; echo ${{COMPREPLY[@]}}"
             offered = subprocess.run(["bash", "-c", script + request], capture_output=True, text=True, check=True).stdout.split()
@@ -172,7 +175,7 @@ class Generated(unittest.TestCase):
 
     def test_the_man_page_has_every_option(self) -> None:
         with tempfile.TemporaryDirectory() as share:
-            subprocess.run([sys.executable, Path(__file__).resolve().parents[2] / "tools/debian/describe", "troupe", share], check=True)
+            subprocess.run([sys.executable, TOP / "tools/debian/describe", "troupe", share], check=True)
             page = gzip.decompress(Path(share, "man/man1/troupe.1.gz").read_bytes()).decode().replace("\\&", "").replace("\\-", "-")
         for command in commands():
             self.assertIn(f".SS {' '.join(('troupe', *command))}\n", page)

@@ -4,25 +4,25 @@ import gzip
 import json
 import re
 import shlex
-import subprocess
 import tempfile
 import unittest
 from pathlib import Path
 from xml.etree import ElementTree
 
-TOP = Path(__file__).resolve().parents[2]
+from support import TOP
+from support.processes import troupe
+
 COST_MODEL = ("layers: 16\nhidden: 4096\nparameters: 1e9\ngpu_memory_gib: 5\nactivation_mib_per_token: 1\n"
               "compute_ms: {quadratic: 0, linear: 1, constant: 0}\nall_to_all_gbps: {2: 1, 4: 0.25}\n")
 
 
-def troupe(*words, status=0):
-    done = subprocess.run(["troupe", *map(str, words)], cwd=TOP, capture_output=True, text=True, timeout=300, check=False)
-    assert done.returncode == status, done.stdout + done.stderr
+def output_of(*words, status=0):
+    done = troupe(*words, status=status, cwd=TOP)
     return done.stdout or done.stderr
 
 
 def plan(*words, status=0):
-    return json.loads(troupe("plan", *words, "--json", status=status))
+    return json.loads(output_of("plan", *words, "--json", status=status))
 
 
 class Plan(unittest.TestCase):
@@ -49,7 +49,7 @@ class Plan(unittest.TestCase):
         self.assertEqual((costs["own"]["total"], costs["break_even_months"]), (158_400, 10))
         even = plan("cost", "--hours", costs["break_even_utilization"] * 12 * 730, "--node-price", 98, *own, "--months", 12)
         self.assertAlmostEqual(even["rent"]["total"], even["own"]["total"])
-        self.assertIn("--months must be at least 6.6", troupe("plan", *rent, *own, status=2))
+        self.assertIn("--months must be at least 6.6", output_of("plan", *rent, *own, status=2))
 
     def test_flexsp_reads_lengths_as_people_save_them_and_draws_a_batch(self):
         arguments = ["--cost-model", self.write("costs.yaml", COST_MODEL), "--gpus", 4, "--max-length", 2048, "--batch-size", 2, "--batches", 1]
@@ -62,7 +62,7 @@ class Plan(unittest.TestCase):
         titles = [title.text for title in ElementTree.parse(self.directory / "groups.svg").findall(".//{*}title")]
         self.assertEqual(titles, ["4 GPUs, 2 sequences, 2048 tokens", *["2 GPUs, 1 sequences, 1024 tokens"] * 2])
         for content, message in (("1\n2,5\n", "lengths:2: a line must be one number"), ("7\n", "needs 2 sequences"), (gzip.compress(text.encode())[:-6], "cannot read")):
-            self.assertIn(message, troupe("plan", "flexsp", "--lengths", self.write("lengths", content), *arguments, status=1))
+            self.assertIn(message, output_of("plan", "flexsp", "--lengths", self.write("lengths", content), *arguments, status=1))
 
     def test_train_explains_what_does_not_fit(self):
         result = plan("train", "examples/plan/70b.yaml", "parallel={ranks: 16, tensor: 8}", "--cluster", "examples/plan/8-gpus.yaml", status=1)
@@ -71,14 +71,14 @@ class Plan(unittest.TestCase):
         self.assertIn("the cluster's 8 devices", result["configured"]["reason"])
         self.assertTrue(plan("train", "examples/plan/70b.yaml", "lora={rank: 16}", "--cluster", "examples/plan/8-gpus.yaml")["layouts"])
         cluster = self.write("cluster.yaml", (TOP / "examples/plan/8-gpus.yaml").read_text().replace("450GB/s", "450"))
-        self.assertIn("cluster.yaml:6: intra_node_bandwidth must be a rate", troupe("plan", "train", "examples/plan/70b.yaml", "--cluster", cluster, status=1))
+        self.assertIn("cluster.yaml:6: intra_node_bandwidth must be a rate", output_of("plan", "train", "examples/plan/70b.yaml", "--cluster", cluster, status=1))
 
     def test_train_checks_the_file_as_a_training_would(self):
         command = ["train", "examples/plan/30b.yaml", "--cluster", "examples/plan/8-gpus.yaml"]
-        self.assertIn("lora.targets must be among", troupe("plan", *command, "lora={targets: [qproj]}", status=1))
+        self.assertIn("lora.targets must be among", output_of("plan", *command, "lora={targets: [qproj]}", status=1))
         self.assertIn("has no experts", plan(*command, "parallel={ranks: 8, expert: 2}", status=1)["configured"]["reason"])
         self.assertIn("does not fit into the largest group", plan(*command, "parallel={ranks: 8, context: flexible, tokens_per_rank: 100}", status=1)["configured"]["reason"])
-        self.assertIn("1000 steps are assumed", troupe("plan", *command, "steps=", "epochs=3"))
+        self.assertIn("1000 steps are assumed", output_of("plan", *command, "steps=", "epochs=3"))
         states = [plan(*command, "parallel={ranks: 8, context: 8}", f"lora={{rank: 8, targets: {targets}}}", "batch_size=1")["configured"]["state_bytes"] for targets in ("[k_proj]", "[k_proj, up_proj]")]
         # An adapter has f32 weights and moments, and a bf16 gradient.
         self.assertEqual(states[1] - states[0], 54 * 8 * (7168 + 20480) * 14)
@@ -87,7 +87,7 @@ class Plan(unittest.TestCase):
         examples = re.findall(r"```console\n\$ troupe (.*)\n([^$]*?)```", (TOP / "docs/guides/planning.md").read_text())
         self.assertGreaterEqual(len(examples), 4)
         for command, output in examples:
-            self.assertEqual(troupe(*shlex.split(command)), output, command)
+            self.assertEqual(output_of(*shlex.split(command)), output, command)
 
 
 if __name__ == "__main__":

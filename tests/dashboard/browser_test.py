@@ -6,8 +6,12 @@ import time
 import unittest
 from pathlib import Path
 
-from browser import InBrowser
-from watching import PICTURE, WITH_GPUS, support, troupe
+from support import serving
+from support.processes import troupe
+from support.waiting import wait_until
+
+from browser_case import BrowserCase
+from monitoring_case import IMAGE, WITH_GPUS
 
 PICTURES = os.environ.get("TROUPE_PICTURES", "") and Path(os.environ["TROUPE_PICTURES"]).resolve()
 # For each chart, whether the line of the best trial is there: the only green.
@@ -30,7 +34,7 @@ esac
 os.environ["TROUPE_USER"] = "user@login"
 
 
-class Browser(InBrowser):
+class Browser(BrowserCase):
     def view(self, name: str, words: str) -> None:
         self.shows(words)
         if PICTURES:
@@ -51,7 +55,7 @@ class Browser(InBrowser):
     def jobs_are_followed_and_stopped(self) -> None:
         self.go("jobs")
         Path("train").write_text("echo '<b>first</b>'; until [ -e on ]; do sleep 0.1; done; echo second; sleep 1000")
-        number = json.loads(troupe("job", "submit", "--json", "--name", "training", "--gpus", "2", "--", "sh", "train"))["job"]
+        number = json.loads(troupe("job", "submit", "--json", "--name", "training", "--gpus", "2", "--", "sh", "train").stdout)["job"]
         self.shows("training\trunning")  # without a page reload
         self.browser.find_element("id", "search").send_keys("training")
         self.shows("1 result\n")
@@ -64,11 +68,11 @@ class Browser(InBrowser):
             self.go(name)
             self.view(name, words)
         self.confirm(f"Stop {number}")
-        self.soon(lambda: "stopped" in troupe("job", "list"))
+        wait_until(lambda: "stopped" in troupe("job", "list").stdout)
 
     def a_job_has_a_page(self) -> None:
         script = r"printf '\033[31m<i>red</i>\033[0m alert\n'; echo line $((6 * 7)); exit 3"
-        number = json.loads(troupe("job", "submit", "--json", "--name", "<b>broken</b>", "--hold", "--", "sh", "-c", script))["job"]
+        number = json.loads(troupe("job", "submit", "--json", "--name", "<b>broken</b>", "--hold", "--", "sh", "-c", script).stdout)["job"]
         self.go("jobs?q=broken")
         self.click(f'td a[href="#job?id={number}"]')
         self.shows(f"Job {number}: <b>broken</b>")
@@ -83,16 +87,16 @@ class Browser(InBrowser):
         self.assertTrue(self.browser.find_elements("css selector", "#list td.state.failed"))
 
     def failures_are_explained(self) -> None:
-        self.start("watched", "loop", "3")
+        self.start_watched("loop", "3")
         self.go("actors")
         self.shows("Reserved\tDetails")
         self.view("actors", "is in a restart loop")
         self.go("actors?q=loop")
         self.shows("1 result\n")
         self.go("actors?q=loop&sort=actor")
-        self.soon(lambda: self.browser.execute_script("return document.querySelector('td a').href.includes('sort')"))
+        wait_until(lambda: self.browser.execute_script("return document.querySelector('td a').href.includes('sort')"))
         self.browser.execute_script("document.querySelector('td button').focus()")
-        self.start("watched", "loop <i>too</i>")
+        self.start_watched("loop <i>too</i>")
         self.shows("<i>too</i>")
         self.assertEqual(self.browser.switch_to.active_element.text, "Kill")
         self.confirm("Kill")
@@ -105,7 +109,7 @@ class Browser(InBrowser):
         self.go("sweeps")
         self.view("sweeps", "accuracy 0.")
         self.click("td a")
-        self.soon(lambda: self.browser.execute_script(HAVE_THE_BEST) == [True, True])
+        wait_until(lambda: self.browser.execute_script(HAVE_THE_BEST) == [True, True])
         self.view("trials", "Page 1 of" if PICTURES else "Learning curves: accuracy")
         self.go("sweeps")
         self.confirm("Stop")
@@ -114,24 +118,24 @@ class Browser(InBrowser):
 
     def deployments_have_their_requests(self) -> None:
         troupe("sweep", "best", "sweep", "--push", "digits", "--metadata", "data=handwritten")
-        self.assertIn("handwritten", troupe("model", "show", "digits"))
-        address = support.deploy("digits", "--port", "0") + "/infer"
+        self.assertIn("handwritten", troupe("model", "show", "digits").stdout)
+        address = serving.deploy("digits", "--port", "0") + "/infer"
         self.go("deployments")
         requests = 1500 if PICTURES else 17
         for done in range(requests):
-            self.assertEqual(support.ask(address, PICTURE)[0], 200)
+            self.assertEqual(serving.fetch(address, IMAGE)[0], 200)
             time.sleep(0.01 * (1 - done / requests))
         self.view("deployments", f"\t{requests}\t0\thttp")
-        self.soon(lambda: [chart["points"] > 0 for chart in self.browser.execute_script(CHARTS)] == [True, True])
+        wait_until(lambda: [chart["points"] > 0 for chart in self.browser.execute_script(CHARTS)] == [True, True])
 
     def language_models_have_their_tokens(self) -> None:
-        support.push("echo", {"model.py": "def generate(model, request):\n    yield from 'abc'"})
-        root = support.deploy(support.python_plan("echo")).split("/v2/")[0]
-        self.assertEqual(support.ask(root + "/v1/completions", {"model": "echo", "prompt": "two words", "stream": True})[0], 200)
+        serving.push("echo", {"model.py": "def generate(model, request):\n    yield from 'abc'"})
+        root = serving.deploy(serving.python_config("echo")).split("/v2/")[0]
+        self.assertEqual(serving.fetch(root + "/v1/completions", {"model": "echo", "prompt": "two words", "stream": True})[0], 200)
         self.go("language_models")
         self.shows("echo\t1\t1\t0\t0\t")
         self.shows(" ms\t")
-        self.soon(lambda: [chart["points"] > 0 for chart in self.browser.execute_script(CHARTS)] == [True, True])
+        wait_until(lambda: [chart["points"] > 0 for chart in self.browser.execute_script(CHARTS)] == [True, True])
         self.click("td a")
         self.shows("none\techo\t1\t2\t3\t")
 
@@ -140,7 +144,7 @@ class Browser(InBrowser):
         Path("uneven.yaml").write_text(
             "{command: [sh, uneven.sh], method: grid, metric: {name: loss}, parameters: {x: {min: 1, max: 8}}, troupe: {trial_time: 10s, wandb: false}}"
         )
-        support.run("sweep", "run", "uneven.yaml", "--out", "uneven", check=False)
+        troupe("sweep", "run", "uneven.yaml", "--out", "uneven", status=None)
         self.go("sweeps?q=uneven")
         self.shows("Trials\tComplete\tStopped early\tTimed out\tFailed\tDiverged")
         self.shows("\t8\t6\t0\t1\t0\t1\tloss 0.4")
@@ -159,13 +163,13 @@ class Browser(InBrowser):
 
     def the_overview_shows_who_holds_each_gpu(self) -> None:
         for name in ("gpu-1a", "gpu-1b", "gpu-2a", "gpu-2b"):
-            self.node(name, "--cpus", "8", "--gpus", "8", "--price", "20", "--label", f"rack={name[4]}", **WITH_GPUS)
-        self.node("gpu-3a", "--cpus", "8", "--gpus", "8", "--label", "rack=3", "--health-check", "echo ib0 is down; false", "--health-check-interval", "1s")
+            self.add_node(name, "--cpus", "8", "--gpus", "8", "--price", "20", "--label", f"rack={name[4]}", **WITH_GPUS)
+        self.add_node("gpu-3a", "--cpus", "8", "--gpus", "8", "--label", "rack=3", "--health-check", "echo ib0 is down; false", "--health-check-interval", "1s")
         self.shows("gpu-3a is out of service")
         title = "pretrain" if PICTURES else "<i>pretrain</i>"
         submit = ("job", "submit", "--json", "--require-topology", "rack")
-        number = json.loads(troupe(*submit, "--name", title, "--nodes", "2", "--gpus", "8", "--", "sleep", "1000"))["job"]
-        training = self.start("health_probe", "train", "ranks=3 gpus=2 ms=5 steps=100000 dir=run every=100 peers=50 until_stop", until="")
+        number = json.loads(troupe(*submit, "--name", title, "--nodes", "2", "--gpus", "8", "--", "sleep", "1000").stdout)["job"]
+        training = self.start("health_probe", "train", "ranks=3 gpus=2 ms=5 steps=100000 dir=run every=100 peers=50 until_stop")
         self.go("trainings")
         self.view("trainings", "run\trunning")
         self.click("td a")
@@ -194,7 +198,7 @@ class Browser(InBrowser):
 
     def workflows_show_their_steps(self) -> None:
         Path("flow.yaml").write_text("steps: {prepare: {command: 'true'}, fit: {command: exit 4, after: [prepare]}}")
-        support.run("workflow", "run", "flow.yaml", check=False)
+        troupe("workflow", "run", "flow.yaml", status=None)
         self.go("workflows")
         self.shows("flow.yaml\tprepare\tsucceeded")
         self.view("workflows", "flow.yaml\tfit\tfailed")
@@ -210,25 +214,25 @@ class Browser(InBrowser):
         words = [word for key, record in records.items() for word in ("deployments", key, json.dumps(record))]
         trial = {"state": "complete", "best": 1, "curve": [[1, 1]], "parameters": {"rate": 3}}
         words += ["sweeps", "odd", json.dumps({"metric": "loss", "trials": 2}), "trials odd", "1", json.dumps(trial), "trials odd", "2", "{}"]
-        program = self.start("watched", "notes", *words)
+        program = self.start_watched("notes", *words)
         self.go("trials?sweep=odd")
         self.shows('Skipped 1 malformed status record. The first has the key "2".')
         self.shows("rate=3")
         for view in ("deployments", "deployments?sort=replicas", "deployments?q=sound"):
             self.go("nodes")
-            self.soon(lambda: "malformed" not in self.text())
+            wait_until(lambda: "malformed" not in self.text())
             self.go(view)
             self.shows("Skipped 3 malformed status records")
             self.shows("sound\t1\t100 %")
             self.shows("1 result\n")
         program.stdin.close()
-        self.soon(lambda: "malformed" not in self.text() and "sound" not in self.text())
+        wait_until(lambda: "malformed" not in self.text() and "sound" not in self.text())
 
     def test_a_cluster_at_work(self) -> None:
         self.shows("1 node,")
         self.an_empty_cluster_explains_itself()
         self.go("nodes")
-        self.node("gpus", "--cpus", "4", "--gpus", "2", "--label", "zone=a", **WITH_GPUS)
+        self.add_node("gpus", "--cpus", "4", "--gpus", "2", "--label", "zone=a", **WITH_GPUS)
         self.shows("\tzone=a\t")
         self.jobs_are_followed_and_stopped()
         self.a_job_has_a_page()

@@ -3,21 +3,20 @@
 import http.client
 import json
 import os
-import sys
 import unittest
 import urllib.error
 import urllib.request
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "jobs"))
-from troupe_jobs import eventually, job, submit, troupe
+from support.jobs import job, submit
+from support.processes import troupe
+from support.waiting import wait_until
 
 
 class Visitor:
     """Whoever has followed a link of `troupe dashboard`."""
 
     def __init__(self) -> None:
-        self.link = troupe("dashboard").strip()
+        self.link = troupe("dashboard").output.strip()
         self.place, key = self.link.split("/open")
         answer = urllib.request.urlopen(self.place + "/open" + key, timeout=30)
         self.cookie = answer.headers["Set-Cookie"].split(";")[0]
@@ -48,16 +47,16 @@ class Dashboard(unittest.TestCase):
     def test_lists_are_searched_sorted_and_ended(self) -> None:
         visitor = Visitor()
         number = submit("--name", "greeter", "--cpus", "0.1", "--", "sh", "-c", "echo hello; sleep 1000")
-        self.assertTrue(eventually(lambda: any(row["phase"] == "running" for row in visitor.rows("jobs?q=GREETER"))))
+        wait_until(lambda: any(row["phase"] == "running" for row in visitor.rows("jobs?q=GREETER")))
         self.assertEqual(visitor.rows("jobs?phase=ended&q=greeter"), [])
         troupe("job", "wait", submit("--cpus", "0.1", "--", "hello"))
         for view in ("actors", "jobs"):
             names = [row["name"] for row in visitor.rows(f"{view}?sort=-name")]
             self.assertEqual(names, sorted(names, key=str, reverse=True))
-        self.assertTrue(eventually(lambda: "hello" in visitor.ask(f"/api/logs?target=job:{number}")[1]))
+        wait_until(lambda: "hello" in visitor.ask(f"/api/logs?target=job:{number}")[1])
         self.assertEqual(visitor.ask("/api/kill", {"target": f"job:{number}"}, **{"Content-Type": "text/plain"})[0], 400)
         self.assertEqual(visitor.ask("/api/kill", {"target": f"job:{number}"})[0], 200)
-        self.assertTrue(eventually(lambda: job(number)["state"] == "failed"))
+        wait_until(lambda: job(number)["state"] == "failed")
         self.assertIn("nobody", visitor.ask("/api/kill", {"target": "nobody"})[1])
 
     def test_a_job_has_its_attempts_and_its_log(self) -> None:

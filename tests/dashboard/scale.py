@@ -10,8 +10,11 @@ import unittest
 import urllib.parse
 from pathlib import Path
 
-from browser import InBrowser
-from watching import listed, metric, troupe
+from support.processes import troupe
+from support.waiting import wait_until
+
+from browser_case import BrowserCase
+from monitoring_case import listed, metric
 
 SECONDS = 20
 TRIAL = """
@@ -25,15 +28,15 @@ def processor_seconds(pid: int) -> float:
     return sum(map(int, Path(f"/proc/{pid}/stat").read_text().split()[13:15])) / os.sysconf("SC_CLK_TCK")
 
 
-class Scale(InBrowser):
+class Scale(BrowserCase):
     def test_five_viewers(self) -> None:
         Path("trial").write_text(TRIAL)
         sweep = "troupe sweep run sh 'a=uniform(0,1)' 'b=int(1,64)' c=x,y --searcher random --metric loss --out s --trials 9999 --set 'command=[sh, trial]'"
-        self.start("watched", "crowd", "10000")
-        self.start("sh", "-c", f"exec {sweep} >/dev/null", until="")
-        self.soon(lambda: metric(f'troupe_sweep_trials{{state="complete",sweep="{self.folder}/s"}}') >= 5000)
-        trials = "trials?" + urllib.parse.urlencode({"sweep": self.folder / "s"})
-        place, head, windows = troupe("dashboard").split("/open")[0], listed("status")["head_pid"], {}
+        self.start_watched("crowd", "10000")
+        self.start("sh", "-c", f"exec {sweep} >/dev/null")
+        wait_until(lambda: metric(f'troupe_sweep_trials{{state="complete",sweep="{self.directory}/s"}}') >= 5000)
+        trials = "trials?" + urllib.parse.urlencode({"sweep": self.directory / "s"})
+        place, head, windows = troupe("dashboard").stdout.split("/open")[0], listed("status")["head_pid"], {}
         self.browser.get("about:blank")
         for view in ("nodes", "actors", "actors?q=model&sort=-memory", trials, trials + "&sort=-trial"):
             self.browser.switch_to.new_window("window")

@@ -9,12 +9,16 @@ import unittest
 from pathlib import Path
 from typing import Any
 
-from watching import PICTURE, Watching, listed, support, troupe
+from support import serving
+from support.processes import troupe
+from support.waiting import wait_until
+
+from monitoring_case import IMAGE, MonitoringCase, listed
 
 NEEDED = {"M": {"args"}, "X": {"tid", "ts", "dur"}, "i": {"tid", "ts", "s"}, "s": {"tid", "ts", "id"}, "f": {"tid", "ts", "id", "bp"}}
 
 
-class Timeline(Watching):
+class Timeline(MonitoringCase):
     def read(self) -> dict[str, list[Any]]:
         """By category, each with the name of its process."""
         found, names, ends = collections.defaultdict(list), {}, collections.defaultdict(list)
@@ -40,11 +44,11 @@ class Timeline(Watching):
         self.assertTrue(found["train"])
 
     def test_a_chain_of_calls_and_a_transfer(self) -> None:
-        self.node("near", "--cpus", "1")
-        self.node("far", "--cpus", "1")
-        self.start("watched", "chain", TROUPE_TIMELINE="1")
+        self.add_node("near", "--cpus", "1")
+        self.add_node("far", "--cpus", "1")
+        self.start_watched("chain", TROUPE_TIMELINE="1")
         job = str(listed("list", "jobs")[-1]["job"])
-        self.soon(lambda: not troupe("timeline", job) and self.read()["transfer"] and len(self.read()["call"]) == 3)
+        wait_until(lambda: not troupe("timeline", job).stdout and self.read()["transfer"] and len(self.read()["call"]) == 3)
         found = self.read()
         self.assertEqual(sorted(one["name"] for one in found["call"]), ["Model::pass", "Model::size", "Model::take"])
         sent = {one["id"]: one["process"] for one in found["chain"] if one["ph"] == "s"}
@@ -54,15 +58,15 @@ class Timeline(Watching):
         self.assertEqual(found["transfer"][0]["process"], "node far")
 
     def test_nothing_is_recorded_unasked(self) -> None:
-        alone = support.run("run", "--local", "sh", "-c", "snippet_metrics && troupe timeline", check=False)
+        alone = troupe("run", "--local", "sh", "-c", "snippet_metrics && troupe timeline", status=None)
         self.assertIn("TROUPE_TIMELINE=1", alone.stderr)
         subprocess.run(["snippet_metrics"], check=True, env=os.environ | {"TROUPE_TIMELINE": "1"})
         troupe("timeline", f"job:{listed('list', 'jobs')[-1]['job']}")
         self.assertEqual([one["name"] for one in self.read()["own"] + self.read()["call"]], ["decode"] * 3 + ["decode_images"] * 3)
 
     def test_what_works_now_is_recorded_with_its_clients_trace(self) -> None:
-        support.push_digits(5)
-        address = support.deploy(support.python_plan("digits", "batching: {size: 4}"), "--port", "0") + "/infer"
+        serving.push_digits(5)
+        address = serving.deploy(serving.python_config("digits", "batching: {size: 4}"), "--port", "0") + "/infer"
         self.sweep(100_000, "--set", "parameters.layers.max=2", "--set", "parameters.width.max=9")  # Short trials.
         parent = f"00-{'ab' * 16}-{'cd' * 8}-0"
 
@@ -70,7 +74,7 @@ class Timeline(Watching):
             with subprocess.Popen(["troupe", "timeline", "--record", f"{seconds}s"]) as recording:
                 while recording.poll() is None:
                     for sampled in "01":
-                        support.ask(address, PICTURE, traceparent=parent + sampled)
+                        serving.fetch(address, IMAGE, traceparent=parent + sampled)
                     time.sleep(0.05)
             return recording.returncode == 0 and all(self.read()[kind] for kind in ("request", "serve", "sweep"))
 

@@ -5,15 +5,14 @@ import gzip
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-from data_probe import probe
+from support.processes import troupe
+from support.waiting import wait_until
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "serve"))
-from support import eventually
+from data_probe import probe
 
 
 class Cache(unittest.TestCase):
@@ -30,8 +29,7 @@ class Cache(unittest.TestCase):
         command = ["data_probe", "prepare", self.tokenizer, self.input, *options]
         environment = {**os.environ, **{name: str(value) for name, value in variables.items()}}
         # A cluster of its own gives the workers the same environment.
-        done = subprocess.run(["troupe", "run", "--local", *command], env=environment, capture_output=True, text=True, check=False)
-        self.assertEqual(done.returncode, 0, done.stderr)
+        done = troupe("run", "--local", *command, env=environment)
         self.messages = done.stderr
         return done.stdout.splitlines(), "cached rows" in done.stderr
 
@@ -116,7 +114,7 @@ class Cache(unittest.TestCase):
         temporary.mkdir()
         command = ["data_probe", "prepare", self.tokenizer, self.input]
         with subprocess.Popen(command, env={**os.environ, "TMPDIR": str(temporary)}, stdout=subprocess.DEVNULL) as program:
-            self.assertTrue(eventually(lambda: has_written_rows(program.pid)))
+            wait_until(lambda: has_written_rows(program.pid))
             program.kill()
         self.assertEqual(list(temporary.glob("troupe-rows-*")), [])
 

@@ -1,8 +1,9 @@
 """What the tests of troupe::data share."""
 
 import json
-import subprocess
 from typing import Any, NamedTuple
+
+from support.processes import run
 
 
 class Read(NamedTuple):
@@ -11,9 +12,7 @@ class Read(NamedTuple):
 
 
 def probe(*words: str, status: int = 0) -> str:
-    done = subprocess.run(["data_probe", *words], capture_output=True, text=True, check=False, timeout=280)
-    if done.returncode != status:
-        raise AssertionError(f"data_probe {' '.join(words)}: {done.returncode}: {done.stdout[-2000:]}{done.stderr[-2000:]}")
+    done = run("data_probe", *words, status=status)
     return done.stdout if status == 0 else done.stderr
 
 

@@ -9,12 +9,11 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from support.packages import require_packages
+
 from data_probe import records
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "serve"))
-from support import need
-
-need("datasketch==1.6.5", dependencies=False)  # Debian has NumPy and SciPy.
+require_packages("datasketch==1.6.5", dependencies=False)  # Debian has NumPy and SciPy.
 from datasketch import MinHash, MinHashLSH  # noqa: E402
 
 COUNT = int(sys.argv.pop()) if sys.argv[-1].isdigit() else 6000

@@ -1,23 +1,19 @@
 """The base class of the tests that run `troupe data`. Importing it installs pyarrow."""
 
-import importlib.util
 import json
 import os
 import shutil
-import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "serve"))
-from support import TOP, need
+from support.packages import import_file, require_packages
+from support.processes import run
 
-PYARROW = need("pyarrow==27.0.0", "numpy==2.4.6")
+PYARROW = require_packages("pyarrow==27.0.0", "numpy==2.4.6")
 
-_spec = importlib.util.spec_from_file_location("troupe_data", TOP / "actors/data/python/troupe_data.py")
-troupe_data = sys.modules["troupe_data"] = importlib.util.module_from_spec(_spec)
-_spec.loader.exec_module(troupe_data)
+troupe_data = import_file("actors/data/python/troupe_data.py")
 
 
 def json_lines(records):
@@ -44,9 +40,7 @@ class PipelineCase(unittest.TestCase):
         return path
 
     def call(self, *command, status=0):
-        done = subprocess.run(command, cwd=self.directory, env=self.environment, capture_output=True, text=True, check=False, timeout=280)
-        self.assertEqual(done.returncode, status, done.stderr[-4000:])
-        return done
+        return run(*command, status=status, cwd=self.directory, env=self.environment)
 
     def prepare(self, *options, status=0, **pipeline):
         """JSON is YAML too."""

@@ -7,9 +7,9 @@ import signal
 import subprocess
 import unittest
 
-from pipeline_case import PipelineCase, json_lines
+from support.waiting import wait_until
 
-from support import eventually  # isort: skip
+from pipeline_case import PipelineCase, json_lines
 
 STEPS = """
 import os, time
@@ -60,9 +60,10 @@ class Resume(PipelineCase):
         temporary.mkdir(exist_ok=True)
         environment = {**self.environment, "TMPDIR": str(temporary)}
         with subprocess.Popen(["troupe", "data", "prepare", "pipeline.yaml"], cwd=self.directory, env=environment) as run:
-            has_arrived = eventually(lambda: str(held_id) in (self.directory / "calls").read_text().split() and is_far_enough(), 200)
-            run.send_signal(number)
-        self.assertTrue(has_arrived)
+            try:
+                wait_until(lambda: str(held_id) in (self.directory / "calls").read_text().split() and is_far_enough(), timeout=200)
+            finally:
+                run.send_signal(number)
         self.assertEqual(run.returncode, -number if number == signal.SIGKILL else 128 + number)
         (self.directory / "hold").unlink()
         return temporary

@@ -2,17 +2,17 @@
 
 import gzip
 import random
-import sys
 import unittest
-from pathlib import Path
 
-from pipeline_case import PipelineCase, json_lines, need
+from support.packages import require_packages
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "train"))
-need("moto[s3]", "flask", "flask-cors")
+from pipeline_case import PipelineCase, json_lines
+
+require_packages("moto[s3]", "flask", "flask-cors")
 import pyarrow as pa  # noqa: E402
 from pyarrow import parquet  # noqa: E402
-from s3_server import Store, isolated_environment  # noqa: E402
+
+from support.s3_server import Store, isolated_environment  # noqa: E402
 
 
 class S3(PipelineCase):

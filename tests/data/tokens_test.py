@@ -11,12 +11,11 @@ import unittest
 import unittest.mock
 from pathlib import Path
 
+from support.packages import require_packages
+
 from data_probe import probe
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "serve"))
-from support import need
-
-PACKAGES = need("tokenizers==0.21.0")
+PACKAGES = require_packages("tokenizers==0.21.0")
 import tokenizers  # noqa: E402
 from huggingface_hub import hf_hub_download  # noqa: E402
 from tokenizers import decoders, models, normalizers, pre_tokenizers, trainers  # noqa: E402

@@ -10,12 +10,14 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from support.processes import troupe
+
 FILES, LINES = 6, 12_000
 
 
 def workers(kind: str) -> list[int]:
     """The processes of the actors whose class ends so."""
-    listed = subprocess.run(["troupe", "list", "actors", "--json"], capture_output=True, text=True, check=True).stdout
+    listed = troupe("list", "actors", "--json").stdout
     return [actor["pid"] for actor in json.loads(listed) if actor["class"].endswith(kind) and actor["phase"] == "alive"]
 
 

@@ -3,16 +3,15 @@
 import json
 import os
 import shutil
-import subprocess
 import sys
 import unittest
 from pathlib import Path
 
-TOP = Path(__file__).resolve().parents[2]
-sys.path += [str(TOP / "tests" / "operations"), str(TOP / "tools" / "lib")]
-
-from chaos.network import Namespaces, ip_in  # noqa: E402
-from operating import Operating  # noqa: E402
+from chaos.network import Namespaces, ip_in
+from support import TOP, skip_script
+from support.cluster import ClusterCase
+from support.namespaces import can_create_namespace
+from support.processes import wait_for_output
 
 BIN = Path(shutil.which("troupe")).parent
 EMULATOR = BIN / "gpu_emulator"
@@ -20,22 +19,22 @@ GROUP_CASES = ("group", "group_copy", "group_mismatch", "group_loss", "group_rep
                "group_farewell", "group_two", "group_split", "group_program", "group_program_killed")  # fmt: skip
 
 
-class Emulated(Operating):
+class Emulated(ClusterCase):
     def setUp(self):
         super().setUp()
         self.env = {name: value for name, value in self.env.items() if not name.startswith("NCCL_")}
-        self.env |= {"LD_LIBRARY_PATH": str(EMULATOR), "TROUPE_EMULATOR_DIRECTORY": str(self.folder), "HOME": str(self.folder)}
+        self.env |= {"LD_LIBRARY_PATH": str(EMULATOR), "TROUPE_EMULATOR_DIRECTORY": str(self.directory), "HOME": str(self.directory)}
         self.env |= {"TROUPE_EMULATOR_GPUS": "2"}
 
     def tearDown(self):
-        violations = self.folder / "violations"
+        violations = self.directory / "violations"
         self.assertEqual(violations.read_text() if violations.exists() else "", "")
 
     def scenario(self, name, status=0, options=(), **variables):
-        return self.done("troupe", "run", "--local", "--object-memory", "256MiB", *options, "gpu_cases", name, status=status, **variables)
+        return self.call("troupe", "run", "--local", "--object-memory", "256MiB", *options, "gpu_cases", name, status=status, **variables)
 
     def doctor(self, *words, status=0, **variables):
-        rows = json.loads(self.done(*words, "--json", status=status, **variables))
+        rows = json.loads(self.call(*words, "--json", status=status, **variables))
         return {(row["node"], row["check"]) if row["node"] else row["check"]: row for row in rows}
 
 
@@ -51,10 +50,10 @@ class Actors(Emulated):
         self.scenario("alternate_subgroups")
 
     def test_nodes_that_each_number_their_gpu_0_form_a_group(self):
-        self.head()
+        self.start_head()
         for card in "01":
-            self.node(TROUPE_EMULATOR_ALLOWED=card)
-        self.done("gpu_cases", "sum")
+            self.start_node(TROUPE_EMULATOR_ALLOWED=card)
+        self.call("gpu_cases", "sum")
 
     def test_nodes_that_share_a_gpu_are_refused(self):
         self.assertIn("are both on GPU-", self.scenario("sum", 1, ["--nodes", "2"], TROUPE_EMULATOR_GPUS="1"))
@@ -105,14 +104,14 @@ class Actors(Emulated):
 
     def test_the_interface_in_nccl_conf_is_respected(self):
         script = ["troupe", "run", "--local", "gpu_cases", "interface"]
-        self.assertIn("NCCL_SOCKET_IFNAME is =lo", self.done(*script))
-        (self.folder / ".nccl.conf").write_text("NCCL_SOCKET_IFNAME=lo\n")
-        self.assertIn("NCCL_SOCKET_IFNAME is unset", self.done(*script))
+        self.assertIn("NCCL_SOCKET_IFNAME is =lo", self.call(*script))
+        (self.directory / ".nccl.conf").write_text("NCCL_SOCKET_IFNAME=lo\n")
+        self.assertIn("NCCL_SOCKET_IFNAME is unset", self.call(*script))
 
 
 class Check(Emulated):
     def check(self, gpus, kills):
-        output = self.done(TOP / "tools/lib/gpu_table", "--emulate", str(gpus), "--kills", str(kills), "--bin", BIN)
+        output = self.call(TOP / "tools/lib/gpu_table", "--emulate", str(gpus), "--kills", str(kills), "--bin", BIN)
         self.assertIn(f"collectives on {gpus} ranks", output)
         self.assertRegex(output, r"all_reduce .* busbw")
         self.assertIn("gpu-check: ok on the emulator", output)
@@ -130,7 +129,7 @@ class Check(Emulated):
         self.check(8, 2)
 
     def test_no_gpu_is_not_a_success(self):
-        output = self.done(TOP / "tools/lib/gpu_table", "--bin", BIN, status=3, TROUPE_EMULATOR_GPUS="0")
+        output = self.call(TOP / "tools/lib/gpu_table", "--bin", BIN, status=3, TROUPE_EMULATOR_GPUS="0")
         self.assertIn("no GPU was found", output)
 
 
@@ -142,7 +141,7 @@ class Libraries(Emulated):
         return directory
 
     def only_the_driver(self):
-        self.env["LD_LIBRARY_PATH"] = str(self.install(self.folder / "driver", "libcuda.so.1", "libnvidia-ml.so.1"))
+        self.env["LD_LIBRARY_PATH"] = str(self.install(self.directory / "driver", "libcuda.so.1", "libnvidia-ml.so.1"))
 
     def test_cuda_12_is_used_with_an_older_driver(self):
         self.env["TROUPE_EMULATOR_DRIVER"] = "12040"
@@ -151,10 +150,10 @@ class Libraries(Emulated):
 
     def test_the_wheels_of_the_python_environment_are_found(self):
         self.only_the_driver()
-        wheels = self.folder / "venv/lib/python3.12/site-packages/nvidia"
+        wheels = self.directory / "venv/lib/python3.12/site-packages/nvidia"
         self.install(wheels / "cuda_runtime/lib", "libcudart.so.12")
         self.install(wheels / "nccl/lib", "libnccl.so.2")
-        self.env |= {"VIRTUAL_ENV": str(self.folder / "venv"), "TROUPE_EMULATOR_DRIVER": "12080"}
+        self.env |= {"VIRTUAL_ENV": str(self.directory / "venv"), "TROUPE_EMULATOR_DRIVER": "12080"}
         found = self.doctor("troupe", "doctor")
         self.assertIn(str(wheels), found["CUDA runtime"]["detail"])
         self.assertIn(str(wheels), found["NCCL"]["detail"])
@@ -170,7 +169,7 @@ class Libraries(Emulated):
 
     @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "a sanitizer's library must be loaded first")
     def test_a_loaded_nccl_is_used_and_two_copies_are_refused(self):
-        first, second = (self.install(self.folder / name, "libnccl.so.2") / "libnccl.so.2" for name in ("first", "second"))
+        first, second = (self.install(self.directory / name, "libnccl.so.2") / "libnccl.so.2" for name in ("first", "second"))
         self.assertIn(str(first), self.doctor("troupe", "doctor", LD_PRELOAD=str(first))["NCCL"]["detail"])
         self.assertIn("two copies of NCCL", self.doctor("troupe", "doctor", status=1, LD_PRELOAD=f"{first} {second}")["NCCL"]["detail"])
 
@@ -181,7 +180,7 @@ class Doctor(Emulated):
         self.assertEqual(found["GPUs"]["detail"], "2 x Emulated GPU (1.0GiB)")
         for check in ("driver", "CUDA runtime", "GPUs", "peer access", "NCCL", "network"):
             self.assertEqual(found[check]["status"], "ok")
-        self.assertRegex(self.done("troupe", "doctor"), r"ok +driver +supports CUDA 13.0\n(.*\n)*0 errors")
+        self.assertRegex(self.call("troupe", "doctor"), r"ok +driver +supports CUDA 13.0\n(.*\n)*0 errors")
 
     def test_problems_come_with_a_fix(self):
         found = self.doctor("prlimit", "--nofile=1024:1024", "troupe", "doctor", TROUPE_EMULATOR_PEER_ACCESS="0")
@@ -193,33 +192,33 @@ class Doctor(Emulated):
         self.assertIn("upgrade the driver", self.doctor("troupe", "doctor", status=1, TROUPE_EMULATOR_DRIVER="11080")["CUDA"]["fix"])
 
     def test_a_cluster_with_missing_gpus_and_mixed_versions(self):
-        self.head()
+        self.start_head()
         self.assertEqual(self.doctor("troupe", "doctor", "--cluster")["nodes"]["status"], "warning")
-        self.node("--name", "good")
+        self.start_node("--name", "good")
         self.assertEqual(self.doctor("troupe", "doctor", "--cluster")["good", "GPUs"]["status"], "ok")
-        self.node("--name", "odd", "--gpus", "4", TROUPE_EMULATOR_NCCL="22005")
+        self.start_node("--name", "odd", "--gpus", "4", TROUPE_EMULATOR_NCCL="22005")
         found = self.doctor("troupe", "doctor", "--cluster", status=1)
         self.assertIn("offers 4 GPUs", found["odd", "GPUs"]["detail"])
         self.assertIn("2.20.5 on odd", found["NCCL versions"]["detail"])
         self.assertEqual(found["good", "reachability"]["status"], "ok")
 
     def test_a_node_is_judged_by_its_own_gpus_and_skipped_when_drained(self):
-        self.head()
-        self.node("--name", "half", CUDA_VISIBLE_DEVICES="1")
-        self.node("--name", "none", CUDA_VISIBLE_DEVICES="")
+        self.start_head()
+        self.start_node("--name", "half", CUDA_VISIBLE_DEVICES="1")
+        self.start_node("--name", "none", CUDA_VISIBLE_DEVICES="")
         self.assertIn("1 x Emulated GPU", self.doctor("troupe", "doctor", "--cluster")["half", "GPUs"]["detail"])
-        self.done("troupe", "drain", "half")
+        self.call("troupe", "drain", "half")
         self.assertEqual(self.doctor("troupe", "doctor", "--cluster")["half", "node"]["status"], "skipped")
 
     def test_nccl_conf_and_broken_libraries_are_noticed(self):
-        (self.folder / "libnccl.so.2").write_text("not a library")
-        output = self.start("troupe", "doctor", LD_LIBRARY_PATH=f"{self.folder}:{EMULATOR}")
-        self.says(output, "cannot be loaded and is skipped")
-        (self.folder / ".nccl.conf").write_text("NCCL_SOCKET_IFNAME=missing\n")
+        (self.directory / "libnccl.so.2").write_text("not a library")
+        output = self.start("troupe", "doctor", LD_LIBRARY_PATH=f"{self.directory}:{EMULATOR}")
+        wait_for_output(output, "cannot be loaded and is skipped")
+        (self.directory / ".nccl.conf").write_text("NCCL_SOCKET_IFNAME=missing\n")
         self.assertEqual(self.doctor("troupe", "doctor", status=1)["network"]["status"], "error")
 
     def test_no_cluster_is_an_error(self):
-        self.assertNotIn("unexpected", self.done("troupe", "doctor", "--cluster", status=1))
+        self.assertNotIn("unexpected", self.call("troupe", "doctor", "--cluster", status=1))
 
 
 class TwoHosts(Emulated):
@@ -230,8 +229,7 @@ class TwoHosts(Emulated):
         self.network = Namespaces(3, f"troupe-gpu-{os.getpid()}")
         self.addCleanup(self.network.remove)
         self.env |= {"TROUPE_TOKEN": "5a" * 32, "TROUPE_HEAD": f"{self.network.address(0)}:7000", "TROUPE_EMULATOR_GPUS": "5"}
-        head = self.start(*self.on(0, "troupe", "head", "--host", self.network.address(0), "--port", "7000", "--heartbeat-timeout", "30s"))
-        self.says(head, "listening on")
+        self.start_head("--host", self.network.address(0), "--port", "7000", prefix=self.on(0))
         for host in (0, 1):
             ip_in(self.network.space(host), "link", "add", "name", "ib0", "type", "bridge")
             ip_in(self.network.space(host), "addr", "add", f"10.94.{host}.1/24", "dev", "ib0")
@@ -243,30 +241,30 @@ class TwoHosts(Emulated):
     def add_nodes(self, gpus, hosts=(0, 1)):
         for host in hosts:
             words = ["--name", f"host{host}", "--host", self.network.address(host), "--gpus", str(gpus), "--object-memory", "64MiB"]
-            self.says(self.start(*self.on(host, "troupe", "node", "--cpus", "8", *words)), "node: joined")
+            self.start_node("--cpus", "8", *words, prefix=self.on(host))
 
     def test_nccl_uses_the_interface_of_the_node(self):
         self.add_nodes(1)
-        self.done(*self.on(0, "gpu_cases", "sum"))
-        self.assertIn("Connect to 10.94.", self.done(*self.on(0, "gpu_cases", "sum"), status=1, NCCL_SOCKET_IFNAME="ib"))
+        self.call(*self.on(0, "gpu_cases", "sum"))
+        self.assertIn("Connect to 10.94.", self.call(*self.on(0, "gpu_cases", "sum"), status=1, NCCL_SOCKET_IFNAME="ib"))
 
     def test_a_rank_that_exits_flushes_its_data(self):
         self.add_nodes(1)
-        self.done(*self.on(0, "gpu_cases", "root_exits"), TROUPE_EMULATOR_NETWORK_DELAY_MS="500")
+        self.call(*self.on(0, "gpu_cases", "root_exits"), TROUPE_EMULATOR_NETWORK_DELAY_MS="500")
 
     def test_the_cases_of_groups(self):
         self.add_nodes(4)
         for case in GROUP_CASES:
             with self.subTest(case):
-                self.done(*self.on(0, "probe", case), PROBE_GPU_GROUPS="1")
+                self.call(*self.on(0, "probe", case), PROBE_GPU_GROUPS="1")
 
     def test_tensors_in_calls(self):
         self.add_nodes(2)
-        self.done(*self.on(0, "probe", "devices_far"))
+        self.call(*self.on(0, "probe", "devices_far"))
 
     def test_gpu_check_with_killed_ranks(self):
         self.add_nodes(2)
-        self.assertIn("re-forming: 12", self.done(*self.on(0, "gpu_check", "12", "1000")))
+        self.assertIn("re-forming: 12", self.call(*self.on(0, "gpu_check", "12", "1000")))
 
     def test_the_doctor_finds_nodes_that_cannot_reach_each_other(self):
         self.add_nodes(1, hosts=(0, 1, 2))
@@ -279,7 +277,6 @@ class TwoHosts(Emulated):
 
 
 if __name__ == "__main__":
-    if sys.argv[1:] == ["TwoHosts"] and subprocess.run(["unshare", "--net", "true"], check=False).returncode != 0:
-        print("skipped: network namespaces are not available")
-        sys.exit(77)
+    if sys.argv[1:] == ["TwoHosts"] and not can_create_namespace("net"):
+        skip_script("network namespaces are not available")
     unittest.main()

@@ -4,7 +4,9 @@ import json
 import os
 import unittest
 
-from clinic import Clinic
+from support.waiting import wait_until
+
+from health_case import HealthCase
 
 RUNS = int(os.environ.get("TROUPE_STALL_RUNS", "1"))
 VERDICTS = {
@@ -16,13 +18,13 @@ VERDICTS = {
 }
 
 
-class Stalls(Clinic):
+class Stalls(HealthCase):
     def test_the_culprit_is_named(self):
-        self.head()
-        self.add("a")
+        self.start_head()
+        self.add_node("a")
         at_once = min(RUNS, 4)
         for seed in range(0, RUNS, at_once):
-            runs = [json.loads(line) for line in self.done("health_probe", "stall", f"seed={seed} runs={at_once}").splitlines() if line.startswith("{")]
+            runs = [json.loads(line) for line in self.call("health_probe", "stall", f"seed={seed} runs={at_once}").splitlines() if line.startswith("{")]
             self.assertEqual(len(runs), at_once * len(VERDICTS))
             for run in runs:
                 with self.subTest(seed=seed, fault=run["fault"]):
@@ -31,21 +33,21 @@ class Stalls(Clinic):
                         self.assertRegex(run["error"], rf"the stack of rank {run['culprit']}:(?s:.*)(wait_for_release|troupe stack)")
 
     def test_the_report_of_a_hang_includes_the_stack(self):
-        self.head()
-        self.add("a")
-        self.soon(lambda: "wait_for_release" in self.done("health_probe", "stall", "seed=0 runs=1"))
+        self.start_head()
+        self.add_node("a")
+        wait_until(lambda: "wait_for_release" in self.call("health_probe", "stall", "seed=0 runs=1"))
 
     def test_stack_shows_an_actor_and_its_driver(self):
-        self.head()
-        self.add("a")
+        self.start_head()
+        self.add_node("a")
         program = self.start("health_probe", "busy")
-        self.soon(lambda: [actor for actor in self.listed("actors") if actor["phase"] == "alive"])
-        self.soon(lambda: "wait_for_release" in self.done("troupe", "stack", "busy"), lambda: self.done("troupe", "stack", "busy"))
-        self.assertNotRegex(self.done("troupe", "stack", "busy"), "wait_for_release.* at /usr/")
-        self.assertIn("main", self.done("troupe", "stack", f"job:{self.listed('jobs')[0]['job']}"))
-        self.assertIn("absent", self.done("troupe", "stack", "absent", status=1))
+        wait_until(lambda: [actor for actor in self.listed("actors") if actor["phase"] == "alive"])
+        wait_until(lambda: "wait_for_release" in self.call("troupe", "stack", "busy"), lambda: self.call("troupe", "stack", "busy"))
+        self.assertNotRegex(self.call("troupe", "stack", "busy"), "wait_for_release.* at /usr/")
+        self.assertIn("main", self.call("troupe", "stack", f"job:{self.listed('jobs')[0]['job']}"))
+        self.assertIn("absent", self.call("troupe", "stack", "absent", status=1))
         self.touch("release")
-        self.assertEqual(program.wait(60), 0, program.said())
+        self.assertEqual(program.wait(60), 0, program.output())
 
 
 if __name__ == "__main__":

@@ -6,9 +6,9 @@ import random
 import subprocess
 import unittest
 
-from clinic import Clinic
+from chaos.network import Namespaces
 
-from chaos.network import Namespaces  # isort: skip
+from health_case import HealthCase
 
 
 def write_mixed_trace(path, seed):
@@ -21,44 +21,44 @@ def write_mixed_trace(path, seed):
     path.write_text("\n".join(lines))
 
 
-class Topology(Clinic):
+class Topology(HealthCase):
     def test_gangs_jobs_and_trainers_get_one_rack(self):
-        self.head()
+        self.start_head()
         for name, rack in (("a", "1"), ("b", "2"), ("c", "3")):
-            self.add(name, "--label", f"rack={rack}")
-        self.add("d", SLURM_TOPOLOGY_ADDR="2.d", SLURM_TOPOLOGY_ADDR_PATTERN="switch.node")
+            self.add_node(name, "--label", f"rack={rack}")
+        self.add_node("d", SLURM_TOPOLOGY_ADDR="2.d", SLURM_TOPOLOGY_ADDR_PATTERN="switch.node")
         self.assertEqual(set(self.probe("gang", "require=rack")["nodes"]), {"b", "d"})
         self.assertEqual(set(self.probe("train", "require=rack")["nodes"]), {"b", "d"})
         self.assertEqual(set(self.probe("gang", "size=3 exclude=b")["nodes"]), {"a", "c", "d"})
         submit = ("troupe", "job", "submit", "--nodes", "2", "--require-topology")
         job = str(self.result(self.start(*submit, "rack", "--json", "--", "health_probe", "train", "require=rack"))["job"])
-        self.done("troupe", "job", "wait", job)
-        self.assertRegex(self.done("troupe", "job", "logs", job), '"nodes": "(bd|db)"')
-        self.assertIn("within one rack", self.done("troupe", "job", "status", job))
-        self.assertIn("zone, block, rack", self.done(*submit, "row", "--", "true", status=1))
-        self.assertIn("empty value", self.done(*submit, "", "--", "true", status=2))
-        self.assertIn("within one rack", self.done("health_probe", "gang", "size=3 require=rack", status=1))
-        self.assertIn("can never fit", self.done("health_probe", "gang", "size=4 exclude=a", status=1))
-        self.assertIn("--require-topology rack", self.done("troupe", "job", "submit", "--nodes", "2", "--wait", "--", "health_probe", "train", "require=rack", status=1))
+        self.call("troupe", "job", "wait", job)
+        self.assertRegex(self.call("troupe", "job", "logs", job), '"nodes": "(bd|db)"')
+        self.assertIn("within one rack", self.call("troupe", "job", "status", job))
+        self.assertIn("zone, block, rack", self.call(*submit, "row", "--", "true", status=1))
+        self.assertIn("empty value", self.call(*submit, "", "--", "true", status=2))
+        self.assertIn("within one rack", self.call("health_probe", "gang", "size=3 require=rack", status=1))
+        self.assertIn("can never fit", self.call("health_probe", "gang", "size=4 exclude=a", status=1))
+        self.assertIn("--require-topology rack", self.call("troupe", "job", "submit", "--nodes", "2", "--wait", "--", "health_probe", "train", "require=rack", status=1))
 
     def test_the_ranks_of_a_rack_are_adjacent(self):
-        self.head()
+        self.start_head()
         for name, rack in zip("abcd", "1212"):
-            self.add(name, "--label", f"rack={rack}")
+            self.add_node(name, "--label", f"rack={rack}")
         self.assertRegex(self.probe("gang", "size=4")["nodes"], "[ac]{2}[bd]{2}|[bd]{2}[ac]{2}")
 
     def test_an_actor_gets_linked_gpus_and_the_cpus_near_them(self):
-        self.head()
-        self.add("a", gpus=4, TROUPE_EMULATOR_NVLINK_STRIDE="2", TROUPE_EMULATOR_NUMA_NODES="2")
+        self.start_head()
+        self.add_node("a", gpus=4, TROUPE_EMULATOR_NVLINK_STRIDE="2", TROUPE_EMULATOR_NUMA_NODES="2")
         self.assertIn("gpu_model=Emulated-GPU", self.named("a")["total"])
         near = [cpu for cpu in os.sched_getaffinity(0) if cpu % 2 == 0] or os.sched_getaffinity(0)
         self.assertEqual(self.probe("gang", "size=1 gpus=2")["first"], {"gpus": "0,2", "cpus": len(near)})
 
     def test_few_gangs_span_more_racks_than_they_need(self):
-        (self.folder / "cluster.yaml").write_text("nodes: [{count: 128, gpus: 8, rack_size: 8}]")
-        write_mixed_trace(self.folder / "trace.csv", 1)
+        (self.directory / "cluster.yaml").write_text("nodes: [{count: 128, gpus: 8, rack_size: 8}]")
+        write_mixed_trace(self.directory / "trace.csv", 1)
         command = ("troupe", "simulate", "--cluster", "cluster.yaml", "--trace", "trace.csv", "--json")
-        blind, aware, waiting = (json.loads(self.done(*command, *words)) for words in (["--ignore-topology"], [], ["--topology-wait", "30min"]))
+        blind, aware, waiting = (json.loads(self.call(*command, *words)) for words in (["--ignore-topology"], [], ["--topology-wait", "30min"]))
         for result in (blind, aware, waiting):
             print({key: result[key] for key in ("split_starts", "multi_node_starts", "utilisation", "average_completion_s")})
         self.assertLess(aware["split_starts"], blind["split_starts"])
@@ -70,12 +70,12 @@ class Topology(Clinic):
         network = Namespaces(4, f"troupe-doctor-{os.getpid()}")
         self.addCleanup(network.remove)
         self.env |= {"TROUPE_TOKEN": "5a" * 32, "TROUPE_HEAD": f"{network.address(0)}:7000"}
-        self.says(self.start(*network.command(0, ["troupe", "head", "--host", network.address(0), "--port", "7000", "--heartbeat-timeout", "30s"])), "listening on")
+        self.start_head("--host", network.address(0), "--port", "7000", prefix=network.command(0, []))
         for host, name in enumerate("abcd"):
-            self.says(self.start(*network.command(host, ["troupe", "node", "--name", name, "--host", network.address(host), "--object-memory", "16MiB"])), "node: joined")
+            self.start_node("--name", name, "--host", network.address(host), "--object-memory", "16MiB", prefix=network.command(host, []))
         for host, rate in enumerate(("200mbit", "200mbit", "5mbit", "200mbit")):
             subprocess.run(network.command(host, ["tc", "qdisc", "replace", "dev", "eth", "root", "tbf", "rate", rate, "burst", "64kb", "latency", "20ms"]), check=True)
-        rows = json.loads(self.done(*network.command(0, ["troupe", "doctor", "--network", "--json"])))
+        rows = json.loads(self.call(*network.command(0, ["troupe", "doctor", "--network", "--json"])))
         self.assertRegex([row["detail"] for row in rows if row["check"] == "bandwidth"][0], r"^every link from node c is slow: 0\.00")
 
 

@@ -4,7 +4,9 @@ import os
 import signal
 import unittest
 
-from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, JobsCase, is_running, send, wait_for_polls, wait_until
+from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, JobsCase, wait_for_polls
+from support.processes import is_running, send
+from support.waiting import wait_until
 
 NODE = ("--cpus", "4", "--gpus", "2")
 # The first attempt runs until it is ended. A later one succeeds only if the first one's command no longer exists.
@@ -19,7 +21,7 @@ class Adoption(JobsCase):
         self.assertEqual(job["state"], "running", job)
 
     def test_a_stalled_agent_does_not_end_its_job(self):
-        cluster = self.new_cluster(heartbeat_timeout="1s")
+        cluster = self.new_cluster("--heartbeat-timeout", "1s")
         agent = cluster.start_node("worker1", *NODE)
         number = cluster.submit_script(f"{WRITE_PID}; {UNTIL_GO}")
         pid = cluster.wait_for_pid()
@@ -76,7 +78,7 @@ class Adoption(JobsCase):
         cluster.wait_for_pid()
         cluster.crash_node("worker1")
         # This leaves the directory of an agent that was killed while it prepared the task.
-        (reservation,) = cluster.root.glob("**/result.new")
+        (reservation,) = cluster.directory.glob("**/result.new")
         reservation.unlink()
         cluster.start_node("worker1", *NODE)
         cluster.run("job", "wait", number)
@@ -103,8 +105,8 @@ class Adoption(JobsCase):
         cluster = self.new_cluster()
         cluster.start_node("worker1", *NODE)
         script = f"{WRITE_PID}; until [ -e write ]; do sleep 0.05; done; echo out; echo err >&2; {UNTIL_GO}"
-        with open(cluster.root / "stdout", "wb") as stdout:
-            client = cluster.start("job", "submit", "--wait", "--", "sh", "-c", script, stdout=stdout)
+        with open(cluster.directory / "stdout", "wb") as stdout:
+            client = cluster.start("troupe", "job", "submit", "--wait", "--", "sh", "-c", script, stdout=stdout)
         cluster.wait_for_pid()
         wait_until(client.output, "the client to announce the job")
         client.send_signal(signal.SIGSTOP)
@@ -118,7 +120,7 @@ class Adoption(JobsCase):
         cluster.start_node("worker1", *NODE)
         cluster.go()
         self.assertEqual(client.wait(TIMEOUT_SECONDS), 0, client.output())
-        self.assertEqual((cluster.root / "stdout").read_text(), "out\n")
+        self.assertEqual((cluster.directory / "stdout").read_text(), "out\n")
 
     def test_a_node_that_crashed_and_returned_is_the_cause_of_the_failure(self):
         cluster = self.new_cluster()

@@ -15,7 +15,9 @@ import signal
 import sys
 import time
 
-from private_cluster import FINAL_STATES, TIMEOUT_SECONDS, Cluster, processes_with, wait_until
+from support.job_cluster import FINAL_STATES, TIMEOUT_SECONDS, JobCluster
+from support.processes import processes_with
+from support.waiting import wait_until
 
 NODES = ("a", "b")
 HEAD_SIGNALS = [signal.SIGKILL] * 4 + [signal.SIGSTOP] * 2 + [signal.SIGTERM]
@@ -237,7 +239,7 @@ def main():
     arguments = parser.parse_args()
     outcomes = {}
     faults = collections.Counter()
-    with Cluster("--grace", "1s", "--dashboard-port", "-1", heartbeat_timeout="300ms") as cluster:
+    with JobCluster("--grace", "1s", "--dashboard-port", "-1", "--heartbeat-timeout", "300ms") as cluster:
         cluster.start_head()
         for name in NODES:
             start_node(cluster, name)

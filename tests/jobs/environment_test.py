@@ -2,11 +2,13 @@
 
 import os
 import re
-import shutil
 import resource
+import shutil
 import unittest
 
-from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, Cluster, JobsCase, SharedClusterCase, read_process_file, wait_until
+from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, JobCluster, JobsCase, SharedClusterCase
+from support.processes import read_process_file
+from support.waiting import wait_until
 
 
 class Environment(SharedClusterCase):
@@ -34,7 +36,7 @@ class Environment(SharedClusterCase):
             shown[command] = cluster.text(*command.split()) + cluster.text(*command.split(), "--json")
         shown |= {path: cluster.fetch(path) for path in ("/api/jobs", "/metrics")}
         shown |= {"head": cluster.head.output(), "node": cluster.nodes["a"].output(), "log": cluster.text("job", "logs", number)}
-        shown["event file"] = (cluster.root / "home" / "head" / "events.jsonl").read_text()
+        shown["event file"] = (cluster.directory / "home" / "head" / "events.jsonl").read_text()
         self.assertEqual([where for where, text in shown.items() if "made-up" in text], [])
 
     def test_a_nested_job_gets_its_own_variables(self):
@@ -179,19 +181,19 @@ class ServiceUser(JobsCase):
     @staticmethod
     def account(cluster, uid):
         """Creates a private home directory, and returns the options that start a process as its owner."""
-        home = cluster.root / str(uid)
+        home = cluster.directory / str(uid)
         home.mkdir(mode=0o700)
         os.chown(home, uid, uid)
         cluster.env["HOME"] = str(home)
         return {"user": uid, "group": uid, "extra_groups": [], "cwd": home}
 
     def test_an_upload_runs_although_the_node_cannot_read_the_submitters_home(self):
-        cluster = self.enterContext(Cluster())
-        cluster.root.chmod(0o755)
-        if any(not parent.stat().st_mode & 0o001 for parent in cluster.root.parents):
-            self.skipTest(f"other users cannot enter {cluster.root}")
-        shutil.copy(shutil.which("troupe"), cluster.root)  # The build directory may be private.
-        cluster.env["PATH"] = f"{cluster.root}:{cluster.env['PATH']}"
+        cluster = self.enterContext(JobCluster())
+        cluster.directory.chmod(0o755)
+        if any(not parent.stat().st_mode & 0o001 for parent in cluster.directory.parents):
+            self.skipTest(f"other users cannot enter {cluster.directory}")
+        shutil.copy(shutil.which("troupe"), cluster.directory)  # The build directory may be private.
+        cluster.env["PATH"] = f"{cluster.directory}:{cluster.env['PATH']}"
         cluster.env.pop("TMPDIR", None)
         del cluster.env["TROUPE_HOME"]
         service = self.account(cluster, 61400)
@@ -204,7 +206,7 @@ class ServiceUser(JobsCase):
         code = user["cwd"] / "code"
         code.mkdir()
         (code / "file").write_text("hello\n")
-        submit = cluster.start("job", "submit", "--wait", "--upload-workdir", "--workdir", "code", "--", "cat", "file", **user)
+        submit = cluster.start("troupe", "job", "submit", "--wait", "--upload-workdir", "--workdir", "code", "--", "cat", "file", **user)
         self.assertEqual(submit.wait(TIMEOUT_SECONDS), 0, submit.output())
         self.assertIn("hello\n", submit.output())
 

@@ -8,7 +8,9 @@ import signal
 import termios
 import unittest
 
-from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, SharedClusterCase, is_running, wait_until
+from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, SharedClusterCase
+from support.processes import is_running
+from support.waiting import wait_until
 
 PROMPT = rb"[$#] $"
 
@@ -25,7 +27,7 @@ class Terminal:
         self.settings = termios.tcgetattr(self.slave)
         self.screen = b""
         streams = dict.fromkeys(("stdin", "stdout", "stderr"), self.slave)
-        self.process = test.cluster.start(*words, variables={"SHELL": "/bin/sh", "TERM": "vt100"}, start_new_session=True, **streams)
+        self.process = test.cluster.start("troupe", *words, SHELL="/bin/sh", TERM="vt100", start_new_session=True, **streams)
 
     def expect(self, pattern):
         def appears():
@@ -69,12 +71,12 @@ class Exec(SharedClusterCase):
     def test_a_command_ends_with_its_client_or_its_job(self):
         number = self.start_job()
         command = ("job", "exec", number, "--", "sh", "-c", f"{WRITE_PID}; exec sleep 1000")
-        client = self.cluster.start(*command)
+        client = self.cluster.start("troupe", *command)
         first = self.cluster.wait_for_pid()
         client.kill()
         wait_until(lambda: not is_running(first), "the command of a killed client to end")
 
-        client = self.cluster.start(*command)
+        client = self.cluster.start("troupe", *command)
         second = int(self.cluster.wait_for_lines("pids", 2)[1])
         self.cluster.go()
         self.cluster.run("job", "wait", number)
@@ -84,7 +86,7 @@ class Exec(SharedClusterCase):
     def test_a_command_gets_the_grace_period_of_its_stopped_job(self):
         number = self.start_job()
         saves_slowly = f"trap '' HUP; trap 'sleep 4; touch saved; exit' TERM; {WRITE_PID}; {UNTIL_GO}"
-        client = self.cluster.start("job", "exec", number, "--", "sh", "-c", saves_slowly)
+        client = self.cluster.start("troupe", "job", "exec", number, "--", "sh", "-c", saves_slowly)
         self.cluster.wait_for_pid()
         self.cluster.run("job", "stop", number)
         client.wait(TIMEOUT_SECONDS)
@@ -135,7 +137,7 @@ class Exec(SharedClusterCase):
         self.wait_until_idle()
 
     def test_an_allocation_ends_when_its_client_is_killed(self):
-        client = self.cluster.start("job", "shell", "--", "sh", "-c", f"{WRITE_PID}; exec sleep 1000")
+        client = self.cluster.start("troupe", "job", "shell", "--", "sh", "-c", f"{WRITE_PID}; exec sleep 1000")
         pid = self.cluster.wait_for_pid()
         client.kill()
         self.wait_until_idle()

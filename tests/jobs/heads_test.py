@@ -2,7 +2,9 @@
 
 import unittest
 
-from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, JobsCase, is_running, wait_until
+from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, JobsCase
+from support.processes import is_running
+from support.waiting import wait_until
 
 PRINT_ENVIRONMENT = 'echo "$WHO ${FIRST_KEY-unset}"'
 

@@ -2,7 +2,7 @@
 
 import unittest
 
-from private_cluster import UNTIL_GO, SharedClusterCase
+from support.job_cluster import UNTIL_GO, SharedClusterCase
 
 
 class Launch(SharedClusterCase):

@@ -3,7 +3,9 @@
 import sys
 import unittest
 
-from private_cluster import UNTIL_GO, WRITE_PID, JobsCase, SharedClusterCase, is_running, wait_until
+from support.job_cluster import UNTIL_GO, WRITE_PID, JobsCase, SharedClusterCase
+from support.processes import is_running
+from support.waiting import wait_until
 
 # The parent has 100 MB. It and its four children exit when the file `go` exists.
 FORKS = """

@@ -1,31 +1,27 @@
 """Jobs that ask for certain nodes, and whose nodes come and go."""
 
-import subprocess
 import tempfile
 import unittest
 from pathlib import Path
 
-from troupe_jobs import eventually, job, logs, submit, troupe
+from support.cluster import AttachedCase
+from support.jobs import job, logs, submit
+from support.processes import troupe
+from support.waiting import wait_until
 
 
-class Nodes(unittest.TestCase):
-    def start(self, name: str, *words: str) -> subprocess.Popen[str]:
-        node = subprocess.Popen(["troupe", "node", "--name", name, "--cpus", "1", "--object-memory", "0", *words], stdout=subprocess.PIPE, text=True)
-        self.addCleanup(node.communicate)
-        self.addCleanup(node.terminate)
-        assert node.stdout is not None
-        self.assertIn("joined", node.stdout.readline())
-        return node
+class Nodes(AttachedCase):
+    node_defaults = {"--cpus": "1", "--object-memory": "0"}
 
     def test_who_names_a_node_waits_in_its_queue(self) -> None:
-        self.start("mine")
+        self.start_node("--name", "mine")
         with tempfile.TemporaryDirectory() as folder:
             file = Path(folder, "queues.yaml")
             file.write_text("queues: {little: {limit: {cpus: 0.5}}}\n")
             troupe("queue", "set", str(file))
-            self.assertIn("exceeds the limit of queue", troupe("job", "submit", "--node", "mine", "--queue", "little", "--", "true", status=1))
+            self.assertIn("exceeds the limit of queue", troupe("job", "submit", "--node", "mine", "--queue", "little", "--", "true", status=1).output)
         low = submit("--node", "mine", "--preemptible", "--", "sleep", "1000")
-        self.assertTrue(eventually(lambda: job(low)["state"] == "running"))
+        wait_until(lambda: job(low)["state"] == "running")
         behind = submit("--node", "mine", "--", "true")
         troupe("job", "wait", submit("--", "true"))  # other nodes are not held up
         urgent = submit("--node", "mine", "--priority", "1", "--", "true")
@@ -36,18 +32,18 @@ class Nodes(unittest.TestCase):
 
     def test_a_node_that_is_not_there_is_named_and_awaited(self) -> None:
         number = submit("--node", "late", "--", "true")
-        self.assertIn("node=late", troupe("job", "list"))
-        self.start("late")
+        self.assertIn("node=late", troupe("job", "list").output)
+        self.start_node("--name", "late")
         troupe("job", "wait", number)
-        self.assertIn("KEY=VALUE", troupe("job", "submit", "--label", "fast", "--", "true", status=2))
+        self.assertIn("KEY=VALUE", troupe("job", "submit", "--label", "fast", "--", "true", status=2).output)
 
     def test_a_log_keeps_its_order_and_outlives_its_nodes(self) -> None:
-        nodes = [self.start(name, "--label", "zone=a") for name in ("first", "second")]
+        nodes = [self.start_node("--name", name, "--label", "zone=a") for name in ("first", "second")]
         troupe("drain", "first")
         with tempfile.TemporaryDirectory() as folder:
             script = "if [ -e began ]; then printf '1%%\\rtwo\\n'; else touch began; echo one; exec sleep 1000; fi"
             number = submit("--label", "zone=a", "--workdir", folder, "--", "sh", "-c", script)
-            self.assertTrue(eventually(lambda: "one" in troupe("job", "logs", number)))
+            wait_until(lambda: "one" in troupe("job", "logs", number).output)
             troupe("drain", "first", "--undo")
             troupe("drain", "second", "--in", "60s")
             troupe("job", "wait", number)
@@ -56,7 +52,7 @@ class Nodes(unittest.TestCase):
         for node in nodes:
             node.terminate()
             node.wait()
-        self.start("first")
+        self.start_node("--name", "first")
         self.assertEqual(logs(number), b"one\n1%\rtwo\n")
 
 

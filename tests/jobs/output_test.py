@@ -4,7 +4,8 @@ import subprocess
 import sys
 import unittest
 
-from private_cluster import TIMEOUT_SECONDS, JobsCase, SharedClusterCase, wait_for_polls, wait_until
+from support.job_cluster import TIMEOUT_SECONDS, JobsCase, SharedClusterCase, wait_for_polls
+from support.waiting import wait_until
 
 MIB = 1 << 20
 # It has every byte value, a progress bar, a line of 100 KB, and no final newline.
@@ -66,7 +67,7 @@ class Output(SharedClusterCase):
 
     def test_wait_fails_if_the_job_outran_its_log(self):
         command = ("job", "submit", "--wait", "--", "sh", "-c", "head -c 80000000 /dev/zero; touch written")
-        client = self.cluster.start(*command, stdout=subprocess.PIPE)
+        client = self.cluster.start("troupe", *command, stdout=subprocess.PIPE)
         wait_until((self.cluster.work / "written").exists, "the command to write its output")
         received = len(client.communicate(timeout=TIMEOUT_SECONDS)[0])
         self.assertEqual(client.returncode, 1)
@@ -99,7 +100,7 @@ class Output(SharedClusterCase):
 
     def test_following_an_attempt_that_never_starts_fails(self):
         number = self.cluster.submit("--hold", "--", "true")
-        follower = self.cluster.start("job", "logs", "--follow", "--attempt", "2", number)
+        follower = self.cluster.start("troupe", "job", "logs", "--follow", "--attempt", "2", number)
         wait_for_polls(follower)
         self.cluster.run("job", "release", number)
         self.assertEqual(follower.wait(TIMEOUT_SECONDS), 1)

@@ -5,11 +5,13 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from troupe_jobs import eventually, job, submit, troupe
+from support.jobs import job, submit
+from support.processes import troupe
+from support.waiting import wait_until
 
 
 def queue(name: str) -> dict[str, object]:
-    return next(view for view in map(json.loads, troupe("queue", "list", "--json").splitlines()) if view["queue"] == name)
+    return next(view for view in map(json.loads, troupe("queue", "list", "--json").output.splitlines()) if view["queue"] == name)
 
 
 class Queues(unittest.TestCase):
@@ -20,31 +22,31 @@ class Queues(unittest.TestCase):
             troupe("job", "wait", alone)
             state = Path(folder, "state")
             disturbed = submit("--cpus", "3", "--preemptible", "--", *digits, f"{folder}/disturbed", "--checkpoint", str(state))
-            self.assertTrue(eventually(lambda: "step" in troupe("job", "logs", disturbed)))
+            wait_until(lambda: "step" in troupe("job", "logs", disturbed).output)
             urgent = submit("--cpus", "3", "--priority", "1", "--", "sh", "-c", f"ls {state}/names/steps/*")
             troupe("job", "wait", urgent)
             troupe("job", "wait", disturbed)
-            self.assertIn("training was preempted after", troupe("job", "logs", disturbed, "-n", "1000"))
+            self.assertIn("training was preempted after", troupe("job", "logs", disturbed, "-n", "1000").output)
             self.assertEqual(Path(folder, "alone").read_bytes(), Path(folder, "disturbed").read_bytes())
             self.assertEqual(job(disturbed)["attempts"], 1)
 
     def test_one_that_does_not_heed_its_notice_runs_again_too(self) -> None:
         stubborn = submit("--cpus", "4", "--preemptible", "--grace-period", "1s", "--", "sh", "-c", "trap '' TERM; while :; do sleep 0.1; done")
-        self.assertTrue(eventually(lambda: job(stubborn)["state"] == "running"))
+        wait_until(lambda: job(stubborn)["state"] == "running")
         troupe("job", "wait", submit("--cpus", "4", "--priority", "1", "--", "true"))
-        self.assertTrue(eventually(lambda: job(stubborn)["state"] == "running"))
+        wait_until(lambda: job(stubborn)["state"] == "running")
         self.assertEqual(job(stubborn)["attempts"], 1)
         troupe("job", "stop", stubborn)
 
     def test_higher_priorities_come_first_and_reasons_are_told(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             first = submit("--cpus", "4", "--workdir", folder, "--", "sh", "-c", "until [ -e go ]; do sleep 0.05; done")
-            self.assertTrue(eventually(lambda: job(first)["state"] == "running"))
+            wait_until(lambda: job(first)["state"] == "running")
             write = ("--cpus", "4", "--workdir", folder, "--", "sh", "-c")
             low = submit("--priority", "1", *write, "echo low >> order")
             high = submit("--priority", "2", *write, "echo high >> order")
-            self.assertIn("cpu 4", troupe("queue", "list"))
-            self.assertIn("cpu 4", troupe("job", "list"))
+            self.assertIn("cpu 4", troupe("queue", "list").output)
+            self.assertIn("cpu 4", troupe("job", "list").output)
             Path(folder, "go").touch()
             troupe("job", "wait", low)
             troupe("job", "wait", high)
@@ -53,7 +55,7 @@ class Queues(unittest.TestCase):
     def test_a_short_one_goes_ahead_of_one_that_waits_for_all(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             first = submit("--cpus", "3", "--estimate", "1h", "--workdir", folder, "--", "sh", "-c", "until [ -e go ]; do sleep 0.05; done")
-            self.assertTrue(eventually(lambda: job(first)["state"] == "running"))
+            wait_until(lambda: job(first)["state"] == "running")
             large = submit("--cpus", "4", "--", "true")
             troupe("job", "wait", submit("--estimate", "1m", "--", "true"))
             self.assertEqual(job(large)["state"], "waiting")
@@ -66,20 +68,20 @@ class Queues(unittest.TestCase):
             file.write_text("queues:\n  a: {weight: 2, limit: {cpus: 1}}\n  b:\n    queues: {c: {}}\n")
             troupe("queue", "set", str(file))
             self.assertEqual((queue("a")["weight"], queue("c")["parent"]), (2, "b"))
-            self.assertIn("nowhere", troupe("job", "submit", "--queue", "nowhere", "--", "true", status=1))
-            self.assertIn("exceeds the limit of queue", troupe("job", "submit", "--queue", "a", "--cpus", "2", "--", "true", status=1))
+            self.assertIn("nowhere", troupe("job", "submit", "--queue", "nowhere", "--", "true", status=1).output)
+            self.assertIn("exceeds the limit of queue", troupe("job", "submit", "--queue", "a", "--cpus", "2", "--", "true", status=1).output)
             troupe("job", "wait", submit("--queue", "c", "--", "true"))
             file.write_text("queues:\n  a:\n    wieght: 2\n")
-            self.assertIn("queues.yaml:3: unknown key wieght", troupe("queue", "set", str(file), status=1))
+            self.assertIn("queues.yaml:3: unknown key wieght", troupe("queue", "set", str(file), status=1).output)
             file.write_text("queues: {}\n")
             troupe("queue", "set", str(file))
 
     def test_a_drained_node_is_empty_and_its_jobs_go_on_later(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             number = submit("--workdir", folder, "--", "sh", "-c", "trap 'echo saved > state; exit 1' TERM; [ -e state ] || { touch runs; sleep 1000 & wait; }")
-            self.assertTrue(eventually(Path(folder, "runs").exists))
+            wait_until(Path(folder, "runs").exists)
             node = str(job(number)["node"])
-            self.assertIn("empty", troupe("drain", node, "--in", "20s"))
+            self.assertIn("empty", troupe("drain", node, "--in", "20s").output)
             self.assertTrue(Path(folder, "state").exists())
             troupe("drain", node, "--undo")
             troupe("job", "wait", number)

@@ -5,7 +5,8 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, Cluster, JobsCase, SharedClusterCase, wait_until
+from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO, JobCluster, JobsCase, SharedClusterCase
+from support.waiting import wait_until
 
 
 def probe(cluster, action, *arguments, file="w.yaml", status=0, launcher=()):
@@ -94,14 +95,14 @@ class OnACluster(SharedClusterCase):
 
 class WithoutACluster(JobsCase):
     def test_the_program_in_the_guide_runs(self):
-        cluster = self.enterContext(Cluster())
+        cluster = self.enterContext(JobCluster())
         done = subprocess.run(["snippet_workflow"], capture_output=True, text=True, env=cluster.env, cwd=cluster.work, timeout=TIMEOUT_SECONDS, check=True)
         self.assertEqual(done.stdout.splitlines()[-3:], ["prepare succeeded", "split_10 succeeded", "split_20 succeeded"])
         self.assertEqual(len(list(cluster.work.glob("splits/parts_*"))), 15)
         probe(cluster, "stop", file="splits/workflow.yaml")
 
     def test_the_cluster_of_a_runtime_is_temporary(self):
-        cluster = self.enterContext(Cluster())
+        cluster = self.enterContext(JobCluster())
         probe(cluster, "shell", f"echo a >> starts; {UNTIL_GO}")
         command = ["workflow_probe", "submit_in_runtime", "w.yaml"]
         with subprocess.Popen(command, env=cluster.env, cwd=cluster.work, stdin=subprocess.PIPE, stderr=subprocess.PIPE) as program:
@@ -111,9 +112,9 @@ class WithoutACluster(JobsCase):
         self.assertEqual(states_in(probe(cluster, "run")), [("a", "succeeded")])
 
     def test_the_temporary_cluster_ends_with_a_killed_program(self):
-        cluster = self.enterContext(Cluster())
+        cluster = self.enterContext(JobCluster())
         probe(cluster, "shell", f"echo $$ > step; {UNTIL_GO}")
-        with subprocess.Popen(["env", "--ignore-signal=TERM", "workflow_probe", "run", "w.yaml"], env=cluster.env | {"TMPDIR": str(cluster.root)}, cwd=cluster.work) as program:
+        with subprocess.Popen(["env", "--ignore-signal=TERM", "workflow_probe", "run", "w.yaml"], env=cluster.env | {"TMPDIR": str(cluster.directory)}, cwd=cluster.work) as program:
             try:
                 wait_until(lambda: cluster.lines("step"), lambda: "the start of the step")
             finally:

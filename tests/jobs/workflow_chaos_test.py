@@ -7,7 +7,10 @@ import signal
 import time
 import unittest
 
-from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, JobsCase, processes_with, read_process_file, send, wait_until
+from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO, JobsCase
+from support.processes import prints, processes_with, read_process_file, send
+from support.waiting import wait_until
+
 from workflow_test import write_workflow
 
 KILLS = 50
@@ -36,12 +39,12 @@ class WorkflowChaos(JobsCase):
         self.cluster.start_node("a", "--cpus", WIDTH)
 
     def controllers(self):
-        return [pid for pid in processes_with("TEST_CLUSTER", self.cluster.root) if b"--control-workflow\0" in read_process_file(pid, "cmdline")]
+        return [pid for pid in processes_with("TEST_CLUSTER", self.cluster.directory) if b"--control-workflow\0" in read_process_file(pid, "cmdline")]
 
     def test_it_finishes_without_its_submitter_after_a_restart_of_the_head_and_of_its_controller(self):
         cluster = self.cluster
         write_workflow(cluster, {"first": {"command": UNTIL_GO}, "second": {"command": "true", "after": "first"}})
-        submitter = cluster.start("workflow", "run", "w.yaml")
+        submitter = cluster.start("troupe", "workflow", "run", "w.yaml")
         cluster.wait_for_lines("starts")
         submitter.kill()
         cluster.kill_head()
@@ -59,9 +62,9 @@ class WorkflowChaos(JobsCase):
         steps, contents = lattice()
         write_workflow(cluster, steps)
         for kill in range(KILLS):
-            submitter = cluster.start("workflow", "run", "w.yaml")
+            submitter = cluster.start("troupe", "workflow", "run", "w.yaml")
             if generator.random() < 0.8:
-                cluster.prints(submitter, "under job")
+                prints(submitter, "under job")
             time.sleep(generator.uniform(0, 0.25))
             (cluster.work / f"allowed-{kill * (LEVELS - 1) // KILLS}").touch()
             time.sleep(generator.uniform(0, 0.15))
@@ -77,7 +80,7 @@ class WorkflowChaos(JobsCase):
         (cluster.work / f"allowed-{LEVELS - 1}").touch()
         # The first command may attach to a run in which a step was killed.
         for _ in range(2):
-            last = cluster.start("workflow", "resume", "w.yaml")
+            last = cluster.start("troupe", "workflow", "resume", "w.yaml")
             last.wait(4 * TIMEOUT_SECONDS)
         self.assertEqual(last.returncode, 0, last.output())
         self.assertEqual({path: (cluster.work / path).read_text() for path in contents}, contents)

@@ -3,7 +3,9 @@
 import json
 import unittest
 
-from private_cluster import TIMEOUT_SECONDS, UNTIL_GO, Cluster, JobsCase, SharedClusterCase, wait_until
+from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO, JobCluster, JobsCase, SharedClusterCase
+from support.processes import prints
+from support.waiting import wait_until
 
 DIAMOND = {
     "join": {"command": "cat left right > both", "inputs": ["left", "right"], "outputs": ["both"]},
@@ -138,8 +140,8 @@ class Workflows(SharedClusterCase):
         self.cluster.run("workflow", "run", "w.yaml", "--detach")
         self.cluster.wait_for_lines("starts")
         self.assertEqual(self.states(), {"slow": "running"})
-        follower = self.cluster.start("workflow", "run", "w.yaml")
-        self.assertTrue(self.cluster.prints(follower, "already running"))
+        follower = self.cluster.start("troupe", "workflow", "run", "w.yaml")
+        self.assertTrue(prints(follower, "already running"))
         write_workflow(self.cluster, {"slow": {"command": "true"}})
         self.assertIn("an earlier version", self.assert_runs(status=1))
         self.assertIn("1 running step", self.cluster.text("workflow", "stop", "w.yaml"))
@@ -173,16 +175,16 @@ class OwnClusters(JobsCase):
         cluster.start_node("a", "--cpus", "1")
         cluster.set_queues("{short: {default_time_limit: 20s}}")
         write_workflow(cluster, {"long": {"command": UNTIL_GO, "time_limit": "1h"}}, queue="short")
-        follower = cluster.start("workflow", "run", "w.yaml")
+        follower = cluster.start("troupe", "workflow", "run", "w.yaml")
         wait_until(lambda: len(cluster.jobs("--state", "succeeded")) >= 2, cluster.jobs)
         cluster.go()
         self.assertEqual(follower.wait(TIMEOUT_SECONDS), 0, follower.output())
         self.assertEqual(cluster.lines("starts"), ["long"])
 
     def test_other_terminals_notice_a_temporary_cluster(self):
-        cluster = self.enterContext(Cluster())
+        cluster = self.enterContext(JobCluster())
         write_workflow(cluster, {"a": {"command": UNTIL_GO}})
-        first = cluster.start("workflow", "run", "w.yaml")
+        first = cluster.start("troupe", "workflow", "run", "w.yaml")
         wait_until(lambda: cluster.lines("starts"), first.output)
         self.assertEqual(cluster.records("workflow", "status", "w.yaml")[0]["state"], "running")
         for command in ("run", "stop"):
@@ -193,7 +195,7 @@ class OwnClusters(JobsCase):
         cluster.run("workflow", "resume", "w.yaml")
 
     def test_a_temporary_cluster_is_started(self):
-        cluster = self.enterContext(Cluster())
+        cluster = self.enterContext(JobCluster())
         write_workflow(cluster, {"a": {"command": "echo 1 > a", "outputs": "a"}})
         for _ in range(2):
             cluster.run("workflow", "run", "w.yaml")

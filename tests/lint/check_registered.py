@@ -1,12 +1,9 @@
-#!/usr/bin/env python3
 """Usage: check_registered.py BUILD. Every C++ source is compiled, and every test script is run by ctest.
 
 The exit status is 77 for a build without libtorch or CUDA, which leaves out many files."""
 
 import sys
 from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools/lib"))
 
 from checks import TOP
 from checks.build_graph import read_units
@@ -31,7 +28,7 @@ USED_ELSEWHERE = (
 
 def scripts_of_ctest(build):
     words = {word for test in read_ctest_tests(build) for word in test.get("command", [])}
-    return {(TOP / "tests/serve" / word).resolve() for word in words if word.endswith(".py")}  # See tests/serve/run.
+    return {Path(word).resolve() for word in words if word.endswith(".py")}
 
 
 def main():

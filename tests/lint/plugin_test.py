@@ -2,15 +2,12 @@
 
 import re
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-TOP = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(TOP / "tools/lib"))
-
-from checks.cpp_lint import build_plugin, foreign_names  # noqa: E402
+from checks.cpp_lint import build_plugin, foreign_names
+from support import TOP
 
 FILES = {
     "system/library.h": """\

@@ -11,16 +11,14 @@ import tempfile
 import unittest
 from pathlib import Path
 
-TOP = Path(__file__).resolve().parents[2]
+from checks import components, results, tiers
+from checks.build_graph import Dependencies, read_units
+from checks.changes import LAST_PASSED, VERIFIED_COMMIT, Repository
+from checks.selection import Filters, affected_components, neighbors, select_suites
+from checks.suites import gtest_names, read_suites
+from support import TOP
+
 BUILD = Path(sys.argv.pop(1)).resolve()
-sys.path.insert(0, str(TOP / "tools/lib"))
-
-from checks import components, results, tiers  # noqa: E402
-from checks.build_graph import Dependencies, read_units  # noqa: E402
-from checks.changes import LAST_PASSED, VERIFIED_COMMIT, Repository  # noqa: E402
-from checks.selection import Filters, affected_components, neighbors, select_suites  # noqa: E402
-from checks.suites import gtest_names, read_suites  # noqa: E402
-
 FILES = Repository(TOP).files(Repository(TOP).snapshot())
 UNITS, SUITES, DEPENDENCIES = read_units(TOP, BUILD), read_suites(BUILD), Dependencies(TOP, FILES)
 COMPONENTS = {suite.labels[0] for suite in SUITES}
@@ -138,7 +136,11 @@ class Components(unittest.TestCase):
         self.assertIn("integration", components_after("examples/programs/word_count.cpp"))
         self.assertEqual(components_after("README.md"), {"lint"})
         self.assertLessEqual({"sweep", "train"}, components_after("actors/troupe/sweep.h"))
-        self.assertLessEqual({"data", "serve"}, components_after("tests/serve/support.py"))
+        self.assertLessEqual({"data", "serve"}, components_after("tests/support/packages.py"))
+        self.assertLessEqual({"dashboard", "serve", "shipping"}, components_after("tests/support/serving.py"))
+        self.assertLessEqual({"autoscaler", "gpu", "jobs", "security"}, components_after("tests/support/__init__.py"))
+        self.assertEqual(components_after("tests/support/s3_server.py"), {"lint", "data", "train"})
+        self.assertEqual(components_after("tests/support/pytorch/networks.py"), {"lint", "torch"})
         self.assertLessEqual({"gcs", "runtime", "jobs"}, components_after("core/protocol/jobs.capnp"))
 
     def test_a_deleted_source_selects_the_programs_that_it_was_part_of(self):
@@ -149,7 +151,7 @@ class Components(unittest.TestCase):
             self.assertLessEqual(components_after(deleted), affected_components({deleted} | neighbors(deleted, rest), rest, SUITES), deleted)
 
     def test_build_files_and_unknown_files_select_everything(self):
-        for name in ("CMakeLists.txt", "tools/cmake/troupe_options.cmake", "tests/unit/tests.cmake", "new/file.cpp"):
+        for name in ("CMakeLists.txt", "tools/cmake/troupe_options.cmake", "tests/unit/tests.cmake", "tests/run", "new/file.cpp"):
             self.assertEqual(components_after(name), COMPONENTS, name)
 
 

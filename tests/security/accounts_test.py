@@ -14,16 +14,20 @@ import unittest
 import urllib.request
 from pathlib import Path
 
-from lab import SECRET, UIDS, Lab, enter_namespace, is_in_namespace
+from support.namespaces import bind_mount, enter_namespace, in_namespace, is_in_namespace
+from support.processes import wait_for_output
+from support.waiting import wait_until
+
+from multi_user_case import SECRET, UIDS, MultiUserCase
 
 SHARED_GROUP = 61400
 
 
 @unittest.skipUnless(is_in_namespace("mount"), "requires root and a mount namespace")
-class Accounts(Lab):
+class Accounts(MultiUserCase):
     def setUp(self):
         super().setUp()
-        self.homes = {user: self.folder / user for user in UIDS}
+        self.homes = {user: self.directory / user for user in UIDS}
         self.extend("/etc/passwd", [f"{user}:x:{uid}:{uid}::{self.homes[user]}:/bin/sh" for user, uid in UIDS.items()])
         self.extend("/etc/group", [f"{user}:x:{uid}:" for user, uid in UIDS.items()] + [f"lab:x:{SHARED_GROUP}:alice"])
         self.troupe = self.public_program("troupe")
@@ -36,7 +40,7 @@ class Accounts(Lab):
             self.shell(user, f"umask 77; mkdir .troupe; echo {self.tokens[user]} > .troupe/token")
 
     def extend(self, path, lines):
-        copy = self.folder / Path(path).name
+        copy = self.directory / Path(path).name
         copy.write_text("\n".join(lines) + "\n" + Path(path).read_text())
         copy.chmod(0o644)
         subprocess.run(["mount", "--bind", copy, path], check=True)
@@ -44,10 +48,10 @@ class Accounts(Lab):
 
     def shell(self, user, script, status=0):
         """Runs a script as if the user had logged in."""
-        variables = [f"HOME={self.homes[user]}", f"PATH={self.troupe.parent}:/usr/bin:/bin", f"TROUPE_HEAD={self.the_head.address}"]
+        variables = [f"HOME={self.homes[user]}", f"PATH={self.troupe.parent}:/usr/bin:/bin", f"TROUPE_HEAD={self.head.address}"]
         variables += [f"{name}={value}" for name, value in self.env.items() if name.endswith("SAN_OPTIONS")]
         become = ["setpriv", "--reuid", user, "--regid", user, "--init-groups"]
-        return self.done(*become, "env", "-i", *variables, "sh", "-c", f"cd && {script}", status=status)
+        return self.call(*become, "env", "-i", *variables, "sh", "-c", f"cd && {script}", status=status)
 
     def in_job(self, user, script, options="", status=0):
         return self.shell(user, f"troupe job submit --wait {options} -- sh -c {shlex.quote(script)}", status)
@@ -71,22 +75,22 @@ class Accounts(Lab):
 
     def test_a_user_cannot_reach_another_from_a_shell_a_job_or_an_actor(self):
         job = self.submit("alice", "echo $KEY $$; sleep 3000", "--env", f"KEY={SECRET}", "--workdir", "/")
-        pid = self.log_says(job, SECRET + r" (\d+)")[1]
-        (self.folder / "queues.yaml").write_text("queues:\n  mine: {}\n")
+        pid = self.wait_for_log(job, SECRET + r" (\d+)")[1]
+        (self.directory / "queues.yaml").write_text("queues:\n  mine: {}\n")
         attempts = [
             f"troupe job logs {job}",
             f"troupe job stop {job}",
             f"troupe job exec {job} -- env",
-            f"troupe queue set {self.folder}/queues.yaml",
+            f"troupe queue set {self.directory}/queues.yaml",
             "troupe job submit --priority 9 true",
             "troupe down",
             "troupe node",
             f"cat /proc/{pid}/environ",
-            f"cat /proc/{self.the_head.pid}/environ",
-            f"ls {self.folder}/home",
-            f"ls {self.folder}/users-a/{UIDS['alice']}",
+            f"cat /proc/{self.head.pid}/environ",
+            f"ls {self.directory}/home",
+            f"ls {self.directory}/users-a/{UIDS['alice']}",
         ]
-        search = f"cat /proc/[0-9]*/environ 2>/dev/null | tr '\\0' '\\n'; grep -rsh {SECRET[:-1]}. {self.folder}/home {self.folder}/users-a; true"
+        search = f"cat /proc/[0-9]*/environ 2>/dev/null | tr '\\0' '\\n'; grep -rsh {SECRET[:-1]}. {self.directory}/home {self.directory}/users-a; true"
         for run in (self.shell, self.in_job, self.in_actor):
             for attempt in attempts:
                 with self.subTest(attempt, where=run.__name__):
@@ -94,30 +98,30 @@ class Accounts(Lab):
             visible = run("bob", search)
             for secret in (SECRET, self.tokens["cluster"], self.tokens["alice"]):
                 self.assertNotIn(secret, visible)
-        self.assertIn("running", self.done("troupe", "job", "status", job))
+        self.assertIn("running", self.call("troupe", "job", "status", job))
 
     def test_the_name_and_the_queues_of_a_user_apply_everywhere(self):
-        (self.folder / "queues.yaml").write_text("queues:\n  research: {members: [alice]}\n  students: {members: [bob]}\n")
-        self.done("troupe", "queue", "set", "queues.yaml")
+        (self.directory / "queues.yaml").write_text("queues:\n  research: {members: [alice]}\n  students: {members: [bob]}\n")
+        self.call("troupe", "queue", "set", "queues.yaml")
         submit = "TROUPE_USER=alice troupe job submit"
         for run in (self.shell, self.in_job, self.in_actor):
             with self.subTest(run.__name__):
                 for queue in ("research", "default"):
                     self.assertRegex(run("bob", f"{submit} --queue {queue} true || echo failed"), r"(?is)(?=.*available queues: students).*failed")
                 run("bob", f"{submit} --name {run.__name__} true")
-                jobs = map(json.loads, self.done("troupe", "job", "list", "--json").splitlines())
+                jobs = map(json.loads, self.call("troupe", "job", "list", "--json").splitlines())
                 self.assertEqual([(job["user"], job["queue"]) for job in jobs if job["name"] == run.__name__], [("bob", "students")])
 
     def test_the_node_does_not_enter_another_users_directory_for_a_job(self):
         self.shell("alice", f"mkdir -m 777 project; echo {SECRET} > project/notes; chmod 666 project/notes")
-        pid = self.log_says(self.submit("alice", "echo pid $$; sleep 3000", "--workdir", self.homes["alice"] / "project"), r"pid (\d+)")[1]
+        pid = self.wait_for_log(self.submit("alice", "echo pid $$; sleep 3000", "--workdir", self.homes["alice"] / "project"), r"pid (\d+)")[1]
         for option in (f"--workdir /proc/{pid}/cwd", f"--output /proc/{pid}/cwd/notes"):
             self.assertIn("Permission denied", self.shell("bob", f"troupe job submit --wait {option} cat notes; true"))
         self.assertIn(SECRET, self.shell("alice", "cat project/notes"))
 
     def test_the_node_does_not_write_kernel_settings_for_a_job(self):
         # The setting belongs to this node's private UTS namespace.
-        self.start_node("private", prefix=("unshare", "--uts"))
+        self.add_node("private", prefix=in_namespace("uts"))
         setting = "/proc/sys/kernel/domainname"
         self.shell("bob", f"ln -s {setting} link")
         for path in (setting, "link", "/proc/self/comm", "/proc/self/oom_score_adj"):
@@ -129,17 +133,17 @@ class Accounts(Lab):
             self.assertIn("not found", self.shell("bob", f"troupe job submit --wait -- {self.homes['alice'] / name} 2>&1 | tail -n 1"))
 
     def test_a_program_is_prepared_in_the_cgroup_of_its_job(self):
-        if "not confined" in self.done("troupe", "status"):
+        if "not confined" in self.call("troupe", "status"):
             self.skipTest("the cgroup controllers are not writable")
         # The node's dynamic loader waits in the attempt to open this library.
-        os.mkfifo(self.folder / "library")
+        os.mkfifo(self.directory / "library")
         unreadable = shutil.copy(self.probe, self.homes["alice"])
-        program = self.start_as("bob", unreadable, "hold", "vault", SECRET, WORKERS_PRELOAD=str(self.folder / "library"))
+        program = self.start_as("bob", unreadable, "hold", "vault", SECRET, WORKERS_PRELOAD=str(self.directory / "library"))
         find = ["pgrep", "--uid", str(UIDS["bob"]), "--full", "ld-linux.*security_probe"]
-        loader = Path("/proc", self.soon(lambda: subprocess.run(find, capture_output=True, text=True, check=False).stdout.strip()))
+        loader = Path("/proc", wait_until(lambda: subprocess.run(find, capture_output=True, text=True, check=False).stdout.strip()))
         self.assertIn("/troupe-", (loader / "cgroup").read_text())
         program.kill()
-        self.soon(lambda: subprocess.run(find, capture_output=True, check=False).returncode != 0)
+        wait_until(lambda: subprocess.run(find, capture_output=True, check=False).returncode != 0)
 
     def test_a_job_does_not_get_its_submitters_token(self):
         for run in (self.in_job, self.in_actor):
@@ -174,33 +178,33 @@ class Accounts(Lab):
         with urllib.request.urlopen(f"{url}/v2/models/m/infer", json.dumps(request).encode()) as response:
             self.assertEqual(json.load(response)["outputs"][0]["data"], [42])
         self.assertIn(("alice", "deploy"), [(entry["user"], entry["action"]) for entry in self.audit_entries()])
-        self.done("troupe", "user", "update", "alice", "--role", "administrator")
+        self.call("troupe", "user", "update", "alice", "--role", "administrator")
         for user in ("alice", "bob"):
             self.assertNotIn("omits", self.shell(user, "troupe serve status"))
-        job = re.search(r"omits any deployments of alice.*troupe kill (job:\d+)", self.done("troupe", "serve", "status"))[1]
-        self.done("troupe", "kill", job)
-        self.soon(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")))
-        self.assertNotIn("alice", self.done("troupe", "serve", "status"))
+        job = re.search(r"omits any deployments of alice.*troupe kill (job:\d+)", self.call("troupe", "serve", "status"))[1]
+        self.call("troupe", "kill", job)
+        wait_until(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")))
+        self.assertNotIn("alice", self.call("troupe", "serve", "status"))
 
     def test_a_missing_account_fails_the_job_and_names_the_remedy(self):
-        self.done("troupe", "user", "update", "bob", "--account", "absent")
+        self.call("troupe", "user", "update", "bob", "--account", "absent")
         self.assertIn("troupe user update bob --account", self.in_job("bob", "true", status=127))
         doctor = self.start("troupe", "doctor", "--cluster")
-        self.assertEqual(self.says(doctor, r"warning +accounts +(.*)\n")[1], "the jobs of bob cannot start: the Unix account absent does not exist")
+        self.assertEqual(wait_for_output(doctor, r"warning +accounts +(.*)\n")[1], "the jobs of bob cannot start: the Unix account absent does not exist")
 
     def test_a_retry_avoids_the_node_that_lacks_the_account(self):
-        (self.folder / "without_bob").write_text(re.sub(r"(?m)^bob:.*\n", "", Path("/etc/passwd").read_text()))
+        (self.directory / "without_bob").write_text(re.sub(r"(?m)^bob:.*\n", "", Path("/etc/passwd").read_text()))
         blocker = self.submit("alice", "echo started; sleep 3000", "--cpus", "16", "--workdir", "/")
-        self.log_says(blocker, "started")
-        self.start_node("b", prefix=("unshare", "--mount", "sh", "-c", 'mount --bind without_bob /etc/passwd && exec "$@"', "sh"))
+        self.wait_for_log(blocker, "started")
+        self.add_node("b", prefix=in_namespace("mount", bind_mount("without_bob", "/etc/passwd")))
         job = self.submit("bob", "true", "--retries", "1", "--workdir", "/")
-        self.soon(lambda: "avoids node b" in self.done("troupe", "job", "status", job), lambda: self.done("troupe", "job", "status", job))
-        self.done("troupe", "job", "stop", blocker)
-        self.done("troupe", "job", "wait", job)
+        wait_until(lambda: "avoids node b" in self.call("troupe", "job", "status", job), lambda: self.call("troupe", "job", "status", job))
+        self.call("troupe", "job", "stop", blocker)
+        self.call("troupe", "job", "wait", job)
 
     def test_a_job_from_another_machine_keeps_its_umask_and_gets_a_note_about_its_home(self):
-        (self.folder / "shared").mkdir()
-        (self.folder / "shared").chmod(0o777)
+        (self.directory / "shared").mkdir()
+        (self.directory / "shared").chmod(0o777)
         laptop = ("setpriv", "--reuid", "61450", "--regid", str(SHARED_GROUP), "--clear-groups", "env", "-C", "shared", "HOME=/Users/al")
         output = self.run_as("alice", *laptop, "sh", "-c", f"umask 77; {self.troupe} job submit --wait -- sh -c 'echo is $HOME $(umask) $(id -gn)'")
         self.assertIn("is /Users/al 0077 alice", output)
@@ -224,7 +228,7 @@ class Accounts(Lab):
         self.assertFalse((self.homes["alice"] / "new").exists())
 
     def test_cgroups_confine_a_job(self):
-        if "not confined" in self.done("troupe", "status"):
+        if "not confined" in self.call("troupe", "status"):
             self.skipTest("the cgroup controllers are not writable")
         self.assertIn("memory", self.in_job("bob", "head -c 300m /dev/zero | tail", "--memory 64MiB", status=137))
         for run in (self.in_job, self.in_actor):
@@ -239,19 +243,19 @@ class Accounts(Lab):
         # A process that leaves the job's process group ends with the job.
         self.in_job("bob", "setsid sh -c 'echo $$ > pid; exec sleep 3000' >/dev/null 2>&1 & until test -s pid; do sleep 0.1; done")
         status = Path("/proc", (self.homes["bob"] / "pid").read_text().strip(), "cmdline")
-        self.soon(lambda: subprocess.run(["grep", "-qs", "sleep", status], check=False).returncode != 0)
+        wait_until(lambda: subprocess.run(["grep", "-qs", "sleep", status], check=False).returncode != 0)
 
     def test_a_private_users_directory_is_reported(self):
-        self.node("--name", "shut", "--users-dir", self.homes["alice"] / "users")
-        self.assertIn(f"cannot enter {self.homes['alice']};", self.done("troupe", "status"))
+        self.start_node("--name", "shut", "--users-dir", self.homes["alice"] / "users")
+        self.assertIn(f"cannot enter {self.homes['alice']};", self.call("troupe", "status"))
 
     def test_a_node_without_root_is_reported(self):
         become = ["setpriv", "--reuid", "bob", "--regid", "bob", "--init-groups"]
         node = self.start(*become, self.troupe, "node", "--name", "weak", "--object-memory", "16MiB", TROUPE_HOME=str(self.homes["bob"] / "node"))
-        self.says(node, "node: joined")
-        self.assertRegex(self.done("troupe", "status"), "weak.*does not run as root")
+        wait_for_output(node, "node: joined")
+        self.assertRegex(self.call("troupe", "status"), "weak.*does not run as root")
         doctor = self.start("troupe", "doctor", "--cluster")
-        self.says(doctor, "(?s)weak.*does not run as root")
+        wait_for_output(doctor, "(?s)weak.*does not run as root")
 
 
 if __name__ == "__main__":

@@ -9,11 +9,11 @@ import re
 import subprocess
 import unittest
 from dataclasses import dataclass
-from pathlib import Path
 
-from lab import SECRET, Lab
+from support import TOP
+from support.processes import wait_for_output
 
-ROOT = Path(__file__).parents[2]
+from multi_user_case import SECRET, MultiUserCase
 
 # "job" is the token of a job of Bob's, and "cluster" is the cluster token.
 CALLERS = ("nobody", "revoked", "viewer", "job", "bob", "alice", "administrator", "cluster")
@@ -186,7 +186,7 @@ ACTIONS = {
 class Tables(unittest.TestCase):
     def test_every_request_has_a_row(self):
         declared = set()
-        for schema in (ROOT / "core/protocol").glob("*.capnp"):
+        for schema in (TOP / "core/protocol").glob("*.capnp"):
             text = re.sub(r"#.*", "", schema.read_text())
             for interface, body in re.findall(r"\binterface\s+(\w+)[^{]*\{([^}]*)\}", text):
                 declared |= {f"{interface}.{method}" for method in re.findall(r"(\w+)\s*@\d+", body)}
@@ -194,13 +194,13 @@ class Tables(unittest.TestCase):
         self.assertEqual(declared, rows | {*ENDINGS, *NODE_PORT, *OBJECT_STORE, *PRIVATE_REQUESTS})
 
     def test_every_route_has_a_row(self):
-        source = ROOT / "tools/troupe/dashboard"
+        source = TOP / "tools/troupe/dashboard"
         routes = {route for file in source.glob("*.cpp") for route in re.findall(r'path(?: == |\.starts_with\()"(/[^"]*)"', file.read_text())}
         routes |= {"/api/" + name for name in re.findall(r'name == "(\w+)"', (source / "answers.cpp").read_text())}
         self.assertEqual(routes - {"/api/"}, {*PAGES, *ACTIONS})
 
 
-class Permissions(Lab):
+class Permissions(MultiUserCase):
     def setUp(self):
         super().setUp()
         self.start_cluster()
@@ -209,12 +209,12 @@ class Permissions(Lab):
             self.add_user(name)
         for role in ("viewer", "administrator"):
             self.add_user(role, "--role", role)
-        self.tokens["job"] = self.log_says(self.submit("bob", "echo $TROUPE_TOKEN; sleep 3000"), r"job~\S+")[0]
+        self.tokens["job"] = self.wait_for_log(self.submit("bob", "echo $TROUPE_TOKEN; sleep 3000"), r"job~\S+")[0]
         self.cookies = {caller: self.log_in(caller) for caller in CALLERS if caller != "nobody"}
-        self.done("troupe", "user", "revoke", "revoked")
+        self.call("troupe", "user", "revoke", "revoked")
         job = self.submit("alice", f"echo {SECRET}; sleep 3000", "--env", f"KEY={SECRET}", "--grace-period", "0s")
-        self.log_says(job, SECRET)
-        self.says(self.start_as("alice", self.public_program("security_probe"), "hold", "vault", SECRET, KEY=SECRET), "holding")
+        self.wait_for_log(job, SECRET)
+        wait_for_output(self.start_as("alice", self.public_program("security_probe"), "hold", "vault", SECRET, KEY=SECRET), "holding")
         actors = self.request("cluster", "Head.admin", "()", "Admin.actors", "(limit = 10)")
         upload = ("Door.blobs", "()", "BlobStore.add", "()", "Upload.write", f'(bytes = "{SECRET}")', "Upload.end", "()")
         self.values = {
@@ -225,7 +225,7 @@ class Permissions(Lab):
         }
 
     def request(self, caller, *steps, address=None):
-        command = ["rpc_request", address or self.the_head.address, *steps]
+        command = ["rpc_request", address or self.head.address, *steps]
         return subprocess.run(command, env=self.env | {"TROUPE_TOKEN": self.tokens[caller]}, capture_output=True, text=True, check=True).stdout
 
     def fill(self, text):
@@ -269,7 +269,7 @@ class Permissions(Lab):
         for name, row in ENDINGS.items():
             for caller in row.allowed:
                 self.check(name, row, ["Head.admin"], callers=[caller])
-                self.the_head.wait(60)
+                self.head.wait(60)
                 self.start_cluster(nodes=())
 
     def test_requests_of_the_agent(self):
@@ -280,7 +280,7 @@ class Permissions(Lab):
             self.check(name, Row(CLUSTER, answer=SERVED), address=own)
             self.check(name, Row(MEMBERS - CLUSTER, answer=SERVED), address=users)
         for name in PRIVATE_REQUESTS:
-            for address in (self.the_head.address, port):
+            for address in (self.head.address, port):
                 self.check(name, Row(NOBODY), address=address)
         for name, row in NODE_PORT.items():
             self.check(name, row, address=port)

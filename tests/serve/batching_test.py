@@ -8,7 +8,8 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-import support
+from support import TOP, serving
+from support.processes import troupe
 
 DECLARED = 'INPUTS, OUTPUTS = {"x": ("FP32", [-1, 1])}, {"y": ("FP32", [-1, 2])}'
 TIMES = """
@@ -24,8 +25,8 @@ FULL = "batching: {size: 4, delay: 20s}"  # only full batches leave
 
 
 def serve(name: str, *lines: str, declared: str = DECLARED) -> str:
-    support.push(name, {"model.py": declared + TIMES})
-    return support.deploy(support.python_plan(name, *lines), "--port", "0")
+    serving.push(name, {"model.py": declared + TIMES})
+    return serving.deploy(serving.python_config(name, *lines), "--port", "0")
 
 
 def rows(*numbers: int, datatype: str = "FP32", **parameters: int) -> dict[str, Any]:
@@ -35,7 +36,7 @@ def rows(*numbers: int, datatype: str = "FP32", **parameters: int) -> dict[str, 
 def together(address: str, *requests: dict[str, Any]) -> list[Any]:
     """For each its numbers, or its status."""
     with ThreadPoolExecutor(len(requests)) as clients:
-        answers = clients.map(lambda one: support.ask(address + "/infer", one), requests)
+        answers = clients.map(lambda one: serving.fetch(address + "/infer", one), requests)
         return [json.loads(text)["outputs"][0]["data"] if status == 200 else status for status, text in answers]
 
 
@@ -43,7 +44,7 @@ class Batches(unittest.TestCase):
     def test_each_gets_its_own_rows_and_they_are_counted(self) -> None:
         address = serve("own", FULL) + "/versions/1"
         self.assertEqual(together(address, rows(1), rows(2, 3), rows(5)), [[1, 4], [2, 4, 3, 4], [5, 4]])
-        counts = json.loads(support.ask(address + "/stats")[1])["model_stats"][0]
+        counts = json.loads(serving.fetch(address + "/stats")[1])["model_stats"][0]
         self.assertEqual((counts["inference_count"], counts["execution_count"], counts["inference_stats"]["success"]["count"]), (4, 1, 3))
         self.assertEqual([(one["batch_size"], one["compute_infer"]["count"]) for one in counts["batch_stats"]], [(4, 1)])
 
@@ -66,14 +67,14 @@ class Batches(unittest.TestCase):
             self.assertEqual(together(address, rows(1, 1, 1, 1)), [[1, 4] * 4])
 
     def test_a_raw_request(self) -> None:
-        answer = support.ask(serve("raw") + "/infer", struct.pack("<2f", 2, 8), **{"Inference-Header-Content-Length": "0"})[1]
+        answer = serving.fetch(serve("raw") + "/infer", struct.pack("<2f", 2, 8), **{"Inference-Header-Content-Length": "0"})[1]
         self.assertEqual(answer.encode()[-16:], struct.pack("<4f", 2, 2, 8, 2))
 
     def test_outputs_of_scikit_learn_are_asked_for_by_name(self) -> None:
-        file = support.scratch() / "digits.joblib"
-        subprocess.run([sys.executable, support.TOP / "examples/serve_python/train.py", file], check=True)
-        support.run("model", "push", "estimator", str(file))
-        address = support.deploy(support.python_plan("estimator"), "--port", "0")
+        file = serving.temporary_directory() / "digits.joblib"
+        subprocess.run([sys.executable, TOP / "examples/serve_python/train.py", file], check=True)
+        troupe("model", "push", "estimator", str(file))
+        address = serving.deploy(serving.python_config("estimator"), "--port", "0")
         picture = {"inputs": [{"name": "input", "datatype": "FP32", "shape": [1, 64], "data": [0.5] * 64}]}
         known, unknown = together(address, *(picture | {"outputs": [{"name": name}]} for name in ("probabilities", "other")))
         self.assertAlmostEqual(sum(known), 1)

@@ -3,9 +3,10 @@
 import socket
 import unittest
 
-import support
+from support import serving
+from support.packages import require_packages
 
-support.need("tritonclient[http]")
+require_packages("tritonclient[http]")
 import numpy as np  # noqa: E402
 from tritonclient import http  # noqa: E402
 from tritonclient.utils import InferenceServerException  # noqa: E402
@@ -32,8 +33,8 @@ class Clients(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         for name, text in (("simple", MODEL), ("écho", ECHO)):
-            support.push(name, {"model.py": text})
-            cls.address = support.deploy(support.python_plan(name), "--port", "0")
+            serving.push(name, {"model.py": text})
+            cls.address = serving.deploy(serving.python_config(name), "--port", "0")
         cls.place = cls.address.split("/")[2]
         cls.client = http.InferenceServerClient(cls.place, concurrency=4)
 
@@ -83,7 +84,7 @@ class Clients(unittest.TestCase):
                                    ("/v2/models/simple/versions/9", None, 404), ("/v2/models/simple/infer", b"{", 400),
                                    ("/v2/models/simple/infer", b"\xff" * 100, 400), ("/v2/models/../..", None, 404),
                                    ("/v2/repository/models/simple/unload", b"", 400)):
-            self.assertEqual(support.ask(root + path, body)[0], status, path)
+            self.assertEqual(serving.fetch(root + path, body)[0], status, path)
         with socket.create_connection(tuple(self.place.split(":"))) as half:  # it has said all, and listens
             half.sendall(b"GET /v2 HTTP/1.1\r\n\r\n")
             half.shutdown(socket.SHUT_WR)

@@ -12,7 +12,9 @@ import unittest
 import urllib.parse
 from pathlib import Path
 
-import support
+from support import serving
+from support.processes import troupe
+from support.waiting import wait_until
 
 TALKER = """
 import os, time
@@ -32,14 +34,14 @@ def predict(model, inputs):
 
 
 def say(address: str, text: str) -> tuple[int, str]:
-    return support.ask(address + "/infer", {"inputs": [{"name": "t", "datatype": "BYTES", "shape": [1], "data": [text]}]})
+    return serving.fetch(address + "/infer", {"inputs": [{"name": "t", "datatype": "BYTES", "shape": [1], "data": [text]}]})
 
 
 class Everyday(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
-        support.push("talker", {"model.py": TALKER})
-        cls.address = support.deploy(support.python_plan("talker"), "--port", "0")
+        serving.push("talker", {"model.py": TALKER})
+        cls.address = serving.deploy(serving.python_config("talker"), "--port", "0")
 
     def test_clients_do_not_read_what_others_have_sent(self) -> None:
         say(self.address, "my secret")
@@ -51,40 +53,40 @@ class Everyday(unittest.TestCase):
         self.assertIn("PNG\\u0000\\u0000", say(self.address, "x")[1])
 
     def test_a_model_that_cannot_answer_takes_nobodys_place(self) -> None:
-        support.push("typo", {"model.py": "def predictt(model, inputs): return inputs"})
-        failed = support.run("serve", "deploy", support.python_plan("typo"), "--name", "talker", check=False)
+        serving.push("typo", {"model.py": "def predictt(model, inputs): return inputs"})
+        failed = troupe("serve", "deploy", serving.python_config("typo"), "--name", "talker", status=None)
         self.assertIn("must define predict", failed.stderr)
         self.assertEqual(say(self.address, "x")[0], 200)
 
     def test_a_model_may_dislike_zeros(self) -> None:
-        support.push("picky", {"model.py": PICKY})
-        address = support.deploy(support.python_plan("picky"))
+        serving.push("picky", {"model.py": PICKY})
+        address = serving.deploy(serving.python_config("picky"))
         one = {"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}
-        self.assertIn('"datatype":"FP32","shape":[1],"data":[4]', support.ask(address + "/infer", {"inputs": [one]})[1])
+        self.assertIn('"datatype":"FP32","shape":[1],"data":[4]', serving.fetch(address + "/infer", {"inputs": [one]})[1])
 
     def test_a_gateway_that_is_opened_again_asks_for_its_new_key(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             key = Path(folder) / "key"
             key.write_text("secret\n")
             port = self.address.split(":")[2].split("/")[0]
-            support.run("serve", "stop")
-            address = support.deploy(support.python_plan("talker"), "--port", port, "--key-file", str(key))
+            troupe("serve", "stop")
+            address = serving.deploy(serving.python_config("talker"), "--port", port, "--key-file", str(key))
             self.assertEqual(address, self.address)
-            self.assertEqual(support.ask(address)[0], 401)
-            self.assertEqual(support.ask(address, Authorization="Bearer secret")[0], 200)
-            support.run("serve", "stop")
-        support.deploy(support.python_plan("talker"), "--port", port)
+            self.assertEqual(serving.fetch(address)[0], 401)
+            self.assertEqual(serving.fetch(address, Authorization="Bearer secret")[0], 200)
+            troupe("serve", "stop")
+        serving.deploy(serving.python_config("talker"), "--port", port)
 
     def test_names_are_known_while_their_model_is_loaded(self) -> None:
-        support.push("slow", {"model.py": "import time\ntime.sleep(3)\ndef predict(model, inputs): return inputs"})
-        deploying = threading.Thread(target=support.deploy, args=(support.python_plan("slow"),))
+        serving.push("slow", {"model.py": "import time\ntime.sleep(3)\ndef predict(model, inputs): return inputs"})
+        deploying = threading.Thread(target=serving.deploy, args=(serving.python_config("slow"),))
         deploying.start()
         place = self.address.rsplit("/", 1)[0]
-        self.assertTrue(support.eventually(lambda: support.ask(place + "/slow")[0] == 503))
-        self.assertEqual(support.ask(place.replace("/models", "/health/ready")), (200, '{"ready":true}'))
-        self.assertEqual(support.ask(place + "/slow/ready"), (503, '{"name":"slow","ready":false}'))
+        wait_until(lambda: serving.fetch(place + "/slow")[0] == 503)
+        self.assertEqual(serving.fetch(place.replace("/models", "/health/ready")), (200, '{"ready":true}'))
+        self.assertEqual(serving.fetch(place + "/slow/ready"), (503, '{"name":"slow","ready":false}'))
         deploying.join()
-        self.assertEqual(support.ask(place + "/slow")[0], 200)
+        self.assertEqual(serving.fetch(place + "/slow")[0], 200)
 
 
 class Alone(unittest.TestCase):
@@ -98,29 +100,29 @@ class Alone(unittest.TestCase):
         os.environ.clear()
         os.environ.update(own, TROUPE_HOME=place.name)
         self.addCleanup(lambda: (os.environ.clear(), os.environ.update(self.before)))
-        support.push("talker", {"model.py": TALKER})
+        serving.push("talker", {"model.py": TALKER})
 
     def test_another_shell_goes_on_with_it(self) -> None:
-        plan = support.python_plan("talker")
+        plan = serving.python_config("talker")
         first = subprocess.Popen(["troupe", "serve", "deploy", plan, "--port", "0"], stdout=subprocess.PIPE, text=True)
         address = first.stdout.readline().split()[-1]
-        self.assertEqual(support.ask(address)[0], 200)
-        self.assertIn("live", support.run("serve", "status").stdout)
-        support.deploy(plan, "--name", "second")
-        self.assertEqual(support.ask(address.replace("talker", "second"))[0], 200)
+        self.assertEqual(serving.fetch(address)[0], 200)
+        self.assertIn("live", troupe("serve", "status").stdout)
+        serving.deploy(plan, "--name", "second")
+        self.assertEqual(serving.fetch(address.replace("talker", "second"))[0], 200)
         first.send_signal(signal.SIGINT)
         first.communicate(timeout=60)
         self.assertEqual(first.returncode, 0)
 
     def test_a_selected_port_is_below_those_that_the_kernel_assigns(self) -> None:
-        command = ["troupe", "serve", "deploy", support.python_plan("talker"), "--port", "0", "--json"]
+        command = ["troupe", "serve", "deploy", serving.python_config("talker"), "--port", "0", "--json"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as deploy:
             address = json.loads(deploy.stdout.readline())["address"]
             deploy.send_signal(signal.SIGINT)
         self.assertIn(urllib.parse.urlsplit(address).port, range(20_000, 29_000))
 
     def test_a_lost_address_is_an_error(self) -> None:
-        command = ["troupe", "serve", "deploy", support.python_plan("talker"), "--port", "0", "--json"]
+        command = ["troupe", "serve", "deploy", serving.python_config("talker"), "--port", "0", "--json"]
         with open("/dev/full", "w") as full:
             deploy = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, timeout=120, check=False)
         self.assertEqual(deploy.returncode, 1, deploy.stderr)
@@ -130,7 +132,7 @@ class Alone(unittest.TestCase):
         with socket.create_server(("127.0.0.1", 0)) as taken:
             port = str(taken.getsockname()[1])
             begun = time.monotonic()
-            failed = support.run("serve", "deploy", support.python_plan("talker"), "--port", port, check=False)
+            failed = troupe("serve", "deploy", serving.python_config("talker"), "--port", port, status=None)
             self.assertIn(f"port {port} is already in use", failed.stderr)
             self.assertLess(time.monotonic() - begun, 60)
 

@@ -7,8 +7,10 @@ import signal
 import struct
 import unittest
 
-from openai_support import ApiCase, Stream, is_running, text_of
-from support import ask, eventually, push, python_plan
+from support.serving import fetch, push, python_config
+from support.waiting import wait_until
+
+from openai_case import ApiCase, Stream, is_running, text_of
 
 ECHO = """
 import json, os
@@ -72,7 +74,7 @@ def predict(model, inputs):
 class PythonModels(ApiCase):
     def deploy_code(self, code, *lines):
         push(self.name, {"model.py": code})
-        self.deploy(python_plan(self.name, *lines))
+        self.deploy(python_config(self.name, *lines))
 
     def test_request_is_translated(self):
         self.deploy_code(ECHO)
@@ -128,9 +130,9 @@ class PythonModels(ApiCase):
             for stream in (failing, left, other):
                 stream.next()
             left.reset()
-            self.assertTrue(eventually(self.gate.exists))
+            wait_until(self.gate.exists)
             self.gate.unlink()
-            self.assertEqual(ask(f"{root}/{self.name}"), (200, "clear"))
+            self.assertEqual(fetch(f"{root}/{self.name}"), (200, "clear"))
             self.chat(release=True)
             self.assertEqual({text_of(stream.all()) for stream in streams}, {pid + " done"})
             self.assertIn("KeyError", failing.all()[-1]["error"]["message"])

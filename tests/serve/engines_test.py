@@ -8,8 +8,11 @@ import sys
 import unittest
 from pathlib import Path
 
-from openai_support import FAKE_ENGINE, ApiCase, is_running
-from support import eventually, pid_of, push, python_plan, refusal, run, status_of
+from support.processes import troupe
+from support.serving import deploy_error, pid_of, push, python_config, status_of
+from support.waiting import wait_until
+
+from openai_case import FAKE_ENGINE, ApiCase, is_running
 
 LLAMA = {"config.json": '{"architectures": ["LlamaForCausalLM"]}', "model.safetensors": "weights"}
 
@@ -34,7 +37,7 @@ class Replicas(ApiCase):
             self.assert_complete(stream)
         replacement = self.wait_for("listening", 3)[-1]["pid"]
         prompts = map(str, range(100_000))
-        self.assertTrue(eventually(lambda: self.chat(next(prompts))["pid"] == replacement))
+        wait_until(lambda: self.chat(next(prompts))["pid"] == replacement)
 
     def test_request_waits_for_the_only_replica(self):
         self.deploy_engine()
@@ -51,9 +54,9 @@ class Replicas(ApiCase):
         self.gate.unlink()
         os.kill(self.wait_for("listening", 1)[0]["pid"], signal.SIGKILL)
         self.wait_for("listening", 2)
-        self.assertTrue(eventually(lambda: status_of(self.name)["ready"] == 0))
+        wait_until(lambda: status_of(self.name)["ready"] == 0)
         self.gate.touch()
-        self.assertTrue(eventually(lambda: status_of(self.name)["ready"] == 1))
+        wait_until(lambda: status_of(self.name)["ready"] == 1)
 
     def test_update_keeps_streams(self):
         self.deploy_engine("replicas: 2")
@@ -64,7 +67,7 @@ class Replicas(ApiCase):
         self.gate.touch()
         for stream in streams:
             self.assert_complete(stream)
-        self.assertTrue(eventually(lambda: not any(map(is_running, old))))
+        wait_until(lambda: not any(map(is_running, old)))
 
 
 class PlacedReplicas(Replicas):
@@ -75,9 +78,9 @@ class PlacedReplicas(Replicas):
         begun = self.held(1)
         old = begun.next()["pid"]
         with subprocess.Popen(["troupe", "serve", "deploy", self.engine_plan("cpus: 4", version="2")], stdout=subprocess.DEVNULL) as update:
-            self.assertTrue(eventually(lambda: "stopping a replica" in status_of(self.name)["note"]))
+            wait_until(lambda: "stopping a replica" in status_of(self.name)["note"])
             queued = self.stream()
-            self.assertTrue(eventually(lambda: self.metric("troupe_request_queue_length") == 1))
+            wait_until(lambda: self.metric("troupe_request_queue_length") == 1)
             self.gate.touch()
         self.assertEqual(update.returncode, 0)
         self.assert_complete(begun)
@@ -94,7 +97,7 @@ class PlacedReplicas(Replicas):
         self.assertIn("error", begun.all()[-1])
         self.gate.touch()
         self.assert_complete(waiting)
-        self.assertTrue(eventually(lambda: not is_running(engine)))
+        wait_until(lambda: not is_running(engine))
 
 
 class Lifecycle(ApiCase):
@@ -104,28 +107,28 @@ class Lifecycle(ApiCase):
         os.kill(stopped, signal.SIGSTOP)
         deadlocked = self.wait_for("listening", 2)[-1]["pid"]
         self.assertFalse(is_running(stopped))
-        self.assertTrue(eventually(lambda: self.held(0).status() != 200 and not is_running(deadlocked)))
-        self.assertTrue(eventually(lambda: "hang_timeout" in run("events").stdout))
+        wait_until(lambda: self.held(0).status() != 200 and not is_running(deadlocked))
+        wait_until(lambda: "hang_timeout" in troupe("events").stdout)
 
     def test_traffic_starts_when_healthy(self):
         plan = Path(self.engine_plan("load_timeout: 2s", args=("--healthy-if", self.gate)))
         # The timeout would also apply to the inspection of an interpreter.
         plan.write_text(plan.read_text().replace(f"python: {sys.executable}\n", ""))
-        self.assertIn("was not healthy", refusal(str(plan)))
+        self.assertIn("was not healthy", deploy_error(str(plan)))
         self.assertFalse(any(is_running(entry["pid"]) for entry in self.logged("listening")[:1]))
 
     def test_broken_version_is_not_deployed(self):
         self.deploy_engine()
         old = self.chat()["pid"]
-        self.assertIn("this version is broken", refusal(self.engine_plan(args=("--broken",), version="2")))
+        self.assertIn("this version is broken", deploy_error(self.engine_plan(args=("--broken",), version="2")))
         self.assertEqual(self.chat()["pid"], old)
 
     def test_scale_to_zero_and_down(self):
         self.deploy_engine("autoscaling: {min: 0, max: 2, target: 1, window: 200ms, up: 100ms, down: 500ms}")
         first = self.wait_for("listening", 1)[0]["pid"]
-        self.assertTrue(eventually(lambda: not is_running(first)))
+        wait_until(lambda: not is_running(first))
         streams = [self.held(1, str(index)) for index in range(3)]
-        self.assertTrue(eventually(lambda: status_of(self.name)["ready"] == 2))
+        wait_until(lambda: status_of(self.name)["ready"] == 2)
         self.gate.touch()
         for stream in streams:
             self.assert_complete(stream)
@@ -134,16 +137,16 @@ class Lifecycle(ApiCase):
         self.deploy_engine()
         engine = self.chat()["pid"]
         os.kill(pid_of("Gateway"), signal.SIGKILL)
-        self.assertTrue(eventually(lambda: not is_running(engine)))
-        self.assertTrue(eventually(lambda: self.post(self.body())[0] == 200))
+        wait_until(lambda: not is_running(engine))
+        wait_until(lambda: self.post(self.body())[0] == 200)
 
     def test_stop_ends_streams_with_an_error(self):
         self.deploy_engine()
         begun = self.held(1)
         engine = begun.next()["pid"]
-        run("serve", "stop")
+        troupe("serve", "stop")
         self.assertIn("shutting down", begun.all()[-1]["error"]["message"])
-        self.assertTrue(eventually(lambda: not is_running(engine)))
+        wait_until(lambda: not is_running(engine))
 
 
 class Presets(ApiCase):
@@ -159,26 +162,26 @@ class Presets(ApiCase):
 
     def test_missing_engine_is_named(self):
         push(self.name, LLAMA)
-        self.assertIn("pip install vllm", refusal(self.plan()))
-        self.assertIn("needs a .gguf file", refusal(self.plan("engine: llama-server")))
+        self.assertIn("pip install vllm", deploy_error(self.plan()))
+        self.assertIn("needs a .gguf file", deploy_error(self.plan("engine: llama-server")))
         push(self.name, {"model.gguf": "GGUF"})
-        self.assertIn("llama.cpp", refusal(self.plan()))
+        self.assertIn("llama.cpp", deploy_error(self.plan()))
         for files, words in (({"a.gguf": "<html>"}, "is not a GGUF file"), ({"a-00001-of-00002.gguf": "GGUF"}, "a-00002-of-00002.gguf")):
             push(self.name, files)
-            self.assertIn(words, refusal(self.plan()))
+            self.assertIn(words, deploy_error(self.plan()))
 
     def test_output_of_a_failed_start_is_shown(self):
         push(self.name, {"weights": ""})
-        message = refusal(python_plan(self.name, 'engine: {command: [sh, -c, "echo no kernel for ${port}; exit 3"]}'))
+        message = deploy_error(python_config(self.name, 'engine: {command: [sh, -c, "echo no kernel for ${port}; exit 3"]}'))
         self.assertIn("exited with status 3", message)
         self.assertIn("no kernel for 2", message)
-        self.assertIn("did you mean model", refusal(python_plan(self.name, 'engine: {command: [server, "${modle}", "${port}"]}')))
+        self.assertIn("did you mean model", deploy_error(python_config(self.name, 'engine: {command: [server, "${modle}", "${port}"]}')))
 
     def test_adapters_of_the_installed_engine(self):
         self.install("vllm")
         push(self.name, LLAMA)
         push("sql", {"adapter_config.json": '{"r": 24}', "adapter_model.safetensors": "weights"})
-        self.assertIn("list it under `adapters`", refusal(python_plan("sql")))
+        self.assertIn("list it under `adapters`", deploy_error(python_config("sql")))
         self.deploy(self.plan("adapters: [sql]", "engine: {args: [--seed, 7]}"))
         response = self.chat(model="sql")
         self.assertEqual((response["model"], response["request"]["model"]), ("sql", "sql"))
@@ -188,7 +191,7 @@ class Presets(ApiCase):
         with open(arguments[arguments.index("--lora-modules") + 1].removeprefix("sql=") + "/adapter_config.json") as config:
             self.assertEqual(json.load(config), {"r": 24})
         self.assertEqual({model["id"]: model["parent"] for model in self.post(None, "models")[1]["data"]}, {self.name: None, "sql": self.name})
-        self.assertIn("is used by an adapter", refusal(self.plan("name: sql")))
+        self.assertIn("is used by an adapter", deploy_error(self.plan("name: sql")))
 
 
 if __name__ == "__main__":

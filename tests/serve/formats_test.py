@@ -1,16 +1,15 @@
 """Models as other programs save them."""
 
-import os
 import shutil
 import subprocess
 import sys
-import tempfile
 import unittest
-from pathlib import Path
 
-import support
+from support import serving
+from support.packages import require_packages
+from support.processes import troupe
 
-place = support.need("onnx", "onnxruntime")
+place = require_packages("onnx", "onnxruntime")
 import onnx  # noqa: E402
 from onnx import TensorProto, helper  # noqa: E402
 
@@ -26,7 +25,7 @@ torch.jit.script(Twice()).save(sys.argv[1])
 
 def interpreter() -> str:
     """A Python that has those packages too."""
-    file = Path(tempfile.mkdtemp(dir=os.environ["TROUPE_BLOBS"])) / "python"
+    file = serving.temporary_directory() / "python"
     file.write_text(f'#!/bin/sh\nPYTHONPATH={place} exec {sys.executable} "$@"\n')
     file.chmod(0o755)
     return str(file)
@@ -39,49 +38,49 @@ class Formats(unittest.TestCase):
         weights = helper.make_tensor("w", TensorProto.FLOAT, [2, 1], [1.0, 10.0])
         graph = helper.make_graph([helper.make_node("MatMul", ["x", "w"], ["y"])], "sum", [x], [y], [weights])
         model = helper.make_model(graph, opset_imports=[helper.make_opsetid("", 13)], ir_version=8)
-        file = Path(tempfile.mkdtemp(dir=os.environ["TROUPE_BLOBS"])) / "sum.onnx"
+        file = serving.temporary_directory() / "sum.onnx"
         onnx.save(model, str(file))
         file.with_name("train.py").write_text("raise SystemExit('this is not the model')")
-        support.run("model", "push", "sum", str(file.parent))
+        troupe("model", "push", "sum", str(file.parent))
         plan = file.with_name("plan.yaml")
         for backend in [f"python: {interpreter()}"] + ["backend: onnx"] * bool(shutil.which("troupe-onnx")):
             plan.write_text(f"model: sum\n{backend}\nbatching: {{size: 8, delay: 1ms}}\n")
-            address = support.deploy(str(plan), "--port", "0")
-            self.assertIn('"inputs":[{"name":"x","datatype":"FP32","shape":[-1,2]}]', support.ask(address)[1])
-            self.assertIn('"name":"y","datatype":"FP32","shape":[2,1],"data":[21,43]', support.ask(address + "/infer", {"inputs": [X]})[1])
+            address = serving.deploy(str(plan), "--port", "0")
+            self.assertIn('"inputs":[{"name":"x","datatype":"FP32","shape":[-1,2]}]', serving.fetch(address)[1])
+            self.assertIn('"name":"y","datatype":"FP32","shape":[2,1],"data":[21,43]', serving.fetch(address + "/infer", {"inputs": [X]})[1])
 
     def test_torchscript_by_libtorch_and_by_python(self) -> None:
-        file = Path(tempfile.mkdtemp(dir=os.environ["TROUPE_BLOBS"])) / "twice.pth"
+        file = serving.temporary_directory() / "twice.pth"
         file.with_name("save.py").write_text(SAVES_TWICE)
         subprocess.run([sys.executable, file.with_name("save.py"), file], check=True)
-        support.run("model", "push", "twice", str(file))
-        for plan, refusal in (("twice", "do not match forward"), (support.python_plan("twice", "backend: python"), "takes the inputs x, got z")):
-            address = support.deploy(plan, "--port", "0") + "/infer"
-            answer = support.ask(address, {"inputs": [X]})[1]
+        troupe("model", "push", "twice", str(file))
+        for plan, refusal in (("twice", "do not match forward"), (serving.python_config("twice", "backend: python"), "takes the inputs x, got z")):
+            address = serving.deploy(plan, "--port", "0") + "/infer"
+            answer = serving.fetch(address, {"inputs": [X]})[1]
             self.assertIn('"name":"output","datatype":"FP32","shape":[2,2],"data":[2,4,6,8]', answer)
             self.assertIn('"name":"output_1","datatype":"INT64","shape":[2],"data":[1,1]', answer)
-            status, why = support.ask(address, {"inputs": [X | {"name": "z"}]})
+            status, why = serving.fetch(address, {"inputs": [X | {"name": "z"}]})
             self.assertEqual(status, 400)
             self.assertIn(refusal, why)
-            self.assertEqual(support.ask(address, {"inputs": [X | {"shape": [4]}]})[0], 400)
+            self.assertEqual(serving.fetch(address, {"inputs": [X | {"shape": [4]}]})[0], 400)
 
     def test_floats_are_taken_for_doubles(self) -> None:
-        support.push("wide", {"model.py": 'INPUTS = {"x": ("FP64", [-1, 2])}\ndef predict(model, inputs): return inputs'})
-        answer = support.ask(support.deploy("wide", "--port", "0") + "/infer", {"inputs": [X]})[1]
+        serving.push("wide", {"model.py": 'INPUTS = {"x": ("FP64", [-1, 2])}\ndef predict(model, inputs): return inputs'})
+        answer = serving.fetch(serving.deploy("wide", "--port", "0") + "/infer", {"inputs": [X]})[1]
         self.assertIn('"datatype":"FP64","shape":[2,2],"data":[1,2,3,4]', answer)
 
     def test_code_goes_before_the_weights_beside_it(self) -> None:
-        support.push("own", {"best.pt": "weights", "model.py": "def predict(model, inputs): return inputs"})
-        self.assertEqual(support.ask(support.deploy("own", "--port", "0") + "/infer", {"inputs": [X]})[0], 200)
+        serving.push("own", {"best.pt": "weights", "model.py": "def predict(model, inputs): return inputs"})
+        self.assertEqual(serving.fetch(serving.deploy("own", "--port", "0") + "/infer", {"inputs": [X]})[0], 200)
 
     def test_what_is_missing_is_said(self) -> None:
         def refusal(plan: str) -> str:
-            return support.run("serve", "deploy", plan, "--port", "0", check=False).stderr
+            return troupe("serve", "deploy", plan, "--port", "0", status=None).stderr
 
-        support.push("net", {"net.onnx": "?"})
-        self.assertIn("needs onnxruntime", refusal(support.python_plan("net")))
-        self.assertIn("has the format onnx", refusal(support.python_plan("net", "backend: dense")))
-        support.push("net", {"net.pt": "PK"})
+        serving.push("net", {"net.onnx": "?"})
+        self.assertIn("needs onnxruntime", refusal(serving.python_config("net")))
+        self.assertIn("has the format onnx", refusal(serving.python_config("net", "backend: dense")))
+        serving.push("net", {"net.pt": "PK"})
         self.assertIn("set a Python interpreter", refusal("net"))
 
 

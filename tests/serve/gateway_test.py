@@ -7,7 +7,9 @@ import signal
 import unittest
 from urllib.parse import urlsplit
 
-import support
+from support import serving
+from support.processes import troupe
+from support.waiting import wait_until
 
 MODEL = """
 def predict(model, inputs):
@@ -23,11 +25,11 @@ ORIGIN = "https://app.example.com"
 class Operation(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.keys = support.scratch() / "keys"
+        cls.keys = serving.temporary_directory() / "keys"
         cls.keys.write_text("# web\r\nmain\r\n\r\n  other \r\n", "utf-8-sig")
-        support.push("m", {"model.py": MODEL})
-        cls.plan = support.python_plan("m", "batching: {size: 4}")
-        cls.address = support.deploy(cls.plan, "--port", "0", "--key-file", str(cls.keys), "--cors-origin", ORIGIN + "/")
+        serving.push("m", {"model.py": MODEL})
+        cls.plan = serving.python_config("m", "batching: {size: 4}")
+        cls.address = serving.deploy(cls.plan, "--port", "0", "--key-file", str(cls.keys), "--cors-origin", ORIGIN + "/")
 
     def send(self, method, path, body=None, key="main", **headers):
         client = http.client.HTTPConnection(urlsplit(self.address).netloc, timeout=60)
@@ -43,19 +45,19 @@ class Operation(unittest.TestCase):
         return [key for key in ("main", "other", "new", "# web") if self.ask("GET", "/v2", key=key).status == 200]
 
     def restart(self):
-        gateway = support.pid_of("::Gateway")
+        gateway = serving.pid_of("::Gateway")
         os.kill(gateway, signal.SIGKILL)
-        self.assertTrue(support.eventually(lambda: support.pid_of("::Gateway") not in (0, gateway) and self.ask("GET", "/v2/health/ready").status == 200))
+        wait_until(lambda: serving.pid_of("::Gateway") not in (0, gateway) and self.ask("GET", "/v2/health/ready").status == 200)
 
     def test_keys_change_without_a_restart(self):
-        gateway = support.pid_of("::Gateway")
+        gateway = serving.pid_of("::Gateway")
         self.assertEqual(self.admitted(), ["main", "other"])
         self.keys.write_text("main\nnew\n")
-        self.assertTrue(support.eventually(lambda: self.admitted() == ["main", "new"]))
-        elsewhere = support.scratch() / "keys"
+        wait_until(lambda: self.admitted() == ["main", "new"])
+        elsewhere = serving.temporary_directory() / "keys"
         elsewhere.write_text("main\rother")
-        support.deploy(self.plan, "--key-file", str(elsewhere))
-        self.assertEqual((self.admitted(), support.pid_of("::Gateway")), (["main", "other"], gateway))
+        serving.deploy(self.plan, "--key-file", str(elsewhere))
+        self.assertEqual((self.admitted(), serving.pid_of("::Gateway")), (["main", "other"], gateway))
         elsewhere.write_text("main\nnew")
         self.restart()
         self.assertEqual(self.admitted(), ["main", "new"])
@@ -71,18 +73,18 @@ class Operation(unittest.TestCase):
             self.assertEqual(self.ask("GET", path, key=None).status, 401, path)
 
     def test_a_model_without_replicas_is_not_ready_until_it_recovers(self):
-        needed = support.scratch() / "library"
+        needed = serving.temporary_directory() / "library"
         needed.touch()
-        support.push("fragile", {"model.py": f"import os\nopen('{needed}')\ndef handle(model, request): return os.getpid()"})
-        support.deploy(support.python_plan("fragile"))
+        serving.push("fragile", {"model.py": f"import os\nopen('{needed}')\ndef handle(model, request): return os.getpid()"})
+        serving.deploy(serving.python_config("fragile"))
         pid = json.load(self.ask("GET", "/fragile"))
         needed.unlink()
         os.kill(pid, signal.SIGKILL)
-        self.assertTrue(support.eventually(lambda: support.status_of("fragile")["state"] == "unavailable"))
+        wait_until(lambda: serving.status_of("fragile")["state"] == "unavailable")
         self.assertEqual([self.ask("GET", path).status for path in ("/v2/models/fragile/ready", "/v2/health/ready")], [400, 200])
-        self.assertRegex(support.run("serve", "status").stdout, "fragile +unavailable.*status 1: FileNotFoundError")
+        self.assertRegex(troupe("serve", "status").stdout, "fragile +unavailable.*status 1: FileNotFoundError")
         needed.touch()
-        self.assertTrue(support.eventually(lambda: self.ask("GET", "/v2/models/fragile/ready").status == 200))
+        wait_until(lambda: self.ask("GET", "/v2/models/fragile/ready").status == 200)
 
     def test_cors(self):
         asks = {"Access_Control_Request_Method": "POST", "Access_Control_Request_Headers": "authorization"}
@@ -111,10 +113,10 @@ class Operation(unittest.TestCase):
             lines = self.ask("GET", "/metrics").read().decode().splitlines()
             return float(next(line for line in lines if line.startswith(f'troupe_request_{name}{{model="batched"')).split()[-1])
 
-        support.deploy(support.python_plan("m", "batching: {size: 3, delay: 5m}", "timeout: 10m"), "--name", "batched")
+        serving.deploy(serving.python_config("m", "batching: {size: 3, delay: 5m}", "timeout: 10m"), "--name", "batched")
         body = json.dumps({"inputs": [{"name": "x", "datatype": "FP32", "shape": [1, 1], "data": [1]}]})
         waiting = [self.send("POST", "/v2/models/batched/infer", body) for _ in range(2)]
-        self.assertTrue(support.eventually(lambda: metric("queue_length") == 2))
+        wait_until(lambda: metric("queue_length") == 2)
         waiting.append(self.send("POST", "/v2/models/batched/infer", body))
         self.assertEqual([client.getresponse().status for client in waiting], [200] * 3)
         self.assertEqual([metric(name) for name in ("queue_length", "queue_seconds_count", "batch_size_count", "batch_size_sum")], [0, 3, 1, 3])

@@ -5,12 +5,13 @@ import shutil
 import socket
 import ssl
 import subprocess
-import tempfile
 import unittest
 import urllib.request
 from pathlib import Path
 
-import support
+from support import serving
+from support.processes import troupe
+from support.waiting import wait_until
 
 
 def certify(folder: Path, serial: int) -> None:
@@ -27,12 +28,12 @@ def certify(folder: Path, serial: int) -> None:
 class Doors(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
-        cls.folder = Path(tempfile.mkdtemp(dir=os.environ["TROUPE_BLOBS"]))
+        cls.folder = serving.temporary_directory()
         certify(cls.folder, 1)
-        support.push("echo", {"model.py": "def predict(model, inputs): return inputs"})
+        serving.push("echo", {"model.py": "def predict(model, inputs): return inputs"})
         doors = ("--certificate", "own.pem", "--certificate-key", "own.key", "--access-log", "access.log")
         os.chdir(cls.folder)
-        cls.address = support.deploy(support.python_plan("echo"), "--port", "0", *doors)
+        cls.address = serving.deploy(serving.python_config("echo"), "--port", "0", *doors)
 
     def serial(self) -> int:
         """Of the certificate that the server shows."""
@@ -51,13 +52,13 @@ class Doors(unittest.TestCase):
             urllib.request.urlopen(self.address, timeout=60)
 
     def test_who_speaks_plain_http_is_told(self) -> None:
-        status, text = support.ask(self.address.replace("https", "http"))
+        status, text = serving.fetch(self.address.replace("https", "http"))
         self.assertEqual(status, 400)
         self.assertIn("https://", text)
 
     def test_a_renewed_certificate_is_shown(self) -> None:
         certify(self.folder, 7)
-        self.assertTrue(support.eventually(lambda: self.serial() == 7))
+        wait_until(lambda: self.serial() == 7)
 
     def test_requests_have_names_and_are_written_down(self) -> None:
         trusted = ssl.create_default_context(cafile=self.folder / "own.pem")
@@ -65,20 +66,20 @@ class Doors(unittest.TestCase):
         with urllib.request.urlopen(request, timeout=60, context=trusted) as answer:
             self.assertEqual(answer.headers["X-Request-Id"], "mine-1")
         log = self.folder / "access.log"
-        self.assertTrue(support.eventually(lambda: "mine-1" in log.read_text()))
+        wait_until(lambda: "mine-1" in log.read_text())
         line = next(line for line in log.read_text().splitlines() if "mine-1" in line)
         wanted = r'^127\.0\.0\.1 - - \[.*\] "GET /v2/models/echo HTTP/1\.1" 200 \d+ "-" "a \\x22b\\x22\\x5C" 0\.\d+ mine-1$'
         self.assertRegex(line, wanted)
 
     def test_a_wrong_file_is_named(self) -> None:
-        support.run("serve", "stop")
+        troupe("serve", "stop")
         port = self.address.split(":")[2].split("/")[0]
         (self.folder / "empty.pem").touch()
         doors = ("--port", port, "--certificate", "empty.pem")
-        failed = support.run("serve", "deploy", support.python_plan("echo"), *doors, check=False)
+        failed = troupe("serve", "deploy", serving.python_config("echo"), *doors, status=None)
         self.assertIn("empty.pem does not contain a certificate", failed.stderr)
         doors = ("--port", port, "--certificate", "own.pem", "--certificate-key", "own.key", "--access-log", "access.log")
-        support.deploy(support.python_plan("echo"), *doors)
+        serving.deploy(serving.python_config("echo"), *doors)
 
 
 if __name__ == "__main__":

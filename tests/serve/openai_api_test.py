@@ -6,8 +6,11 @@ import socket
 import unittest
 import urllib.parse
 
-from openai_support import ApiCase, numbers
-from support import ask, eventually, push, python_plan, run, status_of
+from support.processes import troupe
+from support.serving import fetch, push, python_config, status_of
+from support.waiting import wait_until
+
+from openai_case import ApiCase, numbers
 
 
 class Requests(ApiCase):
@@ -52,7 +55,7 @@ class Requests(ApiCase):
         ):
             self.assert_error(self.post(body), status, words)
         self.assert_error(self.post({}, "responses"), 404, "no such route")
-        self.assertEqual(ask(self.url.removesuffix("v1") + f"{self.name}/health")[0], 404)
+        self.assertEqual(fetch(self.url.removesuffix("v1") + f"{self.name}/health")[0], 404)
         address = urllib.parse.urlsplit(self.url)
         with socket.create_connection((address.hostname, address.port), timeout=60) as raw:
             raw.sendall(b"POST /v1/completions HTTP/1.1\r\nContent-Length: 999999999\r\n\r\n")
@@ -90,7 +93,7 @@ class Requests(ApiCase):
     def test_queue_is_bounded(self):
         self.deploy_engine("max_concurrency: 2", "queue: 1")
         accepted = [self.held(0) for _ in range(3)]
-        self.assertTrue(eventually(lambda: self.metric("troupe_request_queue_length") == 1))
+        wait_until(lambda: self.metric("troupe_request_queue_length") == 1)
         self.assert_error(self.post(self.body()), 429, "queue")
         self.assertEqual(len(self.wait_for("started", 2)), 2)
         self.gate.touch()
@@ -118,25 +121,25 @@ class Requests(ApiCase):
     def test_handler_named_v1_keeps_its_routes(self):
         self.deploy_engine()
         push("v1", {"model.py": "def handle(model, request):\n    return {'path': request['path']}"})
-        run("serve", "deploy", python_plan("v1"))
-        self.addCleanup(run, "serve", "delete", "v1")
+        troupe("serve", "deploy", python_config("v1"))
+        self.addCleanup(troupe, "serve", "delete", "v1")
         for body, route in ((None, "models"), (None, "hello"), ({"model": "mine"}, "chat/completions"), (b"{", "completions")):
             self.assertEqual(self.post(body, route), (200, {"path": "/" + route}))
         self.assertEqual(self.chat()["model"], self.name)
 
     def test_tokens_are_counted_by_key(self):
         (self.directory / "keys").write_text("first\nsecond\n")
-        run("serve", "stop", check=False)
-        self.addCleanup(run, "serve", "stop")
+        troupe("serve", "stop", status=None)
+        self.addCleanup(troupe, "serve", "stop")
         self.deploy(self.engine_plan(), "--key-file", str(self.directory / "keys"))
         self.assert_error(self.post(self.body(), Authorization="Bearer third"), 401, "API key")
         for key, count in (("first", 5), ("second", 7), ("first", 1)):
             self.assertEqual(self.post(self.body(max_tokens=count), Authorization=f"Bearer {key}")[0], 200)
-        metrics = ask(self.url.removesuffix("/v1") + "/metrics", Authorization="Bearer first")[1]
+        metrics = fetch(self.url.removesuffix("/v1") + "/metrics", Authorization="Bearer first")[1]
         for key, count in (("first", 6), ("second", 7)):
             fingerprint = hashlib.sha256(key.encode()).hexdigest()[:8]
             self.assertRegex(metrics, rf'troupe_llm_key_completion_tokens_total{{[^}}]*key="{fingerprint}"[^}}]*}} {count}\n')
-        self.assertTrue(eventually(lambda: status_of(self.name)["answered"] == 3))
+        wait_until(lambda: status_of(self.name)["answered"] == 3)
 
 
 if __name__ == "__main__":

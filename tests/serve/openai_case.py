@@ -9,7 +9,10 @@ import sys
 import unittest
 import urllib.parse
 
-from support import TOP, ask, eventually, push, python_plan, run, scratch
+from support import TOP
+from support.processes import troupe
+from support.serving import fetch, push, python_config, temporary_directory
+from support.waiting import wait_until
 
 FAKE_ENGINE = TOP / "tools" / "bench" / "fake_engine.py"
 
@@ -70,19 +73,19 @@ class ApiCase(unittest.TestCase):
     """Each test has a deployment with its own name."""
 
     def setUp(self):
-        self.name, self.directory = self.id().rpartition(".test_")[2][:40], scratch()
+        self.name, self.directory = self.id().rpartition(".test_")[2][:40], temporary_directory()
         self.log, self.gate = self.directory / "log", self.directory / "gate"
         self.log.touch()
-        self.addCleanup(run, "serve", "delete", self.name, check=False)
+        self.addCleanup(troupe, "serve", "delete", self.name, status=None)
         self.addCleanup(self.gate.touch)
 
     def engine_plan(self, *lines, args=(), version="1"):
         push(self.name, {"weights": version})
         command = [sys.executable, str(FAKE_ENGINE), "--port", "${port}", "--log", str(self.log), *map(str, args)]
-        return python_plan(self.name, f"engine: {{command: {json.dumps(command)}}}", *lines)
+        return python_config(self.name, f"engine: {{command: {json.dumps(command)}}}", *lines)
 
     def deploy(self, plan, *options):
-        self.url = json.loads(run("serve", "deploy", plan, "--port", "0", "--json", *options).stdout)["base_url"]
+        self.url = json.loads(troupe("serve", "deploy", plan, "--port", "0", "--json", *options).stdout)["base_url"]
 
     def deploy_engine(self, *lines, **options):
         self.deploy(self.engine_plan(*lines, **options))
@@ -91,7 +94,7 @@ class ApiCase(unittest.TestCase):
         return {"model": self.name, "messages": [{"role": "user", "content": content}], **fields}
 
     def post(self, body, route="chat/completions", **headers):
-        status, text = ask(f"{self.url}/{route}", body, **headers)
+        status, text = fetch(f"{self.url}/{route}", body, **headers)
         return status, json.loads(text)
 
     def chat(self, content="Hi", **fields):
@@ -112,12 +115,12 @@ class ApiCase(unittest.TestCase):
         return [entry for entry in map(json.loads, self.log.read_text().split("\n")[:-1]) if entry["event"] == event]
 
     def wait_for(self, event, count):
-        self.assertTrue(eventually(lambda: len(self.logged(event)) >= count), (event, self.log.read_text()))
+        wait_until(lambda: len(self.logged(event)) >= count, lambda: (event, self.log.read_text()))
         return self.logged(event)
 
     def metric(self, name):
         """Returns the sum of the series of this deployment."""
-        lines = ask(self.url.removesuffix("/v1") + "/metrics", Authorization="Bearer " + os.environ["TROUPE_TOKEN"])[1].splitlines()
+        lines = fetch(self.url.removesuffix("/v1") + "/metrics", Authorization="Bearer " + os.environ["TROUPE_TOKEN"])[1].splitlines()
         return sum(float(line.split()[-1]) for line in lines if line.startswith(name + "{") and f'model="{self.name}"' in line)
 
     def assert_complete(self, stream, count=3):

@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-import support
+from support import serving
+from support.processes import troupe
 
 MODEL = """
 from __future__ import annotations
@@ -51,19 +52,19 @@ ONE = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [1]}]}
 class Habits(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
-        support.push("usual", {"model.py": MODEL, "notes": "pushed"})
-        cls.address = support.deploy(support.python_plan("usual"), "--port", "0")
+        serving.push("usual", {"model.py": MODEL, "notes": "pushed"})
+        cls.address = serving.deploy(serving.python_config("usual"), "--port", "0")
 
     def output(self, name: str, text: str = "", **parameters: int) -> Any:
         """Its data, or the error."""
         inputs = [{"name": "text", "datatype": "BYTES", "shape": [1], "data": [text]}]
         request = {"id": None, "parameters": None, "inputs": inputs, "outputs": [{"name": name, "parameters": parameters}] if name else None}
-        answer = json.loads(support.ask(self.address + "/infer", request)[1])
+        answer = json.loads(serving.fetch(self.address + "/infer", request)[1])
         return answer.get("error") or answer["outputs"][0]["data"]
 
     def test_a_model_changes_only_its_own_copy(self) -> None:
-        folder = support.scratch()
-        support.run("model", "pull", "usual", str(folder))
+        folder = serving.temporary_directory()
+        troupe("model", "pull", "usual", str(folder))
         self.assertEqual((folder / "notes").read_text(), "pushed")
 
     def test_whole_numbers_do_not_wrap(self) -> None:
@@ -75,44 +76,44 @@ class Habits(unittest.TestCase):
 
     def test_answers_are_json_whatever_is_in_them(self) -> None:
         self.assertIn("binary_data_output", self.output(""))
-        self.assertIn("'usual\ufffd'", support.ask(self.address + "%FF")[1])
-        self.assertIn('"text_output":"?","logprob":null', support.ask(self.address + "/generate_stream", {"text_input": ""})[1])
+        self.assertIn("'usual\ufffd'", serving.fetch(self.address + "%FF")[1])
+        self.assertIn('"text_output":"?","logprob":null', serving.fetch(self.address + "/generate_stream", {"text_input": ""})[1])
 
     def test_a_file_is_posted_as_it_is(self) -> None:
-        support.push("echo", {"model.py": 'INPUTS = {"file": ("BYTES", [1])}\ndef predict(model, inputs): return inputs'})
-        answer = support.ask(support.deploy(support.python_plan("echo")) + "/infer", b"GIF89a", **{"Inference-Header-Content-Length": "0"})[1]
+        serving.push("echo", {"model.py": 'INPUTS = {"file": ("BYTES", [1])}\ndef predict(model, inputs): return inputs'})
+        answer = serving.fetch(serving.deploy(serving.python_config("echo")) + "/infer", b"GIF89a", **{"Inference-Header-Content-Length": "0"})[1]
         self.assertEqual(answer[-10:], "\6\0\0\0GIF89a")
 
     def test_functions_may_be_async_and_read_their_command_line(self) -> None:
-        support.push("async", {"model.py": ASYNC})
-        address = support.deploy(support.python_plan("async"))
-        self.assertEqual(json.loads(support.ask(address + "/infer", ONE)[1])["outputs"][0]["data"], [3])
-        self.assertIn('"text_output":"ab"', support.ask(address + "/generate", {"text_input": "ab"})[1])
-        self.assertEqual(support.ask(f"http://{urlsplit(address).netloc}/async"), (200, "3"))
+        serving.push("async", {"model.py": ASYNC})
+        address = serving.deploy(serving.python_config("async"))
+        self.assertEqual(json.loads(serving.fetch(address + "/infer", ONE)[1])["outputs"][0]["data"], [3])
+        self.assertIn('"text_output":"ab"', serving.fetch(address + "/generate", {"text_input": "ab"})[1])
+        self.assertEqual(serving.fetch(f"http://{urlsplit(address).netloc}/async"), (200, "3"))
 
     def test_a_forgotten_return_is_no_answer(self) -> None:
-        support.push("silent", {"model.py": "def predict(model, inputs): pass"})
-        status, answer = support.ask(support.deploy(support.python_plan("silent")) + "/infer", ONE)
+        serving.push("silent", {"model.py": "def predict(model, inputs): pass"})
+        status, answer = serving.fetch(serving.deploy(serving.python_config("silent")) + "/infer", ONE)
         self.assertEqual((status, "None" in answer), (500, True))
 
     def test_a_pipeline_of_scikit_learn_reads_text(self) -> None:
-        file = support.scratch() / "texts.joblib"
+        file = serving.temporary_directory() / "texts.joblib"
         subprocess.run([sys.executable, "-c", TEXTS, file], check=True)
-        support.run("model", "push", "texts", str(file))
+        troupe("model", "push", "texts", str(file))
         request = {"inputs": [{"name": "input", "datatype": "BYTES", "shape": [2], "data": ["so müde", "so good"]}]}
-        answer = support.ask(support.deploy(support.python_plan("texts")) + "/infer", request)[1]
+        answer = serving.fetch(serving.deploy(serving.python_config("texts")) + "/infer", request)[1]
         self.assertEqual(json.loads(answer)["outputs"][0]["data"], ["no", "yes"])
 
     def test_shares_without_their_spaces_are_named(self) -> None:
-        said = support.run("serve", "deploy", support.python_plan("usual", "shadow: {stable:100}"), check=False).stderr
+        said = troupe("serve", "deploy", serving.python_config("usual", "shadow: {stable:100}"), status=None).stderr
         self.assertIn("space", said)
 
     def test_a_replica_has_no_socket_but_its_own(self) -> None:
-        support.push("pid", {"model.py": "import os\ndef handle(model, request): return str(os.getpid())"})
+        serving.push("pid", {"model.py": "import os\ndef handle(model, request): return str(os.getpid())"})
         place = urlsplit(self.address)
         with socket.create_connection((place.hostname, place.port)):
-            support.deploy(support.python_plan("pid"))
-        pid = support.ask(f"http://{place.netloc}/pid")[1]
+            serving.deploy(serving.python_config("pid"))
+        pid = serving.fetch(f"http://{place.netloc}/pid")[1]
         self.assertEqual(sum(one.is_socket() for one in Path("/proc", pid, "fd").iterdir()), 1)
 
 

@@ -7,7 +7,9 @@ import struct
 import unittest
 from urllib.parse import urlsplit
 
-import support
+from support import serving
+from support.processes import troupe
+from support.waiting import wait_until
 
 # It notes what it is asked, and is busy until the gate is there.
 GATED = """
@@ -26,13 +28,13 @@ def generate(model, request):
 
 class Queue(unittest.TestCase):
     def setUp(self) -> None:
-        folder = support.scratch()
+        folder = serving.temporary_directory()
         self.gate, self.asked = folder / "gate", folder / "asked"
         self.addCleanup(self.gate.touch)
-        support.push(folder.name, {"model.py": f"FOLDER = {str(folder)!r}{GATED}"})
-        self.address = support.deploy(support.python_plan(folder.name, "queue: 2"), "--port", "0")
+        serving.push(folder.name, {"model.py": f"FOLDER = {str(folder)!r}{GATED}"})
+        self.address = serving.deploy(serving.python_config(folder.name, "queue: 2"), "--port", "0")
         self.first = self.send("first")
-        self.assertTrue(support.eventually(self.asked.exists))
+        wait_until(self.asked.exists)
 
     def send(self, word: str, action: str = "infer", **parameters: int) -> http.client.HTTPConnection:
         place = urlsplit(self.address)
@@ -43,7 +45,7 @@ class Queue(unittest.TestCase):
         return client
 
     def wait_until_full(self) -> None:
-        self.assertTrue(support.eventually(lambda: support.ask(self.address + "/infer", b"{")[0] == 429))
+        wait_until(lambda: serving.fetch(self.address + "/infer", b"{")[0] == 429)
 
     def test_the_urgent_go_first_and_too_many_are_told_when_to_come_back(self) -> None:
         waiting = [self.send("usual"), self.send("urgent", priority=1)]
@@ -64,9 +66,9 @@ class Queue(unittest.TestCase):
             client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             client.close()
         for _ in range(8):  # each of the gateway's threads has looked at its sockets since
-            support.ask(self.address)
+            serving.fetch(self.address)
         self.gate.touch()
-        self.assertTrue(support.eventually(lambda: self.send("last").getresponse().status == 200))
+        wait_until(lambda: self.send("last").getresponse().status == 200)
         self.assertEqual(self.asked.read_text().split(), ["first", "last"])
 
     def test_a_gateway_that_is_stopped_answers_what_has_come(self) -> None:
@@ -74,8 +76,8 @@ class Queue(unittest.TestCase):
             with socket.socket() as probe:
                 return probe.connect_ex(("127.0.0.1", urlsplit(self.address).port)) != 0
 
-        support.run("serve", "stop")
-        self.assertTrue(support.eventually(is_closed))
+        troupe("serve", "stop")
+        wait_until(is_closed)
         self.gate.touch()
         self.assertEqual(self.first.getresponse().status, 200)
 
@@ -88,7 +90,7 @@ class Queue(unittest.TestCase):
     def test_what_is_nested_without_end_is_refused(self) -> None:
         body = b'{"text_input": "1", "parameters": ' + b"[" * 500_000 + b"]" * 500_000 + b"}"
         for action in ("/generate", "/infer"):
-            self.assertEqual(support.ask(self.address + action, body)[0], 400)
+            self.assertEqual(serving.fetch(self.address + action, body)[0], 400)
 
 
 if __name__ == "__main__":

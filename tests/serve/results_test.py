@@ -4,7 +4,7 @@ import json
 import struct
 import unittest
 
-import support
+from support import serving
 
 MODEL = """
 import collections, dataclasses, numpy as np
@@ -24,19 +24,19 @@ def generate(model, request):
 class Results(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        support.push("any", {"model.py": MODEL})
-        cls.address = support.deploy(support.python_plan("any"), "--port", "0")
+        serving.push("any", {"model.py": MODEL})
+        cls.address = serving.deploy(serving.python_config("any"), "--port", "0")
 
     def predict(self, code, *inputs):
         """Returns the datatype, shape and data of each output, or the status and the error."""
         request = {"inputs": [{"name": "code", "datatype": "BYTES", "shape": [1], "data": [code]}, *inputs]}
-        status, text = support.ask(self.address + "/infer", request)
+        status, text = serving.fetch(self.address + "/infer", request)
         if status != 200:
             return status, json.loads(text)["error"]
         return {one["name"]: (one["datatype"], one["shape"], one["data"]) for one in json.loads(text)["outputs"]}
 
     def generate(self, code):
-        status, text = support.ask(self.address + "/generate", {"text_input": code})
+        status, text = serving.fetch(self.address + "/generate", {"text_input": code})
         return {name: value for name, value in json.loads(text).items() if not name.startswith("model_")} if status == 200 else status
 
     def test_every_part_of_a_result_has_a_name(self):
@@ -82,7 +82,7 @@ class Results(unittest.TestCase):
             {"name": "x", "datatype": "BF16", "shape": [1], "parameters": {"binary_data_size": 2}},
         ]
         header = json.dumps({"inputs": inputs}).encode()
-        answer = support.ask(self.address + "/infer", header + struct.pack("<f", -1.5)[2:], **{"Inference-Header-Content-Length": str(len(header))})
+        answer = serving.fetch(self.address + "/infer", header + struct.pack("<f", -1.5)[2:], **{"Inference-Header-Content-Length": str(len(header))})
         self.assertIn('"datatype":"FP32","shape":[1],"data":[-1.5]', answer[1])
 
     def test_generation_takes_any_form_of_text(self):

@@ -3,7 +3,9 @@
 import json
 import unittest
 
-import support
+from support import serving
+from support.processes import troupe
+from support.waiting import wait_until
 
 ONE = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [1]}]}
 DECLARED = 'INPUTS = {"x": ("FP32", [-1])}\n'
@@ -28,17 +30,17 @@ def handle(model, request):
 
 
 def serve(name, code, *settings):
-    support.push(name, {"model.py": code})
-    return support.deploy(support.python_plan(name, *settings), "--port", "0")
+    serving.push(name, {"model.py": code})
+    return serving.deploy(serving.python_config(name, *settings), "--port", "0")
 
 
 def refuse(name, code, *settings):
-    support.push(name, {"model.py": code})
-    return support.refusal(support.python_plan(name, *settings))
+    serving.push(name, {"model.py": code})
+    return serving.deploy_error(serving.python_config(name, *settings))
 
 
 def logging_model():
-    log = support.scratch() / "log"
+    log = serving.temporary_directory() / "log"
     return log, f"LOG = {str(log)!r}{LOGS}"
 
 
@@ -49,9 +51,9 @@ def number(value):
 class Trials(unittest.TestCase):
     def test_a_broken_version_replaces_no_working_one_on_any_route(self):
         routes = {
-            "text": ("def generate(model, request):\n    yield 'a'\n    yield RESULT", lambda at: support.ask(at + "/generate", {"text_input": "a"})),
-            "get": ("def handle(model, request): return RESULT", lambda at: support.ask(support.plain(at))),
-            "post": ("def handle(model, request): return RESULT", lambda at: support.ask(support.plain(at), b"body")),
+            "text": ("def generate(model, request):\n    yield 'a'\n    yield RESULT", lambda at: serving.fetch(at + "/generate", {"text_input": "a"})),
+            "get": ("def handle(model, request): return RESULT", lambda at: serving.fetch(serving.handler_address(at))),
+            "post": ("def handle(model, request): return RESULT", lambda at: serving.fetch(serving.handler_address(at), b"body")),
         }
         for name, (code, ask) in routes.items():
             address = serve(name, code.replace("RESULT", "'fine'"))
@@ -59,11 +61,11 @@ class Trials(unittest.TestCase):
             serve(name, code.replace("RESULT", "'good'"))  # It inherits the samples.
             self.assertIn("ZeroDivisionError", refuse(name, code.replace("RESULT", "1 / 0")), name)
             self.assertIn("good", ask(address)[1])
-        support.deploy(support.python_plan("post", "replay: none"))
+        serving.deploy(serving.python_config("post", "replay: none"))
 
     def test_requests_with_side_effects_are_replayed_only_on_request(self):
         log, code = logging_model()
-        support.ask(support.plain(serve("orders", code)), b"-order")
+        serving.fetch(serving.handler_address(serve("orders", code)), b"-order")
         serve("orders", code + "# 2")
         self.assertEqual(log.read_text().split(), ["POST-order", "GET", "Hello"])
         serve("orders", code + "# 3", "replay: all")
@@ -76,30 +78,30 @@ class Trials(unittest.TestCase):
     def test_a_rollback_is_not_refused_for_a_route_that_the_newer_version_added(self):
         serve("grown", "def predict(model, inputs): return 1")
         address = serve("grown", "def predict(model, inputs): return 2\ndef generate(model, request): yield 'a'")
-        self.assertEqual(support.ask(address + "/generate", {"text_input": ""})[0], 200)
-        support.run("serve", "rollback", "grown")
-        self.assertIn('"data":[1]', support.ask(address + "/infer", ONE)[1])
+        self.assertEqual(serving.fetch(address + "/generate", {"text_input": ""})[0], 200)
+        troupe("serve", "rollback", "grown")
+        self.assertIn('"data":[1]', serving.fetch(address + "/infer", ONE)[1])
 
     def test_the_deadlines_of_clients_cause_no_rollback(self):
         code = "import time\ndef predict(model, inputs): return time.sleep(0.05) or 1 / float(inputs['x'][0])"
         for version in (1, 2):
             address = serve("hasty", f"{code}  # {version}", "timeout: 1h") + "/infer"
-        statuses = [support.ask(address, ONE | {"parameters": {"timeout": 1}})[0] for _ in range(20)]
+        statuses = [serving.fetch(address, ONE | {"parameters": {"timeout": 1}})[0] for _ in range(20)]
         self.assertEqual(set(statuses) - {200, 429}, {504})
         # Real errors then force a rollback, whose message shows how many errors were counted.
-        self.assertEqual([support.ask(address, number(value))[0] for value in (1, 0, 0, 0, 0, 0)], [200] + [500] * 5)
-        self.assertTrue(support.eventually(lambda: "rolled back" in support.status_of("hasty")["note"]))
-        self.assertIn(f"failed 5 of {6 + statuses.count(200)} requests", support.status_of("hasty")["note"])
+        self.assertEqual([serving.fetch(address, number(value))[0] for value in (1, 0, 0, 0, 0, 0)], [200] + [500] * 5)
+        wait_until(lambda: "rolled back" in serving.status_of("hasty")["note"])
+        self.assertIn(f"failed 5 of {6 + statuses.count(200)} requests", serving.status_of("hasty")["note"])
 
     def test_a_first_deployment_reports_its_trial(self):
         self.assertIn("NameError", refuse("typo", DECLARED + "def predict(model, inputs): return np.exp(inputs['x'])"))
         self.assertIn("must be named `parameters`", refuse("third", "def predict(model, inputs, options): return 1"))
-        support.push("zero", {"model.py": DECLARED + "def predict(model, inputs): return 1 / float(inputs['x'][0])"})
-        self.assertIn("ZeroDivisionError", support.run("serve", "deploy", support.python_plan("zero"), "--port", "0").stderr)
-        self.assertIn("ZeroDivisionError", support.status_of("zero")["note"])
+        serving.push("zero", {"model.py": DECLARED + "def predict(model, inputs): return 1 / float(inputs['x'][0])"})
+        self.assertIn("ZeroDivisionError", troupe("serve", "deploy", serving.python_config("zero"), "--port", "0").stderr)
+        self.assertIn("ZeroDivisionError", serving.status_of("zero")["note"])
 
     def test_each_replica_gets_the_warmup_requests(self):
-        file = support.scratch() / "request.json"
+        file = serving.temporary_directory() / "request.json"
         file.write_text(json.dumps(number(7)), "utf-8-sig")
         for placement in ("", "cpus: 0.5"):
             log, code = logging_model()
@@ -111,13 +113,13 @@ class Trials(unittest.TestCase):
         code = "def predict(model, inputs): return 1 / float(inputs['x'][0] - {})"
         for bad in (2, 3, 3.0):
             address = serve("flaky", code.format(bad)) + "/infer"
-            self.assertEqual(support.ask(address, ONE)[0], 200)
-        self.assertTrue(support.eventually(lambda: support.ask(address, number(3)) and "rolled back" in support.status_of("flaky")["note"]))
-        self.assertTrue(support.eventually(lambda: '"model_version":"2"' in support.ask(address, ONE)[1]))
-        self.assertEqual({support.ask(address, number(3))[0] for _ in range(200)}, {500})
-        support.run("serve", "scale", "flaky", "2")
-        self.assertTrue(support.eventually(lambda: support.status_of("flaky")["ready"] == 2))
-        self.assertEqual([one["version"] for one in support.status_of("flaky")["versions"]], [2])
+            self.assertEqual(serving.fetch(address, ONE)[0], 200)
+        wait_until(lambda: serving.fetch(address, number(3)) and "rolled back" in serving.status_of("flaky")["note"])
+        wait_until(lambda: '"model_version":"2"' in serving.fetch(address, ONE)[1])
+        self.assertEqual({serving.fetch(address, number(3))[0] for _ in range(200)}, {500})
+        troupe("serve", "scale", "flaky", "2")
+        wait_until(lambda: serving.status_of("flaky")["ready"] == 2)
+        self.assertEqual([one["version"] for one in serving.status_of("flaky")["versions"]], [2])
 
     def test_the_load_and_the_warmup_have_their_own_limits(self):
         self.assertIn("(load_timeout)", refuse("slow", "import time\ntime.sleep(1000)", "load_timeout: 1s"))
@@ -125,7 +127,7 @@ class Trials(unittest.TestCase):
         self.assertIn("(warmup_timeout)", refuse("slow", stuck, "warmup_timeout: 200ms"))
 
     def test_a_first_call_may_outlast_the_timeout(self):
-        gate, calls = support.scratch() / "gate", support.scratch() / "calls"
+        gate, calls = serving.temporary_directory() / "gate", serving.temporary_directory() / "calls"
         code = f"""
 import os, time
 def predict(model, inputs):
@@ -135,23 +137,23 @@ def predict(model, inputs):
     return 1
 """
         address = serve("cold", code, "timeout: 200ms", "hang_timeout: 200ms") + "/infer"
-        self.assertTrue(support.eventually(lambda: support.ask(address, ONE) and calls.exists()))
-        self.assertEqual([support.ask(address, ONE)[0] for _ in range(5)], [504] * 5)
+        wait_until(lambda: serving.fetch(address, ONE) and calls.exists())
+        self.assertEqual([serving.fetch(address, ONE)[0] for _ in range(5)], [504] * 5)
         gate.touch()
-        self.assertTrue(support.eventually(lambda: support.ask(address, ONE)[0] == 200))
+        wait_until(lambda: serving.fetch(address, ONE)[0] == 200)
         self.assertEqual(calls.read_text().split()[:2], ["started", "finished"])
 
     def test_a_replica_that_hangs_is_restarted(self):
         address = serve("hung", DECLARED + logging_model()[1], "timeout: 1s", "hang_timeout: 1s") + "/infer"
-        self.assertIn(support.ask(address, number(10_000))[0], (500, 504))
-        self.assertTrue(support.eventually(lambda: support.ask(address, ONE)[0] == 200))
+        self.assertIn(serving.fetch(address, number(10_000))[0], (500, 504))
+        wait_until(lambda: serving.fetch(address, ONE)[0] == 200)
 
     def test_an_endless_generation_ends_and_frees_its_replica(self):
         for placement in ("", "cpus: 0.5"):
             address = serve("endless", logging_model()[1], "timeout: 1s", "stream_timeout: 2s", placement)
-            self.assertEqual(support.ask(address + "/generate", {"text_input": "forever"})[0], 504)
-            self.assertIn("timed out", support.ask(address + "/generate_stream", {"text_input": "forever"})[1].strip().splitlines()[-1])
-            self.assertTrue(support.eventually(lambda at=address: "done" in support.ask(at + "/generate", {"text_input": "a"})[1]))
+            self.assertEqual(serving.fetch(address + "/generate", {"text_input": "forever"})[0], 504)
+            self.assertIn("timed out", serving.fetch(address + "/generate_stream", {"text_input": "forever"})[1].strip().splitlines()[-1])
+            wait_until(lambda at=address: "done" in serving.fetch(at + "/generate", {"text_input": "a"})[1])
 
 
 if __name__ == "__main__":

@@ -3,16 +3,16 @@
 import csv
 import hashlib
 import os
-import shlex
 import subprocess
-import sys
-import tempfile
 import unittest
 from pathlib import Path
 
-import support
+from support import serving, skip_script
+from support.cluster import ClusterCase
+from support.namespaces import bind_mount, can_create_namespace, in_namespace
+from support.processes import troupe
+from support.waiting import wait_until
 
-APART = ["unshare", "--mount"] + ["--map-root-user"] * (os.getuid() != 0)
 # Goes on where it was; saves late, as programs with large models do.
 TRIAL = """
 import os, pathlib, signal, sys, time
@@ -36,35 +36,33 @@ troupe: {stopping: {type: asha, min: 1, max: 4, eta: 2, promote: true}}
 """
 
 
-class Folders(unittest.TestCase):
-    def setUp(self) -> None:
-        self.top = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.disk = self.top / "disk"
+class Files(ClusterCase):
+    head_defaults = node_defaults = {}
+
+    def setUp(self):
+        super().setUp()
+        self.disk, self.work = self.directory / "disk", "/"
         (self.disk / "project" / "data").mkdir(parents=True)
         os.chdir(self.disk / "project")
-        for name in ("TROUPE_HEAD", "TROUPE_TOKEN"):
-            os.environ.pop(name, None)
-        os.environ.update(TROUPE_HOME=str(self.top / "home"), TROUPE_BLOBS=str(self.disk / "blobs"))
-        self.start("troupe", "head", "--port", "0")
-        self.assertTrue(support.eventually(lambda: support.run("status", check=False).returncode == 0))
+        self.env["TROUPE_BLOBS"] = str(self.disk / "blobs")
+        self.export_environment()
+        self.start_head("--port", "0")
+        self.addCleanup(troupe, "down", status=None)
 
-    def start(self, *words: str) -> None:
-        self.addCleanup(subprocess.Popen(words, cwd="/", stdout=subprocess.DEVNULL).wait, 60)
-        self.addCleanup(support.run, "down", check=False)
-
-    def node(self, name: str, cpus: int, disk: Path) -> None:
+    def add_node(self, name, cpus, disk):
+        """The node sees `disk` at the path `self.disk`."""
         disk.mkdir(exist_ok=True)
-        mount = shlex.join(["mount", "--bind", str(disk), str(self.disk)])
-        self.start(*APART, "sh", "-c", f"{mount} && exec troupe node --name {name} --cpus {cpus} --object-memory 64M")
-        self.assertTrue(support.eventually(lambda: name in support.run("list", "nodes").stdout))
+        prefix = in_namespace("mount", bind_mount(disk, self.disk), map_root=True)
+        self.start_node("--name", name, "--cpus", cpus, "--object-memory", "64M", prefix=prefix)
+        self.addCleanup(troupe, "down", status=None)
 
     def test_trials_get_their_program_and_their_files_come_home(self) -> None:
-        self.node("far", 2, self.top / "far")
+        self.add_node("far", 2, self.directory / "far")
         for name, text in {"train.py": TRIAL, "s.yaml": SWEEP, "data/letter": "e", "ignored": "", ".gitignore": "ignored"}.items():
             Path(name).write_text(text)
-        self.assertIn("troupe node --cpus 0", support.run("sweep", "run", "s.yaml", check=False).stderr)
-        self.node("near", 0, self.disk)
-        support.run("sweep", "resume")
+        self.assertIn("troupe node --cpus 0", troupe("sweep", "run", "s.yaml", status=None).stderr)
+        self.add_node("near", 0, self.disk)
+        troupe("sweep", "resume")
         trials = list(csv.DictReader(Path("sweeps/s/trials.csv").read_text().splitlines()))
         self.assertEqual(sorted(trial["best_loss"] for trial in trials), ["1", "2", "3", "4"])
         self.assertEqual(max(trial["step"] for trial in trials), "4")
@@ -74,27 +72,27 @@ class Folders(unittest.TestCase):
             self.assertEqual((own / "log").read_text().count("epoch="), steps)
 
     def test_a_trial_takes_its_files_along_from_a_node_that_is_drained(self) -> None:
-        self.node("near", 0, self.disk)
-        self.node("far", 1, self.top / "far")
-        Path("trial").write_text(f'cd "$TROUPE_TRIAL_DIR"; [ -d saved ] || {{ mkdir saved; touch {self.top}/runs; sleep 1000; }}; echo loss=1')
+        self.add_node("near", 0, self.disk)
+        self.add_node("far", 1, self.directory / "far")
+        Path("trial").write_text(f'cd "$TROUPE_TRIAL_DIR"; [ -d saved ] || {{ mkdir saved; touch {self.directory}/runs; sleep 1000; }}; echo loss=1')
         sweep = subprocess.Popen(["troupe", "sweep", "run", "sh", "x=1", "--metric", "loss", "--set", "command=[sh, trial]"])
         self.addCleanup(sweep.kill)
-        self.assertTrue(support.eventually((self.top / "runs").exists))
-        support.run("drain", "far", "--in", "60s")
-        support.run("kill", "node:far")
-        self.node("next", 1, self.top / "next")
+        wait_until((self.directory / "runs").exists)
+        troupe("drain", "far", "--in", "60s")
+        troupe("kill", "node:far")
+        self.add_node("next", 1, self.directory / "next")
         self.assertEqual(sweep.wait(90), 0)
 
     def test_a_shipped_job_needs_nothing_on_its_node(self) -> None:
-        self.node("far", 1, self.top / "far")
+        self.add_node("far", 1, self.directory / "far")
         Path("data/letter").write_text("e")
-        support.run("job", "submit", "--ship", "--wait", "--", "grep", "e", "data/letter")
+        troupe("job", "submit", "--ship", "--wait", "--", "grep", "e", "data/letter")
 
     def test_a_program_may_change_its_folder_before_it_joins(self) -> None:
-        for node, disk, folder in (("far", self.top / "far", str(self.top)), ("near", self.disk, "data")):
-            self.node(node, 1, disk)
-            subprocess.run(["watched"], input=b"", env=os.environ | {"WATCHED_FOLDER": folder}, check=True, timeout=60)
-            support.run("kill", "node:" + node)
+        for node, disk, directory in (("far", self.directory / "far", str(self.directory)), ("near", self.disk, "data")):
+            self.add_node(node, 1, disk)
+            subprocess.run(["watched"], input=b"", env=os.environ | {"WATCHED_FOLDER": directory}, check=True, timeout=60)
+            troupe("kill", "node:" + node)
 
     def test_large_files_come_from_other_nodes_and_never_damaged(self) -> None:
         weights = "w" * 3_000_000
@@ -106,20 +104,19 @@ class Folders(unittest.TestCase):
             file.write_text(text)
 
         def serve_on(node: str) -> None:
-            self.node(node, 1, self.top / node)
-            address = support.deploy(support.python_plan("count", f"node: {node}"), "--port", "0")
-            self.assertEqual(support.ask(address.replace("/v2/models", "")), (200, "3000000"))
+            self.add_node(node, 1, self.directory / node)
+            address = serving.deploy(serving.python_config("count", f"node: {node}"), "--port", "0")
+            self.assertEqual(serving.fetch(address.replace("/v2/models", "")), (200, "3000000"))
 
-        support.push("count", {"model.py": "def handle(model, request): return open('weights').read().count('w')", "weights": weights})
+        serving.push("count", {"model.py": "def handle(model, request): return open('weights').read().count('w')", "weights": weights})
         serve_on("first")
-        write(self.top / "first", weights.upper())
+        write(self.directory / "first", weights.upper())
         serve_on("second")  # from the head
         write(self.disk, weights.upper())
         serve_on("third")  # from the second
 
 
 if __name__ == "__main__":
-    if subprocess.run([*APART, "true"], check=False).returncode != 0:
-        print("skipped: this user cannot make mount namespaces")
-        sys.exit(support.SKIPPED)
+    if not can_create_namespace("mount", map_root=True):
+        skip_script("this user cannot create mount namespaces")
     unittest.main()

@@ -4,18 +4,17 @@ import json
 import os
 import platform
 import re
-import shlex
 import shutil
 import subprocess
 import sys
 import unittest
 from pathlib import Path
 
-TESTS = Path(__file__).resolve().parents[1]
-sys.path += [str(TESTS / "operations"), str(TESTS.parent / "tools" / "lib")]
-
-from chaos.network import Namespaces  # noqa: E402
-from operating import Operating  # noqa: E402
+from chaos.network import Namespaces
+from support import skip_script
+from support.cluster import ClusterCase
+from support.namespaces import bind_mount, can_create_namespace, in_namespace
+from support.waiting import wait_until
 
 BIN = Path(shutil.which("troupe")).parent
 NAMES = ("a", "b", "c")
@@ -25,52 +24,48 @@ OLD_LIBC = f"mount --bind {LIBRARIES}/libutil.so.1 {LIBRARIES}/libresolv.so.2"
 POST = "import sys, urllib.request as r; print(r.build_opener(r.ProxyHandler({})).open(sys.argv[1], sys.argv[2].encode()).read().decode())"
 
 
-class Shipping(Operating):
+class Programs(ClusterCase):
     """Every host sees its own files at `disk`. The head runs on host c, and the program is on host a."""
 
     def setUp(self):
         super().setUp()
         self.network = Namespaces(len(NAMES), f"troupe-ship-{os.getpid()}")
         self.addCleanup(self.network.remove)
-        self.disk = self.folder / "disk"
+        self.disk = self.directory / "disk"
         self.disk.mkdir()
         self.env.pop("LD_LIBRARY_PATH", None)
         self.env |= {"TROUPE_HOME": str(self.disk / "home"), "TROUPE_TOKEN": "5a" * 32, "TROUPE_HEAD": f"{self.network.address(2)}:7000"}
         self.install("a", 42)
-        self.running_head = self.start_head()
+        self.start_head()
 
     def on(self, host, *words, setup="true"):
-        (self.folder / host).mkdir(exist_ok=True)
-        script = f'mount --bind {shlex.quote(str(self.folder / host))} {shlex.quote(str(self.disk))} && {setup} && exec "$@"'
-        return self.network.command(NAMES.index(host), ["unshare", "--mount", "sh", "-c", script, "sh", *words])
+        (self.directory / host).mkdir(exist_ok=True)
+        script = f"{bind_mount(self.directory / host, self.disk)} && {setup}"
+        return self.network.command(NAMES.index(host), [*in_namespace("mount", script), *words])
 
     def install(self, host, answer):
-        project = self.folder / host / "project"
+        project = self.directory / host / "project"
         shutil.rmtree(project, ignore_errors=True)
         (project / "lib").mkdir(parents=True)
         shutil.copy(BIN / "shipped", project)
         shutil.copy(BIN / f"answer_{answer}" / "libanswer.so", project / "lib")
 
     def start_head(self):
-        head = self.start(*self.on("c", "troupe", "head", "--host", self.network.address(2), "--port", "7000", "--heartbeat-timeout", "30s"))
-        self.says(head, "listening on")
-        return head
+        return super().start_head("--host", self.network.address(2), "--port", "7000", prefix=self.on("c"))
 
     def add_node(self, host, cpus=2, setup="true"):
         words = ["--name", host, "--host", self.network.address(NAMES.index(host)), "--cpus", str(cpus), "--object-memory", "32MiB"]
-        node = self.start(*self.on(host, "troupe", "node", *words, setup=setup))
-        self.says(node, "node: joined")
-        return node
+        return self.start_node(*words, prefix=self.on(host, setup=setup))
 
     def on_driver_host(self, *words, status=0):
-        return self.done(*self.on("a", *words, setup=f"cd {self.disk}/project"), status=status)
+        return self.call(*self.on("a", *words, setup=f"cd {self.disk}/project"), status=status)
 
     def reports(self, command):
         self.output = self.on_driver_host("./shipped", command)
         return re.findall(r"^report (.*)$", self.output, re.MULTILINE)
 
     def downloads(self, host):
-        logs = "".join(log.read_text() for log in (self.folder / host).glob("home/nodes/*/logs/job-*.log"))
+        logs = "".join(log.read_text() for log in (self.directory / host).glob("home/nodes/*/logs/job-*.log"))
         return re.findall(r"downloaded (.*)", logs)
 
     def test_each_node_downloads_what_it_lacks_once(self):
@@ -93,14 +88,14 @@ class Shipping(Operating):
     @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "a sanitizer's library must be loaded first")
     def test_a_preloaded_library_is_shipped(self):
         self.add_node("b")
-        shutil.copy(BIN / "answer_41" / "libanswer.so", self.folder / "a" / "project" / "libother.so")
+        shutil.copy(BIN / "answer_41" / "libanswer.so", self.directory / "a" / "project" / "libother.so")
         output = self.on_driver_host("env", f"LD_PRELOAD={self.disk}/project/libother.so", "./shipped", "every_node")
         self.assertIn("report b:41\n", output)
 
     def test_a_missing_system_library_is_shipped(self):
-        library = Path(re.search(r"=> (\S*/libdw\S*)", self.done("ldd", BIN / "shipped"))[1])
+        library = Path(re.search(r"=> (\S*/libdw\S*)", self.call("ldd", BIN / "shipped"))[1])
         node = self.add_node("b")
-        upper, work = self.folder / "layers" / "upper", self.folder / "layers" / "work"
+        upper, work = self.directory / "layers" / "upper", self.directory / "layers" / "work"
         upper.parent.mkdir()
         hide = (f"mount -t tmpfs tmpfs {upper.parent} && mkdir {upper} {work} && mknod {upper / library.name} c 0 0 && "
                 f"mount -t overlay overlay -o lowerdir={library.parent},upperdir={upper},workdir={work} {library.parent}")
@@ -124,11 +119,11 @@ class Shipping(Operating):
         first = self.add_node("a")
         self.assertEqual(self.reports("service"), ["a:42"])
         self.on_driver_host("troupe", "down", "--head-only")
-        self.running_head.wait(60)
+        self.head.wait(60)
         self.start_head()
         self.add_node("b")
         first.terminate()
-        self.soon(lambda: self.downloads("b"))
+        wait_until(lambda: self.downloads("b"))
         self.assertEqual(self.reports("service"), ["b:42"])
 
     def test_sweeps_trainers_and_models_run_on_other_hosts(self):
@@ -139,12 +134,11 @@ class Shipping(Operating):
         self.on_driver_host("troupe", "model", "push", "oracle", "shipped")
         self.on_driver_host("troupe", "serve", "deploy", "oracle", "--port", "8000", "--node", "b")
         request = json.dumps({"inputs": [{"name": "x", "shape": [1, 1], "datatype": "FP32", "data": [1]}]})
-        reply = self.done(*self.on("b", sys.executable, "-c", POST, "http://127.0.0.1:8000/v2/models/oracle/infer", request))
+        reply = self.call(*self.on("b", sys.executable, "-c", POST, "http://127.0.0.1:8000/v2/models/oracle/infer", request))
         self.assertEqual(json.loads(reply)["outputs"][0]["data"], [43])
 
 
 if __name__ == "__main__":
-    if os.getuid() != 0 or subprocess.run(["unshare", "--mount", "--net", "true"], check=False).returncode != 0:
-        print("skipped: network and mount namespaces require root")
-        sys.exit(77)
+    if os.getuid() != 0 or not (can_create_namespace("mount") and can_create_namespace("net")):
+        skip_script("network and mount namespaces require root")
     unittest.main()

@@ -1,34 +1,24 @@
-"""A cluster of real processes in a temporary directory, and the base classes of the tests that use one.
-
-The `troupe` command is found through PATH."""
+"""A private cluster for the tests of batch jobs, and the base classes of the tests that use one."""
 
 import contextlib
 import json
 import os
-import shutil
 import signal
 import subprocess
 import tempfile
-import time
 import unittest
 import urllib.request
 from pathlib import Path
+
+from support.cluster import Cluster
+from support.processes import prints, processes_with, send, troupe, with_descendants
+from support.waiting import wait_until
 
 TIMEOUT_SECONDS = 60
 FINAL_STATES = ("succeeded", "failed", "stopped")
 # Fragments of shell scripts. A test ends UNTIL_GO by creating the file `go`.
 UNTIL_GO = "until [ -e go ]; do sleep 0.05; done"
 WRITE_PID = "echo $$ >> pids"
-
-
-def wait_until(condition, describe):
-    """Returns the first true value of `condition`. `describe` is a string, or a function that returns one."""
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise AssertionError(f"timed out waiting for {describe() if callable(describe) else describe}")
-        time.sleep(0.05)  # Most conditions start a process.
-    return value
 
 
 def wait_for_polls(client):
@@ -47,110 +37,50 @@ def wait_for_polls(client):
     wait_until(lambda: client.poll() is not None or times_blocked() > first + 30, "the client to poll")
 
 
-def read_process_file(pid, name):
-    try:
-        return Path(f"/proc/{pid}/{name}").read_bytes()
-    except OSError:
-        return b""
+class JobCluster(Cluster):
+    """Commands run in `work`, and jobs therefore do too. At the end, every process that the cluster has started is killed."""
 
+    process_defaults = {"stdin": subprocess.DEVNULL}
 
-def is_running(pid):
-    return read_process_file(pid, "stat").rpartition(b") ")[2][:1] not in (b"", b"Z", b"X")
-
-
-def all_pids():
-    return [int(name) for name in os.listdir("/proc") if name.isdigit()]
-
-
-def processes_with(name, value):
-    """Returns the processes that have this environment variable."""
-    entry = f"{name}={value}".encode()
-    return [pid for pid in all_pids() if entry in read_process_file(pid, "environ").split(b"\0")]
-
-
-def with_descendants(pid):
-    children = {}
-    for other in all_pids():
-        if fields := read_process_file(other, "stat").rpartition(b") ")[2].split():
-            children.setdefault(int(fields[1]), []).append(other)
-    family = [pid]
-    for member in family:
-        family += children.get(member, [])
-    return family
-
-
-def send(pids, number):
-    for pid in pids:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, number)
-
-
-class Cluster:
-    """Commands run in `work`, and jobs therefore do too. `close` kills every process that the cluster has started."""
-
-    def __init__(self, *head_options, heartbeat_timeout="30s"):
-        self.root = Path(tempfile.mkdtemp(prefix="troupe-jobs-")).resolve()
-        self.head_options = ("--heartbeat-timeout", heartbeat_timeout, *head_options)
+    def __init__(self, *head_options):
+        super().__init__()
+        self.head_options = head_options
         self.env = {name: value for name, value in os.environ.items() if name.endswith(("SAN_OPTIONS", "PATH", "TMPDIR"))}
-        self.env |= {"HOME": str(self.root), "TROUPE_HOME": str(self.root / "home"), "TEST_CLUSTER": str(self.root)}
+        self.env |= {"HOME": str(self.directory), "TROUPE_HOME": str(self.directory / "home"), "TEST_CLUSTER": str(self.directory)}
         self.head = None
         self.nodes = {}
         self.processes = []
         self.use_new_workdir()
+        self.addCleanup(wait_until, self.kill_remaining, "the cluster's processes to exit")
 
-    def __enter__(self):
-        return self
+    def kill_remaining(self):
+        """Returns true if no process remains."""
+        remaining = processes_with("TEST_CLUSTER", self.directory)
+        send(remaining, signal.SIGKILL)
+        return not remaining
 
-    def __exit__(self, *_):
-        self.close()
-
-    def close(self):
-        def kill_remaining():
-            remaining = processes_with("TEST_CLUSTER", self.root)
-            send(remaining, signal.SIGKILL)
-            return not remaining
-
-        for process in self.processes:
-            if process.poll() is None:
-                send(with_descendants(process.pid), signal.SIGKILL)
-                process.wait(TIMEOUT_SECONDS)
-        wait_until(kill_remaining, "the cluster's processes to exit")
-        shutil.rmtree(self.root, ignore_errors=True)
+    def stop_process(self, process):
+        if process.poll() is None:
+            send(with_descendants(process.pid), signal.SIGKILL)
+            process.wait(TIMEOUT_SECONDS)
 
     def use_new_workdir(self):
-        self.work = Path(tempfile.mkdtemp(prefix="work-", dir=self.root))
+        self.work = Path(tempfile.mkdtemp(prefix="work-", dir=self.directory))
 
-    def start(self, *words, variables=None, **options):
-        """Starts `troupe` in the background. The process's `output()` returns both of its streams."""
-        descriptor, log = tempfile.mkstemp(prefix=f"{words[0]}-", suffix=".log", dir=self.root)
-        with open(descriptor, "wb") as output:
-            options = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": output, "cwd": self.work, **options}
-            process = subprocess.Popen(["troupe", *map(str, words)], env=self.env | (variables or {}), **options)
-        process.output = lambda: Path(log).read_text(errors="replace")
-        self.processes.append(process)
-        return process
+    def start(self, *command, **settings):
+        self.processes.append(super().start(*command, **settings))
+        return self.processes[-1]
 
-    @staticmethod
-    def prints(process, text):
-        """Returns false if the process exits without printing the text."""
-        wait_until(lambda: process.poll() is not None or text in process.output(), lambda: f'"{text}" in:\n{process.output()}')
-        return text in process.output()
-
-    def start_head(self, **options):
-        self.head = self.start("head", *self.head_options, **{"cwd": self.root, **options})
-        assert self.prints(self.head, "head: listening on"), self.head.output()
-
-    def kill_head(self):
-        self.head.kill()
-        self.head.wait(TIMEOUT_SECONDS)
+    def start_head(self, **settings):
+        return super().start_head(*self.head_options, **{"cwd": self.directory, **settings})
 
     def start_node(self, name, *words, **options):
         """Retries, because the head may be down or may not yet have noticed the exit of the previous node of that name."""
 
         def joins():
-            arguments = ("node", "--name", name, "--object-memory", "16MiB", *words)
-            self.nodes[name] = self.start(*arguments, variables={"TEST_NODE": str(self.root / name)}, **{"cwd": self.root, **options})
-            if self.prints(self.nodes[name], "node: joined"):
+            command = ("troupe", "node", "--name", name, "--object-memory", "16MiB", *words)
+            self.nodes[name] = self.start(*command, TEST_NODE=str(self.directory / name), **{"cwd": self.directory, **options})
+            if prints(self.nodes[name], "node: joined"):
                 return True
             assert self.nodes[name].returncode != 2, self.nodes[name].output()
             return False
@@ -165,7 +95,7 @@ class Cluster:
 
     def processes_of(self, name):
         """Returns the node agent, its supervisors and their commands."""
-        return sorted({*with_descendants(self.nodes[name].pid), *processes_with("TEST_NODE", self.root / name)})
+        return sorted({*with_descendants(self.nodes[name].pid), *processes_with("TEST_NODE", self.directory / name)})
 
     def crash_node(self, name):
         """All processes are stopped first, so that none can report the death of another."""
@@ -175,20 +105,13 @@ class Cluster:
 
     def run(self, *words, status=0, stdin=b"", **variables):
         """Runs `troupe` and returns its result with bytes. With `status=None`, any exit status is accepted."""
-        command = ["troupe", *(word if isinstance(word, bytes) else str(word) for word in words)]
-        done = subprocess.run(command, input=stdin, capture_output=True, env=self.env | variables, cwd=self.work, timeout=TIMEOUT_SECONDS)
-        assert status in (None, done.returncode), f"{command} exited with {done.returncode}: {done.stdout[-2000:]} {done.stderr[-2000:]}"
-        return done
+        return troupe(*words, status=status, input=stdin, text=False, env=self.env | variables, cwd=self.work, timeout=TIMEOUT_SECONDS)
 
     def text(self, *words, **options):
-        done = self.run(*words, **options)
-        return (done.stdout + done.stderr).decode(errors="replace")
+        return self.run(*words, **options).output.decode(errors="replace")
 
     def records(self, *words):
         return [json.loads(line) for line in self.run(*words, "--json").stdout.splitlines()]
-
-    def listed(self, kind):
-        return json.loads(self.run("list", kind, "--json").stdout)
 
     def submit(self, *words, **variables):
         return json.loads(self.run("job", "submit", "--json", *words, **variables).stdout)["job"]
@@ -242,7 +165,7 @@ class Cluster:
         link = self.run("dashboard").stdout.decode().strip()
         with direct.open(link, timeout=TIMEOUT_SECONDS) as response:
             cookie = response.headers["Set-Cookie"].split(";")[0]
-        token = (self.root / "home" / "token").read_text().strip()
+        token = (self.directory / "home" / "token").read_text().strip()
         headers = {"Authorization": f"Bearer {token}"} if path == "/metrics" else {"Cookie": cookie}
         with direct.open(urllib.request.Request(link.split("/open")[0] + path, headers=headers), timeout=TIMEOUT_SECONDS) as response:
             return response.read().decode()
@@ -251,9 +174,9 @@ class Cluster:
 class JobsCase(unittest.TestCase):
     maxDiff = None
 
-    def new_cluster(self, *head_options, **options):
+    def new_cluster(self, *head_options):
         """Returns a cluster without nodes that lasts for this test."""
-        cluster = self.enterContext(Cluster(*head_options, **options))
+        cluster = self.enterContext(JobCluster(*head_options))
         cluster.start_head()
         return cluster
 
@@ -268,7 +191,7 @@ class SharedClusterCase(JobsCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster())
+        cls.cluster = cls.enterClassContext(JobCluster())
         cls.cluster.start_head()
         for name, options in cls.nodes.items():
             cls.cluster.start_node(name, *options)

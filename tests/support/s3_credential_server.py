@@ -5,7 +5,7 @@ import json
 import threading
 import urllib.parse
 
-from s3_server import SECRET, Response, error
+from support.s3_server import SECRET, Response, error
 
 ROLES = "/latest/meta-data/iam/security-credentials/"
 METADATA_TOKEN = "metadata-session"

@@ -1,121 +1,88 @@
-"""What the tests of serving share: packages of PyPI, and the `troupe` command."""
+"""Models, deployments and HTTP requests on the cluster of `tests/run --cluster`."""
 
-import contextlib
+import atexit
 import json
-import os
-import subprocess
 import sys
 import tempfile
-import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
-TOP = Path(__file__).resolve().parents[2]
-SKIPPED = 77  # for ctest
-CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "troupe" / "pypi"
-sys.path.insert(0, str(TOP / "examples" / "serve_digits"))
+from support.packages import import_file
+from support.processes import run, troupe
 
-
-def need(*packages: str, dependencies: bool = True) -> str:
-    """Installs them once for this interpreter, and makes them known here. The folder."""
-    folder = CACHE / f"{sys.version_info.major}.{sys.version_info.minor}" / "_".join(packages).replace("[", "-").replace("]", "")
-    if not folder.exists():
-        folder.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=folder.parent) as aside:
-            pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--target", aside + "/all"]
-            pip += [] if dependencies else ["--no-deps"]
-            if subprocess.run([*pip, *packages], check=False).returncode != 0:
-                print("skipped: PyPI cannot be reached, which has", *packages)
-                sys.exit(SKIPPED)
-            with contextlib.suppress(OSError):  # another test was quicker
-                Path(aside, "all").rename(folder)
-    sys.path.insert(0, str(folder))
-    return str(folder)
+Load = import_file("examples/serve_digits/load.py").Load
+SCRATCH = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
+atexit.register(SCRATCH.cleanup)
 
 
-def run(*words: str, check: bool = True) -> subprocess.CompletedProcess[str]:
-    done = subprocess.run(["troupe", *words], capture_output=True, text=True, check=False)
-    if check and done.returncode != 0:
-        raise AssertionError(f"troupe {' '.join(words)}: {done.stdout}{done.stderr}")
-    return done
+def temporary_directory():
+    """Returns a new directory, which is removed when this process exits."""
+    return Path(tempfile.mkdtemp(dir=SCRATCH.name))
 
 
-def deploy(*words: str) -> str:
-    """The address of the deployment."""
-    return json.loads(run("serve", "deploy", *words, "--json").stdout)["address"]
+def push(name, files):
+    """Pushes a model version. `files` maps the names of its files to their text."""
+    with tempfile.TemporaryDirectory() as directory:
+        for file, text in files.items():
+            (Path(directory) / file).write_text(text)
+        troupe("model", "push", name, directory)
 
 
-def refusal(plan: str) -> str:
-    """The message of a deployment that must fail."""
-    done = run("serve", "deploy", plan, "--port", "0", check=False)
-    assert done.returncode == 1, done.stdout + done.stderr
-    return done.stderr
+def push_digits(steps):
+    with tempfile.TemporaryDirectory() as directory:
+        run("digits", "--steps", steps, "--save", Path(directory) / "model")
+        troupe("model", "push", "digits", Path(directory) / "model")
 
 
-def status_of(name: str) -> dict[str, Any]:
-    return next(found for found in map(json.loads, run("serve", "status", "--json").stdout.splitlines()) if found["name"] == name)
+def write_config(*lines):
+    """Writes a deployment file, and returns its path."""
+    file = temporary_directory() / "deployment.yaml"
+    file.write_text("\n".join(lines))
+    return str(file)
 
 
-def plain(address: str) -> str:
-    """The address of a deployment's plain HTTP handler."""
+def python_config(model, *lines):
+    """Writes the deployment file of a Python model that runs on this interpreter."""
+    return write_config(f"model: {model}", f"python: {sys.executable}", *lines)
+
+
+def deploy(*arguments):
+    """Returns the address of the deployment."""
+    return json.loads(troupe("serve", "deploy", *arguments, "--json").stdout)["address"]
+
+
+def deploy_error(config):
+    """Returns the message of a deployment that must fail."""
+    return troupe("serve", "deploy", config, "--port", "0", status=1).stderr
+
+
+def status_of(name):
+    return next(found for found in map(json.loads, troupe("serve", "status", "--json").stdout.splitlines()) if found["name"] == name)
+
+
+def address_of(name):
+    return status_of(name)["addresses"][0]
+
+
+def handler_address(address):
+    """Returns the address of a deployment's plain HTTP handler."""
     return address.replace("/v2/models", "")
 
 
-def push(name: str, files: dict[str, str]) -> None:
-    with tempfile.TemporaryDirectory() as folder:
-        for file, text in files.items():
-            (Path(folder) / file).write_text(text)
-        run("model", "push", name, folder)
-
-
-def push_digits(steps: int) -> None:
-    with tempfile.TemporaryDirectory() as folder:
-        file = str(Path(folder) / "model")
-        subprocess.run(["digits", "--steps", str(steps), "--save", file], check=True, stdout=subprocess.DEVNULL)
-        run("model", "push", "digits", file)
-
-
-def ask(address: str, body: object = None, **fields: str) -> tuple[int, str]:
-    data = body if isinstance(body, bytes) else json.dumps(body).encode() if body is not None else None
-    try:
-        with urllib.request.urlopen(urllib.request.Request(address, data, fields), timeout=120) as answer:
-            return answer.status, answer.read().decode()
-    except urllib.error.HTTPError as refused:
-        return refused.code, refused.read().decode()
-
-
-def eventually(condition: Callable[[], bool], seconds: float = 60) -> bool:
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        with contextlib.suppress(OSError):
-            if condition():
-                return True
-        time.sleep(0.05)
-    return False
-
-
-def pid_of(kind: str) -> int:
-    """The process of the actor whose class ends so; 0: it has none now."""
-    for actor in json.loads(run("list", "actors", "--json").stdout):
-        if actor["class"].endswith(kind) and actor["phase"] == "alive":
+def pid_of(class_suffix):
+    """Returns the process of the live actor whose class name has this suffix, or 0 if there is none."""
+    for actor in json.loads(troupe("list", "actors", "--json").stdout):
+        if actor["class"].endswith(class_suffix) and actor["phase"] == "alive":
             return actor["pid"]
     return 0
 
 
-def address_of(name: str) -> str:
-    return status_of(name)["addresses"][0]
-
-
-def python_plan(model: str, *lines: str) -> str:
-    """A deployment's file for a Python model, which this interpreter runs."""
-    file = Path(tempfile.mkdtemp(dir=os.environ.get("TROUPE_BLOBS"))) / "plan.yaml"
-    file.write_text("\n".join((f"model: {model}", f"python: {sys.executable}", *lines)))
-    return str(file)
-
-
-def scratch() -> Path:
-    """A new folder, which goes with the test."""
-    return Path(tempfile.mkdtemp(dir=os.environ["TROUPE_BLOBS"]))
+def fetch(address, body=None, **headers):
+    """Returns the status and the text of the response. A body makes it a POST request, and is sent as JSON unless it is bytes."""
+    data = body if isinstance(body, bytes) else json.dumps(body).encode() if body is not None else None
+    try:
+        with urllib.request.urlopen(urllib.request.Request(address, data, headers), timeout=120) as response:
+            return response.status, response.read().decode()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read().decode()

@@ -7,7 +7,9 @@ import subprocess
 import time
 import unittest
 
-from sweeping import SweepTest
+from support.waiting import wait_until
+
+from sweep_case import SweepCase
 
 # Node rank 0 adds up the numbers that the other ranks send.
 RENDEZVOUS = """
@@ -28,12 +30,12 @@ RENDEZVOUS = """
 """
 
 
-class Launch(SweepTest):
+class Launch(SweepCase):
     def test_a_stalled_controller_does_not_oversubscribe_the_node(self):
         script = 'Path(f"running.{os.getpid()}").touch()\nwait_for("go")\nprint("loss: 1")'
         self.write(script, {"x": list(range(8))}, {"concurrency": 8})
         with self.start("troupe", "sweep", "run", "sweep.json", "--out", "out") as sweep:
-            self.wait_until(lambda: len(list(self.directory.glob("running.*"))) == 4)
+            wait_until(lambda: len(list(self.directory.glob("running.*"))) == 4)
 
             def actors():
                 return json.loads(self.command("troupe", "list", "actors", "--json"))
@@ -76,13 +78,13 @@ class Launch(SweepTest):
         self.write('wait_for("go")\nprint("loss:", os.environ["EXPECTED_LOSS"])', {"x": [1, 2]})
         words = ["sh", "-c", "troupe sweep run sweep.json --out out --detach >detach.log 2>&1; touch detached; sleep 1000"]
         with subprocess.Popen(words, cwd=self.directory, env=self.environment, start_new_session=True) as terminal:
-            self.wait_until((self.directory / "detached").exists)
+            wait_until((self.directory / "detached").exists)
             os.killpg(terminal.pid, signal.SIGHUP)
         output = (self.directory / "detach.log").read_text()
         self.assertIn("watch it with", output)
         self.assertNotIn("not running", self.sweep("status", "out"))
         (self.directory / "go").touch()
-        self.wait_until(lambda: not json.loads(self.sweep("status", "out", "--json"))["driven"])
+        wait_until(lambda: not json.loads(self.sweep("status", "out", "--json"))["driven"])
         self.assertEqual(self.column("best"), [0.25, 0.25])
         return output
 
@@ -101,7 +103,7 @@ class Launch(SweepTest):
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("TROUPE_")}
         self.environment["TROUPE_HOME"] = str(self.directory / "home")
         self.assertIn("no cluster is running", self.detach_and_hang_up())
-        self.wait_until(lambda: "2 trials: 2 complete" in (self.directory / "out/log").read_text())
+        wait_until(lambda: "2 trials: 2 complete" in (self.directory / "out/log").read_text())
 
 
 if __name__ == "__main__":

@@ -4,7 +4,9 @@ import re
 import textwrap
 import unittest
 
-from sweeping import SweepTest
+from support.waiting import wait_until
+
+from sweep_case import SweepCase
 
 # The checkpoint is the list of values that trained it. It is saved before the report, which a kill can then lose.
 SCRIPT = """
@@ -21,7 +23,7 @@ SCRIPT = """
 PBT = {"pbt": {"population_size": 4, "perturbation_interval": 2, "max_steps": 6}, "keep": 100}
 
 
-class Population(SweepTest):
+class Population(SweepCase):
     def outcome(self, out):
         keys = ("state", "parameters", "parent", "step", "value")
         return [([trial.get(key) for key in keys], self.saved(trial["trial"], "checkpoint", out)) for trial in self.trials(out)]
@@ -43,7 +45,7 @@ class Population(SweepTest):
         for epoch in (1, 3, 4):
             (self.directory / "armed").write_text(str(epoch))
             with self.start("troupe", "sweep", *words) as running:
-                self.wait_until((self.directory / "reached").exists)
+                wait_until((self.directory / "reached").exists)
                 running.kill()
                 running.communicate()
             (self.directory / "reached").unlink()

@@ -5,22 +5,21 @@
 
 import json
 import shutil
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "dashboard"))
-from watching import support
+from support import skip_script
+from support.processes import troupe
 
 if not (shutil.which("chromium") and shutil.which("chromedriver")):
-    print("skipped: chromium or chromedriver is not installed")
-    sys.exit(support.SKIPPED)
+    skip_script("chromium or chromedriver is not installed")
 
-from browser import start_chromium  # noqa: E402
 from selenium.webdriver import ActionChains  # noqa: E402
 from selenium.webdriver.support.select import Select  # noqa: E402
+
+from support.browser import start_chromium  # noqa: E402
 
 MARKUP = "</script><b>"
 # Every tenth trial explodes. The others end between 0.301 and 0.349, and trial 1 is the best.
@@ -65,8 +64,8 @@ class ReportPage(unittest.TestCase):
         trial.write_text(script)
         defaults = {"command": ["/bin/sh", str(trial), "${args_no_hyphens}"], "method": "grid", "troupe": {"cpus": 0.25, "wandb": False}}
         file.write_text(json.dumps(defaults | settings))
-        support.run("sweep", "run", str(file), "--out", self.out, check=False)
-        support.run("sweep", "report", self.out)
+        troupe("sweep", "run", str(file), "--out", self.out, status=None)
+        troupe("sweep", "report", self.out)
         self.browser.get(Path(self.out, "report.html").as_uri())
 
     def find(self, selector: str) -> Any:

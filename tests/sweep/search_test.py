@@ -4,13 +4,13 @@ import csv
 import json
 import unittest
 
-from sweeping import SweepTest
+from sweep_case import SweepCase
 
 SQUARE = 'print("loss:", (given["x"] - 0.3) ** 2)'
 RANGE = {"x": {"min": 0.0, "max": 1.0}}
 
 
-class Search(SweepTest):
+class Search(SweepCase):
     def test_more_trials_equal_a_longer_sweep(self):
         self.write(SQUARE, RANGE, method="random")
         self.run_sweep("--trials", "3")

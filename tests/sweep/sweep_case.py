@@ -5,9 +5,10 @@ import os
 import subprocess
 import tempfile
 import textwrap
-import time
 import unittest
 from pathlib import Path
+
+from support.processes import run
 
 PRELUDE = """import json, os, sys, time
 from pathlib import Path
@@ -20,7 +21,7 @@ def wait_for(name):
 """
 
 
-class SweepTest(unittest.TestCase):
+class SweepCase(unittest.TestCase):
     def setUp(self):
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
@@ -40,10 +41,7 @@ class SweepTest(unittest.TestCase):
         )
 
     def command(self, *words, status=0):
-        with self.start(*words) as process:
-            output = process.communicate()[0]
-        self.assertEqual(process.returncode, status, output)
-        return output
+        return run(*words, status=status, cwd=self.directory, env=self.environment).output
 
     def sweep(self, *words, status=0):
         return self.command("troupe", "sweep", *words, status=status)
@@ -60,11 +58,6 @@ class SweepTest(unittest.TestCase):
     def saved(self, trial, name="model", out="out"):
         path = self.directory / out / "trials" / f"{trial:04}" / "files" / name
         return path.read_text() if path.exists() else None
-
-    def wait_until(self, condition):
-        """The test's own timeout limits the wait."""
-        while not condition():
-            time.sleep(0.02)
 
     def journal_has(self, text, out="out"):
         journal = self.directory / out / "journal"

@@ -3,7 +3,9 @@
 import json
 import unittest
 
-from sweeping import SweepTest
+from support.waiting import wait_until
+
+from sweep_case import SweepCase
 
 # The pause gives a wrong termination the time to arrive.
 SAVE = """
@@ -12,7 +14,7 @@ time.sleep(0.7)
 """
 
 
-class Saving(SweepTest):
+class Saving(SweepCase):
     def test_after_the_last_step_and_a_final_evaluation(self):
         script = 'for loss in (3, 2, 1, 0.9, 0.8): print(f"loss={loss}")' + SAVE
         self.write(script, {"x": [1]}, {"stopping": {"type": "asha", "max": 3}})
@@ -80,7 +82,7 @@ class Saving(SweepTest):
         self.assertIn("did not exit within 1s", self.run_sweep())
 
 
-class States(SweepTest):
+class States(SweepCase):
     def test_the_best_trial_keeps_its_files(self):
         script = """
             (files / "model").write_text(given["kind"])
@@ -110,7 +112,7 @@ class States(SweepTest):
         self.assertEqual((self.column("state"), self.column("best")), (["complete"] * 7, [1, 2, 3, 4, 5, 6, 7]))
 
 
-class Limits(SweepTest):
+class Limits(SweepCase):
     def test_silent_programs(self):
         for key, state, status in (("trial_time", "timed_out", 1), ("time", "stopped", 0)):
             # On a slow machine, the sweep's time can run out before its first trial starts.
@@ -133,7 +135,7 @@ class Limits(SweepTest):
     def test_the_table_of_an_interrupted_sweep_is_current(self):
         self.write('print("loss=1")\nwait_for("never")', {"x": [1]})
         with self.start("troupe", "sweep", "run", "sweep.json", "--out", "out") as running:
-            self.wait_until(lambda: self.journal_has('"report"'))
+            wait_until(lambda: self.journal_has('"report"'))
             self.sweep("stop", "out")
             running.communicate()
         self.assertEqual((self.column("state"), self.column("best")), (["waiting"], [1]))
@@ -152,7 +154,7 @@ class Limits(SweepTest):
         """
         self.write(script, {"x": [1]}, {"grace_period": "1m"})
         with self.start("troupe", "sweep", "run", "sweep.json", "--out", "out") as running:
-            self.wait_until(lambda: self.journal_has('"report"'))
+            wait_until(lambda: self.journal_has('"report"'))
             self.sweep("stop", "out")
             running.communicate()
         self.assertEqual(self.saved(1), "saved")

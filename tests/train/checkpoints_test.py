@@ -6,14 +6,14 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from trainees import TraineeTest
+from trainee_case import TraineeCase
 
 # Written by `digits --steps 40 --checkpoint FOLDER` with format 1. Never to be written anew.
 STORED = Path(__file__).with_name("checkpoint_1.tar.gz")
 ITS_MODEL = "2c45a1a6f97f429d3748af56a69843034cf07dacd93805ecc4a258574bef4127"
 
 
-class Folders(TraineeTest):
+class Folders(TraineeCase):
     def test_a_stored_checkpoint_opens(self) -> None:
         shutil.unpack_archive(STORED, self.folder)
         model = self.folder / "model"

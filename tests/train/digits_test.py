@@ -4,20 +4,16 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "jobs"))
-from troupe_jobs import eventually
+from support import processes
+from support.waiting import wait_until
 
 
 def digits(*words: str, status: int = 0) -> str:
-    done = subprocess.run(["digits", *words], capture_output=True, text=True, check=False, timeout=280)
-    if done.returncode != status:
-        raise AssertionError(f"digits {' '.join(words)}: {done.returncode}: {done.stdout}{done.stderr}")
-    return done.stdout + done.stderr
+    return processes.run("digits", *words, status=status).output
 
 
 class Training(unittest.TestCase):
@@ -43,7 +39,7 @@ class Training(unittest.TestCase):
         with subprocess.Popen(["digits", "--steps", "3000", "--checkpoint", run], stdout=subprocess.PIPE, text=True) as program:
             assert program.stdout is not None
             self.assertTrue(any("step" in line for line in program.stdout))
-            self.assertTrue(eventually(lambda: len(list(Path(run, "names", "steps").glob("*"))) > 0))
+            wait_until(lambda: len(list(Path(run, "names", "steps").glob("*"))) > 0)
             program.send_signal(signal.SIGKILL)
         # The lock is the dead program's no more.
         self.assertIn("digits: ok", digits("--steps", "3000", "--checkpoint", run, "--save", again))

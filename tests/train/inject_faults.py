@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Trains on a cluster of four hosts (network namespaces) again and again, while a seeded sequence of faults kills ranks,
 nodes, machines and the head, stops processes and cuts links. A training lasts until it has met all of its faults, of which
 one at least is a stop and one a cut. It must have seen each sample once in each epoch, and have the bits of one rank that
@@ -14,12 +13,10 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-TOP = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(TOP / "tools" / "lib"))
-from chaos import network, plan  # noqa: E402
-from chaos.cluster import Cluster, wait  # noqa: E402
-from chaos.faults import Faults, Trouble  # noqa: E402
+from chaos import network, plan
+from chaos.cluster import Cluster, wait
+from chaos.faults import Faults, Trouble
+from support import TOP
 
 RANKS = (1, 2, 3, 4, 8)
 HOSTS = 4
@@ -95,7 +92,7 @@ def main() -> int:
     parser.add_argument("--bin", default=str(TOP / "build" / "release" / "bin"))
     chosen = parser.parse_args()
     if not network.available():
-        sys.exit("disturbed: network namespaces need root")
+        sys.exit("inject_faults: network namespaces need root")
     trainings = Trainings(chosen.bin)
     bad = 0
     try:
@@ -103,18 +100,18 @@ def main() -> int:
         for seed in range(chosen.seed, chosen.seed + chosen.runs):
             ranks = RANKS[seed % len(RANKS)]
             try:
-                print(f"disturbed: seed {seed}, {ranks} ranks, as alone: {trainings.compare(seed, ranks, chosen.faults)}", flush=True)
+                print(f"inject_faults: seed {seed}, {ranks} ranks, as alone: {trainings.compare(seed, ranks, chosen.faults)}", flush=True)
             except Trouble as trouble:
                 bad += 1
-                print(f"disturbed: seed {seed}, {ranks} ranks: {trouble}", flush=True)
+                print(f"inject_faults: seed {seed}, {ranks} ranks: {trouble}", flush=True)
                 break
     finally:
         trainings.end()
     if bad:
-        print(f"disturbed: {bad} failed; logs are in {trainings.folder}")
+        print(f"inject_faults: {bad} failed; logs are in {trainings.folder}")
     else:
         shutil.rmtree(trainings.folder, ignore_errors=True)
-        print(f"disturbed: ok, {chosen.runs} runs with {dict(trainings.met)}")
+        print(f"inject_faults: ok, {chosen.runs} runs with {dict(trainings.met)}")
     return 1 if bad else 0
 
 

@@ -2,10 +2,10 @@
 
 import unittest
 
-from trainees import TraineeTest
+from trainee_case import TraineeCase
 
 
-class Models(TraineeTest):
+class Models(TraineeCase):
     def test_faults_that_pass(self) -> None:
         well = self.result("ranks=1")
         self.assertIn("slope=2.00 steps=300 seen=15..15", well)

@@ -9,18 +9,18 @@ import unittest
 from collections.abc import Callable
 from pathlib import Path
 
-from trainees import TraineeTest
+from support import python_command
+from support.processes import troupe
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "jobs"))
-from troupe_jobs import troupe
+from trainee_case import TraineeCase
 
 
 def kill_node(name: str) -> None:
-    nodes = json.loads(troupe("list", "nodes", "--json"))
+    nodes = json.loads(troupe("list", "nodes", "--json").output)
     os.kill(next(node["pid"] for node in nodes if node["name"] == name), signal.SIGKILL)
 
 
-def disturb(how: str, enough: Path) -> None:
+def remove_node(how: str, enough: Path) -> None:
     """On two nodes with a place each: takes the first rank's node away, and lets it end on the other."""
     ranks = 2 if how == "kill" else 1
     words = ["trainee", "ranks=1", f"most={ranks}", "cpus=1", "pause=100", "epochs=2000", f"until={enough}"]
@@ -32,16 +32,19 @@ def disturb(how: str, enough: Path) -> None:
             return next(nodes[0] for line in lines if condition(nodes := line.split()[2:]))
 
         first = first_node_when(lambda nodes: len(nodes) == ranks)
-        kill_node(first) if how == "kill" else troupe("drain", first, "--in", "60s")
+        if how == "kill":
+            kill_node(first)
+        else:
+            troupe("drain", first, "--in", "60s")
         first_node_when(lambda nodes: nodes[0] != first)
         enough.touch()
         print(lines.read())
 
 
-class Places(TraineeTest):
+class Places(TraineeCase):
     def expect_no_loss(self, how: str) -> None:
-        words = ["troupe", "run", "--local", "--nodes", "2", "--cpus", "1", sys.executable, __file__, "disturb", how, str(self.folder / "enough")]
-        done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=250)
+        script = python_command(__file__, "remove_node", how, self.folder / "enough")
+        done = troupe("run", "--local", "--nodes", "2", "--cpus", "1", *script, status=None)
         self.assertIn("steps=", done.stdout, done.stderr)
         self.assertNotIn("rolled back", done.stderr)
         epochs = int(done.stdout.split("steps=")[1].split()[0]) // 20
@@ -55,7 +58,7 @@ class Places(TraineeTest):
 
 
 if __name__ == "__main__":
-    if sys.argv[1:2] == ["disturb"]:
-        disturb(sys.argv[2], Path(sys.argv[3]))
+    if sys.argv[1:2] == ["remove_node"]:
+        remove_node(sys.argv[2], Path(sys.argv[3]))
     else:
         unittest.main()

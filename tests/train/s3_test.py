@@ -5,18 +5,18 @@ import json
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
 import urllib.parse
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "serve"))
-from support import eventually, need
+from support.packages import require_packages
+from support.processes import troupe
+from support.waiting import wait_until
 
-need("moto[s3]", "flask", "flask-cors")
-from s3_credential_server import CredentialServer  # noqa: E402
-from s3_server import KEY, REGION, SECRET, Request, Response, Store, error, isolated_environment  # noqa: E402
+require_packages("moto[s3]", "flask", "flask-cors")
+from support.s3_credential_server import CredentialServer  # noqa: E402
+from support.s3_server import KEY, REGION, SECRET, Request, Response, Store, error, isolated_environment  # noqa: E402
 
 
 class Bucket(unittest.TestCase):
@@ -45,7 +45,7 @@ class Bucket(unittest.TestCase):
         alone, again = str(self.folder / "alone"), str(self.folder / "again")
         self.assertEqual(self.digits("--steps", "600", "--save", alone).returncode, 0)
         program = self.begun("--steps", "600", "--checkpoint", "s3://runs/a b+c=d/1")
-        self.assertTrue(eventually(lambda: self.checkpoints("1") > 0), self.store.refused)
+        wait_until(lambda: self.checkpoints("1") > 0, self.store.refused)
         program.send_signal(signal.SIGKILL)
         self.assertEqual(program.wait(), -signal.SIGKILL, "the training finished before it was killed")
         done = self.digits("--steps", "600", "--checkpoint", "s3://runs/a b+c=d/1", "--save", again)
@@ -81,10 +81,10 @@ class Bucket(unittest.TestCase):
 
     def test_two_programs_do_not_mix(self) -> None:
         first = self.begun("--steps", "200000", "--checkpoint", "s3://runs/x")
-        self.assertTrue(eventually(lambda: self.checkpoints("x") > 0), self.store.refused)
+        wait_until(lambda: self.checkpoints("x") > 0, self.store.refused)
         both = [first, self.begun("--steps", "200000", "--checkpoint", "s3://runs/x")]
         # Whichever commits after the other gives up.
-        self.assertTrue(eventually(lambda: any(one.poll() is not None for one in both), 200))
+        wait_until(lambda: any(one.poll() is not None for one in both), timeout=200)
         ended = next(one for one in both if one.poll() is not None)
         self.assertIn("another program is training in s3://runs/x", ended.communicate(timeout=200)[0])
 
@@ -102,9 +102,7 @@ class Bucket(unittest.TestCase):
         self.assertIn("AWS_ACCESS_KEY_ID", self.digits("--checkpoint", "s3://runs/x", AWS_ACCESS_KEY_ID="").stderr)
         self.assertIn("bucket none not found", self.digits("--checkpoint", "s3://none/x").stderr)
         self.assertIn("the signature is wrong", self.digits("--checkpoint", "s3://runs/x", AWS_SECRET_ACCESS_KEY="no").stderr)
-        command = ["troupe", "checkpoint", "list", "s3://runs/mistyped"]
-        listed = subprocess.run(command, env=self.environment, capture_output=True, text=True, check=False, timeout=200)
-        self.assertEqual(listed.returncode, 1)
+        listed = troupe("checkpoint", "list", "s3://runs/mistyped", status=1, env=self.environment)
         self.assertIn("s3://runs/mistyped contains no checkpoint", listed.stderr)
 
 

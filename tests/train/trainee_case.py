@@ -1,20 +1,20 @@
 """What the tests that run `trainee` share."""
 
 import shutil
-import subprocess
 import tempfile
 import unittest
 from pathlib import Path
 
+from support.processes import run
 
-class TraineeTest(unittest.TestCase):
+
+class TraineeCase(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.folder)
 
     def run_trainee(self, status: int, words: tuple[str, ...]) -> str:
-        done = subprocess.run(["trainee", *words], capture_output=True, text=True, check=False, timeout=200)
-        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        done = run("trainee", *words, status=status)
         self.messages = done.stderr
         return done.stdout
 

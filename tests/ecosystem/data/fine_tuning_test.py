@@ -7,7 +7,9 @@ import random
 import signal
 import sys
 
-from support import TOP, Case, needs_model, slow
+from support.ecosystem import EcosystemCase, needs_model, slow
+from support.packages import import_file
+from support.waiting import wait_until
 
 SMOLLM = "HuggingFaceTB/SmolLM2-135M-Instruct"
 MINILM = "sentence-transformers/all-MiniLM-L6-v2"
@@ -55,7 +57,7 @@ def conversations(count):
         yield [{"role": role, "content": chance.choice(texts)} for role in roles]
 
 
-class DataCase(Case):
+class DataCase(EcosystemCase):
     def write_table(self, name, records):
         import pyarrow
         from pyarrow import parquet
@@ -71,11 +73,8 @@ class DataCase(Case):
         """Returns the exported splits by name."""
         self.messages = self.finish(self.start_pipeline(**pipeline))
         self.call("troupe", "data", "export", "pipeline", "exported", "--overwrite")
-        sys.path.append(str(TOP / "actors/data/python"))
-        self.addCleanup(sys.path.pop)
-        from troupe_data import TokenDataset
-
-        return {path.stem: TokenDataset(path) for path in self.work.glob("exported/*.rows")}
+        troupe_data = import_file("actors/data/python/troupe_data.py")
+        return {path.stem: troupe_data.TokenDataset(path) for path in self.work.glob("exported/*.rows")}
 
     def assert_rows(self, dataset, expected, key="input_ids"):
         self.assertEqual(len(dataset), len(expected))
@@ -250,7 +249,7 @@ class Inference(DataCase):
         pool = {"python": "embed.py:Embedder", "arguments": {"model": MINILM}, "batch_size": 128, "concurrency": 2}
         run = self.start_pipeline(input="set", steps=[{"map_batches": pool}], output={"directory": "out", "shard_size": "32MiB"})
         log = self.work / "workers"
-        self.wait_until(lambda: run.poll() is not None or (log.exists() and len(log.read_text().split()) >= 10), "ten batches")
+        wait_until(lambda: run.poll() is not None or (log.exists() and len(log.read_text().split()) >= 10), "ten batches", self.timeout)
         self.assertIsNone(run.poll(), run.output())
         os.kill(int(log.read_text().split()[9]), signal.SIGKILL)
         self.finish(run)

@@ -7,12 +7,10 @@ import pathlib
 import re
 import shutil
 import signal
-import sys
 
-import support
-
-sys.path.append(str(support.TOP / "tools" / "lib"))
-from chaos import network  # noqa: E402
+from chaos import network
+from support.ecosystem import TIMEOUT_SECONDS, EcosystemCase, slow
+from support.waiting import wait_until
 
 SCRIPT = pathlib.Path(__file__).parent / "scripts" / "train.py"
 HOSTS = ("login", "host1", "host2", "host3")  # The head and the commands run on the first.
@@ -20,7 +18,7 @@ LAUNCH_NODE = ("--launch", "node", "--", "torchrun", "train.py")
 LAUNCH_GPU = ("--gpus", "1", "--launch", "gpu", "--", "python", "train.py")
 
 
-class Ddp(support.Case):
+class Ddp(EcosystemCase):
     """Each host is a network namespace. All share the working directory."""
 
     reference = None
@@ -49,21 +47,21 @@ class Ddp(support.Case):
             (self.work / name).unlink()
         return result
 
-    def start_on(self, host, *words):
-        return self.start(*self.network.command(HOSTS.index(host), ["troupe", *words]), TROUPE_HOME=str(self.root / host))
+    def on(self, host):
+        """Returns the settings of a head or a node on that host."""
+        return {"prefix": self.network.command(HOSTS.index(host), []), "TROUPE_HOME": str(self.directory / host)}
 
-    def wait_for_output(self, process, text):
-        self.wait_until(lambda: text in process.output() or process.poll() is not None, text)
-        self.assertIn(text, process.output())
+    def start_on(self, host, *arguments):
+        return self.start(*self.network.command(HOSTS.index(host), ["troupe", *arguments]), TROUPE_HOME=str(self.directory / host))
 
     def start_cluster(self):
-        del self.environment["CUDA_VISIBLE_DEVICES"]  # The nodes declare GPUs, which the script does not use.
-        self.environment |= {"TROUPE_TOKEN": "5a" * 32, "TROUPE_HEAD": f"{self.network.address(0)}:7000"}
+        del self.env["CUDA_VISIBLE_DEVICES"]  # The nodes declare GPUs, which the script does not use.
+        self.env |= {"TROUPE_TOKEN": "5a" * 32, "TROUPE_HEAD": f"{self.network.address(0)}:7000"}
         timeouts = ("--heartbeat-timeout", "60s", "--job-node-timeout", "30s")
-        self.wait_for_output(self.start_on("login", "head", "--host", self.network.address(0), "--port", "7000", *timeouts), "listening on")
+        self.start_head("--host", self.network.address(0), "--port", "7000", *timeouts, **self.on("login"))
         for index, host in enumerate(HOSTS[1:], 1):
             options = ("--name", host, "--host", self.network.address(index), "--cpus", "2", "--gpus", "2", "--object-memory", "16MiB")
-            self.wait_for_output(self.start_on(host, "node", *options), "node: joined")
+            self.start_node(*options, **self.on(host))
 
     def kill_host(self, host):
         """All processes are stopped first, so that none can report the death of another."""
@@ -88,7 +86,7 @@ class Ddp(support.Case):
 
     def check_result(self, number):
         """Returns the attempts of the job."""
-        self.start_on("login", "job", "wait", number).wait(support.TIMEOUT_SECONDS)
+        self.start_on("login", "job", "wait", number).wait(TIMEOUT_SECONDS)
         job = self.status(number)
         self.assertEqual(job["state"], "succeeded", f"{job}\n{self.job_command('logs', number)}")
         self.assertEqual(len(set(job["nodes"])), 2, job)
@@ -100,8 +98,8 @@ class Ddp(support.Case):
         pipe = self.work / "epoch-3.tmp"
         os.mkfifo(pipe)
         number = self.submit("--retries", "1", "--grace-period", "2s", *launch)
-        self.wait_until(lambda: self.status(number)["state"] != "waiting", "the job to start")
-        self.wait_until(lambda: 2 in self.saved_epochs(number, 1) or self.status(number)["state"] != "running", "two epochs")
+        wait_until(lambda: self.status(number)["state"] != "waiting", "the job to start", self.timeout)
+        wait_until(lambda: 2 in self.saved_epochs(number, 1) or self.status(number)["state"] != "running", "two epochs", self.timeout)
         self.assertEqual(self.saved_epochs(number, 1), [1, 2], self.status(number))
         victim = self.status(number)["nodes"][0]
         self.kill_host(victim)
@@ -114,22 +112,22 @@ class Ddp(support.Case):
     def test_launch_node_runs_bare_torchrun(self):
         self.assertEqual(len(self.check_result(self.submit(*LAUNCH_NODE))), 1)
 
-    @support.slow
+    @slow
     def test_a_failure_under_torchrun_shows_the_workers_error(self):
         script = SCRIPT.read_text().replace("torch.manual_seed(0)", "assert rank != 1, 'the true ' + 'cause'")
         (self.work / "train.py").write_text(script)
         number = re.search(r'"job": ?(\d+)', self.job_command("submit", "--json", "--gpus", "2", *LAUNCH_NODE))[1]
-        self.wait_until(lambda: self.status(number)["state"] == "failed", "the job to fail")
+        wait_until(lambda: self.status(number)["state"] == "failed", "the job to fail", self.timeout)
         self.assertIn("AssertionError: the true cause", self.status(number)["history"][0]["last_lines"])
 
-    @support.slow
+    @slow
     def test_launch_gpu_runs_python(self):
         self.assertEqual(len(self.check_result(self.submit(*LAUNCH_GPU))), 1)
 
-    @support.slow
+    @slow
     def test_launch_node_resumes_on_a_third_host(self):
         self.check_resume(LAUNCH_NODE)
 
-    @support.slow
+    @slow
     def test_launch_gpu_resumes_on_a_third_host(self):
         self.check_resume(LAUNCH_GPU)

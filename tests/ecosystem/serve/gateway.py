@@ -5,9 +5,10 @@ import json
 import os
 
 import numpy as np
-import support
 from tritonclient import grpc, http
 from tritonclient.utils import InferenceServerException, np_to_triton_dtype
+
+from support.ecosystem import TIMEOUT_SECONDS, EcosystemCase
 
 
 def as_text(array):
@@ -16,18 +17,16 @@ def as_text(array):
     return np.array(texts, object).reshape(np.shape(array))
 
 
-class GatewayCase(support.Case):
+class GatewayCase(EcosystemCase):
     def setUp(self):
         super().setUp()
         # The HTTP client must be destroyed on the thread that has created it.
         self.addCleanup(gc.collect)
         self.addCleanup(vars(self).pop, "http", None)
         # The libraries in this process must sum in the same order as the replicas.
-        os.environ["OMP_NUM_THREADS"] = self.environment["OMP_NUM_THREADS"]
-        head = self.start("troupe", "head", "--port", "0", "--dashboard-port", "-1", "--heartbeat-timeout", "60s")
-        self.wait_until(lambda: "listening" in head.output(), "the head")
-        node = self.start("troupe", "node", "--cpus", "2", "--object-memory", "64MiB")
-        self.wait_until(lambda: "joined" in node.output(), "the node")
+        os.environ["OMP_NUM_THREADS"] = self.env["OMP_NUM_THREADS"]
+        self.start_head("--port", "0", "--dashboard-port", "-1", "--heartbeat-timeout", "60s")
+        self.start_node("--object-memory", "64MiB")
 
     def deploy(self, path, *settings, status=0):
         """Pushes the path as the model `m` and deploys it. Returns the output of both commands."""
@@ -37,7 +36,7 @@ class GatewayCase(support.Case):
         if status == 0:
             served = json.loads(self.call("troupe", "serve", "status", "--json"))
             self.address = served["addresses"][0]
-            self.http = http.InferenceServerClient(self.address.split("/")[2], network_timeout=support.TIMEOUT_SECONDS)
+            self.http = http.InferenceServerClient(self.address.split("/")[2], network_timeout=TIMEOUT_SECONDS)
             self.grpc = grpc.InferenceServerClient(served["grpc_addresses"][0])
             self.addCleanup(self.http.close)
             self.addCleanup(self.grpc.close)

@@ -5,7 +5,8 @@ import pathlib
 import shutil
 
 import numpy as np
-import support
+
+from support.ecosystem import needs_model
 
 from . import gateway
 
@@ -24,7 +25,7 @@ class HuggingFace(gateway.GatewayCase):
 
         return pathlib.Path(huggingface_hub.snapshot_download(name, allow_patterns=["*.json", "*.txt", "model.safetensors", *more]))
 
-    @support.needs_model(MINILM)
+    @needs_model(MINILM)
     def test_embeddings_with_and_without_sentence_transformers(self):
         import sentence_transformers
         import torch
@@ -44,7 +45,7 @@ class HuggingFace(gateway.GatewayCase):
             self.assert_serves({"input_ids": ids}, states, tolerance=1e-5)
             self.assert_rejects({"text": np.float32([1])}, "BYTES")
 
-    @support.needs_model(SENTIMENT)
+    @needs_model(SENTIMENT)
     def test_text_classification(self):
         import torch
         import transformers
@@ -65,7 +66,7 @@ class HuggingFace(gateway.GatewayCase):
         shutil.copytree(directory, self.work / "bare", ignore=shutil.ignore_patterns("vocab*", "tokenizer*", "onnx"))
         self.assertIn("the tokenizer is missing", self.deploy(self.work / "bare", status=1))
 
-    @support.needs_model("microsoft/resnet-50")
+    @needs_model("microsoft/resnet-50")
     def test_image_classification(self):
         import PIL.Image
         import transformers
@@ -81,7 +82,7 @@ class HuggingFace(gateway.GatewayCase):
             self.assertAlmostEqual(outputs["score"][0], best["score"], delta=1e-5)
         self.assert_rejects({"image": texts(b"not an image")}, "cannot read the input image")
 
-    @support.needs_model(MINILM)
+    @needs_model(MINILM)
     def test_a_sharded_token_classifier_and_missing_weights(self):
         import torch
         import transformers

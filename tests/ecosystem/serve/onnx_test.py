@@ -5,8 +5,9 @@ import json
 import numpy as np
 import onnx
 import onnxruntime
-import support
 from onnx import TensorProto, helper
+
+from support.ecosystem import needs_model, slow
 
 from . import gateway
 
@@ -24,7 +25,7 @@ class Onnx(gateway.GatewayCase):
         onnx.save(helper.make_model(graph, ir_version=9, opset_imports=[helper.make_opsetid("", 18)]), self.work / "m.onnx")
         return self.work / "m.onnx"
 
-    @support.needs_model("microsoft/resnet-50")
+    @needs_model("microsoft/resnet-50")
     def test_resnet_with_external_data(self):
         import torch
         import transformers
@@ -39,7 +40,7 @@ class Onnx(gateway.GatewayCase):
         (self.work / "resnet.onnx.data").unlink()
         self.assertIn("resnet.onnx needs resnet.onnx.data, which is missing", self.deploy(file, status=1))
 
-    @support.needs_model("Xenova/all-MiniLM-L6-v2")
+    @needs_model("Xenova/all-MiniLM-L6-v2")
     def test_minilm_in_a_repository_with_several_files(self):
         import huggingface_hub
 
@@ -54,7 +55,7 @@ class Onnx(gateway.GatewayCase):
         self.assert_rejects({name: np.ones((1, 600), np.int64) for name in tokens}, "")
         self.assert_rejects({**tokens, "input_ids": ids * 100}, "out of data bounds")
 
-    @support.slow
+    @slow
     def test_a_pipeline_with_text_columns_and_a_zipmap(self):
         import pandas
         import skl2onnx

@@ -7,18 +7,17 @@ import pathlib
 import re
 import shutil
 import signal
-import sys
 import threading
 import unittest
 
 import numpy as np
 import openai
-import support
+
+from support.ecosystem import TIMEOUT_SECONDS, needs_model
+from support.ports import free_port
+from support.waiting import wait_until
 
 from . import gateway, gguf_files
-
-sys.path.append(str(support.TOP / "tests"))
-from ports import free_port  # noqa: E402
 
 SMOL = "HuggingFaceTB/SmolLM2-135M-Instruct"
 MINILM = "sentence-transformers/all-MiniLM-L6-v2"
@@ -34,7 +33,7 @@ def download(name):
 
 def client_for(base_url):
     """Without retries, because they would hide failed requests."""
-    return openai.OpenAI(base_url=base_url, api_key="unused", max_retries=0, timeout=support.TIMEOUT_SECONDS)
+    return openai.OpenAI(base_url=base_url, api_key="unused", max_retries=0, timeout=TIMEOUT_SECONDS)
 
 
 def streamed_text(stream):
@@ -53,7 +52,7 @@ class OpenAiCase(gateway.GatewayCase):
         """Returns a client of an engine that Troupe has not started."""
         port = free_port()
         engine = self.start(*command, "--host", "127.0.0.1", "--port", port)
-        self.wait_until(lambda: engine.poll() is not None or re.search("server is listening|Uvicorn running", engine.output()), "the engine")
+        wait_until(lambda: engine.poll() is not None or re.search("server is listening|Uvicorn running", engine.output()), "the engine", self.timeout)
         self.assertIsNone(engine.poll(), engine.output())
         return self.enterContext(client_for(f"http://127.0.0.1:{port}/v1"))
 
@@ -86,7 +85,7 @@ class OpenAiCase(gateway.GatewayCase):
         for process in pathlib.Path("/proc").glob("[0-9]*"):
             try:
                 variables = (process / "environ").read_bytes()
-                is_replica = bytes(self.root) in variables and b"TROUPE_MODEL_FORMAT" in variables
+                is_replica = bytes(self.directory) in variables and b"TROUPE_MODEL_FORMAT" in variables
                 if is_replica and b"--keep-replica" not in (process / "cmdline").read_bytes():
                     found.append(int(process.name))
             except OSError:
@@ -95,16 +94,16 @@ class OpenAiCase(gateway.GatewayCase):
 
 
 class Transformers(OpenAiCase):
-    @support.needs_model(SMOL)
+    @needs_model(SMOL)
     def test_text_equals_that_of_the_engine(self):
         directory = download(SMOL)
         self.serve(directory)
         self.assert_like_engine(self.start_engine("transformers", "serve", directory), str(directory))
         self.assertTrue(self.engine_pids())
         self.call("troupe", "serve", "delete", "chat")
-        self.wait_until(lambda: not self.engine_pids(), "the end of the engine's processes")
+        wait_until(lambda: not self.engine_pids(), "the end of the engine's processes", self.timeout)
 
-    @support.needs_model(MINILM)
+    @needs_model(MINILM)
     def test_embeddings(self):
         import sentence_transformers
 
@@ -129,7 +128,7 @@ class LlamaServer(OpenAiCase):
         gguf_files.write_model(download(SMOL), self.work / "smol.gguf")
         return self.work / "smol.gguf"
 
-    @support.needs_model(SMOL)
+    @needs_model(SMOL)
     def test_text_equals_that_of_the_engine(self):
         self.serve(self.convert())
         self.assert_like_engine(self.start_engine("llama-server", "-m", "smol.gguf", "-t", "1"), "any")
@@ -144,7 +143,7 @@ class LlamaServer(OpenAiCase):
             with self.assertRaises(openai.BadRequestError):
                 self.client.chat.completions.create(model="chat", **fields)
 
-    @support.needs_model(SMOL)
+    @needs_model(SMOL)
     def test_each_request_has_the_whole_context(self):
         def ask(index):
             return self.client.completions.create(model="chat", prompt=f"{index}" + " word" * 200, max_tokens=8, extra_body={"ignore_eos": True})
@@ -153,7 +152,7 @@ class LlamaServer(OpenAiCase):
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             self.assertEqual([answer.usage.total_tokens for answer in pool.map(ask, range(4))], [209] * 4)
 
-    @support.needs_model(SMOL)
+    @needs_model(SMOL)
     def test_adapters_equal_those_of_the_engine(self):
         model, texts = self.convert(), {}
         for seed, name in enumerate(("first", "second")):
@@ -170,7 +169,7 @@ class LlamaServer(OpenAiCase):
         messages = [{"role": "user", "content": f"{index}. Tell a story."}]
         return self.client.chat.completions.create(model="chat", messages=messages, stream=True, max_tokens=tokens, extra_body={"ignore_eos": True})
 
-    @support.needs_model(SMOL)
+    @needs_model(SMOL)
     def test_rolling_update_fails_no_request(self):
         model, stop = self.convert(), threading.Event()
 
@@ -190,12 +189,12 @@ class LlamaServer(OpenAiCase):
                 try:
                     (self.work / "next.yaml").write_text("\n".join(("model: chat", "engine: {args: [--seed, 2]}", *settings)))
                     self.call("troupe", "serve", "deploy", "next.yaml")
-                    self.wait_until(lambda old=old: not old & set(self.engine_pids()), "the end of the old engines")
+                    wait_until(lambda old=old: not old & set(self.engine_pids()), "the end of the old engines", self.timeout)
                 finally:
                     stop.set()
             self.assertEqual([set(client.result()) for client in clients], [{"length"}] * 8)
 
-    @support.needs_model(SMOL)
+    @needs_model(SMOL)
     def test_killing_an_engine_fails_only_its_begun_streams(self):
         # Each engine works on two streams, and holds two more that it has not begun.
         self.serve(self.convert(), "replicas: 2", "engine: {args: [--parallel, 2]}")
@@ -211,10 +210,10 @@ class LlamaServer(OpenAiCase):
 
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             results = pool.map(read, range(8))
-            self.wait_until(lambda: len(begun) >= 4, "four streams")
+            wait_until(lambda: len(begun) >= 4, "four streams", self.timeout)
             os.kill(victim, signal.SIGKILL)
             first = begun[:4]
             failed = {index: result for index, result in enumerate(results) if result != "length"}
         self.assertEqual(list(failed.values()), ["the replica exited before its response was complete"] * 2)
         self.assertLessEqual(set(failed), set(first))
-        self.wait_until(lambda: len(self.engine_pids()) == 2, "the restart")
+        wait_until(lambda: len(self.engine_pids()) == 2, "the restart", self.timeout)

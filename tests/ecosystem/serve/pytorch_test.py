@@ -1,14 +1,15 @@
 """Files of torch.export, compared with PyTorch."""
 
 import numpy as np
-import support
+
+from support.ecosystem import needs_model, slow
 
 from . import gateway
 
 
-@support.slow
+@slow
 class Exported(gateway.GatewayCase):
-    @support.needs_model("microsoft/resnet-50")
+    @needs_model("microsoft/resnet-50")
     def test_resnet(self):
         import torch
         import transformers

@@ -4,7 +4,8 @@ import json
 import urllib.request
 
 import numpy as np
-import support
+
+from support.ecosystem import slow
 
 from . import gateway
 
@@ -23,7 +24,7 @@ def columns(table):
     return {name: table[name].to_numpy(object if name == "city" else None) for name in reversed(table.columns)}
 
 
-@support.slow
+@slow
 class Tabular(gateway.GatewayCase):
     def test_a_booster_with_missing_values(self):
         import joblib

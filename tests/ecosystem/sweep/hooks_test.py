@@ -3,7 +3,8 @@
 import os
 import pathlib
 
-import support
+from support.ecosystem import slow
+from support.waiting import wait_until
 
 from .trials import TrialCase, files_in
 
@@ -46,16 +47,16 @@ class Start(TrialCase):
         trial = self.trial("import tensorboardX.event_file_writer", PYTHONPATH=f"{self.hooks}:{self.work}")
         self.assertIn("cannot connect tensorboardX.event_file_writer to the sweep", trial.notices()[0])
 
-    @support.slow
+    @slow
     def test_secondary_node(self):
         script = "import wandb; assert wandb.init().config.x == 2; wandb.log({'loss': 1})"
-        (self.root / "tmp").mkdir()
-        trial = self.trial(script, {"x": 2}, TROUPE_RESULTS_PATH=os.devnull, TMPDIR=str(self.root / "tmp"))
+        (self.directory / "tmp").mkdir()
+        trial = self.trial(script, {"x": 2}, TROUPE_RESULTS_PATH=os.devnull, TMPDIR=str(self.directory / "tmp"))
         self.assertEqual(files_in(trial.files) + files_in(self.work), [])
-        self.assertEqual(list((self.root / "tmp").glob("troupe-*")), [])
+        self.assertEqual(list((self.directory / "tmp").glob("troupe-*")), [])
 
 
-@support.slow
+@slow
 class EventFiles(TrialCase):
     def check(self, module):
         script = f"""
@@ -71,10 +72,10 @@ class EventFiles(TrialCase):
                 time.sleep(0.05)
         """
         trial = self.start_trial(script)
-        self.wait_until(lambda: (self.work / "written").exists() or trial.poll() is not None, "the events")
+        wait_until(lambda: (self.work / "written").exists() or trial.poll() is not None, "the events", self.timeout)
         (path,) = [pathlib.Path(line["_tensorboard"]) for line in trial.lines()]
         self.assertEqual(path.parent, self.work / "logs")
-        self.wait_until(lambda: b"second" in path.read_bytes(), "the flush")
+        wait_until(lambda: b"second" in path.read_bytes(), "the flush", self.timeout)
         (self.work / "continue").touch()
         self.finish(trial)
 
@@ -85,7 +86,7 @@ class EventFiles(TrialCase):
         self.check("tensorboardX")
 
 
-@support.slow
+@slow
 class SavedModels(TrialCase):
     def test_torch_save(self):
         script = """
@@ -153,7 +154,7 @@ class SavedModels(TrialCase):
     def test_concurrent_trainers_with_one_output_dir(self):
         trials = [self.start_trial(TINY_TRAINER), self.start_trial(TINY_TRAINER)]
         for trial in trials:
-            self.wait_until(lambda: (trial.files / "started").exists() or trial.poll() is not None, "the arguments")
+            wait_until(lambda: (trial.files / "started").exists() or trial.poll() is not None, "the arguments", self.timeout)
         (self.work / "continue").touch()
         for trial in trials:
             self.finish(trial)

@@ -4,7 +4,7 @@ import json
 import re
 import sys
 
-import support
+from support.ecosystem import slow
 
 from .trials import HERE, TrialCase, files_in
 
@@ -100,7 +100,7 @@ class StandIn(TrialCase):
         self.assertEqual(seen_by(trial), [[2], None])
         self.assertEqual(trial.lines()[1:], [{"loss": 2, "_rank": 1, "_source": "wandb.log() at train.py:7"}])
 
-    @support.slow
+    @slow
     def test_tensors_and_numpy_values(self):
         script = """
             import json, numpy, torch, wandb
@@ -112,7 +112,7 @@ class StandIn(TrialCase):
         trial = self.compare(script, with_other_packages=True)
         self.assertEqual(trial.lines()[1], {"loss": 0.25, "one": 2, "int": 3, "_source": "wandb.log() at train.py:4"})
 
-    @support.slow
+    @slow
     def test_folds_that_clear_the_environment(self):
         script = """
             import json, multiprocessing, os, wandb
@@ -130,7 +130,7 @@ class StandIn(TrialCase):
         trial = self.compare(script, {"x": 2})
         self.assertEqual([line["loss"] for line in trial.lines() if "loss" in line], [2, 2])
 
-    @support.slow
+    @slow
     def test_notice_about_a_replaced_config(self):
         script = """
             import wandb
@@ -183,7 +183,7 @@ class OwnWandb(TrialCase):
         trial = self.trial(self.SCRIPT, python=self.python_without_wandb(), status=1, TROUPE_WANDB="own")
         self.assertIn("No module named 'wandb'", trial.output())
 
-    @support.slow
+    @slow
     def test_mode_is_left_alone(self):
         quiet = {"TROUPE_WANDB": "own", "WANDB__DISABLE_STATS": "true", "WANDB__DISABLE_META": "true"}
         for mode in ("disabled", "offline"):

@@ -3,9 +3,9 @@
 import os
 import re
 
-import support
+from support.ecosystem import needs_model, slow
 
-from .sweeping import SweepCase, grid
+from .sweep_case import SweepCase, grid
 from .trials import files_in
 
 COMPLETE = "complete"
@@ -57,21 +57,21 @@ class Lightning(ModelCase):
     def test_wandb_logger(self):
         self.check_wandb_logger()
 
-    @support.slow
+    @slow
     def test_wandb_logger_with_the_stand_in(self):
         self.check_wandb_logger(PATH=self.path_without_wandb())
 
-    @support.slow
+    @slow
     def test_tensorboard_logger(self):
         trials = self.sweep(grid("lightning_train.py", "val_loss", {"lr": [0.05, 0.04], "logger": ["tensorboard"]}))
         self.assert_metric(trials, "val_loss", [COMPLETE] * 2, tolerance=1e-6)  # Events hold 32-bit numbers.
 
-    @support.slow
+    @slow
     def test_default_progress_bar(self):
         trials = self.sweep(grid("lightning_train.py", "val_loss", {"lr": [0.05, 0.04], "logger": ["none"]}))
         self.assert_metric(trials, "val_loss", [COMPLETE] * 2)
 
-    @support.slow
+    @slow
     def test_metric_only_in_the_tqdm_bar(self):
         trials = self.sweep(grid("lightning_train.py", "val_loss", {"lr": [0.05, 0.04], "logger": ["none"], "bar": ["tqdm"]}))
         self.assert_metric(trials, "val_loss", [COMPLETE] * 2, tolerance=5e-3)  # The bar shows three digits.
@@ -94,16 +94,16 @@ class Trainer(ModelCase):
     def test_report_to_wandb(self):
         self.check_report_to_wandb()
 
-    @support.slow
+    @slow
     def test_report_to_wandb_with_the_stand_in(self):
         self.check_report_to_wandb(PATH=self.path_without_wandb())
 
-    @support.slow
+    @slow
     def test_printed_dictionaries(self):
         trials = self.sweep(grid("trainer_train.py", "eval_loss", {"learning_rate": [0.02, 0.01], "report_to": ["none"]}))
         self.assert_metric(trials, "eval_loss", [COMPLETE] * 2, tolerance=5e-4)  # It prints four digits.
 
-    @support.needs_model("sentence-transformers/all-MiniLM-L6-v2")
+    @needs_model("sentence-transformers/all-MiniLM-L6-v2")
     def test_pretrained_model(self):
         parameters = {
             "learning_rate": [1e-4, 1e-6],
@@ -133,7 +133,7 @@ class Hydra(SweepCase):
         self.check("${args_override_hydra}", {"decay": [0.0, 0.5], "optimizer": {"parameters": {"name": {"value": "sgd"}}}})
 
 
-@support.slow
+@slow
 class Launchers(ModelCase):
     LOAD = "import torch\nstate = torch.load(path)"
 
@@ -147,11 +147,9 @@ class Launchers(ModelCase):
         return {trial["record"][0]["port"] for trial in trials}
 
     def start_two_nodes(self):
-        head = self.start("troupe", "head", "--heartbeat-timeout", "60s")
-        self.wait_until(lambda: "127.0.0.1:" in head.output(), "the head")
+        self.start_head("--heartbeat-timeout", "60s")
         for name in ("first", "second"):
-            node = self.start("troupe", "node", "--name", name, "--cpus", "1", "--object-memory", "16MiB")
-            self.wait_until(lambda: name in self.call("troupe", "list", "nodes") or node.poll() is not None, "a node")
+            self.start_node("--name", name, "--cpus", "1")
 
     def test_torchrun_side_by_side(self):
         ports = self.check("ddp_train.py", "torchrun --nproc_per_node 2", 2, RECORD_TOGETHER="2")

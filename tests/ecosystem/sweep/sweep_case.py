@@ -4,8 +4,9 @@ import json
 import math
 import shutil
 
-import support
 import yaml
+
+from support.ecosystem import read_lines
 
 from .trials import HERE, WandbCase
 
@@ -40,8 +41,8 @@ class SweepCase(WandbCase):
         # Two trials run at a time on any machine.
         self.write_sweep({**definition, "troupe": {"cpus": 0.5, "concurrency": 2, **definition.get("troupe", {})}})
         self.output = self.call("troupe", "sweep", "run", "sweep.yaml", "--out", "out", **variables)
-        trials = support.read_lines(self.out / "trials.jsonl")
-        records = [support.read_lines(path) for path in self.work.glob("record-*.jsonl")]
+        trials = read_lines(self.out / "trials.jsonl")
+        records = [read_lines(path) for path in self.work.glob("record-*.jsonl")]
         for trial in trials:
             directory = self.out / "trials" / f"{trial['trial']:04}"
             self.assertIn(trial["state"], ("complete", "stopped"), f"{trial}\n{(directory / 'log').read_text()[-4000:]}")

@@ -9,12 +9,13 @@ import sysconfig
 import textwrap
 import venv
 
-import support
+from support import TOP
+from support.ecosystem import EcosystemCase, read_lines
 
 HERE = pathlib.Path(__file__).resolve().parent
 
 
-class WandbCase(support.Case):
+class WandbCase(EcosystemCase):
     """Points W&B at a local port, and fails if anything connects to it."""
 
     def setUp(self):
@@ -22,14 +23,14 @@ class WandbCase(support.Case):
         self.server = socket.create_server(("127.0.0.1", 0))
         self.server.setblocking(False)
         self.addCleanup(self.server.close)
-        self.environment["WANDB_BASE_URL"] = f"http://127.0.0.1:{self.server.getsockname()[1]}"
+        self.env["WANDB_BASE_URL"] = f"http://127.0.0.1:{self.server.getsockname()[1]}"
 
     def tearDown(self):
         with self.assertRaises(BlockingIOError, msg="wandb connected to its server"):
             self.server.accept()
 
     def python_without_wandb(self, with_other_packages=False):
-        directory = self.root / ("other-packages" if with_other_packages else "no-packages")
+        directory = self.directory / ("other-packages" if with_other_packages else "no-packages")
         if not directory.exists():
             venv.create(directory, symlinks=True)
             packages = next(directory.glob("lib/*/site-packages"))
@@ -42,14 +43,14 @@ class WandbCase(support.Case):
 class TrialCase(WandbCase):
     def setUp(self):
         super().setUp()
-        self.hooks = self.root / "python"
-        shutil.copytree(support.TOP / "actors/sweep/python", self.hooks)
+        self.hooks = self.directory / "python"
+        shutil.copytree(TOP / "actors/sweep/python", self.hooks)
         self.trial_count = 0
 
     def start_trial(self, script, parameters=None, python=sys.executable, **variables):
         """`script` is a path or source text. The process has `files`, its directory, and `lines()`, its results."""
         self.trial_count += 1
-        private = self.root / "out" / "trials" / f"{self.trial_count:04}"
+        private = self.directory / "out" / "trials" / f"{self.trial_count:04}"
         (private / "files").mkdir(parents=True)
         if isinstance(script, str):
             path = private / "train.py"
@@ -67,7 +68,7 @@ class TrialCase(WandbCase):
         }
         process = self.start(python, script, **{**environment, **variables})
         process.files = private / "files"
-        process.lines = lambda: support.read_lines(private / "results.jsonl")
+        process.lines = lambda: read_lines(private / "results.jsonl")
         process.notices = lambda: [line["_notice"] for line in process.lines() if "_notice" in line]
         return process
 

@@ -5,7 +5,7 @@ import json
 
 from wandb.sdk.launch.sweeps.utils import create_sweep_command, create_sweep_command_args
 
-from .sweeping import SweepCase, grid
+from .sweep_case import SweepCase, grid
 
 SCALARS = {
     "count": 3,

@@ -6,7 +6,8 @@ import huggingface_hub
 import numpy
 import torch
 import transformers
-from support import needs_model
+
+from support.ecosystem import needs_model
 
 from .language_models import ARCHITECTURES, SMOL, ModelCase, build, load
 

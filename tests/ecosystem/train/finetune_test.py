@@ -9,7 +9,9 @@ import peft
 import torch
 import transformers
 from safetensors.torch import load_file
-from support import needs_model, read_lines, slow
+
+from support.ecosystem import needs_model, read_lines, slow
+from support.waiting import wait_until
 
 from .language_models import ARCHITECTURES, SMOL, ModelCase, build, load, make_chats
 
@@ -59,7 +61,7 @@ def reference_losses(model, batch, lr):
 class FineTuningCase(ModelCase):
     def setUp(self):
         super().setUp()
-        self.environment["TROUPE_TRAINER"] = str(build("tools/trainer") / "troupe-train")
+        self.env["TROUPE_TRAINER"] = str(build("tools/trainer") / "troupe-train")
         self.use_chats(6)
         self.validation = make_chats(5)
         self.write_chats("validation.jsonl", self.validation)
@@ -163,7 +165,7 @@ class Runs(FineTuningCase):
         settings = ("steps=300", "checkpoint_every=7", "parallel.cpus=1")
         self.train(*settings, "output=whole")
         process = self.start("troupe", "train", "finetune.yaml", *settings)
-        self.wait_until(lambda: process.poll() is not None or len(read_lines(self.work / "run/metrics.jsonl")) > 30, "30 steps")
+        wait_until(lambda: process.poll() is not None or len(read_lines(self.work / "run/metrics.jsonl")) > 30, "30 steps", self.timeout)
         process.send_signal(signal.SIGKILL)
         self.finish(process, -signal.SIGKILL)
         self.assertIn("resumes from step", self.train(*settings))
@@ -185,7 +187,7 @@ class Runs(FineTuningCase):
         self.assertEqual((lineage["settings"]["optimizer"]["lr"], lineage["earlier_stages"][0]["settings"]["optimizer"]["lr"]), (0.001, 0.003))
         self.assertEqual((lineage["settings"]["seed"], lineage["libraries"]["transformers"]), (1, transformers.__version__))
         text = self.call("troupe", "model", "show", "tuned")
-        for path in ("train.jsonl", "llama3/config.json", self.environment["TROUPE_TRAINER"]):
+        for path in ("train.jsonl", "llama3/config.json", self.env["TROUPE_TRAINER"]):
             self.assertIn(hashlib.sha256((self.work / path).read_bytes()).hexdigest(), text)
 
         self.use_chats(41)
@@ -219,7 +221,7 @@ class Runs(FineTuningCase):
     @slow
     def test_two_clusters_train_one_model(self):
         sites = [self.start("troupe", "train", "finetune.yaml", f"local_sgd={{exchange_dir: shared, site: {site}, every: 6}}", f"output=site{site}", *layout,
-                            TROUPE_HOME=str(self.root / f"home{site}"))
+                            TROUPE_HOME=str(self.directory / f"home{site}"))
                  for site, layout in enumerate(([], ["parallel={ranks: 2, tensor: 2}"]))]
         for process in sites:
             self.finish(process)

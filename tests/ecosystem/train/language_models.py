@@ -11,7 +11,9 @@ from pathlib import Path
 import tokenizers
 import torch
 import transformers
-from support import TOP, Case
+
+from support import TOP
+from support.ecosystem import EcosystemCase
 
 SMOL = "HuggingFaceTB/SmolLM2-135M-Instruct"
 SIZES = {"vocab_size": 264, "hidden_size": 32, "intermediate_size": 48, "num_hidden_layers": 2, "num_attention_heads": 4,
@@ -61,7 +63,7 @@ def make_chats(count):
     return [[{"role": "user", "content": f"{index} {' '.join(some)}"}, {"role": "assistant", "content": " ".join(reversed(some))}] for index, some in enumerate(words)]
 
 
-class ModelCase(Case):
+class ModelCase(EcosystemCase):
     def save_model(self, name, **changes):
         """Returns a directory with sharded weights, in which the biases and norms are random too."""
         model_type, options = ARCHITECTURES[name]

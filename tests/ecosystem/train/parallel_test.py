@@ -9,8 +9,9 @@ from pathlib import Path
 import numpy
 import torch
 from safetensors.torch import load_file
-from support import slow
 from transformers.models.mixtral.modeling_mixtral import load_balancing_loss_func
+
+from support.ecosystem import slow
 
 from .language_models import ModelCase, build, load
 
@@ -131,8 +132,8 @@ class Parity(MeshCase):
             self.skipTest("the GPU emulator needs the CUDA headers")
         self.save_model("mixtral", **UNEVEN, tie_word_embeddings=True)
         (expected,) = self.train("model=mixtral balance=1")
-        del self.environment["CUDA_VISIBLE_DEVICES"]
-        self.environment |= {"LD_LIBRARY_PATH": str(emulator), "TROUPE_EMULATOR_GPUS": "8", "NCCL_SOCKET_IFNAME": "lo", "TROUPE_EMULATOR_PAUSE_US": "20",
+        del self.env["CUDA_VISIBLE_DEVICES"]
+        self.env |= {"LD_LIBRARY_PATH": str(emulator), "TROUPE_EMULATOR_GPUS": "8", "NCCL_SOCKET_IFNAME": "lo", "TROUPE_EMULATOR_PAUSE_US": "20",
                              "LD_PRELOAD": f"{emulator}/libcudart.so.13 {emulator}/libnccl.so.2"}
         self.cluster += ["--gpus", "8"]
         layouts = [f"ranks=2 {options}" for name, options in SCHEMES.items() if name != "data"]

@@ -2,18 +2,17 @@
 
 import shutil
 import subprocess
-import sys
 import unittest
 from pathlib import Path
 
 import torch
 from safetensors.torch import load_file, save_model
-from support import TOP, slow
 from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
-sys.path.insert(0, str(TOP / "tests/train/torch"))
-from harness import MODELS, TorchCase
-from networks import make_network
+from support import TOP
+from support.ecosystem import slow
+from support.pytorch.harness import MODELS, TorchCase
+from support.pytorch.networks import make_network
 
 
 class TorchEngine(TorchCase):

@@ -5,14 +5,16 @@ import os
 import shutil
 import struct
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 import torch
-from networks import make_network
-from reference import WORLD_SIZE
+
+from support import processes, python_command
+from support.processes import troupe
+from support.pytorch.networks import make_network
+from support.pytorch.reference import WORLD_SIZE
 
 MODELS = ("mlp", "batchnorm", "transformer", "moe")
 TIMEOUT_SECONDS = 900
@@ -49,7 +51,7 @@ class TorchCase(unittest.TestCase):
 
     def train(self, *runs):
         """Each run starts with the name of its model. Returns the results, and keeps standard error in `self.messages`."""
-        done = subprocess.run(self.command(*runs), cwd=self.directory, env=self.environment, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
+        done = processes.run(*self.command(*runs), status=None, cwd=self.directory, env=self.environment, timeout=TIMEOUT_SECONDS)
         self.messages = done.stderr
         self.assertNotIn("repeated or omitted samples", self.messages)
         self.assertEqual(done.returncode, 0, done.stderr)
@@ -72,7 +74,7 @@ class TorchCase(unittest.TestCase):
         directory = Path(tempfile.mkdtemp(dir=self.directory))
         (directory / "runs.json").write_text(json.dumps(runs))
         script = Path(__file__).with_name("reference.py")
-        ranks = [subprocess.Popen([sys.executable, "-B", script, str(rank), directory], env=self.pytorch_environment) for rank in range(WORLD_SIZE)]
+        ranks = [subprocess.Popen(python_command(script, rank, directory), env=self.pytorch_environment) for rank in range(WORLD_SIZE)]
         for process in ranks:
             self.addCleanup(process.wait)
             self.addCleanup(process.kill)
@@ -107,6 +109,4 @@ class TorchCase(unittest.TestCase):
         return results
 
     def checkpoint(self, *arguments, status=0):
-        done = subprocess.run(["troupe", "checkpoint", *arguments], cwd=self.directory, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
-        self.assertEqual(done.returncode, status, done.stderr)
-        return done.stdout + done.stderr
+        return troupe("checkpoint", *arguments, status=status, cwd=self.directory, timeout=TIMEOUT_SECONDS).output

@@ -11,8 +11,9 @@ from pathlib import Path
 
 import torch
 import torch.distributed as dist
-from networks import SAMPLES, make_network
 from torch.nn.parallel import DistributedDataParallel
+
+from support.pytorch.networks import SAMPLES, make_network
 
 WORLD_SIZE = 3
 

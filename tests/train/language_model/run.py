@@ -1,12 +1,14 @@
 """Trains a small language model, deploys it, and prompts it to define a few words.
 
-troupe run --nodes 2 --cpus 4 python3 tests/train/language_model/run.py [STEPS]
+tests/run --bin build/release/bin --cluster tests/train/language_model/run.py [STEPS]
 """
 
 import json
 import subprocess
 import sys
 import urllib.request
+
+from support import serving
 
 WORDS = ("Philosopher", "Music", "Softly", "Teacher", "Goldfish", "Gladness")
 
@@ -31,8 +33,7 @@ def generate(address: str, prompt: str) -> str:
 
 def main() -> int:
     subprocess.run(["language_model", *sys.argv[1:]], check=True)
-    deployed = subprocess.run(["troupe", "serve", "deploy", "dictionary", "--port", "0", "--json"], check=True, stdout=subprocess.PIPE)
-    address = json.loads(deployed.stdout)["address"]
+    address = serving.deploy("dictionary", "--port", "0")
     texts = [generate(address, f"{word}:") for word in WORDS]
     return 0 if any(texts) else 1
 

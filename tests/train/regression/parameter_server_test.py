@@ -2,7 +2,9 @@
 
 import unittest
 
-from regression import Reference, RegressionCase
+from support.waiting import wait_until
+
+from regression import TIMEOUT_SECONDS, Reference, RegressionCase
 
 
 class ParameterServers(RegressionCase):
@@ -19,7 +21,7 @@ class ParameterServers(RegressionCase):
     def steps_while_a_worker_is_held(self, name, arguments, last_step):
         process = self.start(name, f"ranks=2 servers=2 steps=40 hold=3 {arguments}")
         events = self.root / name / "events"
-        self.wait_until(lambda: process.poll() is not None or (events.exists() and str(last_step) in events.read_text().split()))
+        wait_until(lambda: process.poll() is not None or (events.exists() and str(last_step) in events.read_text().split()), timeout=TIMEOUT_SECONDS)
         (self.root / name / "release").touch()
         result = self.result_of(process)
         self.assertLess(result["steps"][-1][0], result["steps"][0][0] / 4)
@@ -34,7 +36,7 @@ class ParameterServers(RegressionCase):
     def test_an_asynchronous_worker_never_waits(self):
         process = self.start("a", "ranks=2 servers=2 steps=40 hold=3 async=1")
         events = self.root / "a/events"
-        self.wait_until(lambda: process.poll() is not None or (events.exists() and "39" in events.read_text().split()))
+        wait_until(lambda: process.poll() is not None or (events.exists() and "39" in events.read_text().split()), timeout=TIMEOUT_SECONDS)
         (self.root / "a/release").touch()
         self.assertEqual(len(self.result_of(process)["steps"]), 40)
 

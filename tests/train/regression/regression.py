@@ -5,7 +5,6 @@ import os
 import shutil
 import subprocess
 import tempfile
-import time
 import unittest
 from pathlib import Path
 
@@ -57,12 +56,6 @@ class RegressionCase(unittest.TestCase):
         _, errors = process.communicate(timeout=TIMEOUT_SECONDS)
         self.assertEqual(process.returncode, 1, errors)
         return errors
-
-    def wait_until(self, condition):
-        deadline = time.monotonic() + TIMEOUT_SECONDS
-        while not condition():
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.02)
 
     def assert_matches(self, result, reference):
         steps = reference.steps[len(reference.steps) - len(result["steps"]) :]

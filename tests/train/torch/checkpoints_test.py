@@ -5,7 +5,7 @@ import shutil
 import struct
 import unittest
 
-from harness import TorchCase
+from support.pytorch.harness import TorchCase
 
 
 class Checkpoints(TorchCase):

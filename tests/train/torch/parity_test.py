@@ -2,7 +2,7 @@
 
 import unittest
 
-from harness import MODELS, TorchCase
+from support.pytorch.harness import MODELS, TorchCase
 
 
 class Parity(TorchCase):

@@ -4,7 +4,7 @@ import json
 import subprocess
 import unittest
 
-from harness import TIMEOUT_SECONDS, TorchCase
+from support.pytorch.harness import TIMEOUT_SECONDS, TorchCase
 
 
 class Recovery(TorchCase):

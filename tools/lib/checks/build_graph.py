@@ -10,7 +10,7 @@ from pathlib import Path
 
 INCLUDE_DIRECTORIES = ("", "actors", "actors/torch")
 INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)[">]', re.MULTILINE)
-IMPORT = re.compile(r"^\s*(?:from|import) (\w+)", re.MULTILINE)
+IMPORT = re.compile(r"^\s*(?:from ([\w.]+) )?import (\([^)]*\)|.*)", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -49,10 +49,6 @@ class Dependencies:
 
     def __init__(self, top: Path, files: set[str]) -> None:
         self.uses: dict[str, set[str]] = {}
-        modules: dict[str, set[str]] = {}
-        for name in files:
-            if name.startswith("tests/") and name.endswith(".py"):
-                modules.setdefault(Path(name).stem, set()).add(name)
         for name in files:
             if not name.endswith((".h", ".cpp", ".py")) or not (top / name).is_file():
                 continue
@@ -60,7 +56,7 @@ class Dependencies:
             if not name.endswith(".py"):
                 self.uses[name] = {path for header in INCLUDE.findall(text) for path in candidates(name, header)} & files
             elif name.startswith("tests/"):
-                self.uses[name] = {path for module in IMPORT.findall(text) for path in modules.get(module, ())}
+                self.uses[name] = {path for module in imported_modules(text) for path in module_candidates(name, module)} & files
         self.used_by: dict[str, set[str]] = {}
         for name, used in self.uses.items():
             for other in used:
@@ -76,6 +72,22 @@ class Dependencies:
 def candidates(includer: str, header: str) -> list[str]:
     header = re.sub(r"\.capnp\.h$", ".capnp", header)
     return [os.path.normpath(os.path.join(directory, header)) for directory in (os.path.dirname(includer), *INCLUDE_DIRECTORIES)]
+
+
+def imported_modules(text: str) -> set[str]:
+    """Returns the dotted names that a Python file imports, and their packages. Some of the names are not modules."""
+    modules = set()
+    for package, names in IMPORT.findall(text):
+        for name in re.findall(r"[\w.]+", names):
+            parts = [part for part in f"{package}.{name}".split(".") if part]
+            modules |= {".".join(parts[:count]) for count in range(1, len(parts) + 1)}
+    return modules
+
+
+def module_candidates(importer: str, module: str) -> list[str]:
+    """A test imports from its own directory, and from the directory tests."""
+    path = module.replace(".", "/")
+    return [f"{directory}/{path}{suffix}" for directory in (os.path.dirname(importer), "tests") for suffix in (".py", "/__init__.py")]
 
 
 def reachable(edges: dict[str, set[str]], start: Iterable[str]) -> set[str]:

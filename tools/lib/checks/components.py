@@ -7,7 +7,7 @@ that include or import the changed file, and the tests that run a program which 
 ALWAYS = frozenset({"lint"})
 
 # The longest matching prefix of a path decides. A rule without components means that no test depends on the file's behavior,
-# or that the programs compiled from it decide.
+# or that the programs compiled from it, or the tests that import it, decide.
 RULES = {
     "core/": "core sim integration",
     "core/auth/": "core sim integration security",
@@ -111,9 +111,9 @@ RULES = {
     "tests/package/": "actors package",
     "tests/security/": "security",
     "tests/serve/": "serve",
-    "tests/serve/run": "dashboard data jobs serve sweep torch train",
     "tests/shipping/": "shipping",
     "tests/sim/": "sim integration",
+    "tests/support/": "",
     "tests/sweep/": "sweep",
     "tests/torch/": "torch",
     "tests/train/": "train",

@@ -1,0 +1,1 @@
+"""PyTorch as the reference for the torch engine."""
