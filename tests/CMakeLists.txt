@@ -29,7 +29,7 @@ troupe_test(Lint.Tiers LABELS scripts NEEDS test_chaos_unit  # It compares with 
 # Serving.
 troupe_script_tests(Serve serve ON_CLUSTER LABELS serve NEEDS digits ${TROUPE_BACKENDS}
   TESTS Batching Capacity Clients Commands Completions Engines Environment Formats Gateway Handlers Https Nodes OpenaiApi
-        PythonModels Queue Recovery Replicas Results Updates Warmup)
+        PythonModels Queue Recovery Replicas Results Timeouts Updates Warmup)
 troupe_test_needs(Serve.Handlers snippet_handler snippet_model)
 troupe_test(Serve.ManyStreams LABELS serve NEEDS troupe troupe-bench COMMAND troupe bench serve_llm_streams --runs 1)
 troupe_test(Examples.ServeDigits LABELS serve NEEDS troupe digits

@@ -1,9 +1,7 @@
-"""What could lose or change records without a word does not."""
+"""Malformed records and failing functions are reported, and do not affect other records."""
 
 import gzip
-import os
 import shutil
-import tarfile
 import tempfile
 import unittest
 from pathlib import Path
@@ -11,7 +9,7 @@ from pathlib import Path
 from data_probe import probe, records
 
 
-class Mishaps(unittest.TestCase):
+class BadRecords(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.folder)
@@ -42,32 +40,12 @@ class Mishaps(unittest.TestCase):
             self.assertEqual(read.texts, ["one", "two", "three"])
             self.assertEqual([one[1] for one in read.report["examples"]], [3, 7])
 
-    def test_a_piece_of_very_many_records(self) -> None:
-        self.assertEqual(records("--similar", "0.5", self.write("short", "a\nb\n" * 100_000)).texts, ["a", "b"])
-
-    def test_links_are_followed(self) -> None:
-        self.write("all/a", "one")
-        self.write("elsewhere/b", "two")
-        (self.folder / "all/more").symlink_to("../elsewhere")
-        (self.folder / "elsewhere/back").symlink_to("../all")
-        self.assertEqual(records(f"{self.folder}/all").texts, ["one", "two"])
-        self.assertEqual(records("--in", str(self.folder), "all").texts, ["one", "two"])
-        (self.folder / "all/unmounted").symlink_to("../nowhere")
-        self.assertIn("unmounted", probe("records", f"{self.folder}/all", status=1))
-
     def test_what_is_kept_aside_is_no_input(self) -> None:
         path = self.write("a", "one\ntrap\n")
         first, second = (records("--aside", f"{self.folder}/broken.jsonl", str(self.folder)) for _ in range(2))
         self.assertEqual(first, second)
         self.assertIn("bad_records_path()", probe("records", "--aside", path, path, status=1))
         self.assertEqual(Path(path).read_text(), "one\ntrap\n")
-
-    def test_archives_and_pipes_are_refused(self) -> None:
-        with tarfile.open(self.folder / "all.tgz", "w:gz") as archive:
-            archive.add(self.write("a", "one\ntwo\n"))
-        self.assertIn("tar archive", probe("records", f"{self.folder}/all.tgz", status=1))
-        os.mkfifo(self.folder / "fifo")
-        self.assertIn("is a pipe", probe("records", f"{self.folder}/fifo", status=1))
 
     def test_functions_that_go_wrong(self) -> None:
         self.assertEqual(records(self.write("odd", "one\nthrows 7\n")).report["broken"], 1)

@@ -3,8 +3,10 @@
 import bz2
 import gzip
 import json
+import os
 import shutil
 import subprocess
+import tarfile
 import tempfile
 import unittest
 from pathlib import Path
@@ -118,6 +120,23 @@ class Files(unittest.TestCase):
         rows = [sorted(tuple(one[i : i + 16]) for i in range(0, len(one), 16)) for one in (plain, first.split(), other.split())]
         self.assertEqual(rows[0], rows[1])
         self.assertEqual(rows[0], rows[2])
+
+    def test_links_are_followed(self) -> None:
+        self.write("all/a", b"one")
+        self.write("elsewhere/b", b"two")
+        (self.folder / "all/more").symlink_to("../elsewhere")
+        (self.folder / "elsewhere/back").symlink_to("../all")
+        self.assertEqual(records(f"{self.folder}/all").texts, ["one", "two"])
+        self.assertEqual(records("--in", str(self.folder), "all").texts, ["one", "two"])
+        (self.folder / "all/unmounted").symlink_to("../nowhere")
+        self.assertIn("unmounted", probe("records", f"{self.folder}/all", status=1))
+
+    def test_archives_and_pipes_are_refused(self) -> None:
+        with tarfile.open(self.folder / "all.tgz", "w:gz") as archive:
+            archive.add(self.write("a", b"one\ntwo\n"))
+        self.assertIn("tar archive", probe("records", f"{self.folder}/all.tgz", status=1))
+        os.mkfifo(self.folder / "fifo")
+        self.assertIn("is a pipe", probe("records", f"{self.folder}/fifo", status=1))
 
 
 if __name__ == "__main__":

@@ -81,6 +81,11 @@ class Near(unittest.TestCase):
         print(f"of 1000 that are less alike, {ours} are left out; by datasketch {other}", file=sys.stderr)
         self.assertLessEqual(ours, other)
 
+    def test_a_chunk_with_very_many_records(self) -> None:
+        file = Path(self.enterContext(tempfile.TemporaryDirectory())) / "short"
+        file.write_text("a\nb\n" * 100_000)
+        self.assertEqual(records("--similar", "0.5", str(file)).texts, ["a", "b"])
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -1,4 +1,4 @@
-"""What a first user tried, and expected otherwise."""
+"""The commands `troupe serve deploy` and `troupe model push`: their options, their errors, and their use without a cluster."""
 
 import json
 import os
@@ -11,58 +11,21 @@ import time
 import unittest
 import urllib.parse
 from pathlib import Path
+from unittest import mock
 
 from support import serving
+from support.cluster import ClusterCase
 from support.processes import troupe
 from support.waiting import wait_until
 
-TALKER = """
-import os, time
-def predict(model, inputs):
-    text = inputs["t"][0].decode()
-    print("asked:", text, flush=True)
-    if text == "crash": os._exit(1)
-    return {"list": [b"PNG\\0\\0"], "text": inputs["t"]}
-"""
-PICKY = """
-INPUTS = {"x": ("FP32", [1])}
-OUTPUTS = {"y": ("FP32", [1])}
-def predict(model, inputs):
-    assert inputs["x"].sum() > 0, "empty picture"
-    return {"y": [float(inputs["x"][0]) * 2]}
-"""
+from python_versions import TALKER, send_text, serve_with_dependency
 
 
-def say(address: str, text: str) -> tuple[int, str]:
-    return serving.fetch(address + "/infer", {"inputs": [{"name": "t", "datatype": "BYTES", "shape": [1], "data": [text]}]})
-
-
-class Everyday(unittest.TestCase):
+class Deploy(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         serving.push("talker", {"model.py": TALKER})
         cls.address = serving.deploy(serving.python_config("talker"), "--port", "0")
-
-    def test_clients_do_not_read_what_others_have_sent(self) -> None:
-        say(self.address, "my secret")
-        status, answer = say(self.address, "crash")
-        self.assertEqual(status, 500)
-        self.assertNotIn("secret", answer)
-
-    def test_bytes_in_a_list_keep_their_zeros(self) -> None:
-        self.assertIn("PNG\\u0000\\u0000", say(self.address, "x")[1])
-
-    def test_a_model_that_cannot_answer_takes_nobodys_place(self) -> None:
-        serving.push("typo", {"model.py": "def predictt(model, inputs): return inputs"})
-        failed = troupe("serve", "deploy", serving.python_config("typo"), "--name", "talker", status=None)
-        self.assertIn("must define predict", failed.stderr)
-        self.assertEqual(say(self.address, "x")[0], 200)
-
-    def test_a_model_may_dislike_zeros(self) -> None:
-        serving.push("picky", {"model.py": PICKY})
-        address = serving.deploy(serving.python_config("picky"))
-        one = {"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}
-        self.assertIn('"datatype":"FP32","shape":[1],"data":[4]', serving.fetch(address + "/infer", {"inputs": [one]})[1])
 
     def test_a_gateway_that_is_opened_again_asks_for_its_new_key(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
@@ -88,18 +51,50 @@ class Everyday(unittest.TestCase):
         deploying.join()
         self.assertEqual(serving.fetch(place + "/slow")[0], 200)
 
+    def test_a_model_that_cannot_answer_takes_nobodys_place(self) -> None:
+        serving.push("typo", {"model.py": "def predictt(model, inputs): return inputs"})
+        failed = troupe("serve", "deploy", serving.python_config("typo"), "--name", "talker", status=None)
+        self.assertIn("must define predict", failed.stderr)
+        self.assertEqual(send_text(self.address, "x")[0], 200)
 
-class Alone(unittest.TestCase):
-    """Without a cluster, as on the first day."""
+    def test_shares_without_their_spaces_are_named(self) -> None:
+        said = troupe("serve", "deploy", serving.python_config("talker", "shadow: {stable:100}"), status=None).stderr
+        self.assertIn("space", said)
 
+    def test_a_delay_that_no_request_would_outlive_is_refused(self) -> None:
+        plan = serving.python_config("any", "batching: {delay: 50}")
+        self.assertIn("shorter than timeout", troupe("serve", "deploy", plan, status=None).stderr)
+
+    def test_a_key_is_not_passed_over(self) -> None:
+        address = serve_with_dependency("secret")[0]
+        key = serving.temporary_directory() / "key"
+        key.write_text("word")
+        again = (serving.python_config("secret"), "--port", "0")
+        self.assertIn("with different options", troupe("serve", "deploy", *again, "--key-file", str(key), status=None).stderr)
+        self.assertIn("--key-file with an API key is required", troupe("serve", "deploy", "secret", "--host", "0.0.0.0", status=None).stderr)
+        self.assertEqual(serving.deploy(*again, "--host", "127.0.0.1"), address)
+
+
+class Push(unittest.TestCase):
+    def test_links_are_kept_as_files_and_the_job_is_named(self) -> None:
+        folder = serving.temporary_directory()
+        (folder / "model").mkdir()
+        (folder / "stored").write_text("old")
+        (folder / "model/weights").symlink_to("../stored")
+        for job, end in (("7", ""), ("8", "/")):
+            with mock.patch.dict(os.environ, TROUPE_JOB=job):
+                troupe("model", "push", "linked", str(folder / "model") + end, "--fact", "data=digits")
+        (folder / "stored").write_text("new")
+        troupe("model", "pull", "linked", str(folder / "out"))
+        self.assertEqual([(folder / name).read_text() for name in ("stored", "out/weights")], ["new", "old"])
+        shown = json.loads(troupe("model", "show", "linked", "--json").stdout)
+        self.assertEqual((shown["version"], shown["facts"]), (1, {"data": "digits", "job": "7"}))
+
+
+class WithoutCluster(ClusterCase):
     def setUp(self) -> None:
-        place = tempfile.TemporaryDirectory()
-        self.addCleanup(place.cleanup)
-        own = {name: value for name, value in os.environ.items() if name not in ("TROUPE_HEAD", "TROUPE_TOKEN")}
-        self.before = os.environ.copy()
-        os.environ.clear()
-        os.environ.update(own, TROUPE_HOME=place.name)
-        self.addCleanup(lambda: (os.environ.clear(), os.environ.update(self.before)))
+        super().setUp()
+        self.export_environment()
         serving.push("talker", {"model.py": TALKER})
 
     def test_another_shell_goes_on_with_it(self) -> None:

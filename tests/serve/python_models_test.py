@@ -1,4 +1,4 @@
-"""Models as people write them, and requests as their libraries send them."""
+"""The styles in which users write Python models, and the requests that client libraries send to them."""
 
 import json
 import socket
@@ -11,6 +11,8 @@ from urllib.parse import urlsplit
 
 from support import serving
 from support.processes import troupe
+
+from python_versions import TALKER, send_text
 
 MODEL = """
 from __future__ import annotations
@@ -47,9 +49,16 @@ model = pipeline.make_pipeline(feature_extraction.text.CountVectorizer(), naive_
 joblib.dump(model.fit(["good", "müde"], ["yes", "no"]), sys.argv[1])
 """
 ONE = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [1]}]}
+PICKY = """
+INPUTS = {"x": ("FP32", [1])}
+OUTPUTS = {"y": ("FP32", [1])}
+def predict(model, inputs):
+    assert inputs["x"].sum() > 0, "empty picture"
+    return {"y": [float(inputs["x"][0]) * 2]}
+"""
 
 
-class Habits(unittest.TestCase):
+class PythonModels(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         serving.push("usual", {"model.py": MODEL, "notes": "pushed"})
@@ -104,10 +113,6 @@ class Habits(unittest.TestCase):
         answer = serving.fetch(serving.deploy(serving.python_config("texts")) + "/infer", request)[1]
         self.assertEqual(json.loads(answer)["outputs"][0]["data"], ["no", "yes"])
 
-    def test_shares_without_their_spaces_are_named(self) -> None:
-        said = troupe("serve", "deploy", serving.python_config("usual", "shadow: {stable:100}"), status=None).stderr
-        self.assertIn("space", said)
-
     def test_a_replica_has_no_socket_but_its_own(self) -> None:
         serving.push("pid", {"model.py": "import os\ndef handle(model, request): return str(os.getpid())"})
         place = urlsplit(self.address)
@@ -115,6 +120,28 @@ class Habits(unittest.TestCase):
             serving.deploy(serving.python_config("pid"))
         pid = serving.fetch(f"http://{place.netloc}/pid")[1]
         self.assertEqual(sum(one.is_socket() for one in Path("/proc", pid, "fd").iterdir()), 1)
+
+
+class Responses(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        serving.push("talker", {"model.py": TALKER})
+        cls.address = serving.deploy(serving.python_config("talker"), "--port", "0")
+
+    def test_clients_do_not_read_what_others_have_sent(self) -> None:
+        send_text(self.address, "my secret")
+        status, answer = send_text(self.address, "crash")
+        self.assertEqual(status, 500)
+        self.assertNotIn("secret", answer)
+
+    def test_bytes_in_a_list_keep_their_zeros(self) -> None:
+        self.assertIn("PNG\\u0000\\u0000", send_text(self.address, "x")[1])
+
+    def test_a_model_may_dislike_zeros(self) -> None:
+        serving.push("picky", {"model.py": PICKY})
+        address = serving.deploy(serving.python_config("picky"))
+        one = {"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}
+        self.assertIn('"datatype":"FP32","shape":[1],"data":[4]', serving.fetch(address + "/infer", {"inputs": [one]})[1])
 
 
 if __name__ == "__main__":

@@ -1,15 +1,15 @@
-"""Changes, failures and deaths while clients ask without a pause."""
+"""Recovery from the death of the controller, of a gateway and of replicas."""
 
 import os
 import signal
-import tempfile
 import unittest
-from pathlib import Path
 
 from support import serving
 from support.processes import troupe
 from support.serving import Load
 from support.waiting import wait_until
+
+from python_versions import serve_with_dependency, versions
 
 SLEEPER = """
 import os, time
@@ -23,27 +23,12 @@ def predict(model, inputs):
 """
 
 
-class Life(unittest.TestCase):
+class Recovery(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         serving.push_digits(25)
         serving.push_digits(50)
-        serving.push("broken", {"model.py": "raise RuntimeError('it is broken')"})
         cls.address = serving.deploy("digits@1", "--port", "0")
-
-    def test_no_request_fails_while_things_change(self) -> None:
-        with tempfile.TemporaryDirectory() as folder, Load(self.address) as load:
-            canary = Path(folder) / "canary.yaml"
-            for change in range(20):
-                troupe("serve", "deploy", f"digits@{1 + change % 2}")
-                if change % 4 == 0:
-                    self.assertIn("it is broken", troupe("serve", "deploy", "broken", "--name", "digits", status=None).stderr)
-                    canary.write_text(f"model: digits\ntraffic: {{1: {100 - change}, 2: {change}}}\n")
-                    troupe("serve", "deploy", str(canary))
-                if change % 2 == 0:
-                    troupe("serve", "scale", "digits", str(1 + change % 3))
-        self.assertEqual(load.failures, [])
-        self.assertGreater(min(load.seen["1"], load.seen["2"]), 0)
 
     def test_traffic_does_not_need_the_controller(self) -> None:
         with Load(self.address) as load:
@@ -67,32 +52,6 @@ class Life(unittest.TestCase):
 
         wait_until(is_reported)
 
-    def test_a_version_that_fails_every_request_takes_nobodys_place(self) -> None:
-        one = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}]}
-        serving.push("echo", {"model.py": "def predict(model, inputs): return inputs"})
-        address = serving.deploy(serving.python_config("echo"))
-        self.assertEqual(serving.fetch(address + "/infer", one)[0], 200)
-        for why in ("KeyError('weights')", "ValueError('weights')"):
-            serving.push("echo", {"model.py": f"def predict(model, inputs): raise {why}"})
-            failed = troupe("serve", "deploy", serving.python_config("echo"), status=None)
-            self.assertIn("version", failed.stderr)
-            self.assertIn("fails on all replayed recent requests", failed.stderr)
-            self.assertEqual(serving.fetch(address + "/infer", one)[0], 200)
-        # Others may try it, and see how it does.
-        serving.deploy(serving.python_config("echo", "traffic: {1: 100}", "shadow: {2: 100}"))
-        self.assertEqual(serving.fetch(address + "/infer", one)[0], 200)
-        wait_until(lambda: "0, shadows 1" in troupe("serve", "status").stdout)
-        failed = troupe("serve", "deploy", serving.python_config("echo@2"), status=None)
-        self.assertIn("fails on all replayed recent requests", failed.stderr)
-
-    def test_after_a_rollback_the_old_version_answers(self) -> None:
-        for number in (1, 2):
-            begin = "import time\ntime.sleep(2)\n" if number == 1 else ""
-            serving.push("turns", {"model.py": f"{begin}def predict(model, inputs): return {{'y': [{number}]}}"})
-            address = serving.deploy(serving.python_config("turns"))
-        troupe("serve", "rollback", "turns")
-        self.assertIn('"model_version":"1"', serving.fetch(address + "/infer", {"inputs": []})[1])
-
     def test_a_python_model_may_die_hang_and_refuse(self) -> None:
         serving.push("sleeper", {"model.py": SLEEPER})
         address = serving.deploy(serving.python_config("sleeper", "replicas: 2"))
@@ -106,6 +65,33 @@ class Life(unittest.TestCase):
         serving.deploy(serving.python_config("sleeper", "timeout: 2s", "replicas: 2", "replay: none"))
         self.assertEqual(say("hang"), 504)
         wait_until(lambda: say("x") == 200)
+
+
+class Reloading(unittest.TestCase):
+    def test_a_gateway_that_cannot_load_what_it_served_keeps_trying(self) -> None:
+        serve_with_dependency("healthy")
+        serve_with_dependency("needy")
+        address, needed = serve_with_dependency("needy")
+        needed.unlink()
+        self.addCleanup(needed.touch)
+        os.kill(serving.pid_of("::Gateway"), signal.SIGKILL)
+        wait_until(lambda: "is retrying" in troupe("serve", "status").stdout)
+        self.assertEqual(serving.fetch(address)[0], 503)
+        index = address.split("/models/")[0] + "/repository/index"
+        self.assertIn('"name":"needy","version":"","state":"UNAVAILABLE"', serving.fetch(index, b"")[1])
+        wait_until(lambda: serving.fetch(address.split("/models/")[0] + "/health/ready")[0] == 200)
+        self.assertNotIn("needy", serving.fetch(index, {"ready": True})[1])
+        self.assertIn("FileNotFoundError", troupe("serve", "deploy", serving.python_config("needy"), status=None).stderr)
+        needed.touch()
+        wait_until(lambda: versions(address) == ["2"])
+
+    def test_a_replica_that_cannot_be_made_again_shows_clients_no_code(self) -> None:
+        once = serving.temporary_directory() / "once"
+        serving.push("once", {"model.py": f"import os\nos.mkdir('{once}')\ndef predict(model, inputs): os._exit(1)"})
+        address = serving.deploy(serving.python_config("once"), "--port", "0") + "/infer"
+        self.addCleanup(troupe, "serve", "delete", "once")
+        self.assertEqual(serving.fetch(address, {"inputs": []})[0], 500)
+        self.assertEqual(serving.fetch(address, {"inputs": []}), (503, '{"error":"no replica could be loaded; see the server log"}'))
 
 
 if __name__ == "__main__":

@@ -1,59 +1,30 @@
-"""What is served stays what was asked for: after bad moments, changes of scale, and with links among its files."""
+"""Updates, rollbacks and scaling, also under load and when they fail."""
 
-import json
-import os
-import signal
+import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from unittest import mock
 
 from support import serving
 from support.processes import troupe
+from support.serving import Load
 from support.waiting import wait_until
 
-
-def serve(name: str) -> tuple[str, Path]:
-    """Its next version: the address, and a file without which it cannot be loaded."""
-    needed = serving.temporary_directory() / "library"
-    needed.touch()
-    serving.push(name, {"model.py": f"open({str(needed)!r})\ndef predict(model, inputs): return inputs"})
-    return serving.deploy(serving.python_config(name), "--port", "0"), needed
+from python_versions import serve_with_dependency, versions
 
 
-def versions(address: str) -> list[str] | None:
-    return json.loads(serving.fetch(address)[1]).get("versions")
-
-
-class Setbacks(unittest.TestCase):
-    def test_a_gateway_that_cannot_load_what_it_served_keeps_trying(self) -> None:
-        serve("healthy")
-        serve("needy")
-        address, needed = serve("needy")
-        needed.unlink()
-        self.addCleanup(needed.touch)
-        os.kill(serving.pid_of("::Gateway"), signal.SIGKILL)
-        wait_until(lambda: "is retrying" in troupe("serve", "status").stdout)
-        self.assertEqual(serving.fetch(address)[0], 503)
-        index = address.split("/models/")[0] + "/repository/index"
-        self.assertIn('"name":"needy","version":"","state":"UNAVAILABLE"', serving.fetch(index, b"")[1])
-        wait_until(lambda: serving.fetch(address.split("/models/")[0] + "/health/ready")[0] == 200)
-        self.assertNotIn("needy", serving.fetch(index, {"ready": True})[1])
-        self.assertIn("FileNotFoundError", troupe("serve", "deploy", serving.python_config("needy"), status=None).stderr)
-        needed.touch()
-        wait_until(lambda: versions(address) == ["2"])
-
+class Updates(unittest.TestCase):
     def test_a_rollback_that_fails_leaves_what_answers(self) -> None:
-        needed = serve("back")[1]
-        address = serve("back")[0]
+        needed = serve_with_dependency("back")[1]
+        address = serve_with_dependency("back")[0]
         needed.unlink()
         self.assertIn("FileNotFoundError", troupe("serve", "rollback", "back", status=None).stderr)
         self.assertEqual(serving.address_of("back"), address)
         self.assertEqual(versions(address), ["2"])
 
     def test_a_rollback_after_scaling_goes_to_the_earlier_version(self) -> None:
-        serve("scaled")
-        address = serve("scaled")[0]
+        serve_with_dependency("scaled")
+        address = serve_with_dependency("scaled")[0]
         troupe("serve", "scale", "scaled", "2")
         troupe("serve", "rollback", "scaled")
         self.assertEqual(versions(address), ["1"])
@@ -68,21 +39,9 @@ class Setbacks(unittest.TestCase):
         self.assertEqual([Path("/proc", pid.name).exists() for pid in loads.iterdir()], [True, True])
 
     def test_two_labels_of_one_version_share_its_replicas(self) -> None:
-        serve("twice")
+        serve_with_dependency("twice")
         troupe("model", "promote", "twice", "stable")
         self.assertEqual(versions(serving.deploy(serving.python_config("twice", "traffic: {1: 10, stable: 90}"))), ["1"])
-
-    def test_a_delay_that_no_request_would_outlive_is_refused(self) -> None:
-        plan = serving.python_config("any", "batching: {delay: 50}")
-        self.assertIn("shorter than timeout", troupe("serve", "deploy", plan, status=None).stderr)
-
-    def test_a_replica_that_cannot_be_made_again_shows_clients_no_code(self) -> None:
-        once = serving.temporary_directory() / "once"
-        serving.push("once", {"model.py": f"import os\nos.mkdir('{once}')\ndef predict(model, inputs): os._exit(1)"})
-        address = serving.deploy(serving.python_config("once"), "--port", "0") + "/infer"
-        self.addCleanup(troupe, "serve", "delete", "once")
-        self.assertEqual(serving.fetch(address, {"inputs": []})[0], 500)
-        self.assertEqual(serving.fetch(address, {"inputs": []}), (503, '{"error":"no replica could be loaded; see the server log"}'))
 
     def test_a_deploy_that_is_overtaken_says_so(self) -> None:
         begun = serving.temporary_directory() / "begun"
@@ -90,31 +49,57 @@ class Setbacks(unittest.TestCase):
         with ThreadPoolExecutor() as shell:
             first = shell.submit(troupe, "serve", "deploy", serving.python_config("slow"), "--port", "0", status=None)
             wait_until(begun.exists)
-            serve("slow")
+            serve_with_dependency("slow")
         self.assertIn("updated by another command", first.result().stderr)
 
-    def test_a_key_is_not_passed_over(self) -> None:
-        address = serve("secret")[0]
-        key = serving.temporary_directory() / "key"
-        key.write_text("word")
-        again = (serving.python_config("secret"), "--port", "0")
-        self.assertIn("with different options", troupe("serve", "deploy", *again, "--key-file", str(key), status=None).stderr)
-        self.assertIn("--key-file with an API key is required", troupe("serve", "deploy", "secret", "--host", "0.0.0.0", status=None).stderr)
-        self.assertEqual(serving.deploy(*again, "--host", "127.0.0.1"), address)
 
-    def test_links_are_kept_as_files_and_the_job_is_named(self) -> None:
-        folder = serving.temporary_directory()
-        (folder / "model").mkdir()
-        (folder / "stored").write_text("old")
-        (folder / "model/weights").symlink_to("../stored")
-        for job, end in (("7", ""), ("8", "/")):
-            with mock.patch.dict(os.environ, TROUPE_JOB=job):
-                troupe("model", "push", "linked", str(folder / "model") + end, "--fact", "data=digits")
-        (folder / "stored").write_text("new")
-        troupe("model", "pull", "linked", str(folder / "out"))
-        self.assertEqual([(folder / name).read_text() for name in ("stored", "out/weights")], ["new", "old"])
-        shown = json.loads(troupe("model", "show", "linked", "--json").stdout)
-        self.assertEqual((shown["version"], shown["facts"]), (1, {"data": "digits", "job": "7"}))
+class LiveTraffic(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        serving.push_digits(25)
+        serving.push_digits(50)
+        serving.push("broken", {"model.py": "raise RuntimeError('it is broken')"})
+        cls.address = serving.deploy("digits@1", "--port", "0")
+
+    def test_no_request_fails_while_things_change(self) -> None:
+        with tempfile.TemporaryDirectory() as folder, Load(self.address) as load:
+            canary = Path(folder) / "canary.yaml"
+            for change in range(20):
+                troupe("serve", "deploy", f"digits@{1 + change % 2}")
+                if change % 4 == 0:
+                    self.assertIn("it is broken", troupe("serve", "deploy", "broken", "--name", "digits", status=None).stderr)
+                    canary.write_text(f"model: digits\ntraffic: {{1: {100 - change}, 2: {change}}}\n")
+                    troupe("serve", "deploy", str(canary))
+                if change % 2 == 0:
+                    troupe("serve", "scale", "digits", str(1 + change % 3))
+        self.assertEqual(load.failures, [])
+        self.assertGreater(min(load.seen["1"], load.seen["2"]), 0)
+
+    def test_a_version_that_fails_every_request_takes_nobodys_place(self) -> None:
+        one = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}]}
+        serving.push("echo", {"model.py": "def predict(model, inputs): return inputs"})
+        address = serving.deploy(serving.python_config("echo"))
+        self.assertEqual(serving.fetch(address + "/infer", one)[0], 200)
+        for why in ("KeyError('weights')", "ValueError('weights')"):
+            serving.push("echo", {"model.py": f"def predict(model, inputs): raise {why}"})
+            failed = troupe("serve", "deploy", serving.python_config("echo"), status=None)
+            self.assertIn("version", failed.stderr)
+            self.assertIn("fails on all replayed recent requests", failed.stderr)
+            self.assertEqual(serving.fetch(address + "/infer", one)[0], 200)
+        # Others may try it, and see how it does.
+        serving.deploy(serving.python_config("echo", "traffic: {1: 100}", "shadow: {2: 100}"))
+        self.assertEqual(serving.fetch(address + "/infer", one)[0], 200)
+        wait_until(lambda: "0, shadows 1" in troupe("serve", "status").stdout)
+        failed = troupe("serve", "deploy", serving.python_config("echo@2"), status=None)
+        self.assertIn("fails on all replayed recent requests", failed.stderr)
+
+    def test_after_a_rollback_the_old_version_answers(self) -> None:
+        for number in (1, 2):
+            begin = "import time\ntime.sleep(2)\n" if number == 1 else ""
+            serving.push("turns", {"model.py": f"{begin}def predict(model, inputs): return {{'y': [{number}]}}"})
+            address = serving.deploy(serving.python_config("turns"))
+        troupe("serve", "rollback", "turns")
+        self.assertIn('"model_version":"1"', serving.fetch(address + "/infer", {"inputs": []})[1])
 
 
 if __name__ == "__main__":

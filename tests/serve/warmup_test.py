@@ -1,4 +1,4 @@
-"""Warm-up, the replay of recent requests, the rollback after errors, and the time limits."""
+"""Warm-up, the replay of recent requests, and the automatic rollback after errors."""
 
 import json
 import unittest
@@ -7,48 +7,10 @@ from support import serving
 from support.processes import troupe
 from support.waiting import wait_until
 
-ONE = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [1]}]}
-DECLARED = 'INPUTS = {"x": ("FP32", [-1])}\n'
-LOGS = """
-import time
-def note(word):
-    with open(LOG, "a") as file: print(word, file=file)
-def predict(model, inputs):
-    note(inputs["x"][0])
-    time.sleep(float(inputs["x"][0] // 10))
-    return inputs
-def generate(model, request):
-    note(request["text_input"])
-    while request["text_input"] == "forever":
-        yield "a"
-        time.sleep(0.01)
-    yield "done"
-def handle(model, request):
-    note(request["method"] + request["body"].decode())
-    return "fine"
-"""
+from python_versions import DECLARED, ONE, logging_model, number, refuse, serve
 
 
-def serve(name, code, *settings):
-    serving.push(name, {"model.py": code})
-    return serving.deploy(serving.python_config(name, *settings), "--port", "0")
-
-
-def refuse(name, code, *settings):
-    serving.push(name, {"model.py": code})
-    return serving.deploy_error(serving.python_config(name, *settings))
-
-
-def logging_model():
-    log = serving.temporary_directory() / "log"
-    return log, f"LOG = {str(log)!r}{LOGS}"
-
-
-def number(value):
-    return {"inputs": [ONE["inputs"][0] | {"data": [value]}]}
-
-
-class Trials(unittest.TestCase):
+class Warmup(unittest.TestCase):
     def test_a_broken_version_replaces_no_working_one_on_any_route(self):
         routes = {
             "text": ("def generate(model, request):\n    yield 'a'\n    yield RESULT", lambda at: serving.fetch(at + "/generate", {"text_input": "a"})),
@@ -120,40 +82,6 @@ class Trials(unittest.TestCase):
         troupe("serve", "scale", "flaky", "2")
         wait_until(lambda: serving.status_of("flaky")["ready"] == 2)
         self.assertEqual([one["version"] for one in serving.status_of("flaky")["versions"]], [2])
-
-    def test_the_load_and_the_warmup_have_their_own_limits(self):
-        self.assertIn("(load_timeout)", refuse("slow", "import time\ntime.sleep(1000)", "load_timeout: 1s"))
-        stuck = DECLARED + "import time\ndef predict(model, inputs): time.sleep(1000)"
-        self.assertIn("(warmup_timeout)", refuse("slow", stuck, "warmup_timeout: 200ms"))
-
-    def test_a_first_call_may_outlast_the_timeout(self):
-        gate, calls = serving.temporary_directory() / "gate", serving.temporary_directory() / "calls"
-        code = f"""
-import os, time
-def predict(model, inputs):
-    print("started", file=open("{calls}", "a"), flush=True)
-    while not os.path.exists("{gate}"): time.sleep(0.01)
-    print("finished", file=open("{calls}", "a"), flush=True)
-    return 1
-"""
-        address = serve("cold", code, "timeout: 200ms", "hang_timeout: 200ms") + "/infer"
-        wait_until(lambda: serving.fetch(address, ONE) and calls.exists())
-        self.assertEqual([serving.fetch(address, ONE)[0] for _ in range(5)], [504] * 5)
-        gate.touch()
-        wait_until(lambda: serving.fetch(address, ONE)[0] == 200)
-        self.assertEqual(calls.read_text().split()[:2], ["started", "finished"])
-
-    def test_a_replica_that_hangs_is_restarted(self):
-        address = serve("hung", DECLARED + logging_model()[1], "timeout: 1s", "hang_timeout: 1s") + "/infer"
-        self.assertIn(serving.fetch(address, number(10_000))[0], (500, 504))
-        wait_until(lambda: serving.fetch(address, ONE)[0] == 200)
-
-    def test_an_endless_generation_ends_and_frees_its_replica(self):
-        for placement in ("", "cpus: 0.5"):
-            address = serve("endless", logging_model()[1], "timeout: 1s", "stream_timeout: 2s", placement)
-            self.assertEqual(serving.fetch(address + "/generate", {"text_input": "forever"})[0], 504)
-            self.assertIn("timed out", serving.fetch(address + "/generate_stream", {"text_input": "forever"})[1].strip().splitlines()[-1])
-            wait_until(lambda at=address: "done" in serving.fetch(at + "/generate", {"text_input": "a"})[1])
 
 
 if __name__ == "__main__":
