@@ -1,4 +1,4 @@
-"""A real kube-apiserver with its etcd, on loopback and in a folder of its own."""
+"""A real kube-apiserver with its etcd, on loopback and in a directory of its own."""
 
 import json
 import os
@@ -22,7 +22,7 @@ class ApiServer:
         self.processes: list[subprocess.Popen[bytes]] = []
 
     def start(self) -> None:
-        """From now on kubectl and heads of this process know no other server."""
+        """Starts the servers. Afterward, kubectl and the heads of this process use only this API server."""
         os.environ.update(KUBECONFIG=str(self.directory / "config"), KUBECACHEDIR=str(self.directory / "cache"), no_proxy="127.0.0.1")
         os.environ.update(KUBERNETES_SERVICE_HOST="127.0.0.1", KUBERNETES_SERVICE_PORT=str(self.port))
         config = {
@@ -38,7 +38,7 @@ class ApiServer:
         subprocess.run(["openssl", "genrsa", "-out", self.directory / "accounts.key", "2048"], check=True, capture_output=True)
         self.run(f"""etcd --unsafe-no-fsync --listen-client-urls={self.etcd} --advertise-client-urls={self.etcd}
             --listen-peer-urls={self.peers} --initial-advertise-peer-urls={self.peers} --initial-cluster=default={self.peers}""")
-        # Without its cache it forgets versions when etcd does. No controller makes a namespace's default account.
+        # Without the watch cache, old versions expire when etcd compacts them. No controller creates default service accounts.
         self.run(f"""kube-apiserver --etcd-servers={self.etcd} --bind-address=127.0.0.1 --advertise-address=127.0.0.1 --secure-port={self.port}
             --cert-dir=. --service-account-issuer={self.url} --service-account-signing-key-file=accounts.key --service-account-key-file=accounts.key
             --service-cluster-ip-range=10.0.0.0/24 --endpoint-reconciler-type=none --token-auth-file=tokens.csv --authorization-mode=RBAC
@@ -70,14 +70,14 @@ class ApiServer:
             return bytes(answer.read())
 
     def ask(self, method: str, path: str, body: object = None) -> dict[str, Any]:
-        """In the namespace troupe."""
+        """Sends a request in the namespace troupe, and returns the parsed response."""
         return dict(json.loads(self.request(method, "/api/v1/namespaces/troupe/" + path, body)))
 
     def pods(self) -> list[dict[str, Any]]:
         return list(self.ask("GET", "pods")["items"])
 
     def lists(self) -> list[str]:
-        """The pages that heads have asked for."""
+        """Returns the URIs of the list requests that heads have sent."""
         events = map(json.loads, (self.directory / "audit.log").read_text().split("\n")[:-1])
         return [one["requestURI"] for one in events if one["verb"] == "list" and one["stage"] == "ResponseComplete"]
 

@@ -1,4 +1,4 @@
-"""Plays scheduler and kubelet: binds pods, runs their commands on this machine, and reports their state."""
+"""Acts as the scheduler and the kubelet: binds pods, runs their commands on this machine, and reports their state."""
 
 import base64
 import contextlib
@@ -23,7 +23,7 @@ class Kubelet(threading.Thread):
     def run(self) -> None:
         while not self.ends.wait(0.3):
             for pod in self.api.pods():
-                with contextlib.suppress(urllib.error.HTTPError):  # it has changed or gone meanwhile
+                with contextlib.suppress(urllib.error.HTTPError):  # The pod may have been changed or deleted in the meantime.
                     self.attend(pod)
 
     def stop(self) -> None:
@@ -56,7 +56,7 @@ class Kubelet(threading.Thread):
             self.report(name, "Failed" if process.returncode else "Succeeded", {"terminated": end})
 
     def begin(self, name: str, container: dict[str, Any]) -> None:
-        """With nothing of the head's but what the pod says."""
+        """Starts the container's command with only the environment that the pod specifies."""
         home = self.api.directory / name
         home.mkdir(exist_ok=True)
         environment = {"PATH": os.environ["PATH"], "HOME": str(home)}

@@ -1,4 +1,4 @@
-"""Nodes that come and go as pods of a real API server, with the rights of tools/kubernetes: `tools/test --kubernetes`."""
+"""Autoscaling with pods on a real API server, with the permissions of tools/kubernetes: `tools/test --kubernetes`."""
 
 import json
 import os
@@ -24,7 +24,7 @@ WAIT = ("sh", "-c", "until [ -e go ]; do sleep 0.1; done")
 class Kubernetes(unittest.TestCase):
     api: ApiServer
     kubelet: Kubelet
-    account: Path  # as a pod has it
+    account: Path  # The service account's files, as they are mounted in a pod.
 
     @classmethod
     def setUpClass(cls) -> None:

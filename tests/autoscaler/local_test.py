@@ -1,4 +1,4 @@
-"""Nodes that come and go by themselves as processes of this machine."""
+"""Autoscaling with nodes that are processes on this machine."""
 
 import contextlib
 import json
@@ -62,7 +62,7 @@ class Local(unittest.TestCase):
         with AutoscalingCluster(FLEET) as cluster:
             job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
             wait_until(lambda: cluster.instances())
-            cluster.kill_head()  # they are on their way
+            cluster.kill_head()  # The nodes are still starting.
             cluster.start_head()
             wait_until(lambda: cluster.nodes() == 3, cluster.head_log)
             before = {one["name"] for one in cluster.instances()}

@@ -1,4 +1,4 @@
-"""Nodes that come and go by themselves as jobs of a real Slurm, which has three nodes of two CPUs."""
+"""Autoscaling with nodes that are jobs of a real Slurm, which has three nodes with two CPUs each."""
 
 import json
 import os
@@ -31,8 +31,8 @@ class Slurm(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.directory = Path(tempfile.mkdtemp(prefix="slurm-"))
-        cls.directory.chmod(0o755)  # munged wants to be reached by all
-        cls.addClassCleanup(cls.stop)  # also what a start that fails has left
+        cls.directory.chmod(0o755)  # munged requires that all users can reach its socket.
+        cls.addClassCleanup(cls.stop)  # This also cleans up after a failed start.
         subprocess.run([ENGINE, "start", cls.directory, str(free_ports(4)[0])], check=True)
         cls.environment = {"SLURM_CONF": str(cls.directory / "slurm.conf")}
 
@@ -142,7 +142,7 @@ class Slurm(unittest.TestCase):
         wait_until(lambda: self.queue() == [other])
 
     def check_the_grace_period(self) -> None:
-        """It waits for a time limit: `tools/test --slurm-notice`."""
+        """This test waits for a time limit of Slurm, so only `tools/test --slurm-notice` runs it."""
         with AutoscalingCluster(FLEET.replace("time: 30m", "time: 1m, grace_period: 20s"), **self.environment) as cluster:
             script = "trap 'sleep 2; echo saved | tee state; exit 1' TERM; if [ -e state ]; then echo goes on; else sleep 1000 & wait; fi"
             job = cluster.submit("--workdir", str(cluster.directory), "--cpus", "2", "--", "sh", "-c", script)

@@ -25,5 +25,5 @@ class BrowserCase(MonitoringCase):
         wait_until(lambda: words in self.text(), self.text)
 
     def click(self, selector: str) -> None:
-        """In one step, as the page may change between two."""
+        """Finds and clicks the element in one script, because the page may change between two calls."""
         wait_until(lambda: self.browser.execute_script("const it = document.querySelector(arguments[0]); it?.click(); return !!it", selector))

@@ -14,7 +14,7 @@ from browser_case import BrowserCase
 from monitoring_case import IMAGE, WITH_GPUS
 
 PICTURES = os.environ.get("TROUPE_PICTURES", "") and Path(os.environ["TROUPE_PICTURES"]).resolve()
-# For each chart, whether the line of the best trial is there: the only green.
+# For each chart, whether it shows the line of the best trial, which is the only green element.
 HAVE_THE_BEST = """return [...document.querySelectorAll("canvas")].map((one) => one.getContext("2d").getImageData(0, 0, one.width, one.height)
   .data.some((green, i, all) => i % 4 == 1 && green > all[i - 1] + 40 && green > all[i + 1] + 40 && all[i + 2] == 255))"""
 # For each chart, the upper end of its vertical axis and the number of points that it draws.
@@ -161,7 +161,7 @@ class Browser(BrowserCase):
             self.go(name)
             self.view("empty-" + name.split("?")[0], words)
 
-    def the_overview_shows_who_holds_each_gpu(self) -> None:
+    def the_overview_shows_the_job_of_each_gpu(self) -> None:
         for name in ("gpu-1a", "gpu-1b", "gpu-2a", "gpu-2b"):
             self.add_node(name, "--cpus", "8", "--gpus", "8", "--price", "20", "--label", f"rack={name[4]}", **WITH_GPUS)
         self.add_node("gpu-3a", "--cpus", "8", "--gpus", "8", "--label", "rack=3", "--health-check", "echo ib0 is down; false", "--health-check-interval", "1s")
@@ -243,7 +243,7 @@ class Browser(BrowserCase):
         self.failures_are_explained()
         self.trials_show_how_they_ended()
         self.workflows_show_their_steps()
-        self.the_overview_shows_who_holds_each_gpu()
+        self.the_overview_shows_the_job_of_each_gpu()
         self.assertEqual([entry for entry in self.browser.get_log("browser") if entry["level"] == "SEVERE"], [])
 
 

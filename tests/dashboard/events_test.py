@@ -1,4 +1,4 @@
-"""The morning after: what failed, and why; who uses the memory; alarms."""
+"""Events with their causes, the memory use of actors, and alerts."""
 
 import os
 import pwd

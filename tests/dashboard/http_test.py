@@ -1,4 +1,4 @@
-"""The dashboard as its visitors have it: by HTTP, and in a browser."""
+"""The dashboard's HTTP API: logins, lists, actions, event streams and metrics."""
 
 import http.client
 import json
@@ -13,7 +13,7 @@ from support.waiting import wait_until
 
 
 class Visitor:
-    """Whoever has followed a link of `troupe dashboard`."""
+    """A client that has logged in with a link from `troupe dashboard`."""
 
     def __init__(self) -> None:
         self.link = troupe("dashboard").output.strip()

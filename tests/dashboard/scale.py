@@ -1,6 +1,6 @@
 """Measures the dashboard with 10,000 actors and a running sweep that has completed 5,000 trials:
 
-    tests/serve/run "$PWD/build/release/bin" ../dashboard/scale.py
+    tests/run --bin build/release/bin --cluster tests/dashboard/scale.py
 """
 
 import os

@@ -1,4 +1,4 @@
-"""Timelines, read as Chrome's Trace Event Format says."""
+"""Timelines, checked against Chrome's Trace Event Format."""
 
 import collections
 import json
@@ -20,14 +20,14 @@ NEEDED = {"M": {"args"}, "X": {"tid", "ts", "dur"}, "i": {"tid", "ts", "s"}, "s"
 
 class Timeline(MonitoringCase):
     def read(self) -> dict[str, list[Any]]:
-        """By category, each with the name of its process."""
+        """Returns the events by category. Each event also has the name of its process."""
         found, names, ends = collections.defaultdict(list), {}, collections.defaultdict(list)
         for event in json.loads(Path("timeline.json").read_text())["traceEvents"]:
             self.assertLessEqual(NEEDED[event["ph"]] | {"pid", "name"}, set(event))
             if event["ph"] == "M":
                 names[event["pid"]] = event["args"]["name"]
                 continue
-            if event["ph"] == "X":  # those of a thread lie inside of each other, or follow each other
+            if event["ph"] == "X":  # The spans of a thread are nested or disjoint.
                 begin, end = round(1000 * event["ts"]), round(1000 * (event["ts"] + event["dur"]))
                 ends[event["tid"]] = [one for one in ends[event["tid"]] if one > begin] + [end]
                 self.assertEqual(end, min(ends[event["tid"]]))

@@ -1,4 +1,4 @@
-"""What the tests of troupe::data share."""
+"""Runs the program data_probe, which calls troupe::data."""
 
 import json
 from typing import Any, NamedTuple

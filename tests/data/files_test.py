@@ -1,4 +1,4 @@
-"""Files as people save them give the same records, or a message that names the cause."""
+"""Files in any common encoding and dialect give the same records, or a message that names the cause."""
 
 import bz2
 import gzip

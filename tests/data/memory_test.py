@@ -1,4 +1,4 @@
-"""However much passes through, memory stays below the bounds of docs/guides/data.md.
+"""For any size of input, memory use stays below the bounds of docs/guides/data.md.
 
 memory_test.py [GIGABYTES]
 """
@@ -18,12 +18,12 @@ from workers_test import workers
 
 SIZE = 10_000_000
 COPIES = int(sys.argv.pop()) * 100 if sys.argv[-1].isdigit() else 20
-CPUS = 4  # of the tests' cluster
+CPUS = 4  # as in `tests/run --cluster`
 PROGRAM, WORKER, SHARED = 64 + 16 * CPUS, 128, 64 * CPUS  # MiB
 
 
 def held_by(process: int, kind: str = "RssAnon") -> int:
-    """MiB; 0: it has ended."""
+    """Returns the memory use in MiB, or 0 if the process has exited."""
     with contextlib.suppress(OSError, IndexError):
         return int(Path(f"/proc/{process}/status").read_text().split(kind + ":")[1].split()[0]) // 1024
     return 0
@@ -48,12 +48,12 @@ class Memory(unittest.TestCase):
                     print(f"{done / 1e9:.2f} GB: the program {own} MiB, a worker {other} MiB, shared {shared} MiB", file=sys.stderr)
                     held.append(own + other + shared)
                     self.assertTrue(0 < own < PROGRAM and other < WORKER and shared < SHARED)
-                    self.assertLess(held_by(program.pid, "VmHWM"), PROGRAM + SHARED)  # between two looks
+                    self.assertLess(held_by(program.pid, "VmHWM"), PROGRAM + SHARED)  # This covers peaks between the samples.
                 if told == 10:
                     break
             program.communicate()
         self.assertEqual((program.returncode, told), (0, 10))
-        if size * copies >= 1e9:  # flat, but for a few blocks
+        if size * copies >= 1e9:  # Memory use is constant, apart from a few blocks.
             self.assertLess(held[-1], max(held[:3]) + 32)
 
     def test_much_text(self) -> None:

@@ -1,6 +1,6 @@
-"""Texts that are nearly equal are found as well as datasketch finds them, with the same parameters.
+"""Troupe finds near duplicates at least as well as datasketch does with the same parameters.
 
-near_test.py [RECORDS]
+near_duplicates_test.py [RECORDS]
 """
 
 import random
@@ -17,11 +17,11 @@ require_packages("datasketch==1.6.5", dependencies=False)  # Debian has NumPy an
 from datasketch import MinHash, MinHashLSH  # noqa: E402
 
 COUNT = int(sys.argv.pop()) if sys.argv[-1].isdigit() else 6000
-SIMILARITY, HASHES, WORDS = 0.8, 128, 2  # a run of two words
+SIMILARITY, HASHES, WORDS = 0.8, 128, 2  # A shingle has two words.
 
 
 def planted() -> tuple[list[str], set[int]]:
-    """Texts of 60 words; a fifth are copies of one before with a word or two changed."""
+    """Returns texts of 60 words, and the indices of the fifth that copy an earlier text with one or two words changed."""
     chance = random.Random(1)
     texts: list[list[str]] = []
     copies = set()
@@ -38,10 +38,10 @@ def planted() -> tuple[list[str], set[int]]:
 
 
 def theirs(texts: list[str]) -> set[int]:
-    """What datasketch leaves out."""
+    """Returns the indices of the texts that datasketch drops."""
     index = MinHashLSH(threshold=SIMILARITY, num_perm=HASHES)
     out = set()
-    empty = MinHash(num_perm=HASHES)  # to draw its functions takes longer than all the rest
+    empty = MinHash(num_perm=HASHES)  # Creating the hash functions is slow, so this object is copied.
     for i, text in enumerate(texts):
         words = text.split()
         made = empty.copy()
@@ -71,14 +71,14 @@ class Near(unittest.TestCase):
         self.assertGreaterEqual(precision["ours"], precision["datasketch"])
 
     def test_texts_that_are_less_alike_stay(self) -> None:
-        """Pairs with 0.71 of their runs in common: recall is not bought with them."""
+        """The pairs share 71% of their shingles. A high recall must not come from dropping them."""
         texts = [" ".join(f"w{i // 2}.{at}.{i % 2 if at % 12 == 5 else 0}" for at in range(60)) for i in range(2000)]
         with tempfile.TemporaryDirectory() as folder:
             file = Path(folder) / "texts.txt"
             file.write_text("\n".join(texts))
             ours = len(texts) - len(records("--similar", str(SIMILARITY), str(file)).texts)
         other = len(theirs(texts))
-        print(f"of 1000 that are less alike, {ours} are left out; by datasketch {other}", file=sys.stderr)
+        print(f"of 1000 less similar texts, Troupe drops {ours} and datasketch drops {other}", file=sys.stderr)
         self.assertLessEqual(ours, other)
 
     def test_a_chunk_with_very_many_records(self) -> None:

@@ -1,4 +1,4 @@
-"""Tokens are those of Hugging Face's library, for its files and for ours."""
+"""Troupe produces the same tokens as Hugging Face's library, with the tokenizer files of both."""
 
 import gzip
 import json
@@ -28,7 +28,7 @@ LLAMA = (
 
 
 def all_kinds(size: int) -> str:
-    """Characters of many scripts, signs and spaces, in words."""
+    """Returns random words in many scripts, with symbols and several kinds of white space."""
     chance = random.Random(1)
     kinds = [(0x20, 0x7E), (0xA0, 0x24F), (0x370, 0x5F4), (0x900, 0x97F), (0x3041, 0x30FF), (0x4E00, 0x9FFF), (0x1F300, 0x1F64F)]
     out = []
@@ -43,8 +43,8 @@ def all_kinds(size: int) -> str:
 def published(model: str) -> Path | None:
     try:
         return Path(hf_hub_download(model, "tokenizer.json"))
-    except Exception as error:  # the client has many kinds
-        print(f"the tokeniser of {model} is not at hand: {error}", file=sys.stderr)
+    except Exception as error:  # The client raises many types of exceptions.
+        print(f"cannot download the tokenizer of {model}: {error}", file=sys.stderr)
         return None
 
 
@@ -71,7 +71,7 @@ class Tokens(unittest.TestCase):
     def expect_equal(self, theirs: tokenizers.Tokenizer | Path, text: str) -> None:
         file, tokeniser = self.folder / "text", self.folder / "tokenizer.json"
         file.write_text(text, newline="")
-        if isinstance(theirs, Path):  # as it is, not as the library would write it
+        if isinstance(theirs, Path):  # Use the original file, because the library would rewrite it.
             tokeniser, theirs = theirs, tokenizers.Tokenizer.from_file(str(theirs))
         else:
             theirs.save(str(tokeniser))
@@ -90,7 +90,7 @@ class Tokens(unittest.TestCase):
     def test_one_that_lacks_some_bytes(self) -> None:
         theirs = published("HuggingFaceTB/SmolLM2-135M-Instruct")
         if theirs is None:
-            self.skipTest("it is not at hand")
+            self.skipTest("cannot download the tokenizer")
         self.expect_equal(theirs, all_kinds(100_000) + "".join(map(chr, range(256))))
 
     def test_other_forms(self) -> None:

@@ -1,4 +1,4 @@
-"""Processes that are killed while data pass through cost no record, and none comes twice."""
+"""No record is lost or duplicated when the workers of a running pipeline are killed."""
 
 import gzip
 import json
@@ -16,7 +16,7 @@ FILES, LINES = 6, 12_000
 
 
 def workers(kind: str) -> list[int]:
-    """The processes of the actors whose class ends so."""
+    """Returns the processes of the live actors whose class name has this suffix."""
     listed = troupe("list", "actors", "--json").stdout
     return [actor["pid"] for actor in json.loads(listed) if actor["class"].endswith(kind) and actor["phase"] == "alive"]
 

@@ -1,4 +1,4 @@
-"""Jobs that ask for certain nodes, and whose nodes come and go."""
+"""Jobs that request specific nodes, and jobs whose nodes join and leave."""
 
 import tempfile
 import unittest
@@ -23,7 +23,7 @@ class Nodes(AttachedCase):
         low = submit("--node", "mine", "--preemptible", "--", "sleep", "1000")
         wait_until(lambda: job(low)["state"] == "running")
         behind = submit("--node", "mine", "--", "true")
-        troupe("job", "wait", submit("--", "true"))  # other nodes are not held up
+        troupe("job", "wait", submit("--", "true"))  # Jobs for other nodes are not blocked.
         urgent = submit("--node", "mine", "--priority", "1", "--", "true")
         troupe("job", "wait", urgent)
         self.assertEqual((job(urgent)["node"], job(behind)["state"]), ("mine", "waiting"))

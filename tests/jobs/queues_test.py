@@ -1,4 +1,4 @@
-"""Commands that wait for each other: who comes first, who makes room, and what that costs."""
+"""Queues, priorities, preemption, backfilling and drains."""
 
 import json
 import tempfile
@@ -21,13 +21,13 @@ class Queues(unittest.TestCase):
             alone = submit("--cpus", "3", "--", *digits, f"{folder}/alone")
             troupe("job", "wait", alone)
             state = Path(folder, "state")
-            disturbed = submit("--cpus", "3", "--preemptible", "--", *digits, f"{folder}/disturbed", "--checkpoint", str(state))
+            disturbed = submit("--cpus", "3", "--preemptible", "--", *digits, f"{folder}/preempted", "--checkpoint", str(state))
             wait_until(lambda: "step" in troupe("job", "logs", disturbed).output)
             urgent = submit("--cpus", "3", "--priority", "1", "--", "sh", "-c", f"ls {state}/names/steps/*")
             troupe("job", "wait", urgent)
             troupe("job", "wait", disturbed)
             self.assertIn("training was preempted after", troupe("job", "logs", disturbed, "-n", "1000").output)
-            self.assertEqual(Path(folder, "alone").read_bytes(), Path(folder, "disturbed").read_bytes())
+            self.assertEqual(Path(folder, "alone").read_bytes(), Path(folder, "preempted").read_bytes())
             self.assertEqual(job(disturbed)["attempts"], 1)
 
     def test_one_that_does_not_heed_its_notice_runs_again_too(self) -> None:

@@ -1,4 +1,4 @@
-"""Commands that are submitted: who submitted them has gone, and their end is known all the same."""
+"""Submitting, following, waiting for and stopping jobs."""
 
 import json
 import subprocess

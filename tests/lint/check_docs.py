@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""What the pages point to is there: relative links, their anchors, and paths of the repository in backticks. A path may
-leave out `.h` or `.cpp`, and may have `*` and `{a,b}`. Exit status: 0 when all are."""
+"""Checks the relative links of the pages, their anchors, and the repository paths in backticks. A path may
+omit `.h` or `.cpp`, and may contain `*` and `{a,b}`. The exit status is 0 if all of them exist."""
 
 import os
 import pathlib
@@ -20,12 +20,12 @@ def blanked(match: re.Match[str]) -> str:
 
 
 def prose(page: pathlib.Path) -> str:
-    """Without fenced blocks and comments; lines keep their numbers."""
+    """Returns the text without fenced blocks and comments. Line numbers do not change."""
     return re.sub(r"(?ms)^ *```.*?^ *```|<!--.*?-->", blanked, page.read_text(encoding="utf-8"))
 
 
 def anchors(page: pathlib.Path) -> set[str]:
-    """As GitHub makes them of headings."""
+    """Returns the anchors that GitHub derives from the headings."""
     names = [re.sub(r"[^\w -]", "", text.lower()).replace(" ", "-") for text in re.findall(r"(?m)^#+ (.+)", prose(page))]
     return {f"{name}-{n}" if n else name for name in names for n in range(names.count(name))}
 

@@ -1,4 +1,4 @@
-"""Heads that move, are restored or are dead, and what a head knows of the past."""
+"""Heads that change their address, are restored or are unreachable, and their records of exited actors."""
 
 import shutil
 import socket
@@ -16,7 +16,7 @@ class Heads(ClusterCase):
         program = self.start("troupe", "run", "watched", "follower")
         wait_for_output(program, "ready")
         self.stop_head(old)
-        taken = self.enterContext(socket.socket())  # so that nobody else gets the port
+        taken = self.enterContext(socket.socket())  # This keeps other processes from getting the port.
         taken.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         taken.bind(("127.0.0.1", int(old.address.split(":")[1])))
         wait_for_output(program, f"the head is unavailable .*{old.address}")
@@ -31,7 +31,7 @@ class Heads(ClusterCase):
 
     def test_dead_addresses_are_not_waited_for(self) -> None:
         silent = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=200))
-        # One after the other these would outlast the test.
+        # Trying these addresses in sequence would exceed the test's timeout.
         addresses = f"127.0.0.1:{silent.getsockname()[1]}," * 40 + self.start_head().address
         self.start_node("--head", addresses)
         self.call("troupe", "status", "--head", addresses)
@@ -45,7 +45,7 @@ class Heads(ClusterCase):
         old, new = self.start_head(), self.start_head(TROUPE_HOME=str(other))
         self.start_node("--head", new.address)
         both = f"{old.address},{new.address}"
-        # On a busy machine one of them may be too late to be compared.
+        # On a busy machine one head may respond too late to be compared.
         wait_until(lambda: f"using {new.address} (1 nodes) and ignoring {old.address}" in self.call("troupe", "status", "--head", both))
 
     def test_the_logs_of_an_ended_actor_are_found_by_its_name(self) -> None:

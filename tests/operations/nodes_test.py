@@ -1,4 +1,4 @@
-"""Machines with long paths, low limits, cut GPUs, or without the program."""
+"""Nodes with long paths, low resource limits, MIG instances, or missing programs and libraries."""
 
 import os
 import resource

@@ -1,4 +1,4 @@
-"""A head on servers that other people have set up, and on damaged files."""
+"""A head with external Redis servers, and with damaged Redis files."""
 
 import re
 import socket

@@ -30,8 +30,8 @@ EVERYONE = MEMBERS | {"viewer"}
 class Row:
     allowed: frozenset
     parameters: str = ""
-    reveals: bool = False  # The owner's answer contains SECRET.
-    answer: str = "^ok"  # A pattern for the answers to allowed callers.
+    reveals: bool = False  # The owner's response contains SECRET.
+    answer: str = "^ok"  # A pattern for the responses to allowed callers.
 
 
 JOB = "filter = (ids = [{job}])"

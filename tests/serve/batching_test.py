@@ -1,4 +1,4 @@
-"""Requests that are computed together: each gets its own answer."""
+"""Dynamic batching: requests are computed together, and each gets its own response."""
 
 import json
 import struct
@@ -21,7 +21,7 @@ def predict(model, inputs, parameters):
     if -3 in rows: os._exit(3)
     return {"y": [[x * parameters.get("times", 1), len(rows)] for x in rows]}
 """
-FULL = "batching: {size: 4, delay: 20s}"  # only full batches leave
+FULL = "batching: {size: 4, delay: 20s}"  # With this delay, only full batches run.
 
 
 def serve(name: str, *lines: str, declared: str = DECLARED) -> str:
@@ -34,7 +34,7 @@ def rows(*numbers: int, datatype: str = "FP32", **parameters: int) -> dict[str, 
 
 
 def together(address: str, *requests: dict[str, Any]) -> list[Any]:
-    """For each its numbers, or its status."""
+    """Sends the requests concurrently. Returns the output data of each, or its status if it has failed."""
     with ThreadPoolExecutor(len(requests)) as clients:
         answers = clients.map(lambda one: serving.fetch(address + "/infer", one), requests)
         return [json.loads(text)["outputs"][0]["data"] if status == 200 else status for status, text in answers]

@@ -37,7 +37,7 @@ def replicas():
 
 
 def ask(address):
-    """Returns the version that has answered, after checking that it is the one in the response."""
+    """Returns the version that has responded, after checking that it is the one in the response."""
     status, text = serving.fetch(address + "/infer", ONE)
     answer = json.loads(text)
     return int(answer["model_version"]) if status == 200 and answer["outputs"][0]["data"] == [int(answer["model_version"])] else text
@@ -125,7 +125,7 @@ class Capacity(AttachedCase):
         with clients(address) as answers:
             troupe("drain", "left", "--in", "10m")
             self.assertEqual([node for node, _ in replicas()].count("right"), 2)
-            # The free CPUs of a drained node are no room for an update.
+            # The free CPUs of a drained node are not available for an update.
             push("moved", 2)
             serving.deploy(plan("moved", 2, 5))
         self.assertLessEqual(set(answers), {1, 2})

@@ -1,4 +1,4 @@
-"""The unmodified client of Triton, and what clients without manners get."""
+"""The unmodified client of Triton, and the responses to invalid requests."""
 
 import socket
 import unittest
@@ -85,7 +85,7 @@ class Clients(unittest.TestCase):
                                    ("/v2/models/simple/infer", b"\xff" * 100, 400), ("/v2/models/../..", None, 404),
                                    ("/v2/repository/models/simple/unload", b"", 400)):
             self.assertEqual(serving.fetch(root + path, body)[0], status, path)
-        with socket.create_connection(tuple(self.place.split(":"))) as half:  # it has said all, and listens
+        with socket.create_connection(tuple(self.place.split(":"))) as half:  # This client closes its sending side before it reads.
             half.sendall(b"GET /v2 HTTP/1.1\r\n\r\n")
             half.shutdown(socket.SHUT_WR)
             self.assertIn(b"200 OK", half.makefile("rb").read())

@@ -1,4 +1,4 @@
-"""Models as other programs save them."""
+"""Model formats: ONNX, TorchScript and Python code."""
 
 import shutil
 import subprocess
@@ -24,7 +24,7 @@ torch.jit.script(Twice()).save(sys.argv[1])
 
 
 def interpreter() -> str:
-    """A Python that has those packages too."""
+    """Returns a Python interpreter that finds the ONNX packages."""
     file = serving.temporary_directory() / "python"
     file.write_text(f'#!/bin/sh\nPYTHONPATH={place} exec {sys.executable} "$@"\n')
     file.chmod(0o755)

@@ -1,4 +1,4 @@
-"""The plain route of programs and of Python, and what waits in a queue while its version is replaced."""
+"""Plain HTTP handlers in C++ and Python, and the queued requests of a replaced version."""
 
 import json
 import shutil
@@ -57,8 +57,8 @@ class Plain(unittest.TestCase):
             gateway = serving.pid_of("::Gateway")
             with ThreadPoolExecutor(4) as pool:
                 asked = [pool.submit(serving.fetch, address + route if route else serving.handler_address(address), question) for _ in range(4)]
-                wait_until(lambda asked=asked: any(one.done() for one in asked))  # the queue is full
-                for version in range(2):  # by the second one the first table is out of use
+                wait_until(lambda asked=asked: any(one.done() for one in asked))  # The queue is full.
+                for version in range(2):  # After the second update, the first routing table is unused.
                     serving.push(name, {"model.py": GATED.format(gate="/") + f"# {version}"})
                     serving.deploy(name)
                 gate.touch()

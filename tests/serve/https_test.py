@@ -1,4 +1,4 @@
-"""What stands between a gateway and its clients: certificates, names of requests, and a log of them."""
+"""A gateway with HTTPS: certificates, request IDs and the access log."""
 
 import os
 import shutil
@@ -15,12 +15,12 @@ from support.waiting import wait_until
 
 
 def certify(folder: Path, serial: int) -> None:
-    """A new certificate for this machine, and its key."""
+    """Writes a new certificate for this machine, and its key."""
     words = f"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=localhost -set_serial {serial}"
     files = ["-addext", "subjectAltName=IP:127.0.0.1", "-keyout", folder / "new.key", "-out", folder / "new.pem"]
     subprocess.run(["openssl", *words.split(), *files], check=True, capture_output=True)
     for ending in ("key", "pem"):
-        # Times may be whole seconds: each certificate has its own.
+        # File times may have a resolution of one second, so each certificate gets a distinct time.
         os.utime(folder / f"new.{ending}", (serial, serial))
         shutil.move(folder / f"new.{ending}", folder / f"own.{ending}")
 
@@ -36,7 +36,7 @@ class Doors(unittest.TestCase):
         cls.address = serving.deploy(serving.python_config("echo"), "--port", "0", *doors)
 
     def serial(self) -> int:
-        """Of the certificate that the server shows."""
+        """Returns the serial number of the server's certificate."""
         place = self.address.split("/")[2].split(":")
         trusted = ssl.create_default_context(cafile=self.folder / "own.pem")
         with socket.create_connection((place[0], int(place[1]))) as plain, trusted.wrap_socket(plain, server_hostname=place[0]) as link:

@@ -1,4 +1,4 @@
-"""A node that shares no files with the one who deploys, and a cluster that ends and comes back."""
+"""Serving on nodes that share no files with the client, and the loss or restart of nodes and of the head."""
 
 import unittest
 

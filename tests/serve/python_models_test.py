@@ -65,7 +65,7 @@ class PythonModels(unittest.TestCase):
         cls.address = serving.deploy(serving.python_config("usual"), "--port", "0")
 
     def output(self, name: str, text: str = "", **parameters: int) -> Any:
-        """Its data, or the error."""
+        """Returns the data of the output, or the error."""
         inputs = [{"name": "text", "datatype": "BYTES", "shape": [1], "data": [text]}]
         request = {"id": None, "parameters": None, "inputs": inputs, "outputs": [{"name": name, "parameters": parameters}] if name else None}
         answer = json.loads(serving.fetch(self.address + "/infer", request)[1])

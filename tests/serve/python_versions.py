@@ -55,7 +55,7 @@ def number(value):
 
 
 def serve_with_dependency(name: str) -> tuple[str, Path]:
-    """Its next version: the address, and a file without which it cannot be loaded."""
+    """Deploys the next version. Returns its address, and a file without which it cannot be loaded."""
     needed = serving.temporary_directory() / "library"
     needed.touch()
     serving.push(name, {"model.py": f"open({str(needed)!r})\ndef predict(model, inputs): return inputs"})

@@ -11,12 +11,12 @@ from support import serving
 from support.processes import troupe
 from support.waiting import wait_until
 
-# It notes what it is asked, and is busy until the gate is there.
+# This model logs each request, and then blocks until the file `gate` exists.
 GATED = """
 import os, time
 def note(word):
-    with open(FOLDER + "/asked", "a") as file: print(word, file=file)
-    while not os.path.exists(FOLDER + "/gate"): time.sleep(0.01)
+    with open(DIRECTORY + "/requests", "a") as file: print(word, file=file)
+    while not os.path.exists(DIRECTORY + "/gate"): time.sleep(0.01)
 def predict(model, inputs):
     note(inputs["word"][0].decode())
     return inputs
@@ -29,9 +29,9 @@ def generate(model, request):
 class Queue(unittest.TestCase):
     def setUp(self) -> None:
         folder = serving.temporary_directory()
-        self.gate, self.asked = folder / "gate", folder / "asked"
+        self.gate, self.asked = folder / "gate", folder / "requests"
         self.addCleanup(self.gate.touch)
-        serving.push(folder.name, {"model.py": f"FOLDER = {str(folder)!r}{GATED}"})
+        serving.push(folder.name, {"model.py": f"DIRECTORY = {str(folder)!r}{GATED}"})
         self.address = serving.deploy(serving.python_config(folder.name, "queue: 2"), "--port", "0")
         self.first = self.send("first")
         wait_until(self.asked.exists)
@@ -65,7 +65,7 @@ class Queue(unittest.TestCase):
         for client in waiting:
             client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             client.close()
-        for _ in range(8):  # each of the gateway's threads has looked at its sockets since
+        for _ in range(8):  # Afterward, each thread of the gateway has polled its sockets.
             serving.fetch(self.address)
         self.gate.touch()
         wait_until(lambda: self.send("last").getresponse().status == 200)

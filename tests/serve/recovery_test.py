@@ -36,7 +36,7 @@ class Recovery(unittest.TestCase):
                 before = serving.pid_of("::Controller")
                 os.kill(before, signal.SIGKILL)
                 wait_until(lambda old=before: serving.pid_of("::Controller") not in (0, old))
-            troupe("serve", "deploy", "digits@2")  # it knows what there was
+            troupe("serve", "deploy", "digits@2")  # The restarted controller still knows the deployment.
         self.assertEqual(load.failures, [])
 
     def test_a_gateway_that_dies_comes_back_with_all_that_it_served(self) -> None:

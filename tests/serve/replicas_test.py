@@ -1,4 +1,4 @@
-"""Replicas: placed by the cluster, killed while clients ask, as many as there is to do, and those that are only tried."""
+"""Placed replicas, their restart under load, autoscaling, and shadow traffic."""
 
 import json
 import os
@@ -25,7 +25,7 @@ def generate(model, request):
 
 
 def replicas() -> list[int]:
-    """The processes of those that the cluster has placed."""
+    """Returns the processes of the placed replicas."""
     actors = json.loads(troupe("list", "actors", "--json").stdout)
     return [actor["pid"] for actor in actors if actor["class"].endswith("::Replica") and actor["phase"] == "alive"]
 
@@ -49,7 +49,7 @@ class Replicas(unittest.TestCase):
                 os.kill(now[0], signal.SIGKILL)
                 wait_until(lambda old=now[0]: old not in replicas() and len(replicas()) == 2)
         self.assertTrue(all("500" in failure for failure in load.failures), load.failures)
-        self.assertLessEqual(len(load.failures), 6)  # each took what it was computing
+        self.assertLessEqual(len(load.failures), 6)  # Each kill fails at most the request in progress.
         self.assertGreater(sum(load.seen.values()), 0)
         troupe("serve", "delete", "placed")
         wait_until(lambda: replicas() == [])

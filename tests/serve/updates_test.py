@@ -86,7 +86,7 @@ class LiveTraffic(unittest.TestCase):
             self.assertIn("version", failed.stderr)
             self.assertIn("fails on all replayed recent requests", failed.stderr)
             self.assertEqual(serving.fetch(address + "/infer", one)[0], 200)
-        # Others may try it, and see how it does.
+        # The version can still be deployed as a shadow.
         serving.deploy(serving.python_config("echo", "traffic: {1: 100}", "shadow: {2: 100}"))
         self.assertEqual(serving.fetch(address + "/infer", one)[0], 200)
         wait_until(lambda: "0, shadows 1" in troupe("serve", "status").stdout)

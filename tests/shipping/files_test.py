@@ -1,4 +1,4 @@
-"""Nodes with disks of their own: each has an empty folder where the user's machine has the project."""
+"""The files of sweeps, jobs and models reach nodes that have an empty directory in place of the user's project."""
 
 import csv
 import hashlib
@@ -13,7 +13,7 @@ from support.namespaces import bind_mount, can_create_namespace, in_namespace
 from support.processes import troupe
 from support.waiting import wait_until
 
-# Goes on where it was; saves late, as programs with large models do.
+# This trial resumes from its checkpoint. It saves late, as programs with large models do.
 TRIAL = """
 import os, pathlib, signal, sys, time
 signal.signal(signal.SIGTERM, signal.SIG_IGN)
@@ -111,9 +111,9 @@ class Files(ClusterCase):
         serving.push("count", {"model.py": "def handle(model, request): return open('weights').read().count('w')", "weights": weights})
         serve_on("first")
         write(self.directory / "first", weights.upper())
-        serve_on("second")  # from the head
+        serve_on("second")  # This node gets the file from the head.
         write(self.disk, weights.upper())
-        serve_on("third")  # from the second
+        serve_on("third")  # This node gets the file from the second node.
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
-"""A store that speaks S3, for tests: moto's, behind a door that lets nobody in whose signature is wrong by the published
-rules (Signature Version 4). Listens on loopback."""
+"""An S3 server on loopback: moto, behind a proxy that rejects every request whose signature violates the published
+rules (Signature Version 4)."""
 
 import hashlib
 import hmac
@@ -79,14 +79,14 @@ def what_is_wrong(method: str, target: str, headers: dict[str, str], body: bytes
 
 
 class Store:
-    """Made with one bucket, `runs`."""
+    """The store starts with one bucket, `runs`."""
 
     def __init__(self) -> None:
         self.moto = ThreadedMotoServer("127.0.0.1", 0, verbose=False)
         self.moto.start()
         _, self.port = self.moto.get_host_and_port()
         self.refused: list[str] = []
-        self.loses_answers = False  # to conditional changes that were made
+        self.loses_answers = False  # If true, successful conditional writes return an error.
         self.requests: list[Request] = []
         self.intercept: Callable[[Request], Response | None] = lambda _: None  # A response replaces moto's.
         store = self

@@ -1,6 +1,6 @@
 """The report.html of real sweeps, in Chromium:
 
-    tests/serve/run "$PWD/build/release/bin" ../sweep/report_page_test.py
+    tests/run --bin build/release/bin --cluster tests/sweep/report_page_test.py
 """
 
 import json

@@ -1,4 +1,4 @@
-"""How trials end: they may save their work, their states are true, and limits hold."""
+"""The termination of trials: the time to save their work, their final states, and time limits."""
 
 import json
 import unittest

@@ -1,4 +1,4 @@
-"""What a training finds in its folder: it goes on with it, or leaves it alone and says why."""
+"""A training resumes from the checkpoints in its directory, or leaves them unchanged and reports why."""
 
 import hashlib
 import shutil
@@ -8,7 +8,7 @@ from pathlib import Path
 
 from trainee_case import TraineeCase
 
-# Written by `digits --steps 40 --checkpoint FOLDER` with format 1. Never to be written anew.
+# Written by `digits --steps 40 --checkpoint DIRECTORY` with format 1. Never regenerate this file.
 STORED = Path(__file__).with_name("checkpoint_1.tar.gz")
 ITS_MODEL = "2c45a1a6f97f429d3748af56a69843034cf07dacd93805ecc4a258574bef4127"
 
@@ -17,7 +17,7 @@ class Folders(TraineeCase):
     def test_a_stored_checkpoint_opens(self) -> None:
         shutil.unpack_archive(STORED, self.folder)
         model = self.folder / "model"
-        # With one step to do it could not compute that model again.
+        # A single step could not reproduce this model, so it must come from the checkpoint.
         subprocess.run(["digits", "--steps", "1", "--checkpoint", self.folder, "--save", model], check=True, timeout=200)
         self.assertEqual(hashlib.sha256(model.read_bytes()).hexdigest(), ITS_MODEL)
         subprocess.run(["digits", "--steps", "50", "--ranks", "3", "--checkpoint", self.folder], check=True, timeout=200)
@@ -48,7 +48,7 @@ class Folders(TraineeCase):
 
     def test_checkpoints_that_cannot_be_read_are_not_written_over(self) -> None:
         self.result(f"folder={self.folder}")
-        shutil.rmtree(self.folder / "files")  # a copy that has not ended
+        shutil.rmtree(self.folder / "files")  # This imitates an incomplete copy.
         self.assertIn("none of the checkpoints", self.failure(f"folder={self.folder}"))
 
     def test_those_of_a_later_release_are_not_either(self) -> None:

@@ -1,4 +1,4 @@
-"""Training that is disturbed, as its users see it: the digits, on a cluster of their own."""
+"""The digits example produces the same model with any number of ranks, after failures, and after resuming."""
 
 import re
 import shutil
@@ -41,12 +41,12 @@ class Training(unittest.TestCase):
             self.assertTrue(any("step" in line for line in program.stdout))
             wait_until(lambda: len(list(Path(run, "names", "steps").glob("*"))) > 0)
             program.send_signal(signal.SIGKILL)
-        # The lock is the dead program's no more.
+        # The killed program no longer holds the lock.
         self.assertIn("digits: ok", digits("--steps", "3000", "--checkpoint", run, "--save", again))
         self.assertEqual(Path(again).read_bytes(), Path(alone).read_bytes())
         steps = re.findall(r"step (\d+)/", digits("--steps", "3000", "--checkpoint", run))
-        self.assertEqual(steps, ["3000"])  # it was done already
-        # Told before it waits for places, which this cluster does not have.
+        self.assertEqual(steps, ["3000"])  # The training had already finished.
+        # The error is reported before the program waits for resources, which this cluster lacks.
         self.assertIn("seed() is 2, but the checkpoints", digits("--seed", "2", "--ranks", "16", "--checkpoint", run, status=1))
 
     def test_a_longer_training_goes_on_where_the_shorter_one_ended(self) -> None:

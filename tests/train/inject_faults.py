@@ -1,7 +1,7 @@
-"""Trains on a cluster of four hosts (network namespaces) again and again, while a seeded sequence of faults kills ranks,
-nodes, machines and the head, stops processes and cuts links. A training lasts until it has met all of its faults, of which
-one at least is a stop and one a cut. It must have seen each sample once in each epoch, and have the bits of one rank that
-was left alone. Needs root and the built programs. Exit status: 0, or 1 when one differs or does not end."""
+"""Trains repeatedly on a cluster of four hosts (network namespaces), while a seeded sequence of faults kills ranks,
+nodes, machines and the head, stops processes and cuts links. A training runs until all of its faults have occurred, including
+at least one stop and one cut. It must see each sample once per epoch, and its result must be bitwise identical to that of
+one rank without faults. Run it as root with tests/run. The exit status is 1 if a training differs or does not finish."""
 
 import argparse
 import collections
@@ -21,8 +21,8 @@ from support import TOP
 RANKS = (1, 2, 3, 4, 8)
 HOSTS = 4
 EPOCH = 20  # steps
-START = 60  # seconds until the cluster is there
-LONG = 240  # until a training must have ended
+START = 60  # seconds
+LONG = 240  # seconds
 
 
 def faults_of(seed: int, count: int) -> list[plan.Fault]:
@@ -52,7 +52,7 @@ class Trainings:
                 raise Trouble(f"{agent.name} does not start")
 
     def train(self, name: str, words: list[str], faults: list[plan.Fault]) -> str:
-        """The last line: steps, how often samples were seen, the bits of the parameter and of the loss."""
+        """Returns the last line of output: the steps, how often samples were seen, and the bits of the parameter and the loss."""
         enough = Path(self.folder, name + ".enough")
         program = self.cluster.start("driver", name, 0, [self.cluster.bin + "/trainee", f"until={enough}", *words])
         if faults:
@@ -75,7 +75,7 @@ class Trainings:
         epochs = int(found.split("steps=")[1].split()[0]) // EPOCH
         alone = self.train(f"alone{seed}", [f"seed={seed}", "ranks=1", f"epochs={epochs}"], [])
         if found != alone or f" seen={epochs}..{epochs} " not in found:
-            raise Trouble(f"{found}, but alone {alone}")
+            raise Trouble(f"{found}, but without faults {alone}")
         return found
 
     def end(self) -> None:
@@ -87,8 +87,8 @@ class Trainings:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--runs", type=int, default=100)
-    parser.add_argument("--seed", type=int, default=1, help="of the first run; the next one has the next")
-    parser.add_argument("--faults", type=int, default=6, help="in each run")
+    parser.add_argument("--seed", type=int, default=1, help="seed of the first run, which each further run increments (default: 1)")
+    parser.add_argument("--faults", type=int, default=6, help="number of faults in each run (default: 6)")
     parser.add_argument("--bin", default=str(TOP / "build" / "release" / "bin"))
     chosen = parser.parse_args()
     if not network.available():
@@ -100,7 +100,7 @@ def main() -> int:
         for seed in range(chosen.seed, chosen.seed + chosen.runs):
             ranks = RANKS[seed % len(RANKS)]
             try:
-                print(f"inject_faults: seed {seed}, {ranks} ranks, as alone: {trainings.compare(seed, ranks, chosen.faults)}", flush=True)
+                print(f"inject_faults: seed {seed}, {ranks} ranks, same as without faults: {trainings.compare(seed, ranks, chosen.faults)}", flush=True)
             except Trouble as trouble:
                 bad += 1
                 print(f"inject_faults: seed {seed}, {ranks} ranks: {trouble}", flush=True)

@@ -1,4 +1,4 @@
-"""Models with faults are trained all the same, or the training ends and says why; trainings as trials of a sweep."""
+"""A training recovers from the faults of its model or fails with the cause, and can run as a trial of a sweep."""
 
 import unittest
 
@@ -13,10 +13,10 @@ class Models(TraineeCase):
         self.assertRegex(self.messages, r"skipped a batch .* its samples are (.*, )?123\b")
         self.assertRegex(self.messages, r"skipped 1[56] batches in 300 steps")
         self.assertEqual(self.result("how=flips", f"folder={self.folder}/flips"), well)
-        self.assertEqual(self.result("kill=300", f"until={self.folder}/never"), well)  # before it gives the result
+        self.assertEqual(self.result("kill=300", f"until={self.folder}/never"), well)  # The rank is killed before it returns the result.
         spiked = self.result("how=spikes", "spike=1000", f"folder={self.folder}/spikes")
         self.assertIn("slope=2.00 steps=300", spiked)
-        self.assertNotEqual(spiked, well)  # it has gone past some samples
+        self.assertNotEqual(spiked, well)  # The rollback has skipped some samples.
 
     def test_a_rank_that_hangs_is_named_and_replaced(self) -> None:
         well = self.result("ranks=1")

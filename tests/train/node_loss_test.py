@@ -1,4 +1,4 @@
-"""Ranks lose their places, and the training none of its steps, though it has no folder."""
+"""A training without a checkpoint directory loses no step when the node of a rank is killed or drained."""
 
 import json
 import os
@@ -21,7 +21,7 @@ def kill_node(name: str) -> None:
 
 
 def remove_node(how: str, enough: Path) -> None:
-    """On two nodes with a place each: takes the first rank's node away, and lets it end on the other."""
+    """Trains on two nodes with one CPU each, removes the first rank's node, and lets the training finish on the other."""
     ranks = 2 if how == "kill" else 1
     words = ["trainee", "ranks=1", f"most={ranks}", "cpus=1", "pause=100", "epochs=2000", f"until={enough}"]
     with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as program:

@@ -1,4 +1,4 @@
-"""Checkpoints in a bucket: as in a folder."""
+"""Checkpoints in an S3 bucket, and the access to S3."""
 
 import itertools
 import json
@@ -83,7 +83,7 @@ class Bucket(unittest.TestCase):
         first = self.begun("--steps", "200000", "--checkpoint", "s3://runs/x")
         wait_until(lambda: self.checkpoints("x") > 0, self.store.refused)
         both = [first, self.begun("--steps", "200000", "--checkpoint", "s3://runs/x")]
-        # Whichever commits after the other gives up.
+        # The program that commits second fails.
         wait_until(lambda: any(one.poll() is not None for one in both), timeout=200)
         ended = next(one for one in both if one.poll() is not None)
         self.assertIn("another program is training in s3://runs/x", ended.communicate(timeout=200)[0])

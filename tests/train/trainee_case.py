@@ -1,4 +1,4 @@
-"""What the tests that run `trainee` share."""
+"""The base class of the tests that run the program `trainee`."""
 
 import shutil
 import tempfile

@@ -24,14 +24,14 @@ def tokenize(text: Path, tokenizer: Path) -> float:
     os.environ.update(RAYON_NUM_THREADS="2", TOKENIZERS_PARALLELISM="true")
     whole = text.read_text()
     pieces = [whole[at : at + PIECE] for at in range(0, len(whole), PIECE)]
-    compiled(tokenizer).encode_batch(pieces[:2], add_special_tokens=False)  # its threads start
+    compiled(tokenizer).encode_batch(pieces[:2], add_special_tokens=False)  # This starts the threads.
     begin = time.monotonic()
     compiled(tokenizer).encode_batch(pieces, add_special_tokens=False)
     return text.stat().st_size / 2**20 / (time.monotonic() - begin)
 
 
 def rows_of(table: Any, tokenizer: Path) -> dict[str, Any]:
-    """All steps in one function of whole batches."""
+    """Applies all steps of the pipeline to a batch."""
     import numpy
     from pyarrow import compute
 
@@ -46,9 +46,9 @@ def rows_of(table: Any, tokenizer: Path) -> dict[str, Any]:
 
 def pipeline(text: Path, tokenizer: Path) -> float:
     os.environ.update(TOKENIZERS_PARALLELISM="false", RAY_USAGE_STATS_ENABLED="0", PYTHONPATH=str(Path(__file__).parent))
-    import data_peers  # by its name, so that a worker keeps its tokenizer
+    import data_peers  # Workers import the module by name, and so keep their tokenizer.
 
-    ray = importlib.import_module("ray")  # mypy would take the folder beside this file for it
+    ray = importlib.import_module("ray")  # mypy would mistake the directory beside this file for the package.
 
     def run(files: list[str]) -> None:
         rows = ray.data.read_text(files).map_batches(data_peers.rows_of, fn_args=[tokenizer], batch_format="pyarrow", batch_size=8192)
@@ -61,7 +61,7 @@ def pipeline(text: Path, tokenizer: Path) -> float:
         for file in files:
             Path(file).symlink_to(text.resolve())
         ray.init(address="local", include_dashboard=False, logging_level="ERROR", _node_ip_address="127.0.0.1", _temp_dir=folder)
-        run(files[:2])  # its workers start, and are not timed
+        run(files[:2])  # This starts the workers before the measurement.
         begin = time.monotonic()
         run(files)
         seconds = time.monotonic() - begin

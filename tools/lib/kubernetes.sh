@@ -1,6 +1,6 @@
-# Sourced by tools/test after setup.sh: kube-apiserver, etcd and kubectl for the tests. What is fetched or built is kept.
+# Sourced by tools/test after setup.sh: kube-apiserver, etcd and kubectl for the tests. Downloads and builds are cached.
 
-# Those on the PATH; else conda-forge's, if micromamba is there; else Debian's.
+# Uses the programs in the PATH, or conda-forge's if micromamba is installed, or otherwise Debian's.
 install_kubernetes() {
   local kept=${XDG_CACHE_HOME:-$HOME/.cache}/troupe/kubernetes
   export PATH=$PATH:$kept/conda/bin:$kept/source
@@ -16,7 +16,7 @@ install_kubernetes() {
   (cd "$kept/source"; fetch_kubernetes; build_kube_apiserver)
 }
 
-# The machine's own sources, read as source packages; its lists stay as they are.
+# Downloads the source package from the machine's APT sources, without changing the machine's package lists.
 fetch_kubernetes() {
   local file apt=(apt-get -qq -o Dir::Etc::sourcelist=/dev/null -o "Dir::Etc::sourceparts=$PWD/parts" -o "Dir::State::lists=$PWD/lists")
   rm -rf kubernetes-*/ reflect2
@@ -35,17 +35,17 @@ fetch_kubernetes() {
   cp -r reflect2/usr/share/gocode/src/github.com/modern-go/reflect2 kubernetes-*/vendor/github.com/modern-go/
 }
 
-# In GOPATH mode, as its own hack/lib/init.sh does: as a module it is refused by Go 1.19.
+# Builds in GOPATH mode, as Kubernetes's hack/lib/init.sh does, because Go 1.19 rejects the source as a module.
 build_kube_apiserver() {
-  local out=$PWD own=k8s.io/kubernetes folders part flags="-s -w"
+  local out=$PWD own=k8s.io/kubernetes directories part flags="-s -w"
   export GOPATH=$out/gopath GOCACHE=$out/gocache GOFLAGS="" GOPROXY=off GO111MODULE=off CGO_ENABLED=0
   mkdir -p gopath/src/k8s.io
   ln -sfn "$out"/kubernetes-*/ "gopath/src/$own"
   cd "gopath/src/$own"
   go build -o "$out/openapi-gen" "$own/vendor/k8s.io/kube-openapi/cmd/openapi-gen"
-  folders=$(grep -rl --include='*.go' '+k8s:openapi-gen=' pkg staging/src/k8s.io | grep -vE '/(code-generator|sample-apiserver)/|_test.go' |
+  directories=$(grep -rl --include='*.go' '+k8s:openapi-gen=' pkg staging/src/k8s.io | grep -vE '/(code-generator|sample-apiserver)/|_test.go' |
     xargs -n1 dirname | sort -u | sed "s#^staging/src/#vendor/#; s#^#$own/#" | paste -sd,)
-  "$out/openapi-gen" --logtostderr -i "$folders" -p "$own/pkg/generated/openapi" -O zz_generated.openapi \
+  "$out/openapi-gen" --logtostderr -i "$directories" -p "$own/pkg/generated/openapi" -O zz_generated.openapi \
     -h hack/boilerplate/boilerplate.generatego.txt -r "$out/openapi.report"
   for part in {client-go/pkg,component-base}/version.{gitVersion=v1.20.2,gitMajor=1,gitMinor=20}; do
     flags+=" -X $own/vendor/k8s.io/$part"

@@ -3,7 +3,7 @@ set -euo pipefail
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 cd "$top"
 jobs=${TROUPE_JOBS:-$(nproc)}
-# Room for a few checkouts and their precompiled headers: with ccache's usual 5 GB each build would push out the last.
+# This holds a few checkouts and their precompiled headers. With ccache's default of 5 GB, each build would evict the last.
 export CCACHE_MAXSIZE=${CCACHE_MAXSIZE:-15G}
 
 say() { printf '%s\n' "== $*"; }
@@ -18,7 +18,7 @@ as_root() {
   fi
 }
 
-# install_packages [LIST…]: the files of tools/lib that name them
+# install_packages [LIST…]: each LIST is a file in tools/lib with the names of packages.
 install_packages() {
   [ $# -gt 0 ] || set -- packages
   local missing=() line name found names
@@ -53,8 +53,8 @@ apt_install() {
   as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends "$@" >/dev/null
 }
 
-# Boost with PFR, which Debian 12 has only in a package that removes all that was built for its usual Boost (SciPy among
-# them). So its headers are taken out of that package.
+# Debian 12 has Boost with PFR only in a package that conflicts with the packages built for its default Boost, such as
+# SciPy. The headers are therefore extracted from that package.
 install_boost() {
   local own="${XDG_CACHE_HOME:-$HOME/.cache}/troupe/boost" usual fetched
   [ ! -f /usr/include/boost/pfr.hpp ] && [ ! -f "$own/usr/include/boost/pfr.hpp" ] || return 0

@@ -28,7 +28,7 @@ class Digits:
         return {"model_name": "digits", "outputs": [output]}
 
 
-digits: Any = Digits  # what the decorator has made of it
+digits: Any = Digits  # The decorator has replaced the class.
 serve.start(http_options={"host": "127.0.0.1", "port": int(os.environ["PORT"])})
 serve.run(digits.bind(str(Path(__file__).parent)), route_prefix="/v2/models/bench/infer")
 signal.sigwait({signal.SIGINT, signal.SIGTERM})

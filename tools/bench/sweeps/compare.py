@@ -74,8 +74,8 @@ def levy(x: Sequence[float]) -> float:
     return math.sin(math.pi * w[0]) ** 2 + inner + (w[-1] - 1) ** 2 * (1 + math.sin(2 * math.pi * w[-1]) ** 2)
 
 
-# With their boxes. Those of Ackley and Rastrigin are moved: their best point is else in the middle, where searchers
-# begin.
+# Each function has its bounds. Those of Ackley and Rastrigin are shifted, so that the optimum is not at the center, where
+# searchers start.
 FUNCTIONS: dict[str, tuple[Function, list[tuple[float, float]]]] = {
     "branin": (branin, [(-5, 10), (0, 15)]),
     "hartmann3": (hartmann(A3, P3), [(0, 1)] * 3),
@@ -91,7 +91,7 @@ COUNTERPARTS = {"tpe": "tpe", "bayes": "tpe", "cma_es": "cma_es"}
 
 
 def ask_optuna(searcher: str, name: str, seeds: int, trials: int) -> list[float]:
-    import optuna  # not needed when a file has its results
+    import optuna  # Optuna is not needed if the cache file has all results.
 
     optuna.logging.set_verbosity(optuna.logging.ERROR)
     warnings.simplefilter("ignore")
@@ -108,7 +108,7 @@ def ask_optuna(searcher: str, name: str, seeds: int, trials: int) -> list[float]
 
 
 def reference(file: pathlib.Path | None, seeds: int, trials: int) -> Results:
-    """What Optuna finds, on all processors; what the file has is not asked for again."""
+    """Returns Optuna's results. Those that the cache file lacks are computed on all CPUs."""
     found: Results = json.loads(file.read_text()) if file and file.exists() else {}
     with concurrent.futures.ProcessPoolExecutor() as pool:
         asked = {
@@ -136,12 +136,12 @@ def ask_troupe(program: str, seeds: int, trials: int) -> Results:
 
 
 def beats(ours: list[float], theirs: list[float]) -> float:
-    """How many pairs are won, ties by half: the statistic of Mann and Whitney."""
+    """Returns the Mann-Whitney statistic: the number of pairs won, where a tie counts as one half."""
     return sum((a < b) + (a == b) / 2 for a in ours for b in theirs)
 
 
 def worse_by_chance(ours: dict[str, list[float]], theirs: dict[str, list[float]]) -> float:
-    """The chance to win no more pairs than this if both were alike; functions are strata (van Elteren, 1960)."""
+    """Returns the one-sided p-value of a rank test whose strata are the functions (van Elteren, 1960)."""
     excess = variance = 0.0
     for name, values in ours.items():
         n, m = len(values), len(theirs[name])
