@@ -66,15 +66,15 @@ class ApiServer:
         request = urllib.request.Request(self.url + path, json.dumps(body).encode() if body else None, headers, method=method)
         trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         trust.load_verify_locations(self.ca)
-        with urllib.request.urlopen(request, timeout=60, context=trust) as answer:
-            return bytes(answer.read())
+        with urllib.request.urlopen(request, timeout=60, context=trust) as response:
+            return bytes(response.read())
 
-    def ask(self, method: str, path: str, body: object = None) -> dict[str, Any]:
+    def call(self, method: str, path: str, body: object = None) -> dict[str, Any]:
         """Sends a request in the namespace troupe, and returns the parsed response."""
         return dict(json.loads(self.request(method, "/api/v1/namespaces/troupe/" + path, body)))
 
     def pods(self) -> list[dict[str, Any]]:
-        return list(self.ask("GET", "pods")["items"])
+        return list(self.call("GET", "pods")["items"])
 
     def lists(self) -> list[str]:
         """Returns the URIs of the list requests that heads have sent."""
@@ -82,6 +82,6 @@ class ApiServer:
         return [one["requestURI"] for one in events if one["verb"] == "list" and one["stage"] == "ResponseComplete"]
 
     def forget_versions(self) -> None:
-        made = [self.ask("POST", "configmaps", {"metadata": {"generateName": "later-"}}) for _ in range(3)]
-        body = json.dumps({"revision": made[-1]["metadata"]["resourceVersion"]}).encode()
+        created = [self.call("POST", "configmaps", {"metadata": {"generateName": "later-"}}) for _ in range(3)]
+        body = json.dumps({"revision": created[-1]["metadata"]["resourceVersion"]}).encode()
         urllib.request.urlopen(self.etcd + "/v3/kv/compaction", body, timeout=60).close()

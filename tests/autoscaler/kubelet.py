@@ -16,56 +16,56 @@ class Kubelet(threading.Thread):
 
     def __init__(self, api: ApiServer) -> None:
         super().__init__()
-        self.api, self.ends = api, threading.Event()
+        self.api, self.stopping = api, threading.Event()
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
-        self.told: set[str] = set()
+        self.terminated: set[str] = set()
 
     def run(self) -> None:
-        while not self.ends.wait(0.3):
+        while not self.stopping.wait(0.3):
             for pod in self.api.pods():
                 with contextlib.suppress(urllib.error.HTTPError):  # The pod may have been changed or deleted in the meantime.
-                    self.attend(pod)
+                    self.reconcile(pod)
 
     def stop(self) -> None:
-        self.ends.set()
+        self.stopping.set()
         self.join()
         for process in self.processes.values():
             process.kill()
             process.wait()
 
-    def attend(self, pod: dict[str, Any]) -> None:
+    def reconcile(self, pod: dict[str, Any]) -> None:
         name, container = pod["metadata"]["name"], pod["spec"]["containers"][0]
         process = self.processes.get(name)
         if "nodeSelector" in pod["spec"]:
             return
         if "deletionTimestamp" in pod["metadata"]:
             if process is None or process.poll() is not None:
-                self.api.ask("DELETE", f"pods/{name}?gracePeriodSeconds=0")
-            elif name not in self.told:
-                self.told.add(name)
+                self.api.call("DELETE", f"pods/{name}?gracePeriodSeconds=0")
+            elif name not in self.terminated:
+                self.terminated.add(name)
                 process.terminate()
         elif "nodeName" not in pod["spec"]:
-            self.api.ask("POST", f"pods/{name}/binding", {"metadata": {"name": name}, "target": {"name": "here"}})
+            self.api.call("POST", f"pods/{name}/binding", {"metadata": {"name": name}, "target": {"name": "here"}})
         elif container["image"] not in ("troupe:1", "troupe-gpu:1"):
             self.report(name, "Pending", {"waiting": {"reason": "ErrImagePull", "message": f"no image {container['image']}"}})
         elif process is None:
-            self.begin(name, container)
+            self.start_container(name, container)
             self.report(name, "Running", {"running": {}})
         elif process.poll() is not None:
             end = {"exitCode": process.returncode, "reason": "Error", "message": (self.api.directory / name / "log").read_text()[-2048:]}
             self.report(name, "Failed" if process.returncode else "Succeeded", {"terminated": end})
 
-    def begin(self, name: str, container: dict[str, Any]) -> None:
+    def start_container(self, name: str, container: dict[str, Any]) -> None:
         """Starts the container's command with only the environment that the pod specifies."""
         home = self.api.directory / name
         home.mkdir(exist_ok=True)
         environment = {"PATH": os.environ["PATH"], "HOME": str(home)}
         for one in container["env"]:
             if secret := one.get("valueFrom", {}).get("secretKeyRef"):
-                one["value"] = base64.b64decode(self.api.ask("GET", f"secrets/{secret['name']}")["data"][secret["key"]]).decode()
+                one["value"] = base64.b64decode(self.api.call("GET", f"secrets/{secret['name']}")["data"][secret["key"]]).decode()
             environment[one["name"]] = one["value"]
         with (home / "log").open("w") as log:
             self.processes[name] = subprocess.Popen(container["command"] + container["args"], env=environment, cwd=home, stdout=log, stderr=log)
 
     def report(self, name: str, phase: str, state: dict[str, Any]) -> None:
-        self.api.ask("PATCH", f"pods/{name}/status", {"status": {"phase": phase, "containerStatuses": [{"name": "node", "state": state}]}})
+        self.api.call("PATCH", f"pods/{name}/status", {"status": {"phase": phase, "containerStatuses": [{"name": "node", "state": state}]}})

@@ -34,7 +34,7 @@ class Kubernetes(unittest.TestCase):
         subprocess.run(["kubectl", "apply", "-f", TOP / "tools/kubernetes"], check=True)
         cls.account = cls.api.directory / "account"
         cls.account.mkdir()
-        (cls.account / "token").write_text(cls.api.ask("POST", "serviceaccounts/troupe-head/token", {"spec": {}})["status"]["token"])
+        (cls.account / "token").write_text(cls.api.call("POST", "serviceaccounts/troupe-head/token", {"spec": {}})["status"]["token"])
         (cls.account / "namespace").write_text("troupe")
         shutil.copy(cls.api.ca, cls.account / "ca.crt")
         cls.kubelet = Kubelet(cls.api)
@@ -49,7 +49,7 @@ class Kubernetes(unittest.TestCase):
         fleet = f"idle_timeout: 2s\nkubernetes: {json.dumps(access)}\ntypes:\n{types}  pod: {{{POD}}}\n"
         return AutoscalingCluster(fleet, "--port", free_port())
 
-    def test_grows_and_shrinks_to_nothing_also_with_the_head_killed(self) -> None:
+    def test_scales_up_and_down_to_zero_also_with_a_killed_head(self) -> None:
         for kills in (False, True):
             with self.subTest(kills=kills), self.cluster() as cluster:
                 self.assertFalse(self.api.pods())
@@ -66,19 +66,19 @@ class Kubernetes(unittest.TestCase):
                 cluster.troupe("job", "wait", job)
                 wait_until(lambda: not cluster.instances() and not self.api.pods(), cluster.head_log)
 
-    def test_where_pods_are_refused_or_do_not_start_another_type_does(self) -> None:
+    def test_another_type_is_used_when_pods_are_refused_or_do_not_start(self) -> None:
         bad = {"refused": POD + ", pod: {dnsPolicy: odd}", "late": POD.replace("troupe:1", "odd") + ", startup_timeout: 3s", "ends": POD.replace("64MiB", "odd")}
-        for (name, text), words in zip(bad.items(), ("HTTP status 422", "ErrImagePull", "--object-memory"), strict=True):
+        for (name, text), expected in zip(bad.items(), ("HTTP status 422", "ErrImagePull", "--object-memory"), strict=True):
             with self.subTest(name), self.cluster(f"  {name}: {{{text}, cost: 1, min: 1}}\n") as cluster:
-                wait_until(lambda words=words: words in cluster.notes(), cluster.head_log)
+                wait_until(lambda expected=expected: expected in cluster.notes(), cluster.head_log)
                 cluster.troupe("job", "submit", "--wait", "--", "true")
 
-    def test_the_job_of_a_pod_that_is_deleted_saves_and_goes_on(self) -> None:
+    def test_the_job_of_a_deleted_pod_saves_and_resumes(self) -> None:
         with self.cluster() as cluster:
             script = "trap 'echo saved | tee state; exit 1' TERM; if [ -e state ]; then echo goes on; else touch runs; sleep 1000 & wait; fi"
             job = cluster.submit("--workdir", str(cluster.directory), "--", "sh", "-c", script)
             wait_until((cluster.directory / "runs").exists, cluster.head_log)
-            self.api.ask("DELETE", "pods")
+            self.api.call("DELETE", "pods")
             cluster.troupe("job", "wait", job)
             self.assertEqual(cluster.log(job), "saved\ngoes on\n")
 
@@ -89,11 +89,11 @@ class Kubernetes(unittest.TestCase):
             before, names = len(self.api.lists()), {one["name"] for one in cluster.instances()}
             self.api.forget_versions()
             wait_until(lambda: any(not one.endswith("continue=") for one in self.api.lists()[before:]), cluster.notes)
-            self.api.ask("DELETE", "pods/" + self.api.pods()[0]["metadata"]["name"])
+            self.api.call("DELETE", "pods/" + self.api.pods()[0]["metadata"]["name"])
             wait_until(lambda: "many-111" in cluster.troupe("status"), cluster.head_log)
             self.assertEqual({one["name"] for one in cluster.instances()} ^ names, {"many-1", "many-111"})
 
-    def test_wrong_access_is_told_and_a_new_token_is_read(self) -> None:
+    def test_access_errors_are_reported_and_a_new_token_is_read(self) -> None:
         token, ca = self.api.directory / "renewed", self.api.directory / "other.crt"
         subprocess.run(["openssl", "req", "-x509", "-key", self.api.directory / "accounts.key", "-subj", "/CN=other", "-out", ca], check=True)
         token.write_text("old")
@@ -104,13 +104,13 @@ class Kubernetes(unittest.TestCase):
             shutil.copy(self.account / "token", token)
             wait_until(lambda: "pods is forbidden" in cluster.notes(), cluster.head_log)
 
-    def test_a_head_in_a_pod_needs_no_more_than_the_manifest_says(self) -> None:
+    def test_a_head_in_a_pod_needs_only_the_manifest(self) -> None:
         if not can_create_namespace("mount"):
             self.skipTest("the files of a pod need a mount namespace")
         port = str(free_port())
-        fleet = self.api.ask("GET", "configmaps/troupe-fleet")["data"]["fleet.yaml"].replace("troupe-head:7000", f"localhost:{port}")
-        place = "/var/run/secrets/kubernetes.io"
-        in_pod = f'mount -n -t tmpfs none /var/run && mkdir -p {place} && cp -r {self.account} {place}/serviceaccount'
+        fleet = self.api.call("GET", "configmaps/troupe-fleet")["data"]["fleet.yaml"].replace("troupe-head:7000", f"localhost:{port}")
+        secrets = "/var/run/secrets/kubernetes.io"
+        in_pod = f'mount -n -t tmpfs none /var/run && mkdir -p {secrets} && cp -r {self.account} {secrets}/serviceaccount'
         with AutoscalingCluster(fleet, "--port", port, prefix=in_namespace("mount", in_pod)) as cluster:
             cluster.troupe("job", "submit", "--wait", "--", "true")
             self.assertEqual(self.api.pods()[0]["spec"]["containers"][0]["resources"]["requests"]["cpu"], "2")

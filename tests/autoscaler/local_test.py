@@ -24,7 +24,7 @@ WAIT = ("sh", "-c", "until [ -e go ]; do sleep 0.1; done")
 
 
 class Local(unittest.TestCase):
-    def test_grows_for_a_job_and_shrinks_to_nothing(self) -> None:
+    def test_scales_up_for_a_job_and_down_to_zero(self) -> None:
         with AutoscalingCluster(FLEET) as cluster:
             self.assertEqual(cluster.nodes(), 0)
             job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
@@ -58,7 +58,7 @@ class Local(unittest.TestCase):
                 cluster.troupe("job", "stop", too_large)
                 self.assertEqual(cluster.launched(), ["small-1"])
 
-    def test_a_head_that_was_killed_goes_on_with_its_nodes(self) -> None:
+    def test_a_killed_head_adopts_its_nodes(self) -> None:
         with AutoscalingCluster(FLEET) as cluster:
             job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
             wait_until(lambda: cluster.instances())
@@ -74,7 +74,7 @@ class Local(unittest.TestCase):
             self.assertEqual({one["name"] for one in cluster.instances()} - before, set())
             wait_until(lambda: not cluster.instances(), cluster.head_log)
 
-    def test_one_that_is_killed_is_replaced_also_below_a_relative_state(self) -> None:
+    def test_a_killed_node_is_replaced_also_with_a_relative_state_directory(self) -> None:
         options = ("--state", "state", "--job-node-timeout", "3s")
         with tempfile.TemporaryDirectory() as here, contextlib.chdir(here), AutoscalingCluster(FLEET, *options) as cluster:
             os.chdir(cluster.directory)
@@ -85,7 +85,7 @@ class Local(unittest.TestCase):
             cluster.troupe("job", "wait", job)
             wait_until(lambda: not cluster.instances(), cluster.head_log)
 
-    def test_a_node_stays_for_an_object_that_somebody_holds(self) -> None:
+    def test_a_node_stays_while_it_stores_a_referenced_object(self) -> None:
         with AutoscalingCluster(FLEET) as cluster:
             holder = subprocess.Popen(["probe", "objects_wait"], env=cluster.env, cwd=cluster.directory)
             self.addCleanup(holder.kill)
@@ -94,27 +94,27 @@ class Local(unittest.TestCase):
             self.assertEqual(holder.wait(60), 0)
             wait_until(lambda: not cluster.instances(), cluster.head_log)
 
-    def test_objects_move_before_their_node_goes_and_labels_choose_types(self) -> None:
+    def test_objects_move_before_scale_down_and_labels_select_types(self) -> None:
         types = "".join(f"  {zone}: {{cpus: 1, max: 1, labels: {{zone: {zone}}}, options: [--object-memory, 64MiB]}}\n" for zone in "ab")
         with AutoscalingCluster("idle_timeout: 1s\ntypes:\n" + types) as cluster:
             done = subprocess.run(["probe", "objects_move"], env=cluster.env, check=False, timeout=200)
             self.assertEqual(done.returncode, 0, cluster.head_log())
             self.assertIn("cpu 1, zone=b", cluster.troupe("status"))
 
-    def test_nothing_is_left_when_the_cluster_ends(self) -> None:
+    def test_no_process_remains_after_a_shutdown(self) -> None:
         with AutoscalingCluster(FLEET) as cluster:
             cluster.submit("--nodes", "3", "--cpus", "2", "--", "sleep", "1000")
             cluster.troupe("down")
             wait_until(lambda: not cluster.processes(), lambda: str(cluster.processes()))
 
-    def test_nodes_that_do_not_come_are_told_with_their_reason(self) -> None:
+    def test_a_failed_launch_is_reported_with_its_cause(self) -> None:
         with AutoscalingCluster(FLEET.replace("max: 3", "max: 3, startup_timeout: 5s").replace("64MiB", "much")) as cluster:
             job = cluster.submit("--", "true")
             wait_until(lambda: "cannot launch nodes of type small" in cluster.notes(), cluster.head_log)
             self.assertIn("--object-memory", cluster.notes())
             self.assertEqual(cluster.job(job)["state"], "waiting")
 
-    def test_what_no_type_could_serve_is_said_in_words(self) -> None:
+    def test_a_job_that_fits_no_node_type_is_reported(self) -> None:
         with AutoscalingCluster(FLEET) as cluster:
             job = cluster.submit("--cpus", "64", "--", "true")
             wait_until(lambda: "no node type can fit cpu 64" in cluster.notes(), cluster.head_log)
@@ -122,7 +122,7 @@ class Local(unittest.TestCase):
             cluster.troupe("job", "stop", job)
             wait_until(lambda: not cluster.notes(), cluster.notes)
 
-    def test_a_job_that_needs_too_many_nodes_says_so_and_starts_none(self) -> None:
+    def test_a_job_that_needs_too_many_nodes_is_reported_and_starts_none(self) -> None:
         with AutoscalingCluster(FLEET + "  clock: {cpus: 1, max: 1, cost: 9, labels: {is: clock}, options: [--object-memory, 0]}\n") as cluster:
             self.assertIn("can never fit 4", cluster.troupe("job", "submit", "--nodes", "4", "--cpus", "2", "--", "true"))
             wait_until(lambda: "more nodes than the maximum allows" in cluster.notes(), cluster.notes)
@@ -135,7 +135,7 @@ class Local(unittest.TestCase):
                 finally:
                     waiting.kill()
 
-    def test_jobs_go_on_unasked_when_the_cluster_begins_anew(self) -> None:
+    def test_jobs_resume_when_the_cluster_restarts(self) -> None:
         with AutoscalingCluster(FLEET.replace("2s", "1m")) as cluster:
             runs = cluster.directory / "runs"
             cluster.submit("--retries", "1", "--", "sh", "-c", f"touch {runs}; exec sleep 1000")
@@ -146,8 +146,8 @@ class Local(unittest.TestCase):
             cluster.start_head()
             wait_until(runs.exists, cluster.head_log)
 
-    def test_a_wrong_file_is_refused_with_its_line(self) -> None:
-        for text, words in {
+    def test_an_invalid_fleet_file_is_refused_with_its_line(self) -> None:
+        for text, expected in {
             "types:\n  small: {cpus: 2}\n": "fleet.yaml:2: ",
             "types:\n  small:\n    cpus: 2\n    mxa: 3\n": "fleet.yaml:4: unknown key mxa in type small; did you mean max?",
             "types:\n  Big Ones: {cpus: 2, max: 1}\n": 'lowercase letters, digits and dashes, and not start with a dash, got "Big Ones"',
@@ -171,7 +171,7 @@ class Local(unittest.TestCase):
             done = troupe("head", "--autoscale", file, status=None, timeout=60)
             file.unlink()
             self.assertEqual(done.returncode, 1, done.stdout)
-            self.assertIn(words, done.stderr)
+            self.assertIn(expected, done.stderr)
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ from support.waiting import wait_until
 
 from autoscaling_cluster import AutoscalingCluster
 
-ENGINE = Path(__file__).with_name("slurm")
+SLURM_SCRIPT = Path(__file__).with_name("slurm")
 FLEET = """
 idle_timeout: 2s
 types:
@@ -33,12 +33,12 @@ class Slurm(unittest.TestCase):
         cls.directory = Path(tempfile.mkdtemp(prefix="slurm-"))
         cls.directory.chmod(0o755)  # munged requires that all users can reach its socket.
         cls.addClassCleanup(cls.stop)  # This also cleans up after a failed start.
-        subprocess.run([ENGINE, "start", cls.directory, str(free_ports(4)[0])], check=True)
+        subprocess.run([SLURM_SCRIPT, "start", cls.directory, str(free_ports(4)[0])], check=True)
         cls.environment = {"SLURM_CONF": str(cls.directory / "slurm.conf")}
 
     @classmethod
     def stop(cls) -> None:
-        subprocess.run([ENGINE, "stop", cls.directory], check=False)
+        subprocess.run([SLURM_SCRIPT, "stop", cls.directory], check=False)
         shutil.rmtree(cls.directory, ignore_errors=True)
 
     def slurm(self, *command: str) -> str:
@@ -47,7 +47,7 @@ class Slurm(unittest.TestCase):
     def queue(self, form: str = "%i") -> list[str]:
         return self.slurm("squeue", "-h", "-o", form).split()
 
-    def test_grows_for_a_job_and_shrinks_to_nothing(self) -> None:
+    def test_scales_up_for_a_job_and_down_to_zero(self) -> None:
         with AutoscalingCluster(FLEET, **self.environment) as cluster:
             job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
             wait_until(lambda: cluster.nodes() == 3, cluster.head_log)
@@ -60,7 +60,7 @@ class Slurm(unittest.TestCase):
             wait_until(lambda: not cluster.instances(), cluster.head_log)
             wait_until(lambda: not self.queue())
 
-    def test_a_head_that_was_killed_goes_on_with_its_jobs(self) -> None:
+    def test_a_killed_head_adopts_its_slurm_jobs(self) -> None:
         with AutoscalingCluster(FLEET, **self.environment) as cluster:
             job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
             wait_until(lambda: self.queue())
@@ -73,7 +73,7 @@ class Slurm(unittest.TestCase):
             cluster.troupe("down")
             wait_until(lambda: not self.queue())
 
-    def test_where_sbatch_fails_another_type_does(self) -> None:
+    def test_another_type_is_used_when_sbatch_fails(self) -> None:
         bad = "types:\n  wrong: {provider: slurm, partition: nowhere, cpus: 2, cost: 1, max: 3}"
         with AutoscalingCluster(FLEET.replace("types:", bad), **self.environment) as cluster:
             cluster.troupe("job", "submit", "--wait", "--cpus", "2", "--", "true")
@@ -83,13 +83,13 @@ class Slurm(unittest.TestCase):
             cluster.troupe("down")
         wait_until(lambda: not self.queue())
 
-    def test_gpus_come_from_nothing(self) -> None:
+    def test_gpu_nodes_scale_up_from_zero(self) -> None:
         types = "types:\n  gpu: {provider: slurm, cpus: 1, gpus: 2, max: 1}"
         with AutoscalingCluster(FLEET.replace("types:", types), **self.environment) as cluster:
-            words = cluster.troupe("job", "submit", "--wait", "--gpus", "1", "--", "sh", "-c", "echo sees $CUDA_VISIBLE_DEVICES")
-            self.assertRegex(words, r"sees [01]\n")
+            output = cluster.troupe("job", "submit", "--wait", "--gpus", "1", "--", "sh", "-c", "echo sees $CUDA_VISIBLE_DEVICES")
+            self.assertRegex(output, r"sees [01]\n")
 
-    def test_one_that_slurm_ends_is_replaced(self) -> None:
+    def test_a_node_that_slurm_cancels_is_replaced(self) -> None:
         # After SIGKILL, only the provider can tell the head that the job is gone before the node timeout has passed.
         for options in ((), ("--signal=KILL", "--full")):
             with self.subTest(options=options), AutoscalingCluster(FLEET, "--job-node-timeout", "1h", **self.environment) as cluster:
@@ -102,7 +102,7 @@ class Slurm(unittest.TestCase):
                 cluster.troupe("down")
             wait_until(lambda: not self.queue())
 
-    def test_a_job_longer_than_the_time_limit_starts_no_node_and_says_why(self) -> None:
+    def test_a_job_longer_than_the_time_limit_is_reported_and_starts_no_node(self) -> None:
         for fleet in (FLEET, FLEET.replace("time: 30m", "time: 9h").replace("--comment=test", "-t, '0-0:30'")):
             with self.subTest(fleet=fleet), AutoscalingCluster(fleet, **self.environment) as cluster:
                 jobs = [cluster.submit(option, "5h", "--", "true") for option in ("--time-limit", "--estimate")]
@@ -119,8 +119,8 @@ class Slurm(unittest.TestCase):
         with AutoscalingCluster(FLEET.replace("time: 30m", "min: 1"), **self.environment) as cluster:
             wait_until(lambda: cluster.nodes() == 1, cluster.head_log)
             node = next(one for one in json.loads(cluster.troupe("list", "nodes", "--json")) if one["alive"])
-            words = Path(f"/proc/{node['pid']}/cmdline").read_text().split("\0")
-            self.assertIn(int(words[words.index("--lifetime") + 1].removesuffix("s")), range(2, 9 * 60 + 1))
+            arguments = Path(f"/proc/{node['pid']}/cmdline").read_text().split("\0")
+            self.assertIn(int(arguments[arguments.index("--lifetime") + 1].removesuffix("s")), range(2, 9 * 60 + 1))
         wait_until(lambda: not self.queue())
 
     def test_a_pending_job_survives_an_outage_of_the_controller(self) -> None:

@@ -10,8 +10,8 @@ RESOURCE_UNITS = 10_000  # TROUPE_GANG_PLACES counts in ten-thousandths.
 
 
 class Commands(ClusterCase):
-    def troupe(self, *words: str, status: int = 0) -> str:
-        return self.call("troupe", *words, status=status)
+    def troupe(self, *arguments: str, status: int = 0) -> str:
+        return self.call("troupe", *arguments, status=status)
 
     def write(self, name: str, text: str) -> str:
         path = self.directory / name
@@ -19,8 +19,8 @@ class Commands(ClusterCase):
         path.write_text(text)
         return str(path)
 
-    def submit(self, *words: str) -> str:
-        lines = self.troupe("job", "submit", "--json", *words).splitlines()
+    def submit(self, *arguments: str) -> str:
+        lines = self.troupe("job", "submit", "--json", *arguments).splitlines()
         return str(json.loads(next(line for line in lines if line.startswith("{")))["job"])
 
     def state(self, number: str) -> str:
@@ -53,8 +53,8 @@ class Jobs(Commands):
         name = f"job{len(list(self.directory.glob('job*.yaml')))}.yaml"
         return [self.write(name, "\n".join([f"command: {json.dumps(script)}", *lines, ""]))]
 
-    def output(self, words: list[str]) -> str:
-        return self.troupe("job", "logs", self.submit("--wait", *words)).strip()
+    def output(self, arguments: list[str]) -> str:
+        return self.troupe("job", "logs", self.submit("--wait", *arguments)).strip()
 
     def test_workdir(self) -> None:
         self.write("code/marker", "found\n")
@@ -107,8 +107,8 @@ class Jobs(Commands):
     def test_sizes(self) -> None:
         script = "echo $TROUPE_GANG_PLACES"
         for value, size in {"8gb": 8 * 10**9, "8GB": 8 * 10**9, "8Gi": 8 << 30, "8GiB": 8 << 30}.items():
-            for words in (self.with_flags(script, "--memory", value), self.with_keys(script, f"memory: {value}")):
-                self.assertRegex(self.output(words), rf" memory {size * RESOURCE_UNITS}\b", words)
+            for arguments in (self.with_flags(script, "--memory", value), self.with_keys(script, f"memory: {value}")):
+                self.assertRegex(self.output(arguments), rf" memory {size * RESOURCE_UNITS}\b", arguments)
 
     def test_memory_without_a_unit_is_an_error(self) -> None:
         self.assertIn("2000MiB", self.troupe("job", "submit", "--memory", "2000", "--", "true", status=2))

@@ -25,11 +25,11 @@ WITHOUT_HEAD = re.compile(r"head|local|bench|simulate|completion|version|model \
 RUNS_A_PROGRAM = {("run",), ("job", "submit")}
 
 
-def without_cluster(*words: str) -> subprocess.CompletedProcess[str]:
+def without_cluster(*arguments: str) -> subprocess.CompletedProcess[str]:
     environment = {name: value for name, value in os.environ.items() if not name.startswith("TROUPE_")}
     with tempfile.TemporaryDirectory() as home:
         environment["TROUPE_HOME"] = home
-        return troupe(*words, status=None, timeout=60, env=environment, cwd=home)
+        return troupe(*arguments, status=None, timeout=60, env=environment, cwd=home)
 
 
 @functools.cache

@@ -16,13 +16,13 @@ COST_MODEL = ("layers: 16\nhidden: 4096\nparameters: 1e9\ngpu_memory_gib: 5\nact
               "compute_ms: {quadratic: 0, linear: 1, constant: 0}\nall_to_all_gbps: {2: 1, 4: 0.25}\n")
 
 
-def output_of(*words, status=0):
-    done = troupe(*words, status=status, cwd=TOP)
+def output_of(*arguments, status=0):
+    done = troupe(*arguments, status=status, cwd=TOP)
     return done.stdout or done.stderr
 
 
-def plan(*words, status=0):
-    return json.loads(output_of("plan", *words, "--json", status=status))
+def plan(*arguments, status=0):
+    return json.loads(output_of("plan", *arguments, "--json", status=status))
 
 
 class Plan(unittest.TestCase):

@@ -21,8 +21,8 @@ class BrowserCase(MonitoringCase):
     def go(self, view: str) -> None:
         self.browser.execute_script("location.hash = arguments[0]", view)
 
-    def shows(self, words: str) -> None:
-        wait_until(lambda: words in self.text(), self.text)
+    def shows(self, expected: str) -> None:
+        wait_until(lambda: expected in self.text(), self.text)
 
     def click(self, selector: str) -> None:
         """Finds and clicks the element in one script, because the page may change between two calls."""

@@ -13,9 +13,9 @@ from support.waiting import wait_until
 from browser_case import BrowserCase
 from monitoring_case import IMAGE, WITH_GPUS
 
-PICTURES = os.environ.get("TROUPE_PICTURES", "") and Path(os.environ["TROUPE_PICTURES"]).resolve()
+SCREENSHOTS = os.environ.get("TROUPE_PICTURES", "") and Path(os.environ["TROUPE_PICTURES"]).resolve()
 # For each chart, whether it shows the line of the best trial, which is the only green element.
-HAVE_THE_BEST = """return [...document.querySelectorAll("canvas")].map((one) => one.getContext("2d").getImageData(0, 0, one.width, one.height)
+SHOWS_BEST_TRIAL = """return [...document.querySelectorAll("canvas")].map((one) => one.getContext("2d").getImageData(0, 0, one.width, one.height)
   .data.some((green, i, all) => i % 4 == 1 && green > all[i - 1] + 40 && green > all[i + 1] + 40 && all[i + 2] == 255))"""
 # For each chart, the upper end of its vertical axis and the number of points that it draws.
 CHARTS = """return [...document.querySelectorAll("canvas")].map((canvas) => Chart.getChart(canvas))
@@ -35,16 +35,16 @@ os.environ["TROUPE_USER"] = "user@login"
 
 
 class Browser(BrowserCase):
-    def view(self, name: str, words: str) -> None:
-        self.shows(words)
-        if PICTURES:
+    def view(self, name: str, expected: str) -> None:
+        self.shows(expected)
+        if SCREENSHOTS:
             self.browser.execute_script("document.activeElement.blur()")
             for scheme, suffix in (("dark", "-dark"), ("light", "")):
                 self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
                 self.browser.execute_script("document.dispatchEvent(new Event('visibilitychange'))")
                 self.browser.set_window_size(1200, 200 + min(1200, self.browser.execute_script("return document.body.scrollHeight")))
                 time.sleep(0.5)
-                self.browser.find_element("tag name", "body").screenshot(f"{PICTURES}/{name}{suffix}.png")
+                self.browser.find_element("tag name", "body").screenshot(f"{SCREENSHOTS}/{name}{suffix}.png")
 
     def confirm(self, button: str) -> None:
         self.click(f'button[aria-label^="{button}"]')
@@ -64,9 +64,9 @@ class Browser(BrowserCase):
         Path("on").touch()
         self.shows("second")
         troupe("job", "submit", "--gpus", "1", "--", "true")
-        for name, words in (("nodes", "85 %"), ("queues", "default"), ("gangs", "1 result\n"), ("jobs", "true\twaiting")):
+        for name, expected in (("nodes", "85 %"), ("queues", "default"), ("gangs", "1 result\n"), ("jobs", "true\twaiting")):
             self.go(name)
-            self.view(name, words)
+            self.view(name, expected)
         self.confirm(f"Stop {number}")
         wait_until(lambda: "stopped" in troupe("job", "list").stdout)
 
@@ -109,8 +109,8 @@ class Browser(BrowserCase):
         self.go("sweeps")
         self.view("sweeps", "accuracy 0.")
         self.click("td a")
-        wait_until(lambda: self.browser.execute_script(HAVE_THE_BEST) == [True, True])
-        self.view("trials", "Page 1 of" if PICTURES else "Learning curves: accuracy")
+        wait_until(lambda: self.browser.execute_script(SHOWS_BEST_TRIAL) == [True, True])
+        self.view("trials", "Page 1 of" if SCREENSHOTS else "Learning curves: accuracy")
         self.go("sweeps")
         self.confirm("Stop")
         self.assertEqual(sweep.wait(60), 143)
@@ -121,7 +121,7 @@ class Browser(BrowserCase):
         self.assertIn("handwritten", troupe("model", "show", "digits").stdout)
         address = serving.deploy("digits", "--port", "0") + "/infer"
         self.go("deployments")
-        requests = 1500 if PICTURES else 17
+        requests = 1500 if SCREENSHOTS else 17
         for done in range(requests):
             self.assertEqual(serving.fetch(address, IMAGE)[0], 200)
             time.sleep(0.01 * (1 - done / requests))
@@ -157,16 +157,16 @@ class Browser(BrowserCase):
 
     def an_empty_cluster_explains_itself(self) -> None:
         self.view("empty-overview", "Nothing is running.")
-        for name, words in (("trainings", "MFU"), ("workflows", "Workflow\tStep"), ("autoscaler", "does not autoscale"), ("node?name=x", "no node named x"), ("training?id=x", "not known")):
+        for name, expected in (("trainings", "MFU"), ("workflows", "Workflow\tStep"), ("autoscaler", "does not autoscale"), ("node?name=x", "no node named x"), ("training?id=x", "not known")):
             self.go(name)
-            self.view("empty-" + name.split("?")[0], words)
+            self.view("empty-" + name.split("?")[0], expected)
 
     def the_overview_shows_the_job_of_each_gpu(self) -> None:
         for name in ("gpu-1a", "gpu-1b", "gpu-2a", "gpu-2b"):
             self.add_node(name, "--cpus", "8", "--gpus", "8", "--price", "20", "--label", f"rack={name[4]}", **WITH_GPUS)
         self.add_node("gpu-3a", "--cpus", "8", "--gpus", "8", "--label", "rack=3", "--health-check", "echo ib0 is down; false", "--health-check-interval", "1s")
         self.shows("gpu-3a is out of service")
-        title = "pretrain" if PICTURES else "<i>pretrain</i>"
+        title = "pretrain" if SCREENSHOTS else "<i>pretrain</i>"
         submit = ("job", "submit", "--json", "--require-topology", "rack")
         number = json.loads(troupe(*submit, "--name", title, "--nodes", "2", "--gpus", "8", "--", "sleep", "1000").stdout)["job"]
         training = self.start("health_probe", "train", "ranks=3 gpus=2 ms=5 steps=100000 dir=run every=100 peers=50 until_stop")
@@ -175,10 +175,10 @@ class Browser(BrowserCase):
         self.click("td a")
         self.shows("Cost per epoch")
         self.shows("peer checkpoints")
-        self.view("training", "\n500\t" if PICTURES else "Compute time per step")
+        self.view("training", "\n500\t" if SCREENSHOTS else "Compute time per step")
         troupe(*submit, "--name", "evaluate", "--gpus", "4", "--", "sleep", "1000")
         troupe(*submit, "--name", "finetune", "--nodes", "2", "--gpus", "8", "--", "sleep", "1000")
-        time.sleep(60 if PICTURES else 0)  # The charts get a point every 30 s.
+        time.sleep(60 if SCREENSHOTS else 0)  # The charts get a point every 30 s.
         self.go("overview")
         self.shows("within one rack")
         self.view("overview", "26 of 42")
@@ -211,10 +211,10 @@ class Browser(BrowserCase):
             "b-bad-chart": good | {"history": [None, [1, 0.1, 0.2]]},
             "c-bad-cell": good | {"replicas": {"toString": 1}},
         }
-        words = [word for key, record in records.items() for word in ("deployments", key, json.dumps(record))]
+        arguments = [word for key, record in records.items() for word in ("deployments", key, json.dumps(record))]
         trial = {"state": "complete", "best": 1, "curve": [[1, 1]], "parameters": {"rate": 3}}
-        words += ["sweeps", "odd", json.dumps({"metric": "loss", "trials": 2}), "trials odd", "1", json.dumps(trial), "trials odd", "2", "{}"]
-        program = self.start_watched("notes", *words)
+        arguments += ["sweeps", "odd", json.dumps({"metric": "loss", "trials": 2}), "trials odd", "1", json.dumps(trial), "trials odd", "2", "{}"]
+        program = self.start_watched("notes", *arguments)
         self.go("trials?sweep=odd")
         self.shows('Skipped 1 malformed status record. The first has the key "2".')
         self.shows("rate=3")

@@ -14,7 +14,7 @@ from monitoring_case import WITH_GPUS, MonitoringCase, listed, metric
 
 
 class Events(MonitoringCase):
-    def test_a_crashed_program_differs_from_one_that_ended(self) -> None:
+    def test_a_crashed_program_differs_from_one_that_exited(self) -> None:
         self.start_watched("well").communicate()
         self.start_watched("badly").send_signal(signal.SIGKILL)
         wait_until(lambda: listed("events", "--failed", "watched badly"))
@@ -34,9 +34,9 @@ class Events(MonitoringCase):
         troupe("sweep", "run", "false", "x=1,2", status=None)
         serving.push("broken", {"model.py": "raise RuntimeError('it is broken')"})
         troupe("serve", "deploy", "broken", "--port", "0", status=None)
-        wait_until(lambda: all(words in troupe("events", "--failed").stdout for words in ("2 of 2 trials failed", "deploying broken")))
+        wait_until(lambda: all(expected in troupe("events", "--failed").stdout for expected in ("2 of 2 trials failed", "deploying broken")))
 
-    def test_restarts_have_their_cause_and_a_loop_is_an_alarm(self) -> None:
+    def test_restarts_have_their_cause_and_a_loop_raises_an_alert(self) -> None:
         program = self.start_watched("loop", "3")
         self.assertEqual([one["what"] for one in listed("events", "status", "7")], ["restarts"] * 3)
         self.assertRegex(troupe("status").stdout, r"alert: actor .*Model loop.* is in a restart loop.*status 7")
@@ -44,12 +44,12 @@ class Events(MonitoringCase):
         program.communicate()
         wait_until(lambda: "restart loop" not in troupe("status").stdout)
 
-    def test_a_node_that_is_asked_to_end_has_not_failed(self) -> None:
+    def test_a_terminated_node_has_not_failed(self) -> None:
         self.add_node("asked").terminate()
         wait_until(lambda: "node asked has left" in troupe("events").stdout)
 
     @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "a sanitizer adds its own memory to every process")
-    def test_who_uses_the_memory(self) -> None:
+    def test_actors_are_sorted_by_memory(self) -> None:
         self.start_watched("modest")
         self.start_watched("hungry", "80")
         wait_until(lambda: listed("list", "actors", "--sort", "memory")[0]["memory"] >= 80 << 20)
@@ -58,7 +58,7 @@ class Events(MonitoringCase):
         self.assertEqual({one["phase"] for one in listed("list", "actors", "--state", "alive")}, {"alive"})
         self.assertIn("restarting", troupe("list", "actors", "--state", "running", status=None).stderr)
 
-    def test_an_idle_gpu_what_it_costs_and_its_lost_node(self) -> None:
+    def test_an_idle_gpu_has_an_alert_and_a_cost_until_its_node_is_lost(self) -> None:
         node = self.add_node("dear", "--cpus", "4", "--gpus", "2", "--gpu-idle", "1ms", "--price", "3600", **WITH_GPUS)
         self.start_watched("gpu")
         job = next(one["job"] for one in listed("list", "actors", "--node", "dear") if one["name"] == "gpu")
@@ -71,7 +71,7 @@ class Events(MonitoringCase):
         self.assertNotIn("GPU 0", troupe("status").stdout)
         self.assertEqual(metric('troupe_gpu_busy_ratio{gpu="1",node="dear"}'), -1)
 
-    def test_a_new_head_has_the_events_and_is_told_the_gauges(self) -> None:
+    def test_a_restarted_head_keeps_the_events_and_receives_the_gauges(self) -> None:
         self.enterContext(mock.patch.dict(os.environ, TROUPE_HOME=str(self.directory)))
         del os.environ["TROUPE_HEAD"]
         head = self.start_head("--port", "0")

@@ -25,15 +25,15 @@ class Metrics(MonitoringCase):
         settings = (MANUAL / "prometheus.yml").read_text().replace("127.0.0.1:9300", troupe("dashboard").stdout.split("/")[2])
         Path("prometheus.yml").write_text(settings.replace("15s", "1s").replace("/etc/prometheus/troupe.token", "token"))
         self.prometheus = f"127.0.0.1:{free_port()}"
-        words = ["--config.file=prometheus.yml", "--storage.tsdb.path=data", "--log.level=error", "--web.listen-address=" + self.prometheus]
-        self.start("prometheus", *words)
+        arguments = ["--config.file=prometheus.yml", "--storage.tsdb.path=data", "--log.level=error", "--web.listen-address=" + self.prometheus]
+        self.start("prometheus", *arguments)
 
     def query(self, text: str) -> list[Any]:
-        status, answer = serving.fetch(f"http://{self.prometheus}/api/v1/query?query={urllib.parse.quote(text)}")
-        self.assertNotEqual(status, 400, answer)
-        return json.loads(answer)["data"]["result"] if status == 200 else []
+        status, response = serving.fetch(f"http://{self.prometheus}/api/v1/query?query={urllib.parse.quote(text)}")
+        self.assertNotEqual(status, 400, response)
+        return json.loads(response)["data"]["result"] if status == 200 else []
 
-    def test_all_of_it(self) -> None:
+    def test_prometheus_scrapes_every_metric_of_the_grafana_dashboard(self) -> None:
         self.start_prometheus()
         node = self.add_node("own", "--cpus", "8", "--gpus", "2", "--price", "1", "--metrics-port", "0", **WITH_GPUS)
         for _ in range(2):

@@ -24,7 +24,7 @@ for step in 1 2 3 4 5 6 7 8 9 10; do echo "loss=$(((TROUPE_TRIAL * 7919 % 1000 +
 OBSERVE = "shown = []; new PerformanceObserver((seen) => shown.push(...seen.getEntries().map((one) => [one.startTime, one.duration]))).observe({type: 'measure'})"
 
 
-def processor_seconds(pid: int) -> float:
+def cpu_seconds(pid: int) -> float:
     return sum(map(int, Path(f"/proc/{pid}/stat").read_text().split()[13:15])) / os.sysconf("SC_CLK_TCK")
 
 
@@ -36,17 +36,17 @@ class Scale(BrowserCase):
         self.start("sh", "-c", f"exec {sweep} >/dev/null")
         wait_until(lambda: metric(f'troupe_sweep_trials{{state="complete",sweep="{self.directory}/s"}}') >= 5000)
         trials = "trials?" + urllib.parse.urlencode({"sweep": self.directory / "s"})
-        place, head, windows = troupe("dashboard").stdout.split("/open")[0], listed("status")["head_pid"], {}
+        base_url, head, windows = troupe("dashboard").stdout.split("/open")[0], listed("status")["head_pid"], {}
         self.browser.get("about:blank")
         for view in ("nodes", "actors", "actors?q=model&sort=-memory", trials, trials + "&sort=-trial"):
             self.browser.switch_to.new_window("window")
             self.browser.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": OBSERVE})
-            self.browser.get(f"{place}/#{view}")
+            self.browser.get(f"{base_url}/#{view}")
             self.shows(" result")
             windows[view] = self.browser.current_window_handle
-        before = processor_seconds(head)
+        before = cpu_seconds(head)
         time.sleep(SECONDS)
-        print(f"the head uses {(processor_seconds(head) - before) / SECONDS:.1%} of a core")
+        print(f"the head uses {(cpu_seconds(head) - before) / SECONDS:.1%} of a core")
         for view, window in windows.items():
             self.browser.switch_to.window(window)
             first, *later = self.browser.execute_script("return shown")

@@ -57,14 +57,14 @@ class Timeline(MonitoringCase):
         self.assertRegex(arrows, "on near.* → .* on far")
         self.assertEqual(found["transfer"][0]["process"], "node far")
 
-    def test_nothing_is_recorded_unasked(self) -> None:
+    def test_nothing_is_recorded_by_default(self) -> None:
         alone = troupe("run", "--local", "sh", "-c", "snippet_metrics && troupe timeline", status=None)
         self.assertIn("TROUPE_TIMELINE=1", alone.stderr)
         subprocess.run(["snippet_metrics"], check=True, env=os.environ | {"TROUPE_TIMELINE": "1"})
         troupe("timeline", f"job:{listed('list', 'jobs')[-1]['job']}")
         self.assertEqual([one["name"] for one in self.read()["own"] + self.read()["call"]], ["decode"] * 3 + ["decode_images"] * 3)
 
-    def test_what_works_now_is_recorded_with_its_clients_trace(self) -> None:
+    def test_a_live_recording_includes_the_traces_of_clients(self) -> None:
         serving.push_digits(5)
         address = serving.deploy(serving.python_config("digits", "batching: {size: 4}"), "--port", "0") + "/infer"
         self.sweep(100_000, "--set", "parameters.layers.max=2", "--set", "parameters.width.max=9")  # Short trials.

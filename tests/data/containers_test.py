@@ -33,8 +33,8 @@ def warc_of(kind, url, content):
 
 
 class Containers(PipelineCase):
-    def texts(self, *words):
-        return [json.loads(line) for line in self.call("data_probe", "records", *words).stdout.splitlines()[:-1]]
+    def texts(self, *arguments):
+        return [json.loads(line) for line in self.call("data_probe", "records", *arguments).stdout.splitlines()[:-1]]
 
     def write_table(self, name, records, **options):
         parquet.write_table(pa.Table.from_pylist(records), self.write(name, ""), **options)
@@ -127,8 +127,8 @@ class Containers(PipelineCase):
     def test_partition_directories_are_fields(self):
         records = [{"text": "a", "year": 2023, "city": "a/b c"}, {"text": "b", "year": 2024, "city": "7"}, {"text": "c", "year": None, "city": "7"}]
         parquet.write_to_dataset(pa.Table.from_pylist(records), self.directory / "run=1/set", partition_cols=["year", "city"])
-        for place in ("run=1/set", "run=1/set/**/*.parquet"):
-            self.assertEqual(self.convert(input=place), records)
+        for location in ("run=1/set", "run=1/set/**/*.parquet"):
+            self.assertEqual(self.convert(input=location), records)
         self.assertEqual(self.convert(input="run=1/set", steps=[{"select": "year"}]), [{"year": record["year"]} for record in records])
 
     def test_arrays_keep_their_types(self):

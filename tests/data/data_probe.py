@@ -11,11 +11,11 @@ class Read(NamedTuple):
     report: dict[str, Any]
 
 
-def probe(*words: str, status: int = 0) -> str:
-    done = run("data_probe", *words, status=status)
+def probe(*arguments: str, status: int = 0) -> str:
+    done = run("data_probe", *arguments, status=status)
     return done.stdout if status == 0 else done.stderr
 
 
-def records(*words: str) -> Read:
-    *texts, report = (json.loads(line) for line in probe("records", *words).splitlines())
+def records(*arguments: str) -> Read:
+    *texts, report = (json.loads(line) for line in probe("records", *arguments).splitlines())
     return Read(texts, report)

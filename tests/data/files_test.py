@@ -20,16 +20,16 @@ TABLE = "id,text\n" + "".join(f'{i},"{text}"\n' for i, text in enumerate(text.re
 
 class Files(unittest.TestCase):
     def setUp(self) -> None:
-        self.folder = Path(tempfile.mkdtemp())
-        self.addCleanup(shutil.rmtree, self.folder)
+        self.directory = Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.directory)
 
     def write(self, name: str, content: bytes) -> str:
-        path = self.folder / name
+        path = self.directory / name
         path.parent.mkdir(exist_ok=True)
         path.write_bytes(content)
         return str(path)
 
-    def test_the_same_table_in_many_ways(self) -> None:
+    def test_a_table_in_many_encodings_and_dialects(self) -> None:
         excel = TABLE.replace("\n", "\r\n").replace("two lines", "two lines")
         ways = {
             "plain.csv": TABLE.encode(),
@@ -50,7 +50,7 @@ class Files(unittest.TestCase):
                 self.assertEqual(read.texts, TEXTS)
                 self.assertEqual(read.report["broken"], 0)
 
-    def test_the_same_lines_in_many_ways(self) -> None:
+    def test_lines_in_many_encodings(self) -> None:
         lines = ["The first", "Third: grün", "", "the last"]
         for name, content in {
             "plain": "\n".join(lines).encode(),
@@ -62,18 +62,18 @@ class Files(unittest.TestCase):
             with self.subTest(name):
                 self.assertEqual(records(self.write(name, content)).texts, [line for line in lines if line])
 
-    def test_folders_patterns_and_lists(self) -> None:
+    def test_directories_patterns_and_lists(self) -> None:
         for i in range(3):
             self.write(f"all/{i}.jsonl", LINES.encode())
         self.write("all/.hidden", b"never read")
         subprocess.run(["zstd", "-q", self.write("all/3.jsonl", LINES.encode()), "--rm"], check=True)
-        folder = self.folder / "all"
-        self.assertEqual(records(str(folder)).texts, TEXTS * 4)
-        self.assertEqual(records(f"{folder}/[01].jsonl", f"{folder}/2.jsonl").texts, TEXTS * 3)
-        self.assertEqual(records("--equal", str(folder)).texts, TEXTS)
-        self.assertIn("no-such", probe("records", f"{folder}/no-such*", status=1))
+        directory = self.directory / "all"
+        self.assertEqual(records(str(directory)).texts, TEXTS * 4)
+        self.assertEqual(records(f"{directory}/[01].jsonl", f"{directory}/2.jsonl").texts, TEXTS * 3)
+        self.assertEqual(records("--equal", str(directory)).texts, TEXTS)
+        self.assertIn("no-such", probe("records", f"{directory}/no-such*", status=1))
 
-    def test_what_cannot_be_read_is_told(self) -> None:
+    def test_an_unreadable_file_is_reported_with_the_cause(self) -> None:
         for name, content, cause in (
             ("a.csv", b"id,body\n1,a\n", "id, body"),
             ("b.jsonl.bz2", bz2.compress(b"{}")[:-9], "bzip2"),
@@ -87,34 +87,34 @@ class Files(unittest.TestCase):
         latin = self.write("g.txt", "grün\nüber\n".encode("latin-1"))
         self.assertEqual(records("--encoding", "windows-1252", latin).texts, ["grün", "über"])
 
-    def test_a_broken_record_is_kept_aside_with_its_place(self) -> None:
+    def test_a_bad_record_is_saved_with_its_location(self) -> None:
         path = self.write("some.txt", b"one\n\ntrap two\nunwanted\nthr\xffee\nfour\n")
-        aside = self.folder / "aside.jsonl"
-        read = records("--aside", str(aside), path)
+        bad_records = self.directory / "aside.jsonl"
+        read = records("--aside", str(bad_records), path)
         self.assertEqual(read.texts, ["one", "four"])
         self.assertEqual((read.report["records"], read.report["filtered"], read.report["broken"]), (5, 1, 2))
-        kept = [json.loads(line) for line in aside.read_text().splitlines()]
+        kept = [json.loads(line) for line in bad_records.read_text().splitlines()]
         self.assertEqual([(one["file"], one["line"]) for one in kept], [(path, 3), (path, 5)])
         self.assertEqual(kept[0]["text"], "trap two")
         self.assertIn(f"{path}:3: it is a trap", probe("records", "--strict", path, status=1))
 
-    def test_large_files_are_cut_between_lines_and_counted(self) -> None:
+    def test_large_files_are_split_at_lines_and_keep_line_numbers(self) -> None:
         lines = [f"line {i} " + "x" * (i % 97) for i in range(150_000)]
         lines[140_000] = "a trap"
         plain = self.write("large.txt", "\n".join(lines).encode())
-        packed = self.write("large.txt.gz", gzip.compress("\r\n".join(lines).encode(), 1))
+        compressed = self.write("large.txt.gz", gzip.compress("\r\n".join(lines).encode(), 1))
         del lines[140_000]
-        for path in (plain, packed):
+        for path in (plain, compressed):
             read = records(path)
             self.assertEqual(read.texts, lines)
             self.assertEqual(read.report["examples"][0][1], 140_001)
 
-    def test_batches_come_in_an_order_of_their_own_and_are_kept(self) -> None:
+    def test_the_seed_determines_the_order_of_batches(self) -> None:
         path = self.write("some.txt", "".join(f"text number {i}\n" for i in range(500)).encode())
-        tokeniser = str(self.folder / "tokenizer.json")
-        probe("learn", "300", tokeniser, path)
-        plain = probe("batches", tokeniser, "16", "4", "0", path).split()
-        first, again, other = (probe("batches", tokeniser, "16", "4", seed, path) for seed in ("1", "1", "2"))
+        tokenizer = str(self.directory / "tokenizer.json")
+        probe("learn", "300", tokenizer, path)
+        plain = probe("batches", tokenizer, "16", "4", "0", path).split()
+        first, again, other = (probe("batches", tokenizer, "16", "4", seed, path) for seed in ("1", "1", "2"))
         self.assertEqual(first, again)
         self.assertNotEqual(first, other)
         rows = [sorted(tuple(one[i : i + 16]) for i in range(0, len(one), 16)) for one in (plain, first.split(), other.split())]
@@ -124,19 +124,19 @@ class Files(unittest.TestCase):
     def test_links_are_followed(self) -> None:
         self.write("all/a", b"one")
         self.write("elsewhere/b", b"two")
-        (self.folder / "all/more").symlink_to("../elsewhere")
-        (self.folder / "elsewhere/back").symlink_to("../all")
-        self.assertEqual(records(f"{self.folder}/all").texts, ["one", "two"])
-        self.assertEqual(records("--in", str(self.folder), "all").texts, ["one", "two"])
-        (self.folder / "all/unmounted").symlink_to("../nowhere")
-        self.assertIn("unmounted", probe("records", f"{self.folder}/all", status=1))
+        (self.directory / "all/more").symlink_to("../elsewhere")
+        (self.directory / "elsewhere/back").symlink_to("../all")
+        self.assertEqual(records(f"{self.directory}/all").texts, ["one", "two"])
+        self.assertEqual(records("--in", str(self.directory), "all").texts, ["one", "two"])
+        (self.directory / "all/unmounted").symlink_to("../nowhere")
+        self.assertIn("unmounted", probe("records", f"{self.directory}/all", status=1))
 
     def test_archives_and_pipes_are_refused(self) -> None:
-        with tarfile.open(self.folder / "all.tgz", "w:gz") as archive:
+        with tarfile.open(self.directory / "all.tgz", "w:gz") as archive:
             archive.add(self.write("a", b"one\ntwo\n"))
-        self.assertIn("tar archive", probe("records", f"{self.folder}/all.tgz", status=1))
-        os.mkfifo(self.folder / "fifo")
-        self.assertIn("is a pipe", probe("records", f"{self.folder}/fifo", status=1))
+        self.assertIn("tar archive", probe("records", f"{self.directory}/all.tgz", status=1))
+        os.mkfifo(self.directory / "fifo")
+        self.assertIn("is a pipe", probe("records", f"{self.directory}/fifo", status=1))
 
 
 if __name__ == "__main__":

@@ -30,8 +30,8 @@ class Formats(unittest.TestCase):
         path.write_bytes(content.encode() if isinstance(content, str) else content)
         return str(path)
 
-    def error(self, *words):
-        return probe("records", *words, status=1)
+    def error(self, *arguments):
+        return probe("records", *arguments, status=1)
 
     def test_json_in_every_layout_and_under_any_name(self):
         layouts = {
@@ -105,8 +105,8 @@ class Formats(unittest.TestCase):
     def test_companion_files_are_skipped_and_reported(self):
         companions = [self.write(name, "not data") for name in ("LICENSE", "README.md", "data/_SUCCESS", "data/cover.PNG")]
         self.write("data/train-0.jsonl", JSON_LINES)
-        for place in (self.directory, self.directory / "**"):
-            read = records(str(place))
+        for location in (self.directory, self.directory / "**"):
+            read = records(str(location))
             self.assertEqual((read.texts, read.report["skipped_files"]), (TEXTS, companions))
         self.assertEqual(records(companions[1]).texts, ["not data"])
         log = subprocess.run(["data_probe", "records", self.directory], capture_output=True, text=True, check=True).stderr
@@ -156,8 +156,8 @@ class Formats(unittest.TestCase):
         self.assertIn("got the URL http://localhost/a.txt", self.error("http://localhost/a.txt"))
 
     def test_zstd_with_a_long_window(self):
-        packed = subprocess.run(["zstd", "-q", "--long=31"], input=JSON_LINES.encode(), capture_output=True, check=True).stdout
-        self.assertEqual(records(self.write("a.jsonl.zst", packed)).texts, TEXTS)
+        compressed = subprocess.run(["zstd", "-q", "--long=31"], input=JSON_LINES.encode(), capture_output=True, check=True).stdout
+        self.assertEqual(records(self.write("a.jsonl.zst", compressed)).texts, TEXTS)
 
     def test_near_duplicates_without_spaces(self):
         chance = random.Random(1)

@@ -43,25 +43,25 @@ def theirs(texts: list[str]) -> set[int]:
     out = set()
     empty = MinHash(num_perm=HASHES)  # Creating the hash functions is slow, so this object is copied.
     for i, text in enumerate(texts):
-        words = text.split()
-        made = empty.copy()
-        made.update_batch([" ".join(words[at : at + WORDS]).encode() for at in range(len(words) - WORDS + 1)])
-        if index.query(made):
+        arguments = text.split()
+        signature = empty.copy()
+        signature.update_batch([" ".join(arguments[at : at + WORDS]).encode() for at in range(len(arguments) - WORDS + 1)])
+        if index.query(signature):
             out.add(i)
         else:
-            index.insert(str(i), made)
+            index.insert(str(i), signature)
     return out
 
 
-class Near(unittest.TestCase):
+class NearDuplicates(unittest.TestCase):
     def test_recall_and_precision(self) -> None:
         texts, copies = planted()
-        with tempfile.TemporaryDirectory() as folder:
-            file = Path(folder) / "texts.txt"
+        with tempfile.TemporaryDirectory() as directory:
+            file = Path(directory) / "texts.txt"
             file.write_text("\n".join(texts))
             left = records("--similar", str(SIMILARITY), str(file)).texts
-        places = {text: i for i, text in reversed(list(enumerate(texts)))}
-        ours = set(range(COUNT)) - {places[text] for text in left}
+        indices = {text: i for i, text in reversed(list(enumerate(texts)))}
+        ours = set(range(COUNT)) - {indices[text] for text in left}
         recall, precision = {}, {}
         for name, found in (("ours", ours), ("datasketch", theirs(texts))):
             recall[name] = len(found & copies) / len(copies)
@@ -70,11 +70,11 @@ class Near(unittest.TestCase):
         self.assertGreaterEqual(recall["ours"], recall["datasketch"])
         self.assertGreaterEqual(precision["ours"], precision["datasketch"])
 
-    def test_texts_that_are_less_alike_stay(self) -> None:
+    def test_less_similar_texts_are_kept(self) -> None:
         """The pairs share 71% of their shingles. A high recall must not come from dropping them."""
         texts = [" ".join(f"w{i // 2}.{at}.{i % 2 if at % 12 == 5 else 0}" for at in range(60)) for i in range(2000)]
-        with tempfile.TemporaryDirectory() as folder:
-            file = Path(folder) / "texts.txt"
+        with tempfile.TemporaryDirectory() as directory:
+            file = Path(directory) / "texts.txt"
             file.write_text("\n".join(texts))
             ours = len(texts) - len(records("--similar", str(SIMILARITY), str(file)).texts)
         other = len(theirs(texts))

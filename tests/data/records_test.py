@@ -171,8 +171,8 @@ class Steps(PipelineCase):
 
 
 class Cpp(PipelineCase):
-    def probe(self, *words):
-        return [json.loads(line) for line in self.call("records_probe", *words).stdout.splitlines()]
+    def probe(self, *arguments):
+        return [json.loads(line) for line in self.call("records_probe", *arguments).stdout.splitlines()]
 
     def test_functions(self):
         records = [{"id": 1, "meta": {"score": 1}, "text": "low"}, {"id": 2, "text": "no meta"}, {"id": 3, "meta": {"score": 2}, "text": "a skip b"}]

@@ -19,12 +19,12 @@ class S3(PipelineCase):
     def setUp(self):
         super().setUp()
         self.store = Store()
-        self.addCleanup(self.store.end)
+        self.addCleanup(self.store.close)
         own = {name: self.environment[name] for name in ("PYTHONPATH", "TROUPE_PYTHON", "TROUPE_BLOBS")}
         self.environment = isolated_environment(self.directory) | self.store.variables() | own
 
     def put(self, key, content):
-        self.store.ask("PUT", f"/runs/{key}", content, {"content-type": "application/octet-stream"})
+        self.store.send("PUT", f"/runs/{key}", content, {"content-type": "application/octet-stream"})
 
     def test_objects_prefixes_and_patterns(self):
         chance = random.Random(1)

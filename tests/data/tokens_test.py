@@ -51,65 +51,65 @@ def published(model: str) -> Path | None:
 class Tokens(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
-        cls.folder = Path(tempfile.mkdtemp())
-        cls.addClassCleanup(shutil.rmtree, cls.folder)
+        cls.directory = Path(tempfile.mkdtemp())
+        cls.addClassCleanup(shutil.rmtree, cls.directory)
         with gzip.open(DICTIONARY) as file:
             cls.english = file.read(SIZE).decode("latin-1")
 
-    def learnt(self, **parts: object) -> tokenizers.Tokenizer:
-        made = tokenizers.Tokenizer(models.BPE())
-        made.pre_tokenizer = pre_tokenizers.ByteLevel(add_prefix_space=False)
-        made.decoder = decoders.ByteLevel()
+    def trained(self, **parts: object) -> tokenizers.Tokenizer:
+        tokenizer = tokenizers.Tokenizer(models.BPE())
+        tokenizer.pre_tokenizer = pre_tokenizers.ByteLevel(add_prefix_space=False)
+        tokenizer.decoder = decoders.ByteLevel()
         for name, part in parts.items():
-            setattr(made, name, part)
+            setattr(tokenizer, name, part)
         trainer = trainers.BpeTrainer(
             vocab_size=8000, special_tokens=["<|endoftext|>"], initial_alphabet=pre_tokenizers.ByteLevel.alphabet(), show_progress=False
         )
-        made.train_from_iterator([self.english[:1_000_000], all_kinds(100_000)], trainer)
-        return made
+        tokenizer.train_from_iterator([self.english[:1_000_000], all_kinds(100_000)], trainer)
+        return tokenizer
 
     def expect_equal(self, theirs: tokenizers.Tokenizer | Path, text: str) -> None:
-        file, tokeniser = self.folder / "text", self.folder / "tokenizer.json"
+        file, tokenizer_path = self.directory / "text", self.directory / "tokenizer.json"
         file.write_text(text, newline="")
         if isinstance(theirs, Path):  # Use the original file, because the library would rewrite it.
-            tokeniser, theirs = theirs, tokenizers.Tokenizer.from_file(str(theirs))
+            tokenizer_path, theirs = theirs, tokenizers.Tokenizer.from_file(str(theirs))
         else:
-            theirs.save(str(tokeniser))
+            theirs.save(str(tokenizer_path))
         theirs.encode_special_tokens = True
-        ours = [int(token) for token in probe("tokens", str(tokeniser), str(file)).split()]
+        ours = [int(token) for token in probe("tokens", str(tokenizer_path), str(file)).split()]
         expected = theirs.encode(text, add_special_tokens=False).ids
         if ours != expected:
             at = next((i for i, (a, b) in enumerate(zip(ours, expected, strict=False)) if a != b), min(len(ours), len(expected)))
             self.fail(f"token {at}: {ours[at : at + 8]} for {theirs.decode(expected[max(0, at - 3) : at + 8])!r}")
 
     def test_english_and_all_kinds_of_text(self) -> None:
-        theirs = published("openai-community/gpt2") or self.learnt()
+        theirs = published("openai-community/gpt2") or self.trained()
         self.expect_equal(theirs, self.english + "<|endoftext|>")
         self.expect_equal(theirs, all_kinds(300_000))
 
-    def test_one_that_lacks_some_bytes(self) -> None:
+    def test_a_tokenizer_that_lacks_some_bytes(self) -> None:
         theirs = published("HuggingFaceTB/SmolLM2-135M-Instruct")
         if theirs is None:
             self.skipTest("cannot download the tokenizer")
         self.expect_equal(theirs, all_kinds(100_000) + "".join(map(chr, range(256))))
 
-    def test_other_forms(self) -> None:
+    def test_other_pre_tokenizers_and_normalizers(self) -> None:
         cut = pre_tokenizers.Sequence(
             [pre_tokenizers.Split(tokenizers.Regex(LLAMA), "isolated"), pre_tokenizers.ByteLevel(add_prefix_space=False, use_regex=False)]
         )
-        theirs = self.learnt(pre_tokenizer=cut, normalizer=normalizers.NFC())
+        theirs = self.trained(pre_tokenizer=cut, normalizer=normalizers.NFC())
         theirs.add_tokens(["<tool>", "<tool>>"])
         self.expect_equal(theirs, all_kinds(300_000) + "a<tool>>b<tool>c e\u0301 \u1100\u1161")
-        self.expect_equal(self.learnt(pre_tokenizer=pre_tokenizers.ByteLevel(add_prefix_space=True)), "begins without a space")
+        self.expect_equal(self.trained(pre_tokenizer=pre_tokenizers.ByteLevel(add_prefix_space=True)), "begins without a space")
 
     def with_split(self, expression: str, text: str) -> tokenizers.Tokenizer:
         """A tokenizer in which every substring of up to 12 bytes is a token, so that the IDs show each split."""
         bytes_only = pre_tokenizers.ByteLevel(add_prefix_space=False, use_regex=False)
         ((spelled, _),) = bytes_only.pre_tokenize_str(text)
         names = {spelled[at : at + size] for at in range(len(spelled)) for size in range(1, 13)}
-        made = tokenizers.Tokenizer(models.BPE({name: i for i, name in enumerate(sorted(names))}, [], ignore_merges=True))
-        made.pre_tokenizer = pre_tokenizers.Sequence([pre_tokenizers.Split(tokenizers.Regex(expression), "isolated"), bytes_only])
-        return made
+        tokenizer = tokenizers.Tokenizer(models.BPE({name: i for i, name in enumerate(sorted(names))}, [], ignore_merges=True))
+        tokenizer.pre_tokenizer = pre_tokenizers.Sequence([pre_tokenizers.Split(tokenizers.Regex(expression), "isolated"), bytes_only])
+        return tokenizer
 
     def test_regular_expressions_have_the_same_meaning(self) -> None:
         text = "ab  \ncd \u180e\u1820 \u6f22\u3001\u5b57\u3002\u30ab\u30fc\u30ca \x0b\x0c\x85e 1234 ]\n"
@@ -118,7 +118,7 @@ class Tokens(unittest.TestCase):
                 self.expect_equal(self.with_split(expression, text), text)
 
     def test_regular_expressions_with_another_meaning_in_pcre2_are_rejected(self) -> None:
-        tokenizer, text = self.folder / "rejected.json", self.folder / "short.txt"
+        tokenizer, text = self.directory / "rejected.json", self.directory / "short.txt"
         text.write_text("a")
         for expression in (r"[\p{L}&&[^\p{Han}]]+", r"[a[bc]]", r"\h+", r"\w+", r"\d{1,3}+", r"a{,2}b", r"(?m:.)", r"a(?i)b|c"):
             with self.subTest(expression):
@@ -126,13 +126,13 @@ class Tokens(unittest.TestCase):
                 self.assertIn(f"{expression} uses", probe("tokens", str(tokenizer), str(text), status=1))
 
     def test_an_added_token_has_its_own_id(self) -> None:
-        theirs = self.learnt()
+        theirs = self.trained()
         self.assertIsNotNone(theirs.token_to_id("\u0120\u0120"))
         theirs.add_tokens(["  ", "   "])
         self.expect_equal(theirs, self.english[:100_000])
 
     def test_a_model_without_a_type_is_rejected_by_its_name(self) -> None:
-        path = self.folder / "other.json"
+        path = self.directory / "other.json"
         for name, model in (("Unigram", models.Unigram([("a", -1.0)])), ("WordPiece", models.WordPiece({"a": 0}))):
             with self.subTest(name):
                 saved = json.loads(tokenizers.Tokenizer(model).to_str())
@@ -151,19 +151,19 @@ class Tokens(unittest.TestCase):
             theirs.decoder = decoder
             theirs.train_from_iterator([text], trainer(vocab_size=500, special_tokens=["[UNK]"], show_progress=False))
             # Training is random, and the library sometimes breaks a Unigram tie differently after saving and loading.
-            path = self.folder / "tokenizer.json"
+            path = self.directory / "tokenizer.json"
             theirs.save(str(path))
             theirs = tokenizers.Tokenizer.from_file(str(path))
             with unittest.mock.patch.dict(os.environ, PYTHONPATH=PACKAGES):
                 self.expect_equal(path, text)
-                streamed = probe("stream", str(path), str(self.folder / "text"))
+                streamed = probe("stream", str(path), str(self.directory / "text"))
             self.assertEqual(streamed, theirs.decode(theirs.encode(text).ids))
 
-    def test_what_is_learnt_here_is_theirs_too(self) -> None:
-        text, tokeniser = self.folder / "part.txt", self.folder / "own.json"
+    def test_hugging_face_reads_a_tokenizer_that_troupe_has_trained(self) -> None:
+        text, tokenizer_path = self.directory / "part.txt", self.directory / "own.json"
         text.write_text(self.english[:2_000_000])
-        probe("learn", "2000", str(tokeniser), str(text))
-        ours = tokenizers.Tokenizer.from_file(str(tokeniser))
+        probe("learn", "2000", str(tokenizer_path), str(text))
+        ours = tokenizers.Tokenizer.from_file(str(tokenizer_path))
         self.assertEqual(ours.get_vocab_size(), 2000)
         self.expect_equal(ours, self.english[:1_000_000])
 

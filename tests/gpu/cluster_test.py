@@ -33,8 +33,8 @@ class Emulated(ClusterCase):
     def scenario(self, name, status=0, options=(), **variables):
         return self.call("troupe", "run", "--local", "--object-memory", "256MiB", *options, "gpu_cases", name, status=status, **variables)
 
-    def doctor(self, *words, status=0, **variables):
-        rows = json.loads(self.call(*words, "--json", status=status, **variables))
+    def doctor(self, *arguments, status=0, **variables):
+        rows = json.loads(self.call(*arguments, "--json", status=status, **variables))
         return {(row["node"], row["check"]) if row["node"] else row["check"]: row for row in rows}
 
 
@@ -235,13 +235,13 @@ class TwoHosts(Emulated):
             ip_in(self.network.space(host), "addr", "add", f"10.94.{host}.1/24", "dev", "ib0")
             ip_in(self.network.space(host), "link", "set", "ib0", "up")
 
-    def on(self, host, *words):
-        return self.network.command(host, list(words))
+    def on(self, host, *arguments):
+        return self.network.command(host, list(arguments))
 
     def add_nodes(self, gpus, hosts=(0, 1)):
         for host in hosts:
-            words = ["--name", f"host{host}", "--host", self.network.address(host), "--gpus", str(gpus), "--object-memory", "64MiB"]
-            self.start_node("--cpus", "8", *words, prefix=self.on(host))
+            arguments = ["--name", f"host{host}", "--host", self.network.address(host), "--gpus", str(gpus), "--object-memory", "64MiB"]
+            self.start_node("--cpus", "8", *arguments, prefix=self.on(host))
 
     def test_nccl_uses_the_interface_of_the_node(self):
         self.add_nodes(1)

@@ -21,9 +21,9 @@ class HealthCase(ClusterCase):
         (self.directory / name).mkdir(exist_ok=True)
         return {"LD_LIBRARY_PATH": str(EMULATOR), "TROUPE_EMULATOR_DIRECTORY": str(self.directory / name), "TROUPE_EMULATOR_GPUS": str(gpus)}
 
-    def add_node(self, name, *words, cpus=1, gpus=0, **variables):
+    def add_node(self, name, *arguments, cpus=1, gpus=0, **variables):
         variables |= self.emulated(name, gpus) if gpus else {}
-        return self.start_node("--name", name, "--cpus", str(cpus), *words, **variables)
+        return self.start_node("--name", name, "--cpus", str(cpus), *arguments, **variables)
 
     def inject(self, name, gpu, xid):
         self.call("gpu_fault", str(gpu), str(xid), **self.emulated(name, gpu + 1))
@@ -38,8 +38,8 @@ class HealthCase(ClusterCase):
         self.assertEqual(process.wait(200), 0, process.output())
         return json.loads(next(line for line in process.output().splitlines() if line.startswith("{")))
 
-    def probe(self, *words):
-        return self.result(self.start("health_probe", *words))
+    def probe(self, *arguments):
+        return self.result(self.start("health_probe", *arguments))
 
     def held(self, count):
         """Waits until that many ranks have reached the step `hold`, and returns their nodes and process IDs."""
@@ -49,5 +49,5 @@ class HealthCase(ClusterCase):
     def touch(self, name):
         (self.directory / name).touch()
 
-    def status_shows(self, words):
-        wait_until(lambda: words in self.call("troupe", "status"), lambda: self.call("troupe", "status"))
+    def status_shows(self, expected):
+        wait_until(lambda: expected in self.call("troupe", "status"), lambda: self.call("troupe", "status"))

@@ -32,7 +32,7 @@ class Nodes(HealthCase):
         self.call("troupe", "drain", "a", "--undo")
         self.assertEqual(set(self.probe("train", "gpus=1 ranks=4")["nodes"]), {"a", "b"})
 
-    def test_each_gpu_fault_has_its_cause_and_a_program_error_is_none(self):
+    def test_each_gpu_fault_has_its_cause_and_a_program_error_is_not_a_fault(self):
         self.start_head()
         self.add_node("a", gpus=4)
         self.probe("gang", "size=1 gpus=4")
@@ -50,7 +50,7 @@ class Nodes(HealthCase):
         self.inject("a", 0, 48)
         wait_until(lambda: self.faults("a") == {(0, "xid")})
 
-    def test_a_node_says_when_it_cannot_monitor_xid_errors(self):
+    def test_a_node_reports_that_it_cannot_monitor_xid_errors(self):
         self.start_head()
         node = self.add_node("a", gpus=2, TROUPE_EMULATOR_XID_EVENTS="0")
         wait_for_output(node, "Xid errors of GPU 1 are not monitored")

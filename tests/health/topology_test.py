@@ -58,7 +58,7 @@ class Topology(HealthCase):
         (self.directory / "cluster.yaml").write_text("nodes: [{count: 128, gpus: 8, rack_size: 8}]")
         write_mixed_trace(self.directory / "trace.csv", 1)
         command = ("troupe", "simulate", "--cluster", "cluster.yaml", "--trace", "trace.csv", "--json")
-        blind, aware, waiting = (json.loads(self.call(*command, *words)) for words in (["--ignore-topology"], [], ["--topology-wait", "30min"]))
+        blind, aware, waiting = (json.loads(self.call(*command, *arguments)) for arguments in (["--ignore-topology"], [], ["--topology-wait", "30min"]))
         for result in (blind, aware, waiting):
             print({key: result[key] for key in ("split_starts", "multi_node_starts", "utilisation", "average_completion_s")})
         self.assertLess(aware["split_starts"], blind["split_starts"])

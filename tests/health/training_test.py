@@ -45,13 +45,13 @@ class Training(HealthCase):
         self.result(training)
         self.assertNotIn("rolled back", training.output())
 
-    def alerted(self, options, words):
+    def alerted(self, options, expected):
         training = self.start("health_probe", "train", f"{options} hold=25")
-        self.status_shows(words)
+        self.status_shows(expected)
         self.touch("release")
         self.result(training)
-        wait_until(lambda: words in self.call("troupe", "events"))
-        wait_until(lambda: words not in self.call("troupe", "status"))
+        wait_until(lambda: expected in self.call("troupe", "events"))
+        wait_until(lambda: expected not in self.call("troupe", "status"))
         return re.findall("training alert: .*", training.output())
 
     def test_replicas_that_disagree(self):

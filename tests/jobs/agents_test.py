@@ -194,7 +194,7 @@ class Loss(JobsCase):
         self.assertEqual(cluster.causes(number), ["node_lost"])
         wait_until(lambda: not is_running(pid), "the command to be ended")
 
-    def test_a_killed_supervisor_takes_its_command_along(self):
+    def test_the_command_of_a_killed_supervisor_is_killed(self):
         cluster = self.new_cluster()
         cluster.start_node("a", *NODE)
         number = cluster.submit_script(f"echo $PPID >> parents; {FIRST_ATTEMPT_HANGS}", "--retries", "1")

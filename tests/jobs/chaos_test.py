@@ -147,7 +147,7 @@ class Run:
                 self.seen_finished[job["job"]] = job["state"]
         return jobs
 
-    def disturb(self):
+    def inject_fault(self):
         with concurrent.futures.ThreadPoolExecutor(len(self.submissions) + len(self.faults)) as pool:
             faults = [pool.submit(self.inject, fault) for fault in self.faults]
             submissions = [pool.submit(self.submit, submission) for submission in self.submissions]
@@ -210,7 +210,7 @@ class Run:
     def execute(self):
         """Returns the finished jobs."""
         self.cluster.use_new_workdir()
-        self.disturb()
+        self.inject_fault()
         jobs = self.finish()
 
         def no_process_is_left():

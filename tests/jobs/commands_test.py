@@ -132,8 +132,8 @@ class Listings(Commands):
 
     def test_filters_select_what_is_listed_and_stopped(self):
         def submit(user, name, queue, *options):
-            words = ("--name", name, "--queue", queue, "--cpus", "0.1", *options, "--", "sleep", "1000")
-            return self.cluster.submit(*words, TROUPE_USER=f"{user}@lab")
+            arguments = ("--name", name, "--queue", queue, "--cpus", "0.1", *options, "--", "sleep", "1000")
+            return self.cluster.submit(*arguments, TROUPE_USER=f"{user}@lab")
 
         def active(*filters):
             return [job["job"] for job in self.cluster.jobs("--active", *filters)]

@@ -18,8 +18,8 @@ class Environment(SharedClusterCase):
         (self.cluster.work / name).write_text(text)
         return name
 
-    def output(self, *words, **variables):
-        return self.cluster.run("job", "submit", "--wait", *words, **variables).stdout
+    def output(self, *arguments, **variables):
+        return self.cluster.run("job", "submit", "--wait", *arguments, **variables).stdout
 
     def test_values_of_variables_are_shown_nowhere(self):
         cluster = self.cluster
@@ -89,7 +89,7 @@ class Environment(SharedClusterCase):
             resource.setrlimit(resource.RLIMIT_STACK, (submitted, hard))
             self.assertEqual(int(self.output("--", "sh", "-c", "ulimit -s")), expected // 1024)
 
-    def test_the_log_says_that_a_script_has_changed_since_its_submission(self):
+    def test_the_log_notes_that_a_script_has_changed_since_its_submission(self):
         numbers = [self.cluster.submit("--hold", self.write("edited.sh", f"echo {rate}\n")) for rate in (1, 2)]
         self.cluster.run("job", "release", *numbers)
         self.cluster.run("job", "wait", *numbers)
@@ -107,7 +107,7 @@ class Environment(SharedClusterCase):
         self.assertRegex(self.output("--chdir", "run", self.write("where.sh", "pwd\n")), b"/run\n$")
         self.assertIn("not be uploaded", self.cluster.text("job", "submit", "--chdir", "run", "--upload-workdir", "where.sh", status=1))
 
-    def test_submit_says_when_it_may_run_another_program_than_intended(self):
+    def test_submit_warns_when_it_may_run_another_program_than_intended(self):
         self.assertIn("typo.sh was not found", self.cluster.text("job", "submit", "--hold", "typo.sh"))
         self.assertIn("write ./test", self.cluster.text("job", "submit", "--hold", self.write("test", "echo mine\n")))
 
@@ -131,11 +131,11 @@ class Environment(SharedClusterCase):
         for word in (b"#SBATCH", b"--time-limit", b"--gpus"):
             self.assertIn(word, done.stderr)
 
-    def test_sbatch_notes_say_where_troupe_differs(self):
+    def test_sbatch_notes_explain_where_troupe_differs(self):
         script = self.write("array.sh", "#SBATCH -o %t.out\n#SBATCH --dependency=afterany:1\necho $SLURM_ARRAY_TASK_ID\n")
         text = self.cluster.text("job", "submit", "--wait", script)
-        for words in ("use --output FILE", "only for success", "does not copy", "TROUPE_ARRAY_INDEX"):
-            self.assertIn(words, text)
+        for expected in ("use --output FILE", "only for success", "does not copy", "TROUPE_ARRAY_INDEX"):
+            self.assertIn(expected, text)
 
     def test_a_shell_script_saved_on_windows_is_refused(self):
         cases = ((b"#!/bin/bash\r\nset -e\r\n", "CRLF"), (b"echo > out\r\n", "CRLF"), (b"\xef\xbb\xbf#!/usr/bin/env sh\n", "byte order mark"))

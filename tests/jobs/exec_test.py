@@ -18,7 +18,7 @@ PROMPT = rb"[$#] $"
 class Terminal:
     """Runs `troupe` on a pseudo-terminal of 33 rows and 101 columns."""
 
-    def __init__(self, test, *words):
+    def __init__(self, test, *arguments):
         self.master, self.slave = pty.openpty()
         for descriptor in (self.master, self.slave):
             test.addCleanup(os.close, descriptor)
@@ -27,7 +27,7 @@ class Terminal:
         self.settings = termios.tcgetattr(self.slave)
         self.screen = b""
         streams = dict.fromkeys(("stdin", "stdout", "stderr"), self.slave)
-        self.process = test.cluster.start("troupe", *words, SHELL="/bin/sh", TERM="vt100", start_new_session=True, **streams)
+        self.process = test.cluster.start("troupe", *arguments, SHELL="/bin/sh", TERM="vt100", start_new_session=True, **streams)
 
     def expect(self, pattern):
         def appears():

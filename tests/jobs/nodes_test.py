@@ -13,10 +13,10 @@ from support.waiting import wait_until
 class Nodes(AttachedCase):
     node_defaults = {"--cpus": "1", "--object-memory": "0"}
 
-    def test_who_names_a_node_waits_in_its_queue(self) -> None:
+    def test_a_job_that_names_a_node_waits_in_its_queue(self) -> None:
         self.start_node("--name", "mine")
-        with tempfile.TemporaryDirectory() as folder:
-            file = Path(folder, "queues.yaml")
+        with tempfile.TemporaryDirectory() as directory:
+            file = Path(directory, "queues.yaml")
             file.write_text("queues: {little: {limit: {cpus: 0.5}}}\n")
             troupe("queue", "set", str(file))
             self.assertIn("exceeds the limit of queue", troupe("job", "submit", "--node", "mine", "--queue", "little", "--", "true", status=1).output)
@@ -30,7 +30,7 @@ class Nodes(AttachedCase):
         troupe("job", "stop", low)
         troupe("job", "wait", behind)
 
-    def test_a_node_that_is_not_there_is_named_and_awaited(self) -> None:
+    def test_a_job_waits_for_a_missing_node_and_names_it(self) -> None:
         number = submit("--node", "late", "--", "true")
         self.assertIn("node=late", troupe("job", "list").output)
         self.start_node("--name", "late")
@@ -40,9 +40,9 @@ class Nodes(AttachedCase):
     def test_a_log_keeps_its_order_and_outlives_its_nodes(self) -> None:
         nodes = [self.start_node("--name", name, "--label", "zone=a") for name in ("first", "second")]
         troupe("drain", "first")
-        with tempfile.TemporaryDirectory() as folder:
+        with tempfile.TemporaryDirectory() as directory:
             script = "if [ -e began ]; then printf '1%%\\rtwo\\n'; else touch began; echo one; exec sleep 1000; fi"
-            number = submit("--label", "zone=a", "--workdir", folder, "--", "sh", "-c", script)
+            number = submit("--label", "zone=a", "--workdir", directory, "--", "sh", "-c", script)
             wait_until(lambda: "one" in troupe("job", "logs", number).output)
             troupe("drain", "first", "--undo")
             troupe("drain", "second", "--in", "60s")

@@ -39,7 +39,7 @@ class Output(SharedClusterCase):
         self.assert_same_bytes((self.cluster.work / "copy").read_bytes(), BINARY)
         self.assert_same_bytes(self.cluster.logs(self.cluster.jobs()[-1]["job"], "--all"), BINARY)
 
-    def test_logs_say_when_they_leave_out_lines(self):
+    def test_logs_note_omitted_lines(self):
         number = self.finished("seq 150")
         for options, first in (((), 51), (("-n", "3"), 148), (("-n", "1000"), 1), (("--all",), 1)):
             done = self.cluster.run("job", "logs", number, *options)
@@ -126,7 +126,7 @@ class Output(SharedClusterCase):
 
 
 class WithoutTheNode(JobsCase):
-    def test_the_head_has_the_tail_and_says_so(self):
+    def test_the_head_has_the_tail_and_notes_that(self):
         cluster = self.new_cluster()
         cluster.start_node("a", "--cpus", "1")
         number = cluster.submit("--", "seq", "100000")

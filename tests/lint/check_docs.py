@@ -9,10 +9,10 @@ import sys
 from collections.abc import Iterator
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-FOLDERS = ("actors", "core", "docs", "examples", "gcs", "runtime", "tests", "tools")
+DIRECTORIES = ("actors", "core", "docs", "examples", "gcs", "runtime", "tests", "tools")
 CODE = re.compile(r"`([^`]+)`")
 LINK = re.compile(r"\]\(([^)\s]+)\)")
-PATH = re.compile(rf"(?:{'|'.join(FOLDERS)})/[\w./*{{}},+-]*")
+PATH = re.compile(rf"(?:{'|'.join(DIRECTORIES)})/[\w./*{{}},+-]*")
 
 
 def blanked(match: re.Match[str]) -> str:
@@ -55,7 +55,7 @@ def faults(page: pathlib.Path) -> Iterator[tuple[int, str]]:
 
 
 def main() -> int:
-    pages = [*TOP.glob("*.md"), *(page for folder in FOLDERS for page in sorted((TOP / folder).rglob("*.md")))]
+    pages = [*TOP.glob("*.md"), *(page for directory in DIRECTORIES for page in sorted((TOP / directory).rglob("*.md")))]
     wrong = [f"{page.relative_to(TOP)}:{number}: {what}" for page in pages for number, what in faults(page)]
     for line in wrong:
         print(line)

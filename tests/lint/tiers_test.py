@@ -156,8 +156,8 @@ class Components(unittest.TestCase):
 
 
 class Selection(unittest.TestCase):
-    def needs(self, *words):
-        suites = select_suites(SUITES, tiers.parse_filters(list(words))[0], tiers.TestNames(BUILD, UNITS))
+    def needs(self, *arguments):
+        suites = select_suites(SUITES, tiers.parse_filters(list(arguments))[0], tiers.TestNames(BUILD, UNITS))
         return {target for suite in suites for target in suite.needs}
 
     def test_the_sources_name_every_test_that_the_built_programs_list(self):
@@ -181,8 +181,8 @@ class Selection(unittest.TestCase):
         self.assertEqual(self.needs("-L", "^finetune$", "-LE", "fuzz"), {"test_unit_finetune"})
 
     def test_only_known_options_reach_ctest(self):
-        words = ["-j2", "-R", "x", "-V", "--repeat", "until-fail:3"]
-        self.assertEqual(tiers.parse_filters(words), (Filters("x"), ["-j", "2", "-V", "--repeat", "until-fail:3"]))
+        arguments = ["-j2", "-R", "x", "-V", "--repeat", "until-fail:3"]
+        self.assertEqual(tiers.parse_filters(arguments), (Filters("x"), ["-j", "2", "-V", "--repeat", "until-fail:3"]))
         for word in ("--asna", "Lint.Layers", "-N", "--print-labels", "--output-junit=x"):
             with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as message:
                 tiers.parse_filters(["-R", "x", word])

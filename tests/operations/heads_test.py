@@ -10,7 +10,7 @@ from support.waiting import wait_until
 
 
 class Heads(ClusterCase):
-    def test_who_was_given_the_old_address_follows_the_head(self) -> None:
+    def test_clients_of_the_old_address_follow_the_head(self) -> None:
         old = self.start_head()
         node = self.start_node("--head", old.address)
         program = self.start("troupe", "run", "watched", "follower")
@@ -48,7 +48,7 @@ class Heads(ClusterCase):
         # On a busy machine one head may respond too late to be compared.
         wait_until(lambda: f"using {new.address} (1 nodes) and ignoring {old.address}" in self.call("troupe", "status", "--head", both))
 
-    def test_the_logs_of_an_ended_actor_are_found_by_its_name(self) -> None:
+    def test_the_logs_of_an_exited_actor_are_found_by_its_name(self) -> None:
         self.start_head()
         self.start_node()
         for number in "12":

@@ -13,8 +13,8 @@ from support.waiting import wait_until
 NVML = str(Path(shutil.which("troupe")).with_name("fake_nvml"))
 
 
-class Machines(ClusterCase):
-    def test_folders_may_be_longer_than_a_sockets_path(self) -> None:
+class Nodes(ClusterCase):
+    def test_directories_may_be_longer_than_a_socket_path(self) -> None:
         long = self.directory / ("x" * 120)
         long.mkdir()
         self.env |= {"TROUPE_HOME": str(long / "home"), "TMPDIR": str(long)}
@@ -36,10 +36,10 @@ class Machines(ClusterCase):
             self.assertEqual(resource.prlimit(process.pid, resource.RLIMIT_NOFILE)[0], min(hard, 65536), command)
 
     @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "sanitizers need terabytes of addresses")
-    def test_too_few_addresses_name_the_option(self) -> None:
+    def test_too_little_address_space_names_the_option(self) -> None:
         self.start_head()
-        said = self.call("sh", "-c", "ulimit -v 2000000; exec troupe node --object-memory 4GiB", status=1)
-        self.assertRegex(said, "ulimit -v.*--object-memory")
+        output = self.call("sh", "-c", "ulimit -v 2000000; exec troupe node --object-memory 4GiB", status=1)
+        self.assertRegex(output, "ulimit -v.*--object-memory")
 
     def test_gpus_are_counted_as_cuda_does(self) -> None:
         self.start_head()
@@ -49,12 +49,12 @@ class Machines(ClusterCase):
             self.start_node(LD_LIBRARY_PATH=NVML, FAKE_NVML_CARDS=cards, CUDA_VISIBLE_DEVICES=visible)
             self.assertEqual(self.listed("nodes")[-1]["total"].get("gpu", 0), count, visible)
 
-    def test_mig_instances_are_handed_out_by_name(self) -> None:
+    def test_mig_instances_are_assigned_by_name(self) -> None:
         self.start_head()
         node = self.start_node(LD_LIBRARY_PATH=NVML, FAKE_NVML_CARDS="cut")
-        said = self.call("troupe", "job", "submit", "--wait", "--gpus", "3", "--", "printenv", "CUDA_VISIBLE_DEVICES")
-        self.assertIn("GPU-0-f,MIG-101-f,MIG-102-f", said)
-        self.assertIn("MIG instance", said + node.output())
+        output = self.call("troupe", "job", "submit", "--wait", "--gpus", "3", "--", "printenv", "CUDA_VISIBLE_DEVICES")
+        self.assertIn("GPU-0-f,MIG-101-f,MIG-102-f", output)
+        self.assertIn("MIG instance", output + node.output())
 
     def test_a_program_that_was_deleted_still_runs(self) -> None:
         self.start_head()

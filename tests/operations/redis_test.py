@@ -23,7 +23,7 @@ class Redis(ClusterCase):
             return self.server(*settings, sentinel=sentinel)
         return port
 
-    def test_a_full_server_is_tried_again(self) -> None:
+    def test_a_full_server_is_retried(self) -> None:
         port = self.server("maxclients 1", "requirepass word")
         with socket.create_connection(("127.0.0.1", port)) as only:
             only.sendall(b"AUTH word\r\n")
@@ -38,19 +38,19 @@ class Redis(ClusterCase):
         self.assertIn("password was refused", self.call("troupe", "head", "--redis", f"redis://a%3Ab:p@127.0.0.1:{port}", status=1))
         self.start_head("--redis", f"redis://a%3Ab:p%40%2f%zz%25@127.0.0.1:{port}")
 
-    def test_what_is_no_plain_server_is_refused(self) -> None:
+    def test_a_cluster_or_a_sentinel_is_refused_as_a_plain_server(self) -> None:
         cluster = self.server("cluster-enabled yes", f"cluster-port {free_port()}")
         for port, advice in ((cluster, "cluster-enabled no"), (self.server(sentinel=True), "redis+sentinel://")):
             self.assertIn(advice, self.call("troupe", "head", "--redis", f"redis://127.0.0.1:{port}", status=1))
 
-    def test_sentinels_with_a_user_tell_of_unequal_replicas(self) -> None:
+    def test_sentinels_with_a_user_warn_about_unequal_replicas(self) -> None:
         master = self.server()
         for priority in (10, 20):
             self.server(f"replicaof 127.0.0.1 {master}", f"replica-priority {priority}")
         wait_until(lambda: self.call("redis-cli", "-p", str(master), "info").count("state=online") == 2)
         port = self.server(f"sentinel monitor m 127.0.0.1 {master} 1", "user default off", "user me on >a&b ~* &* +@all", sentinel=True)
-        ask = ("redis-cli", "-p", str(port), "--user", "me", "--pass", "a&b", "sentinel", "replicas", "m")
-        wait_until(lambda: len(re.findall(r"priority\n[12]0\n", self.call(*ask))) == 2)
+        query = ("redis-cli", "-p", str(port), "--user", "me", "--pass", "a&b", "sentinel", "replicas", "m")
+        wait_until(lambda: len(re.findall(r"priority\n[12]0\n", self.call(*query))) == 2)
         url = f"redis+sentinel://127.0.0.1:{port}/m?sentinel_user=me&sentinel_password=a%26b"
         head = self.start_head("--redis", url)
         wait_for_output(head, r"replica-priority.*\?replicas=2")
@@ -61,9 +61,9 @@ class Redis(ClusterCase):
         self.stop_head(self.start_head())
         with next(self.directory.glob("home/head/redis/*/*.incr.aof")).open("ab") as file:
             file.write(b"*1\r\nrubbish\r\n" * 10)
-        said = self.call("troupe", "head", status=1)
-        self.assertNotIn("install", said)
-        self.call("sh", "-c", "echo y | " + re.search("`(redis-check-aof .*)`", said)[1])
+        output = self.call("troupe", "head", status=1)
+        self.assertNotIn("install", output)
+        self.call("sh", "-c", "echo y | " + re.search("`(redis-check-aof .*)`", output)[1])
         self.start_head()
 
 

@@ -57,8 +57,8 @@ class TwoHosts(MultiUserCase):
             while True:
                 packets += capture.recv(1 << 17, socket.MSG_DONTWAIT)
         self.assertGreater(len(packets), 2 * 500_000 * len(SECRET))
-        words = (f"{SECRET}+{SECRET}", SECRET * 3, f"vault holds {SECRET}", "uploaded-text", "variable-text", "VARIABLE-TEXT", "argument-text")
-        return {word: word.encode() in packets for word in (SECRET, *words)}
+        arguments = (f"{SECRET}+{SECRET}", SECRET * 3, f"vault holds {SECRET}", "uploaded-text", "variable-text", "VARIABLE-TEXT", "argument-text")
+        return {word: word.encode() in packets for word in (SECRET, *arguments)}
 
     def test_the_capture_shows_everything_without_tls(self):
         found = self.traffic("cluster")
@@ -76,11 +76,11 @@ class TwoHosts(MultiUserCase):
 class Certificates(MultiUserCase):
     def certificate(self, name, authority=None):
         """Creates NAME.pem and NAME.key. Without `authority`, they are those of an authority."""
-        words = ["-keyout", f"{name}.key", "-out", f"{name}.pem", "-subj", f"/CN={name}"]
+        arguments = ["-keyout", f"{name}.key", "-out", f"{name}.pem", "-subj", f"/CN={name}"]
         if authority:
-            words += ["-CA", f"{authority}.pem", "-CAkey", f"{authority}.key", "-addext", "basicConstraints=CA:FALSE"]
-            words += ["-addext", "subjectAltName=IP:127.0.0.1"]
-        self.call("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2", *words)
+            arguments += ["-CA", f"{authority}.pem", "-CAkey", f"{authority}.key", "-addext", "basicConstraints=CA:FALSE"]
+            arguments += ["-addext", "subjectAltName=IP:127.0.0.1"]
+        self.call("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2", *arguments)
         return ("--tls-cert", self.directory / f"{name}.pem", "--tls-key", self.directory / f"{name}.key", "--tls-ca", self.directory / "ours.pem")
 
     def setUp(self):
@@ -129,7 +129,7 @@ class Certificates(MultiUserCase):
         wait_for_output(self.head, "head.pem is not a current certificate of the authority in .*ours.pem")
         self.assertIn("may refuse the head's TLS certificate", self.call("troupe", "status"))
 
-    def test_a_node_says_why_it_refuses_a_head_that_has_dropped_tls(self):
+    def test_a_node_reports_why_it_refuses_a_head_that_has_dropped_tls(self):
         self.start_cluster("--tls", nodes=())
         self.assertNotIn("may refuse", self.call("troupe", "status"))
         node = self.add_node("a")

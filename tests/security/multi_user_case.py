@@ -36,14 +36,14 @@ class MultiUserCase(ClusterCase):
         account = ["--account", str(UIDS.get(name, 61409))] if "--account" not in options else []
         self.tokens[name] = self.call("troupe", "user", "add", name, *account, *options).splitlines()[0]
 
-    def start_as(self, user, *words, **variables):
-        return self.start(*words, TROUPE_TOKEN=self.tokens[user], **variables)
+    def start_as(self, user, *arguments, **variables):
+        return self.start(*arguments, TROUPE_TOKEN=self.tokens[user], **variables)
 
-    def run_as(self, user, *words, status=0, **variables):
-        return self.call(*words, status=status, TROUPE_TOKEN=self.tokens[user], **variables)
+    def run_as(self, user, *arguments, status=0, **variables):
+        return self.call(*arguments, status=status, TROUPE_TOKEN=self.tokens[user], **variables)
 
-    def denied(self, user, *words, **variables):
-        output = self.run_as(user, *words, status=1, **variables)
+    def denied(self, user, *arguments, **variables):
+        output = self.run_as(user, *arguments, status=1, **variables)
         self.assertIn("permission denied", output)
         return output
 

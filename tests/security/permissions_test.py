@@ -31,11 +31,11 @@ class Row:
     allowed: frozenset
     parameters: str = ""
     reveals: bool = False  # The owner's response contains SECRET.
-    answer: str = "^ok"  # A pattern for the responses to allowed callers.
+    response: str = "^ok"  # A pattern for the responses to allowed callers.
 
 
 JOB = "filter = (ids = [{job}])"
-STRANGE_JOURNAL = Row(MEMBERS, "actor = {actor}, incarnation = 1", answer="is not the current one")
+STRANGE_JOURNAL = Row(MEMBERS, "actor = {actor}, incarnation = 1", response="is not the current one")
 SERVED = "^(ok|failed)"
 
 # The keys are the requests that lead to the capability.
@@ -46,18 +46,18 @@ HEAD = {
         "Head.admin": Row(EVERYONE),
         "Head.alive": Row(EVERYONE),
         "Door.blobs": Row(MEMBERS),
-        "Door.programFile": Row(OWNER, "job = {program}", answer=SERVED),
+        "Door.programFile": Row(OWNER, "job = {program}", response=SERVED),
     },
     ("Door.blobs",): {
         "BlobStore.missing": Row(MEMBERS),
         "BlobStore.add": Row(MEMBERS),
-        "BlobStore.read": Row(MEMBERS, 'blob = "{blob}"', answer=SERVED),
+        "BlobStore.read": Row(MEMBERS, 'blob = "{blob}"', response=SERVED),
         "BlobStore.keep": Row(MEMBERS, 'name = "test"'),
         "BlobStore.drop": Row(MEMBERS, 'name = "test"'),
     },
     ("Door.blobs", "BlobStore.add"): {"Upload.write": Row(MEMBERS, 'bytes = "x"'), "Upload.end": Row(MEMBERS)},
     ("Head.join",): {
-        name: Row(CLUSTER, answer=SERVED)
+        name: Row(CLUSTER, response=SERVED)
         for name in (
             "Membership.report Membership.heartbeat Membership.workerSession Membership.deadActors Membership.nodes Membership.leave "
             "TaskMembership.reportTasks TaskMembership.reportFaults TaskMembership.checkClaim"
@@ -68,30 +68,30 @@ HEAD = {
         "Session.resolve": Row(OWNER, "actor = {actor}"),
         "Session.find": Row(OWNER, 'name = "~alice/vault"'),
         "Session.why": Row(OWNER, "actor = {actor}"),
-        "Session.takeOver": Row(frozenset({"alice"}), "actor = {actor}", answer=SERVED),
+        "Session.takeOver": Row(frozenset({"alice"}), "actor = {actor}", response=SERVED),
         "Session.nodes": Row(MEMBERS),
         "Session.limits": Row(MEMBERS),
         "Session.journalLoad": STRANGE_JOURNAL,
         "Session.journalAppend": STRANGE_JOURNAL,
         "Session.journalSnapshot": STRANGE_JOURNAL,
-        "Session.groupJoin": Row(OWNER, "join = (group = {actor}, members = [{actor}], patienceMs = 1)", answer=SERVED),
-        "Session.groupResume": Row(OWNER, "group = {actor}, members = [{actor}], formed = (generation = 1, ranks = [(actor = {actor})])", answer=SERVED),
-        "Session.groupLeave": Row(OWNER, "group = {actor}, actor = {actor}", answer=SERVED),
-        "Session.groupPost": Row(OWNER, "group = {actor}, patienceMs = 1", answer=SERVED),
+        "Session.groupJoin": Row(OWNER, "join = (group = {actor}, members = [{actor}], patienceMs = 1)", response=SERVED),
+        "Session.groupResume": Row(OWNER, "group = {actor}, members = [{actor}], formed = (generation = 1, ranks = [(actor = {actor})])", response=SERVED),
+        "Session.groupLeave": Row(OWNER, "group = {actor}, actor = {actor}", response=SERVED),
+        "Session.groupPost": Row(OWNER, "group = {actor}, patienceMs = 1", response=SERVED),
         "Session.flushOutput": Row(MEMBERS),
         "Session.leave": Row(MEMBERS),
         "Session.lend": Row(MEMBERS, "actor = {actor}"),
         "Session.giveWay": Row(MEMBERS),
-        "Session.gangCreate": Row(ADMINISTRATORS, "gang = (priority = 5)", answer=SERVED),
-        "Session.gangAwait": Row(OWNER, "gang = {actor}, now = true", answer=SERVED),
-        "Session.gangRemove": Row(OWNER, "gang = {actor}", answer=SERVED),
+        "Session.gangCreate": Row(ADMINISTRATORS, "gang = (priority = 5)", response=SERVED),
+        "Session.gangAwait": Row(OWNER, "gang = {actor}, now = true", response=SERVED),
+        "Session.gangRemove": Row(OWNER, "gang = {actor}", response=SERVED),
         "Session.retainProgram": Row(MEMBERS),
         "Observed.observe": Row(MEMBERS),
     },
     ("Head.admin", "JobsAdmin.execInJob"): {
-        "AttachedProcess.write": Row(OWNER, 'bytes = "x"', answer=SERVED),
+        "AttachedProcess.write": Row(OWNER, 'bytes = "x"', response=SERVED),
         "AttachedProcess.closeInput": Row(OWNER),
-        "AttachedProcess.resize": Row(OWNER, answer=SERVED),
+        "AttachedProcess.resize": Row(OWNER, response=SERVED),
         "AttachedProcess.read": Row(OWNER, reveals=True),
     },
     ("Head.admin",): {
@@ -100,7 +100,7 @@ HEAD = {
         "Admin.jobs": Row(EVERYONE),
         "Admin.actors": Row(EVERYONE, "limit = 100"),
         "Admin.logs": Row(OWNER, 'target = "~alice/vault", lines = 10', reveals=True),
-        "Admin.drain": Row(ADMINISTRATORS, 'node = "a", on = false, noticeMs = -1', answer=SERVED),
+        "Admin.drain": Row(ADMINISTRATORS, 'node = "a", on = false, noticeMs = -1', response=SERVED),
         "Admin.queues": Row(EVERYONE),
         "Admin.setQueues": Row(ADMINISTRATORS, 'queues = [(name = "default", weight = 1)], halfLifeMs = 60000'),
         "FleetAdmin.fleet": Row(EVERYONE),
@@ -115,12 +115,12 @@ HEAD = {
         "ObserverAdmin.record": Row(MEMBERS, "ms = 1"),
         "ObserverAdmin.timeline": Row(EVERYONE),
         "ObserverAdmin.overview": Row(EVERYONE),
-        "ObserverAdmin.stacks": Row(OWNER, 'target = "~alice/vault"', answer=SERVED),
+        "ObserverAdmin.stacks": Row(OWNER, 'target = "~alice/vault"', response=SERVED),
         "JobsAdmin.submitJob": Row(MEMBERS, 'spec = (name = "test", command = ["true"], workdir = "/"), held = true'),
         "JobsAdmin.listJobs": Row(EVERYONE, "limit = 100, details = true", reveals=True),
         "JobsAdmin.awaitJobs": Row(EVERYONE, "ids = [{job}], timeoutMs = 1"),
-        "JobsAdmin.holdJobs": Row(OWNER, JOB, answer=SERVED),
-        "JobsAdmin.releaseJobs": Row(OWNER, JOB, answer=SERVED),
+        "JobsAdmin.holdJobs": Row(OWNER, JOB, response=SERVED),
+        "JobsAdmin.releaseJobs": Row(OWNER, JOB, response=SERVED),
         "JobsAdmin.jobUsage": Row(EVERYONE),
         "JobsAdmin.readJobLog": Row(OWNER, "job = {job}, attempt = 1", reveals=True),
         "JobsAdmin.execInJob": Row(OWNER, 'job = {job}, request = (command = ["sh", "-c", "echo $KEY; cat"])'),
@@ -133,8 +133,8 @@ HEAD = {
         "UsersAdmin.auditLog": Row(OWNER, 'user = "alice", limit = 1000'),
         "UsersAdmin.recordAction": Row(MEMBERS, 'action = "deploy", target = "test"'),
         "UsersAdmin.actAs": Row(CLUSTER),
-        "JobsAdmin.stopJobs": Row(OWNER, JOB, answer=SERVED),
-        "Admin.kill": Row(OWNER, 'target = "job:{program}"', answer=SERVED),
+        "JobsAdmin.stopJobs": Row(OWNER, JOB, response=SERVED),
+        "Admin.kill": Row(OWNER, 'target = "job:{program}"', response=SERVED),
         "UsersAdmin.rotateToken": Row(OWNER, 'name = "alice", graceMs = 600000'),
     },
 }
@@ -146,7 +146,7 @@ NODE_PORT = {
     "NodeDoor.blobs": Row(CLUSTER),
     "OtherStore.memory": Row(EVERYONE),
     "OtherStore.list": Row(EVERYONE, "limit = 10"),
-    **{f"OtherStore.{name}": Row(CLUSTER, answer=SERVED) for name in "hello borrow give claimed source fetched keep home vacate".split()},
+    **{f"OtherStore.{name}": Row(CLUSTER, response=SERVED) for name in "hello borrow give claimed source fetched keep home vacate".split()},
 }
 # The node's sockets for local processes. Users have a socket of their own.
 OBJECT_STORE = [f"ObjectStore.{name}" for name in "attach update lease create get cancel".split()]
@@ -232,23 +232,23 @@ class Permissions(MultiUserCase):
         self.count += 1
         return text.format(unique=f"new{self.count}", **self.values)
 
-    def judge(self, row, caller, is_refused, answer):
-        self.assertEqual(not is_refused, caller in row.allowed, answer)
+    def judge(self, row, caller, is_refused, response):
+        self.assertEqual(not is_refused, caller in row.allowed, response)
         if caller not in OWNER:
-            self.assertNotIn(SECRET, answer)
+            self.assertNotIn(SECRET, response)
         elif row.reveals:
-            self.assertIn(SECRET, answer)
+            self.assertIn(SECRET, response)
 
     def check(self, name, row, way=(), address=None, callers=CALLERS):
         rows = {name: row for group in HEAD.values() for name, row in group.items()} | {name: row}
         for caller in callers:
             with self.subTest(name, caller=caller):
                 steps = [word for step in (*way, name) for word in (step, f"({self.fill(rows[step].parameters)})")]
-                answer = self.request(caller, *steps, address=address)
-                is_refused = answer.startswith("refused") or "permission denied" in answer and name == "Session.resolve"
-                self.judge(row, caller, is_refused, answer)
+                response = self.request(caller, *steps, address=address)
+                is_refused = response.startswith("refused") or "permission denied" in response and name == "Session.resolve"
+                self.judge(row, caller, is_refused, response)
                 if not is_refused:
-                    self.assertRegex(answer, row.answer)
+                    self.assertRegex(response, row.response)
 
     def check_table(self, table):
         for way, group in table.items():
@@ -263,7 +263,7 @@ class Permissions(MultiUserCase):
     def test_killing_an_actor(self):
         self.check_table(SESSION_KILL)
 
-    def test_ending_the_head(self):
+    def test_shutting_down_the_head(self):
         for name, row in ENDINGS.items():
             self.check(name, row, ["Head.admin"], callers=[caller for caller in CALLERS if caller not in row.allowed])
         for name, row in ENDINGS.items():
@@ -277,8 +277,8 @@ class Permissions(MultiUserCase):
         port = "127.0.0.1:" + re.search(r"objectsPort = (\d+)", node)[1]
         own, users = ("unix:" + re.search(rf'\b{field} = "(.*?)"', node)[1] for field in ("objectsPath", "usersObjectsPath"))
         for name in OBJECT_STORE:
-            self.check(name, Row(CLUSTER, answer=SERVED), address=own)
-            self.check(name, Row(MEMBERS - CLUSTER, answer=SERVED), address=users)
+            self.check(name, Row(CLUSTER, response=SERVED), address=own)
+            self.check(name, Row(MEMBERS - CLUSTER, response=SERVED), address=users)
         for name in PRIVATE_REQUESTS:
             for address in (self.head.address, port):
                 self.check(name, Row(NOBODY), address=address)

@@ -120,8 +120,8 @@ class Users(MultiUserCase):
         self.run_as("alice", "troupe", "user", "unshare", "bob")
         self.denied("bob", "troupe", "job", "logs", job)
 
-    def output_of(self, user, *words):
-        process = self.start_as(user, *words)
+    def output_of(self, user, *arguments):
+        process = self.start_as(user, *arguments)
         process.wait(100)
         return process.output()
 

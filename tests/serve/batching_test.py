@@ -36,12 +36,12 @@ def rows(*numbers: int, datatype: str = "FP32", **parameters: int) -> dict[str, 
 def together(address: str, *requests: dict[str, Any]) -> list[Any]:
     """Sends the requests concurrently. Returns the output data of each, or its status if it has failed."""
     with ThreadPoolExecutor(len(requests)) as clients:
-        answers = clients.map(lambda one: serving.fetch(address + "/infer", one), requests)
-        return [json.loads(text)["outputs"][0]["data"] if status == 200 else status for status, text in answers]
+        responses = clients.map(lambda one: serving.fetch(address + "/infer", one), requests)
+        return [json.loads(text)["outputs"][0]["data"] if status == 200 else status for status, text in responses]
 
 
-class Batches(unittest.TestCase):
-    def test_each_gets_its_own_rows_and_they_are_counted(self) -> None:
+class Batching(unittest.TestCase):
+    def test_each_request_gets_its_own_rows_and_is_counted(self) -> None:
         address = serve("own", FULL) + "/versions/1"
         self.assertEqual(together(address, rows(1), rows(2, 3), rows(5)), [[1, 4], [2, 4, 3, 4], [5, 4]])
         counts = json.loads(serving.fetch(address + "/stats")[1])["model_stats"][0]
@@ -49,28 +49,28 @@ class Batches(unittest.TestCase):
         self.assertEqual([(one["batch_size"], one["compute_infer"]["count"]) for one in counts["batch_stats"]], [(4, 1)])
 
     def test_parameters_reach_the_model_and_are_not_mixed(self) -> None:
-        for place in ("", "cpus: 1"):
-            found = together(serve("times", FULL, place), rows(1, times=10), rows(2), rows(3, times=10), rows(4, priority=1))
+        for placement in ("", "cpus: 1"):
+            found = together(serve("times", FULL, placement), rows(1, times=10), rows(2), rows(3, times=10), rows(4, priority=1))
             self.assertEqual(found, [[10, 2], [2, 2], [30, 2], [4, 2]])
 
     def test_a_model_that_declares_nothing_gets_batches_of_one_type(self) -> None:
         found = together(serve("silent", FULL, declared=""), rows(1), rows(2), rows(3, datatype="INT64"), rows(4))
         self.assertEqual(found, [[1, 3], [2, 3], [3, 1], [4, 3]])
 
-    def test_a_refusal_and_a_wrong_shape_spoil_nothing_for_the_others(self) -> None:
+    def test_a_rejected_request_and_a_wrong_shape_do_not_affect_the_others(self) -> None:
         self.assertEqual(together(serve("picky", FULL), rows(1), rows(-1), rows(-2), rows(4)), [[1, 1], 400, 500, [4, 1]])
 
-    def test_a_batch_that_ended_its_replica_is_not_repeated(self) -> None:
-        for place in ("", "cpus: 1"):
-            address = serve("mortal", FULL, place)
+    def test_a_batch_that_crashed_its_replica_is_not_retried(self) -> None:
+        for placement in ("", "cpus: 1"):
+            address = serve("mortal", FULL, placement)
             self.assertEqual(together(address, rows(1, 2, 3), rows(-3)), [500, 500])
             self.assertEqual(together(address, rows(1, 1, 1, 1)), [[1, 4] * 4])
 
     def test_a_raw_request(self) -> None:
-        answer = serving.fetch(serve("raw") + "/infer", struct.pack("<2f", 2, 8), **{"Inference-Header-Content-Length": "0"})[1]
-        self.assertEqual(answer.encode()[-16:], struct.pack("<4f", 2, 2, 8, 2))
+        response = serving.fetch(serve("raw") + "/infer", struct.pack("<2f", 2, 8), **{"Inference-Header-Content-Length": "0"})[1]
+        self.assertEqual(response.encode()[-16:], struct.pack("<4f", 2, 2, 8, 2))
 
-    def test_outputs_of_scikit_learn_are_asked_for_by_name(self) -> None:
+    def test_outputs_of_scikit_learn_are_selected_by_name(self) -> None:
         file = serving.temporary_directory() / "digits.joblib"
         subprocess.run([sys.executable, TOP / "examples/serve_python/train.py", file], check=True)
         troupe("model", "push", "estimator", str(file))

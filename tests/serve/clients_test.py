@@ -35,8 +35,8 @@ class Clients(unittest.TestCase):
         for name, text in (("simple", MODEL), ("écho", ECHO)):
             serving.push(name, {"model.py": text})
             cls.address = serving.deploy(serving.python_config(name), "--port", "0")
-        cls.place = cls.address.split("/")[2]
-        cls.client = http.InferenceServerClient(cls.place, concurrency=4)
+        cls.host = cls.address.split("/")[2]
+        cls.client = http.InferenceServerClient(cls.host, concurrency=4)
 
     def test_health_and_metadata(self) -> None:
         client = self.client
@@ -47,12 +47,12 @@ class Clients(unittest.TestCase):
         self.assertEqual(client.get_model_config("simple")["input"][0]["data_type"], "TYPE_INT32")
         self.assertIn("simple", [model["name"] for model in client.get_model_repository_index()])
 
-    def test_infers_in_each_form(self) -> None:
+    def test_inference_with_each_encoding_and_compression(self) -> None:
         for binary in (True, False):
-            for packed in (None, "gzip", "deflate"):
+            for compression in (None, "gzip", "deflate"):
                 wanted = [http.InferRequestedOutput("OUTPUT0", binary_data=binary), http.InferRequestedOutput("OUTPUT1")]
                 result = self.client.infer("simple", inputs(binary=binary), outputs=wanted, request_id="7",
-                                           request_compression_algorithm=packed, response_compression_algorithm=packed)
+                                           request_compression_algorithm=compression, response_compression_algorithm=compression)
                 np.testing.assert_array_equal(result.as_numpy("OUTPUT0"), A + B)
                 np.testing.assert_array_equal(result.as_numpy("OUTPUT1"), A - B)
                 self.assertEqual(result.get_response()["id"], "7")
@@ -61,7 +61,7 @@ class Clients(unittest.TestCase):
         highest = self.client.infer("simple", inputs(), outputs=[http.InferRequestedOutput("OUTPUT0", class_count=2)])
         self.assertEqual(highest.as_numpy("OUTPUT0").tolist(), [[b"16.000000:15", b"15.000000:14"]])
 
-    def test_any_type_comes_back_as_it_went(self) -> None:
+    def test_every_datatype_makes_a_round_trip(self) -> None:
         for array in (np.array(["ü", "", "a\0b"], object), np.array([[1.5, np.inf]], np.float64), np.zeros((0, 3), np.uint8),
                       np.array([True, False]), np.array([2**63], np.uint64), np.array([0.1], np.float16)):
             given = http.InferInput("x", list(array.shape), "BYTES" if array.dtype == object else
@@ -72,20 +72,20 @@ class Clients(unittest.TestCase):
             expected = [one.encode() for one in array] if array.dtype == object else array
             self.assertEqual(np.asarray(back).tolist(), np.asarray(expected).tolist())
 
-    def test_errors_are_the_clients_own(self) -> None:
+    def test_errors_become_exceptions_of_the_client(self) -> None:
         with self.assertRaisesRegex(InferenceServerException, "Request for unknown model"):
             self.client.infer("other", inputs())
         with self.assertRaisesRegex(InferenceServerException, "expected 2 inputs but got 1"):
             self.client.infer("simple", inputs()[:1])
 
-    def test_what_is_wrong_has_the_right_status(self) -> None:
-        root = f"http://{self.place}"
+    def test_invalid_requests_get_the_right_status(self) -> None:
+        root = f"http://{self.host}"
         for path, body, status in (("/", None, 404), ("/v2/models/simple/infer", None, 405), ("/v2/models/a%2Fb", None, 404),
                                    ("/v2/models/simple/versions/9", None, 404), ("/v2/models/simple/infer", b"{", 400),
                                    ("/v2/models/simple/infer", b"\xff" * 100, 400), ("/v2/models/../..", None, 404),
                                    ("/v2/repository/models/simple/unload", b"", 400)):
             self.assertEqual(serving.fetch(root + path, body)[0], status, path)
-        with socket.create_connection(tuple(self.place.split(":"))) as half:  # This client closes its sending side before it reads.
+        with socket.create_connection(tuple(self.host.split(":"))) as half:  # This client closes its sending side before it reads.
             half.sendall(b"GET /v2 HTTP/1.1\r\n\r\n")
             half.shutdown(socket.SHUT_WR)
             self.assertIn(b"200 OK", half.makefile("rb").read())

@@ -27,9 +27,9 @@ class Deploy(unittest.TestCase):
         serving.push("talker", {"model.py": TALKER})
         cls.address = serving.deploy(serving.python_config("talker"), "--port", "0")
 
-    def test_a_gateway_that_is_opened_again_asks_for_its_new_key(self) -> None:
-        with tempfile.TemporaryDirectory() as folder:
-            key = Path(folder) / "key"
+    def test_a_restarted_gateway_requires_its_new_key(self) -> None:
+        with tempfile.TemporaryDirectory() as directory:
+            key = Path(directory) / "key"
             key.write_text("secret\n")
             port = self.address.split(":")[2].split("/")[0]
             troupe("serve", "stop")
@@ -40,32 +40,32 @@ class Deploy(unittest.TestCase):
             troupe("serve", "stop")
         serving.deploy(serving.python_config("talker"), "--port", port)
 
-    def test_names_are_known_while_their_model_is_loaded(self) -> None:
+    def test_a_loading_model_is_unavailable_and_not_unknown(self) -> None:
         serving.push("slow", {"model.py": "import time\ntime.sleep(3)\ndef predict(model, inputs): return inputs"})
         deploying = threading.Thread(target=serving.deploy, args=(serving.python_config("slow"),))
         deploying.start()
-        place = self.address.rsplit("/", 1)[0]
-        wait_until(lambda: serving.fetch(place + "/slow")[0] == 503)
-        self.assertEqual(serving.fetch(place.replace("/models", "/health/ready")), (200, '{"ready":true}'))
-        self.assertEqual(serving.fetch(place + "/slow/ready"), (503, '{"name":"slow","ready":false}'))
+        models = self.address.rsplit("/", 1)[0]
+        wait_until(lambda: serving.fetch(models + "/slow")[0] == 503)
+        self.assertEqual(serving.fetch(models.replace("/models", "/health/ready")), (200, '{"ready":true}'))
+        self.assertEqual(serving.fetch(models + "/slow/ready"), (503, '{"name":"slow","ready":false}'))
         deploying.join()
-        self.assertEqual(serving.fetch(place + "/slow")[0], 200)
+        self.assertEqual(serving.fetch(models + "/slow")[0], 200)
 
-    def test_a_model_that_cannot_answer_takes_nobodys_place(self) -> None:
+    def test_a_model_without_predict_replaces_no_deployment(self) -> None:
         serving.push("typo", {"model.py": "def predictt(model, inputs): return inputs"})
         failed = troupe("serve", "deploy", serving.python_config("typo"), "--name", "talker", status=None)
         self.assertIn("must define predict", failed.stderr)
         self.assertEqual(send_text(self.address, "x")[0], 200)
 
-    def test_shares_without_their_spaces_are_named(self) -> None:
-        said = troupe("serve", "deploy", serving.python_config("talker", "shadow: {stable:100}"), status=None).stderr
-        self.assertIn("space", said)
+    def test_a_missing_space_in_a_traffic_share_is_reported(self) -> None:
+        message = troupe("serve", "deploy", serving.python_config("talker", "shadow: {stable:100}"), status=None).stderr
+        self.assertIn("space", message)
 
-    def test_a_delay_that_no_request_would_outlive_is_refused(self) -> None:
-        plan = serving.python_config("any", "batching: {delay: 50}")
-        self.assertIn("shorter than timeout", troupe("serve", "deploy", plan, status=None).stderr)
+    def test_a_batching_delay_beyond_the_timeout_is_refused(self) -> None:
+        config = serving.python_config("any", "batching: {delay: 50}")
+        self.assertIn("shorter than timeout", troupe("serve", "deploy", config, status=None).stderr)
 
-    def test_a_key_is_not_passed_over(self) -> None:
+    def test_a_key_file_is_never_ignored(self) -> None:
         address = serve_with_dependency("secret")[0]
         key = serving.temporary_directory() / "key"
         key.write_text("word")
@@ -76,17 +76,17 @@ class Deploy(unittest.TestCase):
 
 
 class Push(unittest.TestCase):
-    def test_links_are_kept_as_files_and_the_job_is_named(self) -> None:
-        folder = serving.temporary_directory()
-        (folder / "model").mkdir()
-        (folder / "stored").write_text("old")
-        (folder / "model/weights").symlink_to("../stored")
+    def test_links_are_stored_as_files_and_the_job_is_recorded(self) -> None:
+        directory = serving.temporary_directory()
+        (directory / "model").mkdir()
+        (directory / "stored").write_text("old")
+        (directory / "model/weights").symlink_to("../stored")
         for job, end in (("7", ""), ("8", "/")):
             with mock.patch.dict(os.environ, TROUPE_JOB=job):
-                troupe("model", "push", "linked", str(folder / "model") + end, "--fact", "data=digits")
-        (folder / "stored").write_text("new")
-        troupe("model", "pull", "linked", str(folder / "out"))
-        self.assertEqual([(folder / name).read_text() for name in ("stored", "out/weights")], ["new", "old"])
+                troupe("model", "push", "linked", str(directory / "model") + end, "--fact", "data=digits")
+        (directory / "stored").write_text("new")
+        troupe("model", "pull", "linked", str(directory / "out"))
+        self.assertEqual([(directory / name).read_text() for name in ("stored", "out/weights")], ["new", "old"])
         shown = json.loads(troupe("model", "show", "linked", "--json").stdout)
         self.assertEqual((shown["version"], shown["facts"]), (1, {"data": "digits", "job": "7"}))
 
@@ -97,13 +97,13 @@ class WithoutCluster(ClusterCase):
         self.export_environment()
         serving.push("talker", {"model.py": TALKER})
 
-    def test_another_shell_goes_on_with_it(self) -> None:
-        plan = serving.python_config("talker")
-        first = subprocess.Popen(["troupe", "serve", "deploy", plan, "--port", "0"], stdout=subprocess.PIPE, text=True)
+    def test_another_shell_can_use_the_temporary_cluster(self) -> None:
+        config = serving.python_config("talker")
+        first = subprocess.Popen(["troupe", "serve", "deploy", config, "--port", "0"], stdout=subprocess.PIPE, text=True)
         address = first.stdout.readline().split()[-1]
         self.assertEqual(serving.fetch(address)[0], 200)
         self.assertIn("live", troupe("serve", "status").stdout)
-        serving.deploy(plan, "--name", "second")
+        serving.deploy(config, "--name", "second")
         self.assertEqual(serving.fetch(address.replace("talker", "second"))[0], 200)
         first.send_signal(signal.SIGINT)
         first.communicate(timeout=60)
@@ -116,14 +116,14 @@ class WithoutCluster(ClusterCase):
             deploy.send_signal(signal.SIGINT)
         self.assertIn(urllib.parse.urlsplit(address).port, range(20_000, 29_000))
 
-    def test_a_lost_address_is_an_error(self) -> None:
+    def test_failing_to_print_the_address_is_an_error(self) -> None:
         command = ["troupe", "serve", "deploy", serving.python_config("talker"), "--port", "0", "--json"]
         with open("/dev/full", "w") as full:
             deploy = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, timeout=120, check=False)
         self.assertEqual(deploy.returncode, 1, deploy.stderr)
         self.assertIn("No space left", deploy.stderr)
 
-    def test_a_taken_port_is_named(self) -> None:
+    def test_a_port_in_use_is_reported(self) -> None:
         with socket.create_server(("127.0.0.1", 0)) as taken:
             port = str(taken.getsockname()[1])
             begun = time.monotonic()

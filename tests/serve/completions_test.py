@@ -10,7 +10,7 @@ import unittest
 from support.serving import fetch, push, python_config
 from support.waiting import wait_until
 
-from openai_case import ApiCase, Stream, is_running, text_of
+from openai_case import ApiCase, Stream, process_exists, text_of
 
 ECHO = """
 import json, os
@@ -142,7 +142,7 @@ class PythonModels(ApiCase):
 
     def test_async_retries_and_timeouts(self):
         self.deploy_code(EVENTFUL, "replicas: 2", "timeout: 5s", "hang_timeout: 10m")
-        self.assertTrue(is_running(self.chat(log=str(self.log), crash=True)["choices"][0]["message"]["content"]))
+        self.assertTrue(process_exists(self.chat(log=str(self.log), crash=True)["choices"][0]["message"]["content"]))
         self.assert_error(self.post(self.body(log=str(self.log), fail=True)), 500, "KeyError")
         self.assertEqual(self.log.read_text().split(), ["call"] * 3)
         self.assert_error(self.post(self.body(log=str(self.log), endless=True)), 504, "timed out")
@@ -158,8 +158,8 @@ class PythonModels(ApiCase):
         self.assertEqual(response["usage"], {"prompt_tokens": 4, "total_tokens": 4})
         packed = self.post({"model": self.name, "input": "ab", "encoding_format": "base64"}, "embeddings")[1]["data"][0]["embedding"]
         self.assertEqual(struct.unpack("<2f", base64.b64decode(packed)), (2, 0.5))
-        for fields, words in (({"input": []}, "1 to 2048"), ({"input": [[1, 2]]}, "token ids"), ({"input": "a", "dimensions": 1}, "must be 2")):
-            self.assert_error(self.post({"model": self.name, **fields}, "embeddings"), 400, words)
+        for fields, expected in (({"input": []}, "1 to 2048"), ({"input": [[1, 2]]}, "token ids"), ({"input": "a", "dimensions": 1}, "must be 2")):
+            self.assert_error(self.post({"model": self.name, **fields}, "embeddings"), 400, expected)
         self.assert_error(self.post(self.body()), 400, "does not support")
 
 

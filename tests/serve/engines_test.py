@@ -12,7 +12,7 @@ from support.processes import troupe
 from support.serving import deploy_error, pid_of, push, python_config, status_of
 from support.waiting import wait_until
 
-from openai_case import FAKE_ENGINE, ApiCase, is_running
+from openai_case import FAKE_ENGINE, ApiCase, process_exists
 
 LLAMA = {"config.json": '{"architectures": ["LlamaForCausalLM"]}', "model.safetensors": "weights"}
 
@@ -67,7 +67,7 @@ class Replicas(ApiCase):
         self.gate.touch()
         for stream in streams:
             self.assert_complete(stream)
-        wait_until(lambda: not any(map(is_running, old)))
+        wait_until(lambda: not any(map(process_exists, old)))
 
 
 class PlacedReplicas(Replicas):
@@ -77,7 +77,7 @@ class PlacedReplicas(Replicas):
         super(Replicas, self).deploy_engine("cpus: 4")
         begun = self.held(1)
         old = begun.next()["pid"]
-        with subprocess.Popen(["troupe", "serve", "deploy", self.engine_plan("cpus: 4", version="2")], stdout=subprocess.DEVNULL) as update:
+        with subprocess.Popen(["troupe", "serve", "deploy", self.engine_config("cpus: 4", version="2")], stdout=subprocess.DEVNULL) as update:
             wait_until(lambda: "stopping a replica" in status_of(self.name)["note"])
             queued = self.stream()
             wait_until(lambda: self.metric("troupe_request_queue_length") == 1)
@@ -97,7 +97,7 @@ class PlacedReplicas(Replicas):
         self.assertIn("error", begun.all()[-1])
         self.gate.touch()
         self.assert_complete(waiting)
-        wait_until(lambda: not is_running(engine))
+        wait_until(lambda: not process_exists(engine))
 
 
 class Lifecycle(ApiCase):
@@ -106,27 +106,27 @@ class Lifecycle(ApiCase):
         stopped = self.wait_for("listening", 1)[0]["pid"]
         os.kill(stopped, signal.SIGSTOP)
         deadlocked = self.wait_for("listening", 2)[-1]["pid"]
-        self.assertFalse(is_running(stopped))
-        wait_until(lambda: self.held(0).status() != 200 and not is_running(deadlocked))
+        self.assertFalse(process_exists(stopped))
+        wait_until(lambda: self.held(0).status() != 200 and not process_exists(deadlocked))
         wait_until(lambda: "hang_timeout" in troupe("events").stdout)
 
     def test_traffic_starts_when_healthy(self):
-        plan = Path(self.engine_plan("load_timeout: 2s", args=("--healthy-if", self.gate)))
+        config = Path(self.engine_config("load_timeout: 2s", args=("--healthy-if", self.gate)))
         # The timeout would also apply to the inspection of an interpreter.
-        plan.write_text(plan.read_text().replace(f"python: {sys.executable}\n", ""))
-        self.assertIn("was not healthy", deploy_error(str(plan)))
-        self.assertFalse(any(is_running(entry["pid"]) for entry in self.logged("listening")[:1]))
+        config.write_text(config.read_text().replace(f"python: {sys.executable}\n", ""))
+        self.assertIn("was not healthy", deploy_error(str(config)))
+        self.assertFalse(any(process_exists(entry["pid"]) for entry in self.logged("listening")[:1]))
 
     def test_broken_version_is_not_deployed(self):
         self.deploy_engine()
         old = self.chat()["pid"]
-        self.assertIn("this version is broken", deploy_error(self.engine_plan(args=("--broken",), version="2")))
+        self.assertIn("this version is broken", deploy_error(self.engine_config(args=("--broken",), version="2")))
         self.assertEqual(self.chat()["pid"], old)
 
     def test_scale_to_zero_and_down(self):
         self.deploy_engine("autoscaling: {min: 0, max: 2, target: 1, window: 200ms, up: 100ms, down: 500ms}")
         first = self.wait_for("listening", 1)[0]["pid"]
-        wait_until(lambda: not is_running(first))
+        wait_until(lambda: not process_exists(first))
         streams = [self.held(1, str(index)) for index in range(3)]
         wait_until(lambda: status_of(self.name)["ready"] == 2)
         self.gate.touch()
@@ -137,7 +137,7 @@ class Lifecycle(ApiCase):
         self.deploy_engine()
         engine = self.chat()["pid"]
         os.kill(pid_of("Gateway"), signal.SIGKILL)
-        wait_until(lambda: not is_running(engine))
+        wait_until(lambda: not process_exists(engine))
         wait_until(lambda: self.post(self.body())[0] == 200)
 
     def test_stop_ends_streams_with_an_error(self):
@@ -146,11 +146,11 @@ class Lifecycle(ApiCase):
         engine = begun.next()["pid"]
         troupe("serve", "stop")
         self.assertIn("shutting down", begun.all()[-1]["error"]["message"])
-        wait_until(lambda: not is_running(engine))
+        wait_until(lambda: not process_exists(engine))
 
 
 class Presets(ApiCase):
-    def plan(self, *lines):
+    def config(self, *lines):
         """The replicas see only the programs in the test's directory."""
         file = self.directory / "plan.yaml"
         file.write_text("\n".join((f"model: {self.name}", f"env: {{PATH: {self.directory}}}", *lines)))
@@ -162,13 +162,13 @@ class Presets(ApiCase):
 
     def test_missing_engine_is_named(self):
         push(self.name, LLAMA)
-        self.assertIn("pip install vllm", deploy_error(self.plan()))
-        self.assertIn("needs a .gguf file", deploy_error(self.plan("engine: llama-server")))
+        self.assertIn("pip install vllm", deploy_error(self.config()))
+        self.assertIn("needs a .gguf file", deploy_error(self.config("engine: llama-server")))
         push(self.name, {"model.gguf": "GGUF"})
-        self.assertIn("llama.cpp", deploy_error(self.plan()))
-        for files, words in (({"a.gguf": "<html>"}, "is not a GGUF file"), ({"a-00001-of-00002.gguf": "GGUF"}, "a-00002-of-00002.gguf")):
+        self.assertIn("llama.cpp", deploy_error(self.config()))
+        for files, expected in (({"a.gguf": "<html>"}, "is not a GGUF file"), ({"a-00001-of-00002.gguf": "GGUF"}, "a-00002-of-00002.gguf")):
             push(self.name, files)
-            self.assertIn(words, deploy_error(self.plan()))
+            self.assertIn(expected, deploy_error(self.config()))
 
     def test_output_of_a_failed_start_is_shown(self):
         push(self.name, {"weights": ""})
@@ -182,7 +182,7 @@ class Presets(ApiCase):
         push(self.name, LLAMA)
         push("sql", {"adapter_config.json": '{"r": 24}', "adapter_model.safetensors": "weights"})
         self.assertIn("list it under `adapters`", deploy_error(python_config("sql")))
-        self.deploy(self.plan("adapters: [sql]", "engine: {args: [--seed, 7]}"))
+        self.deploy(self.config("adapters: [sql]", "engine: {args: [--seed, 7]}"))
         response = self.chat(model="sql")
         self.assertEqual((response["model"], response["request"]["model"]), ("sql", "sql"))
         arguments = response["argv"]
@@ -191,7 +191,7 @@ class Presets(ApiCase):
         with open(arguments[arguments.index("--lora-modules") + 1].removeprefix("sql=") + "/adapter_config.json") as config:
             self.assertEqual(json.load(config), {"r": 24})
         self.assertEqual({model["id"]: model["parent"] for model in self.post(None, "models")[1]["data"]}, {self.name: None, "sql": self.name})
-        self.assertIn("is used by an adapter", deploy_error(self.plan("name: sql")))
+        self.assertIn("is used by an adapter", deploy_error(self.config("name: sql")))
 
 
 if __name__ == "__main__":

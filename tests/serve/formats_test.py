@@ -9,7 +9,7 @@ from support import serving
 from support.packages import require_packages
 from support.processes import troupe
 
-place = require_packages("onnx", "onnxruntime")
+PACKAGES = require_packages("onnx", "onnxruntime")
 import onnx  # noqa: E402
 from onnx import TensorProto, helper  # noqa: E402
 
@@ -26,7 +26,7 @@ torch.jit.script(Twice()).save(sys.argv[1])
 def interpreter() -> str:
     """Returns a Python interpreter that finds the ONNX packages."""
     file = serving.temporary_directory() / "python"
-    file.write_text(f'#!/bin/sh\nPYTHONPATH={place} exec {sys.executable} "$@"\n')
+    file.write_text(f'#!/bin/sh\nPYTHONPATH={PACKAGES} exec {sys.executable} "$@"\n')
     file.chmod(0o755)
     return str(file)
 
@@ -42,10 +42,10 @@ class Formats(unittest.TestCase):
         onnx.save(model, str(file))
         file.with_name("train.py").write_text("raise SystemExit('this is not the model')")
         troupe("model", "push", "sum", str(file.parent))
-        plan = file.with_name("plan.yaml")
+        config = file.with_name("plan.yaml")
         for backend in [f"python: {interpreter()}"] + ["backend: onnx"] * bool(shutil.which("troupe-onnx")):
-            plan.write_text(f"model: sum\n{backend}\nbatching: {{size: 8, delay: 1ms}}\n")
-            address = serving.deploy(str(plan), "--port", "0")
+            config.write_text(f"model: sum\n{backend}\nbatching: {{size: 8, delay: 1ms}}\n")
+            address = serving.deploy(str(config), "--port", "0")
             self.assertIn('"inputs":[{"name":"x","datatype":"FP32","shape":[-1,2]}]', serving.fetch(address)[1])
             self.assertIn('"name":"y","datatype":"FP32","shape":[2,1],"data":[21,43]', serving.fetch(address + "/infer", {"inputs": [X]})[1])
 
@@ -54,28 +54,28 @@ class Formats(unittest.TestCase):
         file.with_name("save.py").write_text(SAVES_TWICE)
         subprocess.run([sys.executable, file.with_name("save.py"), file], check=True)
         troupe("model", "push", "twice", str(file))
-        for plan, refusal in (("twice", "do not match forward"), (serving.python_config("twice", "backend: python"), "takes the inputs x, got z")):
-            address = serving.deploy(plan, "--port", "0") + "/infer"
-            answer = serving.fetch(address, {"inputs": [X]})[1]
-            self.assertIn('"name":"output","datatype":"FP32","shape":[2,2],"data":[2,4,6,8]', answer)
-            self.assertIn('"name":"output_1","datatype":"INT64","shape":[2],"data":[1,1]', answer)
+        for config, refusal in (("twice", "do not match forward"), (serving.python_config("twice", "backend: python"), "takes the inputs x, got z")):
+            address = serving.deploy(config, "--port", "0") + "/infer"
+            response = serving.fetch(address, {"inputs": [X]})[1]
+            self.assertIn('"name":"output","datatype":"FP32","shape":[2,2],"data":[2,4,6,8]', response)
+            self.assertIn('"name":"output_1","datatype":"INT64","shape":[2],"data":[1,1]', response)
             status, why = serving.fetch(address, {"inputs": [X | {"name": "z"}]})
             self.assertEqual(status, 400)
             self.assertIn(refusal, why)
             self.assertEqual(serving.fetch(address, {"inputs": [X | {"shape": [4]}]})[0], 400)
 
-    def test_floats_are_taken_for_doubles(self) -> None:
+    def test_fp32_inputs_are_converted_to_fp64(self) -> None:
         serving.push("wide", {"model.py": 'INPUTS = {"x": ("FP64", [-1, 2])}\ndef predict(model, inputs): return inputs'})
-        answer = serving.fetch(serving.deploy("wide", "--port", "0") + "/infer", {"inputs": [X]})[1]
-        self.assertIn('"datatype":"FP64","shape":[2,2],"data":[1,2,3,4]', answer)
+        response = serving.fetch(serving.deploy("wide", "--port", "0") + "/infer", {"inputs": [X]})[1]
+        self.assertIn('"datatype":"FP64","shape":[2,2],"data":[1,2,3,4]', response)
 
-    def test_code_goes_before_the_weights_beside_it(self) -> None:
+    def test_model_py_takes_precedence_over_weight_files(self) -> None:
         serving.push("own", {"best.pt": "weights", "model.py": "def predict(model, inputs): return inputs"})
         self.assertEqual(serving.fetch(serving.deploy("own", "--port", "0") + "/infer", {"inputs": [X]})[0], 200)
 
-    def test_what_is_missing_is_said(self) -> None:
-        def refusal(plan: str) -> str:
-            return troupe("serve", "deploy", plan, "--port", "0", status=None).stderr
+    def test_a_missing_backend_is_reported(self) -> None:
+        def refusal(config: str) -> str:
+            return troupe("serve", "deploy", config, "--port", "0", status=None).stderr
 
         serving.push("net", {"net.onnx": "?"})
         self.assertIn("needs onnxruntime", refusal(serving.python_config("net")))

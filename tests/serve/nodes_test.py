@@ -30,7 +30,7 @@ class Nodes(ClusterCase):
     def tearDown(self):
         troupe("down", status=None)
 
-    def test_files_are_brought_and_all_comes_back_after_a_restart(self) -> None:
+    def test_files_are_transferred_and_deployments_survive_a_restart(self) -> None:
         self.start_cluster()
         serving.push("echo", {"model.py": "def predict(model, inputs): return inputs", "large": "x" * 3_000_000, "empty": ""})
         address = serving.deploy(serving.python_config("echo"), "--port", "0")
@@ -42,7 +42,7 @@ class Nodes(ClusterCase):
         self.start_cluster()
         wait_until(lambda: serving.fetch(address)[0] == 200)
 
-    def test_a_gateway_that_is_lost_holds_up_no_update(self) -> None:
+    def test_a_lost_gateway_blocks_no_update(self) -> None:
         self.start_cluster()
         away = self.start_node("--name", "away")
         for name in ("one", "two"):

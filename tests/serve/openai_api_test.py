@@ -38,7 +38,7 @@ class Requests(ApiCase):
         self.deploy_engine()
         running = self.held(1)
         running.next()
-        for body, status, words in (
+        for body, status, expected in (
             (b"{", 400, "not valid JSON"),
             (b"[]", 400, "must be a JSON object"),
             (b'{"a":' + b"[" * 100_000 + b"]" * 100_000 + b"}", 400, "not valid JSON"),
@@ -53,7 +53,7 @@ class Requests(ApiCase):
             (self.body(fake={"status": 501, "body": {"error": {"message": "no embeddings"}}}), 400, "no embeddings"),
             (None, 405, "must be POST"),
         ):
-            self.assert_error(self.post(body), status, words)
+            self.assert_error(self.post(body), status, expected)
         self.assert_error(self.post({}, "responses"), 404, "no such route")
         self.assertEqual(fetch(self.url.removesuffix("v1") + f"{self.name}/health")[0], 404)
         address = urllib.parse.urlsplit(self.url)
@@ -66,8 +66,8 @@ class Requests(ApiCase):
 
     def test_incomplete_streams_end_with_an_error(self):
         self.deploy_engine()
-        for end, words in (("cut", "before its response was complete"), ("error", "out of memory")):
-            self.assertIn(words, self.stream(fake={"end": end}).all()[-1]["error"]["message"])
+        for end, expected in (("cut", "before its response was complete"), ("error", "out of memory")):
+            self.assertIn(expected, self.stream(fake={"end": end}).all()[-1]["error"]["message"])
         self.assert_error(self.post(self.body(stream=True, max_tokens=0, fake={"end": "error"})), 500, "out of memory")
 
     def test_disconnect_cancels(self):
@@ -131,7 +131,7 @@ class Requests(ApiCase):
         (self.directory / "keys").write_text("first\nsecond\n")
         troupe("serve", "stop", status=None)
         self.addCleanup(troupe, "serve", "stop")
-        self.deploy(self.engine_plan(), "--key-file", str(self.directory / "keys"))
+        self.deploy(self.engine_config(), "--key-file", str(self.directory / "keys"))
         self.assert_error(self.post(self.body(), Authorization="Bearer third"), 401, "API key")
         for key, count in (("first", 5), ("second", 7), ("first", 1)):
             self.assertEqual(self.post(self.body(max_tokens=count), Authorization=f"Bearer {key}")[0], 200)

@@ -17,7 +17,7 @@ from support.waiting import wait_until
 FAKE_ENGINE = TOP / "tools" / "bench" / "fake_engine.py"
 
 
-def is_running(pid):
+def process_exists(pid):
     return os.path.exists(f"/proc/{pid}")
 
 
@@ -79,16 +79,16 @@ class ApiCase(unittest.TestCase):
         self.addCleanup(troupe, "serve", "delete", self.name, status=None)
         self.addCleanup(self.gate.touch)
 
-    def engine_plan(self, *lines, args=(), version="1"):
+    def engine_config(self, *lines, args=(), version="1"):
         push(self.name, {"weights": version})
         command = [sys.executable, str(FAKE_ENGINE), "--port", "${port}", "--log", str(self.log), *map(str, args)]
         return python_config(self.name, f"engine: {{command: {json.dumps(command)}}}", *lines)
 
-    def deploy(self, plan, *options):
-        self.url = json.loads(troupe("serve", "deploy", plan, "--port", "0", "--json", *options).stdout)["base_url"]
+    def deploy(self, config, *options):
+        self.url = json.loads(troupe("serve", "deploy", config, "--port", "0", "--json", *options).stdout)["base_url"]
 
     def deploy_engine(self, *lines, **options):
-        self.deploy(self.engine_plan(*lines, **options))
+        self.deploy(self.engine_config(*lines, **options))
 
     def body(self, content="Hi", **fields):
         return {"model": self.name, "messages": [{"role": "user", "content": content}], **fields}
@@ -127,7 +127,7 @@ class ApiCase(unittest.TestCase):
         events = stream.all()
         self.assertEqual((text_of(events), events[-1]), (numbers(count), "[DONE]"), events)
 
-    def assert_error(self, result, status, words):
+    def assert_error(self, result, status, expected):
         self.assertEqual(result[0], status, result)
         self.assertEqual(set(result[1]["error"]), {"message", "type", "param", "code"})
-        self.assertIn(words, result[1]["error"]["message"])
+        self.assertIn(expected, result[1]["error"]["message"])

@@ -31,7 +31,7 @@ def generate(model, request):
 ASYNC = """
 import argparse, asyncio
 argparse.ArgumentParser().parse_args()
-async def load(folder):
+async def load(directory):
     return await asyncio.sleep(0, 3)
 async def predict(model, inputs):
     return inputs["x"] * model
@@ -68,30 +68,30 @@ class PythonModels(unittest.TestCase):
         """Returns the data of the output, or the error."""
         inputs = [{"name": "text", "datatype": "BYTES", "shape": [1], "data": [text]}]
         request = {"id": None, "parameters": None, "inputs": inputs, "outputs": [{"name": name, "parameters": parameters}] if name else None}
-        answer = json.loads(serving.fetch(self.address + "/infer", request)[1])
-        return answer.get("error") or answer["outputs"][0]["data"]
+        response = json.loads(serving.fetch(self.address + "/infer", request)[1])
+        return response.get("error") or response["outputs"][0]["data"]
 
     def test_a_model_changes_only_its_own_copy(self) -> None:
-        folder = serving.temporary_directory()
-        troupe("model", "pull", "usual", str(folder))
-        self.assertEqual((folder / "notes").read_text(), "pushed")
+        directory = serving.temporary_directory()
+        troupe("model", "pull", "usual", str(directory))
+        self.assertEqual((directory / "notes").read_text(), "pushed")
 
-    def test_whole_numbers_do_not_wrap(self) -> None:
+    def test_integers_do_not_wrap(self) -> None:
         self.assertEqual(self.output("length", "x" * 255), [255])
         self.assertIn("out of range for UINT8", self.output("length", "x" * 256))
 
     def test_a_masked_score_is_classified(self) -> None:
         self.assertEqual(self.output("scores", classification=2), ["1.000000:1", f"{-2.0**127:f}:0"])
 
-    def test_answers_are_json_whatever_is_in_them(self) -> None:
+    def test_responses_are_valid_json_for_any_content(self) -> None:
         self.assertIn("binary_data_output", self.output(""))
         self.assertIn("'usual\ufffd'", serving.fetch(self.address + "%FF")[1])
         self.assertIn('"text_output":"?","logprob":null', serving.fetch(self.address + "/generate_stream", {"text_input": ""})[1])
 
-    def test_a_file_is_posted_as_it_is(self) -> None:
+    def test_a_file_can_be_the_raw_body(self) -> None:
         serving.push("echo", {"model.py": 'INPUTS = {"file": ("BYTES", [1])}\ndef predict(model, inputs): return inputs'})
-        answer = serving.fetch(serving.deploy(serving.python_config("echo")) + "/infer", b"GIF89a", **{"Inference-Header-Content-Length": "0"})[1]
-        self.assertEqual(answer[-10:], "\6\0\0\0GIF89a")
+        response = serving.fetch(serving.deploy(serving.python_config("echo")) + "/infer", b"GIF89a", **{"Inference-Header-Content-Length": "0"})[1]
+        self.assertEqual(response[-10:], "\6\0\0\0GIF89a")
 
     def test_functions_may_be_async_and_read_their_command_line(self) -> None:
         serving.push("async", {"model.py": ASYNC})
@@ -100,25 +100,25 @@ class PythonModels(unittest.TestCase):
         self.assertIn('"text_output":"ab"', serving.fetch(address + "/generate", {"text_input": "ab"})[1])
         self.assertEqual(serving.fetch(f"http://{urlsplit(address).netloc}/async"), (200, "3"))
 
-    def test_a_forgotten_return_is_no_answer(self) -> None:
+    def test_a_missing_return_value_is_an_error(self) -> None:
         serving.push("silent", {"model.py": "def predict(model, inputs): pass"})
-        status, answer = serving.fetch(serving.deploy(serving.python_config("silent")) + "/infer", ONE)
-        self.assertEqual((status, "None" in answer), (500, True))
+        status, response = serving.fetch(serving.deploy(serving.python_config("silent")) + "/infer", ONE)
+        self.assertEqual((status, "None" in response), (500, True))
 
     def test_a_pipeline_of_scikit_learn_reads_text(self) -> None:
         file = serving.temporary_directory() / "texts.joblib"
         subprocess.run([sys.executable, "-c", TEXTS, file], check=True)
         troupe("model", "push", "texts", str(file))
         request = {"inputs": [{"name": "input", "datatype": "BYTES", "shape": [2], "data": ["so müde", "so good"]}]}
-        answer = serving.fetch(serving.deploy(serving.python_config("texts")) + "/infer", request)[1]
-        self.assertEqual(json.loads(answer)["outputs"][0]["data"], ["no", "yes"])
+        response = serving.fetch(serving.deploy(serving.python_config("texts")) + "/infer", request)[1]
+        self.assertEqual(json.loads(response)["outputs"][0]["data"], ["no", "yes"])
 
     def test_a_replica_has_no_socket_but_its_own(self) -> None:
         serving.push("pid", {"model.py": "import os\ndef handle(model, request): return str(os.getpid())"})
-        place = urlsplit(self.address)
-        with socket.create_connection((place.hostname, place.port)):
+        url = urlsplit(self.address)
+        with socket.create_connection((url.hostname, url.port)):
             serving.deploy(serving.python_config("pid"))
-        pid = serving.fetch(f"http://{place.netloc}/pid")[1]
+        pid = serving.fetch(f"http://{url.netloc}/pid")[1]
         self.assertEqual(sum(one.is_socket() for one in Path("/proc", pid, "fd").iterdir()), 1)
 
 
@@ -130,14 +130,14 @@ class Responses(unittest.TestCase):
 
     def test_clients_do_not_read_what_others_have_sent(self) -> None:
         send_text(self.address, "my secret")
-        status, answer = send_text(self.address, "crash")
+        status, response = send_text(self.address, "crash")
         self.assertEqual(status, 500)
-        self.assertNotIn("secret", answer)
+        self.assertNotIn("secret", response)
 
     def test_bytes_in_a_list_keep_their_zeros(self) -> None:
         self.assertIn("PNG\\u0000\\u0000", send_text(self.address, "x")[1])
 
-    def test_a_model_may_dislike_zeros(self) -> None:
+    def test_a_model_may_reject_an_input_of_zeros(self) -> None:
         serving.push("picky", {"model.py": PICKY})
         address = serving.deploy(serving.python_config("picky"))
         one = {"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}

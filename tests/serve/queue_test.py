@@ -28,38 +28,38 @@ def generate(model, request):
 
 class Queue(unittest.TestCase):
     def setUp(self) -> None:
-        folder = serving.temporary_directory()
-        self.gate, self.asked = folder / "gate", folder / "requests"
+        directory = serving.temporary_directory()
+        self.gate, self.request_log = directory / "gate", directory / "requests"
         self.addCleanup(self.gate.touch)
-        serving.push(folder.name, {"model.py": f"DIRECTORY = {str(folder)!r}{GATED}"})
-        self.address = serving.deploy(serving.python_config(folder.name, "queue: 2"), "--port", "0")
+        serving.push(directory.name, {"model.py": f"DIRECTORY = {str(directory)!r}{GATED}"})
+        self.address = serving.deploy(serving.python_config(directory.name, "queue: 2"), "--port", "0")
         self.first = self.send("first")
-        wait_until(self.asked.exists)
+        wait_until(self.request_log.exists)
 
     def send(self, word: str, action: str = "infer", **parameters: int) -> http.client.HTTPConnection:
-        place = urlsplit(self.address)
-        client = http.client.HTTPConnection(place.netloc, timeout=60)
+        url = urlsplit(self.address)
+        client = http.client.HTTPConnection(url.netloc, timeout=60)
         self.addCleanup(client.close)
         inputs = [{"name": "word", "datatype": "BYTES", "shape": [1], "data": [word]}]
-        client.request("POST", f"{place.path}/{action}", json.dumps({"inputs": inputs, "text_input": word, "parameters": parameters}))
+        client.request("POST", f"{url.path}/{action}", json.dumps({"inputs": inputs, "text_input": word, "parameters": parameters}))
         return client
 
     def wait_until_full(self) -> None:
         wait_until(lambda: serving.fetch(self.address + "/infer", b"{")[0] == 429)
 
-    def test_the_urgent_go_first_and_too_many_are_told_when_to_come_back(self) -> None:
+    def test_urgent_requests_go_first_and_excess_requests_get_retry_after(self) -> None:
         waiting = [self.send("usual"), self.send("urgent", priority=1)]
         self.wait_until_full()
         refused = self.send("more").getresponse()
         self.assertEqual((refused.status, refused.getheader("Retry-After")), (429, "1"))
         self.gate.touch()
         self.assertEqual([one.getresponse().status for one in waiting], [200, 200])
-        self.assertEqual(self.asked.read_text().split(), ["first", "urgent", "usual"])
+        self.assertEqual(self.request_log.read_text().split(), ["first", "urgent", "usual"])
 
     def test_a_deadline_fires_while_the_model_is_busy(self) -> None:
         self.assertEqual(self.send("late", timeout=1000).getresponse().status, 504)
 
-    def test_nothing_is_computed_for_clients_that_have_gone(self) -> None:
+    def test_nothing_is_computed_for_disconnected_clients(self) -> None:
         waiting = [self.send("gone"), self.send("1", "generate")]
         self.wait_until_full()
         for client in waiting:
@@ -69,9 +69,9 @@ class Queue(unittest.TestCase):
             serving.fetch(self.address)
         self.gate.touch()
         wait_until(lambda: self.send("last").getresponse().status == 200)
-        self.assertEqual(self.asked.read_text().split(), ["first", "last"])
+        self.assertEqual(self.request_log.read_text().split(), ["first", "last"])
 
-    def test_a_gateway_that_is_stopped_answers_what_has_come(self) -> None:
+    def test_a_stopped_gateway_finishes_its_accepted_requests(self) -> None:
         def is_closed() -> bool:
             with socket.socket() as probe:
                 return probe.connect_ex(("127.0.0.1", urlsplit(self.address).port)) != 0
@@ -87,7 +87,7 @@ class Queue(unittest.TestCase):
         self.assertEqual((empty.getheader("Content-Type"), empty.read()), ("text/event-stream", b""))
         self.assertRegex(self.send("2 0", "generate_stream").getresponse().read(), b'"0.5"}\n\ndata: {"error":.*ZeroDivision')
 
-    def test_what_is_nested_without_end_is_refused(self) -> None:
+    def test_deeply_nested_json_is_refused(self) -> None:
         body = b'{"text_input": "1", "parameters": ' + b"[" * 500_000 + b"]" * 500_000 + b"}"
         for action in ("/generate", "/infer"):
             self.assertEqual(serving.fetch(self.address + action, body)[0], 400)

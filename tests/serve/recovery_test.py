@@ -39,7 +39,7 @@ class Recovery(unittest.TestCase):
             troupe("serve", "deploy", "digits@2")  # The restarted controller still knows the deployment.
         self.assertEqual(load.failures, [])
 
-    def test_a_gateway_that_dies_comes_back_with_all_that_it_served(self) -> None:
+    def test_a_killed_gateway_restarts_with_its_deployments(self) -> None:
         old = serving.pid_of("::Gateway")
         os.kill(old, signal.SIGKILL)
         wait_until(lambda: serving.pid_of("::Gateway") not in (0, old))
@@ -52,23 +52,23 @@ class Recovery(unittest.TestCase):
 
         wait_until(is_reported)
 
-    def test_a_python_model_may_die_hang_and_refuse(self) -> None:
+    def test_a_python_model_may_crash_hang_and_reject(self) -> None:
         serving.push("sleeper", {"model.py": SLEEPER})
         address = serving.deploy(serving.python_config("sleeper", "replicas: 2"))
 
-        def say(what: str) -> int:
+        def send(what: str) -> int:
             one = {"name": "do", "datatype": "BYTES", "shape": [1], "data": [what]}
             return serving.fetch(address + "/infer", {"inputs": [one]})[0]
 
-        self.assertEqual([say(what) for what in ("x", "die", "x", "refuse", "x")], [200, 500, 200, 400, 200])
+        self.assertEqual([send(what) for what in ("x", "die", "x", "refuse", "x")], [200, 500, 200, 400, 200])
         # On a busy machine, any request can exceed this timeout, also a replayed one. Only the request that hangs has a fixed result.
         serving.deploy(serving.python_config("sleeper", "timeout: 2s", "replicas: 2", "replay: none"))
-        self.assertEqual(say("hang"), 504)
-        wait_until(lambda: say("x") == 200)
+        self.assertEqual(send("hang"), 504)
+        wait_until(lambda: send("x") == 200)
 
 
 class Reloading(unittest.TestCase):
-    def test_a_gateway_that_cannot_load_what_it_served_keeps_trying(self) -> None:
+    def test_a_gateway_retries_a_model_that_it_cannot_reload(self) -> None:
         serve_with_dependency("healthy")
         serve_with_dependency("needy")
         address, needed = serve_with_dependency("needy")
@@ -85,7 +85,7 @@ class Reloading(unittest.TestCase):
         needed.touch()
         wait_until(lambda: versions(address) == ["2"])
 
-    def test_a_replica_that_cannot_be_made_again_shows_clients_no_code(self) -> None:
+    def test_a_replica_that_cannot_restart_shows_clients_no_code(self) -> None:
         once = serving.temporary_directory() / "once"
         serving.push("once", {"model.py": f"import os\nos.mkdir('{once}')\ndef predict(model, inputs): os._exit(1)"})
         address = serving.deploy(serving.python_config("once"), "--port", "0") + "/infer"

@@ -39,7 +39,7 @@ class Replicas(unittest.TestCase):
         serving.push("writer", {"model.py": WRITER})
         cls.digits = serving.deploy("digits", "--port", "0")
 
-    def test_placed_replicas_live_on_and_are_made_again(self) -> None:
+    def test_killed_placed_replicas_are_restarted(self) -> None:
         address = serving.deploy(serving.write_config("model: digits", "name: placed", "cpus: 0.5", "replicas: 2"))
         before = replicas()
         self.assertEqual(len(before), 2)
@@ -54,7 +54,7 @@ class Replicas(unittest.TestCase):
         troupe("serve", "delete", "placed")
         wait_until(lambda: replicas() == [])
 
-    def test_placed_replicas_write_text_and_end_with_the_gateway(self) -> None:
+    def test_placed_replicas_generate_text_and_exit_with_the_gateway(self) -> None:
         address = serving.deploy(serving.python_config("writer", "cpus: 0.5"))
         self.assertIn("onetwo", serving.fetch(address + "/generate", {"text_input": "one two"})[1])
         os.kill(serving.pid_of("::Gateway"), signal.SIGKILL)
@@ -62,11 +62,11 @@ class Replicas(unittest.TestCase):
         self.assertEqual(len(replicas()), 1)
         troupe("serve", "delete", "writer")
 
-    def test_a_place_that_there_is_not_is_said(self) -> None:
+    def test_unavailable_resources_are_reported(self) -> None:
         failed = troupe("serve", "deploy", serving.write_config("model: digits", "name: huge", "gpus: 3"), status=None)
         self.assertIn("gpu", failed.stderr)
 
-    def test_a_deployment_that_waits_for_room_can_be_taken_back(self) -> None:
+    def test_a_deployment_that_waits_for_resources_can_be_deleted(self) -> None:
         serving.deploy(serving.write_config("model: digits", "name: first", "cpus: 3"))
         second = threading.Thread(
             target=troupe, args=("serve", "deploy", serving.write_config("model: digits", "name: second", "cpus: 3")), kwargs={"status": None}
@@ -79,30 +79,30 @@ class Replicas(unittest.TestCase):
         second.join(60)
         self.assertFalse(second.is_alive())
 
-    def test_their_number_follows_the_load_down_to_none(self) -> None:
+    def test_autoscaling_follows_the_load_down_to_zero(self) -> None:
         scaling = "autoscaling: {min: 0, max: 3, target: 1, window: 300ms, up: 200ms, down: 1s}"
         address = serving.deploy(serving.python_config("slow", scaling))
 
-        def ask() -> None:
+        def send_requests() -> None:
             one = {"name": "x", "datatype": "FP32", "shape": [1], "data": [1]}
-            while not ends.is_set():
-                answers.add(serving.fetch(address + "/infer", {"inputs": [one]})[0])
+            while not stopping.is_set():
+                statuses.add(serving.fetch(address + "/infer", {"inputs": [one]})[0])
 
-        ends, answers = threading.Event(), set()
-        clients = [threading.Thread(target=ask) for _ in range(6)]
+        stopping, statuses = threading.Event(), set()
+        clients = [threading.Thread(target=send_requests) for _ in range(6)]
         for client in clients:
             client.start()
         wait_until(lambda: serving.status_of("slow")["ready"] == 3)
-        ends.set()
+        stopping.set()
         for client in clients:
             client.join()
         wait_until(lambda: serving.status_of("slow")["ready"] == 0)
         one = {"name": "x", "datatype": "FP32", "shape": [1], "data": [1]}
-        answers.add(serving.fetch(address + "/infer", {"inputs": [one]})[0])
-        self.assertEqual(answers, {200})
+        statuses.add(serving.fetch(address + "/infer", {"inputs": [one]})[0])
+        self.assertEqual(statuses, {200})
         troupe("serve", "delete", "slow")
 
-    def test_shadows_get_copies_and_answer_nobody(self) -> None:
+    def test_shadows_get_copies_and_clients_never_see_their_responses(self) -> None:
         address = serving.deploy(serving.write_config("model: digits@1", "name: tried", "shadow: {2: 100}"))
         with Load(address) as load:
             wait_until(lambda: serving.status_of("tried")["shadows"][0]["answered"] > 100)

@@ -82,8 +82,8 @@ class Results(unittest.TestCase):
             {"name": "x", "datatype": "BF16", "shape": [1], "parameters": {"binary_data_size": 2}},
         ]
         header = json.dumps({"inputs": inputs}).encode()
-        answer = serving.fetch(self.address + "/infer", header + struct.pack("<f", -1.5)[2:], **{"Inference-Header-Content-Length": str(len(header))})
-        self.assertIn('"datatype":"FP32","shape":[1],"data":[-1.5]', answer[1])
+        response = serving.fetch(self.address + "/infer", header + struct.pack("<f", -1.5)[2:], **{"Inference-Header-Content-Length": str(len(header))})
+        self.assertIn('"datatype":"FP32","shape":[1],"data":[-1.5]', response[1])
 
     def test_generation_takes_any_form_of_text(self):
         for code in ("'héllo'", "{'text_output': 'héllo'}", "[b'h\\xc3', b'\\xa9llo']", "iter(['hé', {'text_output': 'llo'}])"):

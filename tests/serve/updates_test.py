@@ -14,7 +14,7 @@ from python_versions import serve_with_dependency, versions
 
 
 class Updates(unittest.TestCase):
-    def test_a_rollback_that_fails_leaves_what_answers(self) -> None:
+    def test_a_failed_rollback_keeps_the_current_version(self) -> None:
         needed = serve_with_dependency("back")[1]
         address = serve_with_dependency("back")[0]
         needed.unlink()
@@ -29,7 +29,7 @@ class Updates(unittest.TestCase):
         troupe("serve", "rollback", "scaled")
         self.assertEqual(versions(address), ["1"])
 
-    def test_an_update_that_fails_ends_no_replica(self) -> None:
+    def test_a_failed_update_stops_no_replica(self) -> None:
         loads = serving.temporary_directory()
         serving.push("kept", {"model.py": f"import os\nos.mkdir('{loads}/%d' % os.getpid())\ndef predict(model, inputs): return inputs"})
         serving.deploy(serving.python_config("kept", "replicas: 2"), "--port", "0")
@@ -43,7 +43,7 @@ class Updates(unittest.TestCase):
         troupe("model", "promote", "twice", "stable")
         self.assertEqual(versions(serving.deploy(serving.python_config("twice", "traffic: {1: 10, stable: 90}"))), ["1"])
 
-    def test_a_deploy_that_is_overtaken_says_so(self) -> None:
+    def test_a_deploy_that_is_overtaken_reports_it(self) -> None:
         begun = serving.temporary_directory() / "begun"
         serving.push("slow", {"model.py": f"import os, time\nos.mkdir('{begun}')\ntime.sleep(1000)"})
         with ThreadPoolExecutor() as shell:
@@ -61,9 +61,9 @@ class LiveTraffic(unittest.TestCase):
         serving.push("broken", {"model.py": "raise RuntimeError('it is broken')"})
         cls.address = serving.deploy("digits@1", "--port", "0")
 
-    def test_no_request_fails_while_things_change(self) -> None:
-        with tempfile.TemporaryDirectory() as folder, Load(self.address) as load:
-            canary = Path(folder) / "canary.yaml"
+    def test_no_request_fails_during_updates_and_scaling(self) -> None:
+        with tempfile.TemporaryDirectory() as directory, Load(self.address) as load:
+            canary = Path(directory) / "canary.yaml"
             for change in range(20):
                 troupe("serve", "deploy", f"digits@{1 + change % 2}")
                 if change % 4 == 0:
@@ -75,7 +75,7 @@ class LiveTraffic(unittest.TestCase):
         self.assertEqual(load.failures, [])
         self.assertGreater(min(load.seen["1"], load.seen["2"]), 0)
 
-    def test_a_version_that_fails_every_request_takes_nobodys_place(self) -> None:
+    def test_a_version_that_fails_every_request_replaces_no_other(self) -> None:
         one = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}]}
         serving.push("echo", {"model.py": "def predict(model, inputs): return inputs"})
         address = serving.deploy(serving.python_config("echo"))
@@ -93,7 +93,7 @@ class LiveTraffic(unittest.TestCase):
         failed = troupe("serve", "deploy", serving.python_config("echo@2"), status=None)
         self.assertIn("fails on all replayed recent requests", failed.stderr)
 
-    def test_after_a_rollback_the_old_version_answers(self) -> None:
+    def test_after_a_rollback_the_old_version_responds(self) -> None:
         for number in (1, 2):
             begin = "import time\ntime.sleep(2)\n" if number == 1 else ""
             serving.push("turns", {"model.py": f"{begin}def predict(model, inputs): return {{'y': [{number}]}}"})

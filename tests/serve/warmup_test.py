@@ -17,12 +17,12 @@ class Warmup(unittest.TestCase):
             "get": ("def handle(model, request): return RESULT", lambda at: serving.fetch(serving.handler_address(at))),
             "post": ("def handle(model, request): return RESULT", lambda at: serving.fetch(serving.handler_address(at), b"body")),
         }
-        for name, (code, ask) in routes.items():
+        for name, (code, send) in routes.items():
             address = serve(name, code.replace("RESULT", "'fine'"))
-            self.assertEqual(ask(address)[0], 200)
+            self.assertEqual(send(address)[0], 200)
             serve(name, code.replace("RESULT", "'good'"))  # It inherits the samples.
             self.assertIn("ZeroDivisionError", refuse(name, code.replace("RESULT", "1 / 0")), name)
-            self.assertIn("good", ask(address)[1])
+            self.assertIn("good", send(address)[1])
         serving.deploy(serving.python_config("post", "replay: none"))
 
     def test_requests_with_side_effects_are_replayed_only_on_request(self):
@@ -55,7 +55,7 @@ class Warmup(unittest.TestCase):
         wait_until(lambda: "rolled back" in serving.status_of("hasty")["note"])
         self.assertIn(f"failed 5 of {6 + statuses.count(200)} requests", serving.status_of("hasty")["note"])
 
-    def test_a_first_deployment_reports_its_trial(self):
+    def test_a_first_deployment_reports_its_warmup_errors(self):
         self.assertIn("NameError", refuse("typo", DECLARED + "def predict(model, inputs): return np.exp(inputs['x'])"))
         self.assertIn("must be named `parameters`", refuse("third", "def predict(model, inputs, options): return 1"))
         serving.push("zero", {"model.py": DECLARED + "def predict(model, inputs): return 1 / float(inputs['x'][0])"})

@@ -56,7 +56,7 @@ class Files(ClusterCase):
         self.start_node("--name", name, "--cpus", cpus, "--object-memory", "64M", prefix=prefix)
         self.addCleanup(troupe, "down", status=None)
 
-    def test_trials_get_their_program_and_their_files_come_home(self) -> None:
+    def test_trials_get_their_program_and_return_their_files(self) -> None:
         self.add_node("far", 2, self.directory / "far")
         for name, text in {"train.py": TRIAL, "s.yaml": SWEEP, "data/letter": "e", "ignored": "", ".gitignore": "ignored"}.items():
             Path(name).write_text(text)
@@ -71,7 +71,7 @@ class Files(ClusterCase):
             self.assertEqual((own / "files" / "last").read_text(), "e" * steps)
             self.assertEqual((own / "log").read_text().count("epoch="), steps)
 
-    def test_a_trial_takes_its_files_along_from_a_node_that_is_drained(self) -> None:
+    def test_a_trial_keeps_its_files_when_its_node_is_drained(self) -> None:
         self.add_node("near", 0, self.disk)
         self.add_node("far", 1, self.directory / "far")
         Path("trial").write_text(f'cd "$TROUPE_TRIAL_DIR"; [ -d saved ] || {{ mkdir saved; touch {self.directory}/runs; sleep 1000; }}; echo loss=1')
@@ -83,18 +83,18 @@ class Files(ClusterCase):
         self.add_node("next", 1, self.directory / "next")
         self.assertEqual(sweep.wait(90), 0)
 
-    def test_a_shipped_job_needs_nothing_on_its_node(self) -> None:
+    def test_an_uploaded_job_needs_nothing_on_its_node(self) -> None:
         self.add_node("far", 1, self.directory / "far")
         Path("data/letter").write_text("e")
         troupe("job", "submit", "--ship", "--wait", "--", "grep", "e", "data/letter")
 
-    def test_a_program_may_change_its_folder_before_it_joins(self) -> None:
+    def test_a_program_may_change_its_directory_before_it_joins(self) -> None:
         for node, disk, directory in (("far", self.directory / "far", str(self.directory)), ("near", self.disk, "data")):
             self.add_node(node, 1, disk)
             subprocess.run(["watched"], input=b"", env=os.environ | {"WATCHED_FOLDER": directory}, check=True, timeout=60)
             troupe("kill", "node:" + node)
 
-    def test_large_files_come_from_other_nodes_and_never_damaged(self) -> None:
+    def test_large_files_are_fetched_from_other_nodes_and_verified(self) -> None:
         weights = "w" * 3_000_000
         blob = hashlib.sha256(weights.encode()).hexdigest()
 

@@ -38,10 +38,10 @@ class Programs(ClusterCase):
         self.install("a", 42)
         self.start_head()
 
-    def on(self, host, *words, setup="true"):
+    def on(self, host, *arguments, setup="true"):
         (self.directory / host).mkdir(exist_ok=True)
         script = f"{bind_mount(self.directory / host, self.disk)} && {setup}"
-        return self.network.command(NAMES.index(host), [*in_namespace("mount", script), *words])
+        return self.network.command(NAMES.index(host), [*in_namespace("mount", script), *arguments])
 
     def install(self, host, answer):
         project = self.directory / host / "project"
@@ -54,11 +54,11 @@ class Programs(ClusterCase):
         return super().start_head("--host", self.network.address(2), "--port", "7000", prefix=self.on("c"))
 
     def add_node(self, host, cpus=2, setup="true"):
-        words = ["--name", host, "--host", self.network.address(NAMES.index(host)), "--cpus", str(cpus), "--object-memory", "32MiB"]
-        return self.start_node(*words, prefix=self.on(host, setup=setup))
+        arguments = ["--name", host, "--host", self.network.address(NAMES.index(host)), "--cpus", str(cpus), "--object-memory", "32MiB"]
+        return self.start_node(*arguments, prefix=self.on(host, setup=setup))
 
-    def on_driver_host(self, *words, status=0):
-        return self.call(*self.on("a", *words, setup=f"cd {self.disk}/project"), status=status)
+    def on_driver_host(self, *arguments, status=0):
+        return self.call(*self.on("a", *arguments, setup=f"cd {self.disk}/project"), status=status)
 
     def reports(self, command):
         self.output = self.on_driver_host("./shipped", command)

@@ -74,11 +74,11 @@ class JobCluster(Cluster):
     def start_head(self, **settings):
         return super().start_head(*self.head_options, **{"cwd": self.directory, **settings})
 
-    def start_node(self, name, *words, **options):
+    def start_node(self, name, *arguments, **options):
         """Retries, because the head may be down or may not yet have noticed the exit of the previous node of that name."""
 
         def joins():
-            command = ("troupe", "node", "--name", name, "--object-memory", "16MiB", *words)
+            command = ("troupe", "node", "--name", name, "--object-memory", "16MiB", *arguments)
             self.nodes[name] = self.start(*command, TEST_NODE=str(self.directory / name), **{"cwd": self.directory, **options})
             if prints(self.nodes[name], "node: joined"):
                 return True
@@ -103,18 +103,18 @@ class JobCluster(Cluster):
         send(self.processes_of(name), signal.SIGKILL)
         self.nodes[name].wait(TIMEOUT_SECONDS)
 
-    def run(self, *words, status=0, stdin=b"", **variables):
+    def run(self, *arguments, status=0, stdin=b"", **variables):
         """Runs `troupe` and returns its result with bytes. With `status=None`, any exit status is accepted."""
-        return troupe(*words, status=status, input=stdin, text=False, env=self.env | variables, cwd=self.work, timeout=TIMEOUT_SECONDS)
+        return troupe(*arguments, status=status, input=stdin, text=False, env=self.env | variables, cwd=self.work, timeout=TIMEOUT_SECONDS)
 
-    def text(self, *words, **options):
-        return self.run(*words, **options).output.decode(errors="replace")
+    def text(self, *arguments, **options):
+        return self.run(*arguments, **options).output.decode(errors="replace")
 
-    def records(self, *words):
-        return [json.loads(line) for line in self.run(*words, "--json").stdout.splitlines()]
+    def records(self, *arguments):
+        return [json.loads(line) for line in self.run(*arguments, "--json").stdout.splitlines()]
 
-    def submit(self, *words, **variables):
-        return json.loads(self.run("job", "submit", "--json", *words, **variables).stdout)["job"]
+    def submit(self, *arguments, **variables):
+        return json.loads(self.run("job", "submit", "--json", *arguments, **variables).stdout)["job"]
 
     def submit_script(self, script, *options, **variables):
         return self.submit(*options, "--", "sh", "-c", script, **variables)

@@ -24,7 +24,7 @@ class CredentialServer:
             def log_message(self, format: str, *args: object) -> None:  # noqa: A002
                 pass
 
-            def answer(self) -> None:
+            def handle_request(self) -> None:
                 body = self.rfile.read(int(self.headers.get("content-length") or 0)).decode()
                 headers = {name.lower(): value for name, value in self.headers.items()}
                 status, _, text = mock.respond(self.command, self.path, headers, body)
@@ -33,7 +33,7 @@ class CredentialServer:
                 self.end_headers()
                 self.wfile.write(text)
 
-            do_GET = do_PUT = do_POST = answer
+            do_GET = do_PUT = do_POST = handle_request
 
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server.server_address[1]}"
@@ -74,6 +74,6 @@ class CredentialServer:
         key = f"{source}{len(self.proofs)}"
         return {"AccessKeyId": key, "SecretAccessKey": SECRET, token_field: f"token-of-{key}", "Expiration": "2100-01-01T00:00:00Z"}
 
-    def end(self) -> None:
+    def close(self) -> None:
         self.server.shutdown()
         self.server.server_close()

@@ -51,29 +51,29 @@ def signature_of(method: str, target: str, headers: dict[str, str], signed: str,
         (urllib.parse.quote(name, safe=PLAIN), urllib.parse.quote(value, safe=PLAIN))
         for name, value in urllib.parse.parse_qsl(query, keep_blank_values=True)
     )
-    asked = [method, urllib.parse.quote(urllib.parse.unquote(path), safe="/" + PLAIN), "&".join("=".join(one) for one in fields)]
-    asked += [f"{name}:{' '.join(headers[name].split())}" for name in signed.split(";")]
-    asked += ["", signed, headers["x-amz-content-sha256"]]
+    canonical = [method, urllib.parse.quote(urllib.parse.unquote(path), safe="/" + PLAIN), "&".join("=".join(one) for one in fields)]
+    canonical += [f"{name}:{' '.join(headers[name].split())}" for name in signed.split(";")]
+    canonical += ["", signed, headers["x-amz-content-sha256"]]
     day, scope = date[:8], f"{date[:8]}/{REGION}/s3/aws4_request"
-    text = "\n".join(["AWS4-HMAC-SHA256", date, scope, hashlib.sha256("\n".join(asked).encode()).hexdigest()])
+    text = "\n".join(["AWS4-HMAC-SHA256", date, scope, hashlib.sha256("\n".join(canonical).encode()).hexdigest()])
     key = b"AWS4" + SECRET.encode()
     for part in (day, REGION, "s3", "aws4_request"):
         key = keyed(key, part)
     return keyed(key, text).hex()
 
 
-def what_is_wrong(method: str, target: str, headers: dict[str, str], body: bytes) -> str:
-    words = headers.get("authorization", "").split(" ", 1)
-    if len(words) != 2:
+def signature_error(method: str, target: str, headers: dict[str, str], body: bytes) -> str:
+    arguments = headers.get("authorization", "").split(" ", 1)
+    if len(arguments) != 2:
         return "not signed"
-    said = dict(part.strip().split("=", 1) for part in words[1].split(","))
-    signed = said["SignedHeaders"]
+    fields = dict(part.strip().split("=", 1) for part in arguments[1].split(","))
+    signed = fields["SignedHeaders"]
     left = [name for name in headers if name.startswith("x-amz-") and name not in signed.split(";")]
     if left:
         return "not signed: " + ", ".join(left)
     if headers.get("x-amz-content-sha256") != hashlib.sha256(body).hexdigest():
         return "the content has another hash"
-    if said["Signature"] != signature_of(method, target, headers, signed, headers["x-amz-date"]):
+    if fields["Signature"] != signature_of(method, target, headers, signed, headers["x-amz-date"]):
         return "the signature is wrong"
     return ""
 
@@ -86,38 +86,38 @@ class Store:
         self.moto.start()
         _, self.port = self.moto.get_host_and_port()
         self.refused: list[str] = []
-        self.loses_answers = False  # If true, successful conditional writes return an error.
+        self.loses_responses = False  # If true, successful conditional writes return an error.
         self.requests: list[Request] = []
         self.intercept: Callable[[Request], Response | None] = lambda _: None  # A response replaces moto's.
         store = self
 
-        class Door(http.server.BaseHTTPRequestHandler):
+        class Proxy(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
             disable_nagle_algorithm = True
 
             def log_message(self, format: str, *args: object) -> None:  # noqa: A002
                 pass
 
-            def answer(self) -> None:
+            def handle_request(self) -> None:
                 body = self.rfile.read(int(self.headers.get("content-length") or 0))
                 headers = {name.lower(): value for name, value in self.headers.items()}
                 request = Request(self.command, self.path, headers)
                 store.requests.append(request)
                 if response := store.intercept(request):
-                    self.say(*response)
+                    self.respond(*response)
                     return
-                if wrong := what_is_wrong(self.command, self.path, headers, body):
+                if wrong := signature_error(self.command, self.path, headers, body):
                     store.refused.append(f"{self.command} {self.path}: {wrong}")
-                    self.say(HTTPStatus.FORBIDDEN, {}, f"<Error><Message>{wrong}</Message></Error>".encode())
+                    self.respond(HTTPStatus.FORBIDDEN, {}, f"<Error><Message>{wrong}</Message></Error>".encode())
                     return
                 bucket, is_virtual, _ = headers["host"].partition(".localhost")
                 target = f"/{bucket}{self.path}" if is_virtual else self.path
-                status, fields, text = store.ask(self.command, target, body, headers | {"host": "127.0.0.1"})
-                if store.loses_answers and status == HTTPStatus.OK and {"if-match", "if-none-match"} & headers.keys():
+                status, fields, text = store.send(self.command, target, body, headers | {"host": "127.0.0.1"})
+                if store.loses_responses and status == HTTPStatus.OK and {"if-match", "if-none-match"} & headers.keys():
                     status = HTTPStatus.GATEWAY_TIMEOUT
-                self.say(status, fields, text)
+                self.respond(status, fields, text)
 
-            def say(self, status: int, headers: dict[str, str], body: bytes) -> None:
+            def respond(self, status: int, headers: dict[str, str], body: bytes) -> None:
                 self.send_response(status)
                 for name, value in headers.items():
                     if name.lower() in ("etag", "last-modified", "x-amz-bucket-region"):
@@ -127,22 +127,22 @@ class Store:
                 if self.command != "HEAD":
                     self.wfile.write(body)
 
-            do_GET = do_PUT = do_DELETE = do_HEAD = answer
+            do_GET = do_PUT = do_DELETE = do_HEAD = handle_request
 
-        self.door = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Door)
-        threading.Thread(target=self.door.serve_forever, args=(0.02,), daemon=True).start()
-        self.ask("PUT", "/runs", b"", {})
+        self.proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy)
+        threading.Thread(target=self.proxy.serve_forever, args=(0.02,), daemon=True).start()
+        self.send("PUT", "/runs", b"", {})
 
-    def ask(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> tuple[int, dict[str, str], bytes]:
+    def send(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> tuple[int, dict[str, str], bytes]:
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
         connection.request(method, target, body, headers)
-        answer = connection.getresponse()
-        got = answer.status, {name.lower(): value for name, value in answer.getheaders()}, answer.read()
+        response = connection.getresponse()
+        got = response.status, {name.lower(): value for name, value in response.getheaders()}, response.read()
         connection.close()
         return got
 
     def objects(self) -> list[str]:
-        text = self.ask("GET", "/runs?list-type=2", b"", {})[2].decode()
+        text = self.send("GET", "/runs?list-type=2", b"", {})[2].decode()
         return [part.split("</Key>")[0] for part in text.split("<Key>")[1:]]
 
     def variables(self) -> dict[str, str]:
@@ -150,9 +150,9 @@ class Store:
             "AWS_ACCESS_KEY_ID": KEY,
             "AWS_SECRET_ACCESS_KEY": SECRET,
             "AWS_REGION": REGION,
-            "AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.door.server_address[1]}",
+            "AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.proxy.server_address[1]}",
         }
 
-    def end(self) -> None:
-        self.door.shutdown()
+    def close(self) -> None:
+        self.proxy.shutdown()
         self.moto.stop()

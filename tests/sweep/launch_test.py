@@ -76,8 +76,8 @@ class Launch(SweepCase):
     def detach_and_hang_up(self):
         self.environment["EXPECTED_LOSS"] = "0.25"
         self.write('wait_for("go")\nprint("loss:", os.environ["EXPECTED_LOSS"])', {"x": [1, 2]})
-        words = ["sh", "-c", "troupe sweep run sweep.json --out out --detach >detach.log 2>&1; touch detached; sleep 1000"]
-        with subprocess.Popen(words, cwd=self.directory, env=self.environment, start_new_session=True) as terminal:
+        arguments = ["sh", "-c", "troupe sweep run sweep.json --out out --detach >detach.log 2>&1; touch detached; sleep 1000"]
+        with subprocess.Popen(arguments, cwd=self.directory, env=self.environment, start_new_session=True) as terminal:
             wait_until((self.directory / "detached").exists)
             os.killpg(terminal.pid, signal.SIGHUP)
         output = (self.directory / "detach.log").read_text()

@@ -39,22 +39,22 @@ class Population(SweepCase):
         inherited = [parent["parameters"]["x"]] * 2 + [child["parameters"]["x"]] * (child["step"] - 2)
         self.assertEqual(self.saved(5, "checkpoint", "whole"), str(inherited))
 
-        words = ["run", "sweep.json", "--out", "out"]
+        arguments = ["run", "sweep.json", "--out", "out"]
         self.environment = {name: value for name, value in self.environment.items() if not name.startswith("TROUPE_")}
         self.environment["TROUPE_HOME"] = str(self.directory / "home")
         for epoch in (1, 3, 4):
             (self.directory / "armed").write_text(str(epoch))
-            with self.start("troupe", "sweep", *words) as running:
+            with self.start("troupe", "sweep", *arguments) as running:
                 wait_until((self.directory / "reached").exists)
                 running.kill()
                 running.communicate()
             (self.directory / "reached").unlink()
-            words = ["resume", "out"]
+            arguments = ["resume", "out"]
         (self.directory / "armed").unlink()
-        self.sweep(*words)
+        self.sweep(*arguments)
         self.assertEqual(self.outcome("out"), self.outcome("whole"))
 
-    def test_it_says_when_trials_save_nothing(self):
+    def test_it_warns_when_trials_save_nothing(self):
         self.write('for epoch in range(until): print(f"epoch={epoch} loss={given[\'x\']}")', {"x": [1, 2, 3, 4]}, PBT, method="random")
         self.assertIn("save no checkpoint", self.run_sweep())
 

@@ -85,7 +85,7 @@ class Search(SweepCase):
         self.run_sweep("--warm-start", "first", out="second")
         self.assertIn("skipping the 2 results that it inherited", self.run_sweep("--warm-start", "second"))
 
-    def test_a_second_run_says_that_it_repeats_the_first(self):
+    def test_a_second_run_warns_that_it_repeats_the_first(self):
         self.write(SQUARE, RANGE, method="random", run_cap=1)
         self.assertNotIn("warning", self.sweep("run", "sweep.json"))
         self.assertIn("same parameters as sweeps/sweep", self.sweep("run", "sweep.json"))

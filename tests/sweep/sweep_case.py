@@ -35,19 +35,19 @@ class SweepCase(unittest.TestCase):
         config["troupe"] = troupe or {}
         (self.directory / "sweep.json").write_text(json.dumps({key: value for key, value in config.items() if value}))
 
-    def start(self, *words):
+    def start(self, *arguments):
         return subprocess.Popen(
-            words, cwd=self.directory, env=self.environment, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+            arguments, cwd=self.directory, env=self.environment, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         )
 
-    def command(self, *words, status=0):
-        return run(*words, status=status, cwd=self.directory, env=self.environment).output
+    def command(self, *arguments, status=0):
+        return run(*arguments, status=status, cwd=self.directory, env=self.environment).output
 
-    def sweep(self, *words, status=0):
-        return self.command("troupe", "sweep", *words, status=status)
+    def sweep(self, *arguments, status=0):
+        return self.command("troupe", "sweep", *arguments, status=status)
 
-    def run_sweep(self, *words, out="out", status=0):
-        return self.sweep("run", "sweep.json", "--out", out, *words, status=status)
+    def run_sweep(self, *arguments, out="out", status=0):
+        return self.sweep("run", "sweep.json", "--out", out, *arguments, status=status)
 
     def trials(self, out="out"):
         return [json.loads(line) for line in (self.directory / out / "trials.jsonl").read_text().splitlines()]

@@ -12,29 +12,29 @@ from support import processes
 from support.waiting import wait_until
 
 
-def digits(*words: str, status: int = 0) -> str:
-    return processes.run("digits", *words, status=status).output
+def digits(*arguments: str, status: int = 0) -> str:
+    return processes.run("digits", *arguments, status=status).output
 
 
-class Training(unittest.TestCase):
+class Digits(unittest.TestCase):
     def setUp(self) -> None:
-        self.folder = Path(tempfile.mkdtemp())
-        self.addCleanup(shutil.rmtree, self.folder)
+        self.directory = Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.directory)
 
     def test_any_number_of_ranks_gets_the_same_model(self) -> None:
         for ranks in ("1", "2", "3", "8"):
-            digits("--ranks", ranks, "--steps", "60", "--save", str(self.folder / ranks))
-        self.assertEqual(len({(self.folder / ranks).read_bytes() for ranks in ("1", "2", "3", "8")}), 1)
+            digits("--ranks", ranks, "--steps", "60", "--save", str(self.directory / ranks))
+        self.assertEqual(len({(self.directory / ranks).read_bytes() for ranks in ("1", "2", "3", "8")}), 1)
 
-    def test_others_join_and_leave_and_the_model_is_the_same(self) -> None:
-        alone, joined = str(self.folder / "alone"), str(self.folder / "joined")
+    def test_ranks_join_and_leave_and_the_model_is_the_same(self) -> None:
+        alone, joined = str(self.directory / "alone"), str(self.directory / "joined")
         digits("--steps", "1200", "--save", alone)
         seen = digits("--ranks", "2", "--max-ranks", "6", "--steps", "1200", "--kill", "--save", joined)
         self.assertIn("killed a rank", seen)
         self.assertEqual(Path(joined).read_bytes(), Path(alone).read_bytes())
 
-    def test_a_killed_program_goes_on_and_ends_with_the_same_model(self) -> None:
-        run, alone, again = (str(self.folder / name) for name in ("run", "alone", "again"))
+    def test_a_killed_program_resumes_and_produces_the_same_model(self) -> None:
+        run, alone, again = (str(self.directory / name) for name in ("run", "alone", "again"))
         digits("--steps", "3000", "--save", alone)
         with subprocess.Popen(["digits", "--steps", "3000", "--checkpoint", run], stdout=subprocess.PIPE, text=True) as program:
             assert program.stdout is not None
@@ -49,8 +49,8 @@ class Training(unittest.TestCase):
         # The error is reported before the program waits for resources, which this cluster lacks.
         self.assertIn("seed() is 2, but the checkpoints", digits("--seed", "2", "--ranks", "16", "--checkpoint", run, status=1))
 
-    def test_a_longer_training_goes_on_where_the_shorter_one_ended(self) -> None:
-        run, alone, longer = (str(self.folder / name) for name in ("run", "alone", "longer"))
+    def test_a_longer_training_resumes_from_a_shorter_one(self) -> None:
+        run, alone, longer = (str(self.directory / name) for name in ("run", "alone", "longer"))
         digits("--steps", "400", "--save", alone)
         digits("--sync", "ps", "--steps", "200", "--checkpoint", run)
         digits("--sync", "ps", "--steps", "400", "--checkpoint", run, "--save", longer)
@@ -58,7 +58,7 @@ class Training(unittest.TestCase):
         other = subprocess.run(["trainee", f"folder={run}", "batch=200"], capture_output=True, text=True, check=False, timeout=100)
         self.assertIn("a different model", other.stdout)
 
-    def test_what_cannot_be_says_why(self) -> None:
+    def test_invalid_paths_are_named(self) -> None:
         self.assertIn("no-such-file", digits("--data", "no-such-file", status=1))
         self.assertIn("/proc/none", digits("--checkpoint", "/proc/none", status=1))
 

@@ -21,8 +21,8 @@ from support import TOP
 RANKS = (1, 2, 3, 4, 8)
 HOSTS = 4
 EPOCH = 20  # steps
-START = 60  # seconds
-LONG = 240  # seconds
+START_TIMEOUT = 60  # seconds
+TRAINING_TIMEOUT = 240  # seconds
 
 
 def faults_of(seed: int, count: int) -> list[plan.Fault]:
@@ -35,43 +35,43 @@ def faults_of(seed: int, count: int) -> list[plan.Fault]:
 
 class Trainings:
     def __init__(self, bin_dir: str) -> None:
-        self.folder = tempfile.mkdtemp(prefix="td-", dir="/tmp")
+        self.directory = tempfile.mkdtemp(prefix="td-", dir="/tmp")
         self.met: collections.Counter[str] = collections.Counter()
-        self.hosts = network.Namespaces(HOSTS, Path(self.folder).name)
-        self.cluster = Cluster(self.hosts, self.folder, bin_dir)
-        self.history = Path(self.folder, "faults").open("w", buffering=1)
+        self.hosts = network.Namespaces(HOSTS, Path(self.directory).name)
+        self.cluster = Cluster(self.hosts, self.directory, bin_dir)
+        self.history = Path(self.directory, "faults").open("w", buffering=1)
 
     def begin(self) -> None:
         head = self.cluster.start_head()
-        if wait(lambda: head.says("listening on"), START) is None:
+        if wait(lambda: head.says("listening on"), START_TIMEOUT) is None:
             raise Trouble("the head does not start")
         for host in range(HOSTS):
             self.cluster.start_agent(host)
         for agent in self.cluster.agents:
-            if wait(lambda: agent.says("node: joined"), START) is None:
+            if wait(lambda: agent.says("node: joined"), START_TIMEOUT) is None:
                 raise Trouble(f"{agent.name} does not start")
 
-    def train(self, name: str, words: list[str], faults: list[plan.Fault]) -> str:
+    def train(self, name: str, arguments: list[str], faults: list[plan.Fault]) -> str:
         """Returns the last line of output: the steps, how often samples were seen, and the bits of the parameter and the loss."""
-        enough = Path(self.folder, name + ".enough")
-        program = self.cluster.start("driver", name, 0, [self.cluster.bin + "/trainee", f"until={enough}", *words])
+        enough = Path(self.directory, name + ".enough")
+        program = self.cluster.start("driver", name, 0, [self.cluster.bin + "/trainee", f"until={enough}", *arguments])
         if faults:
-            wait(lambda: program.says("step") or program.status() is not None, LONG)
+            wait(lambda: program.says("step") or program.status() is not None, TRAINING_TIMEOUT)
             began = time.monotonic()
-            doer = Faults(self.cluster, lambda text: self.history.write(f"{name} {time.monotonic() - began:7.3f} {text}\n"))
-            doer.run(faults, lambda: None)
-            self.met += doer.kills + doer.others
+            injector = Faults(self.cluster, lambda text: self.history.write(f"{name} {time.monotonic() - began:7.3f} {text}\n"))
+            injector.run(faults, lambda: None)
+            self.met += injector.kills + injector.others
             enough.touch()
-        if wait(lambda: program.status() is not None, LONG) is None:
-            raise Trouble(f"{name} has not ended after {LONG} s")
-        said = Path(program.out_path).read_text()
+        if wait(lambda: program.status() is not None, TRAINING_TIMEOUT) is None:
+            raise Trouble(f"{name} has not ended after {TRAINING_TIMEOUT} s")
+        output = Path(program.out_path).read_text()
         if program.status() != 0:
-            raise Trouble(f"{name} has ended with {program.status()}: {said[-500:]}{Path(program.err_path).read_text()[-1000:]}")
-        return said.splitlines()[-1]
+            raise Trouble(f"{name} has ended with {program.status()}: {output[-500:]}{Path(program.err_path).read_text()[-1000:]}")
+        return output.splitlines()[-1]
 
     def compare(self, seed: int, ranks: int, faults: int) -> str:
-        words = [f"seed={seed}", f"ranks={ranks}", f"pause={300 * ranks}", "epochs=100000", f"folder={self.folder}/seed{seed}"]
-        found = self.train(f"seed{seed}", words, faults_of(seed, faults))
+        arguments = [f"seed={seed}", f"ranks={ranks}", f"pause={300 * ranks}", "epochs=100000", f"folder={self.directory}/seed{seed}"]
+        found = self.train(f"seed{seed}", arguments, faults_of(seed, faults))
         epochs = int(found.split("steps=")[1].split()[0]) // EPOCH
         alone = self.train(f"alone{seed}", [f"seed={seed}", "ranks=1", f"epochs={epochs}"], [])
         if found != alone or f" seen={epochs}..{epochs} " not in found:
@@ -108,9 +108,9 @@ def main() -> int:
     finally:
         trainings.end()
     if bad:
-        print(f"inject_faults: {bad} failed; logs are in {trainings.folder}")
+        print(f"inject_faults: {bad} failed; logs are in {trainings.directory}")
     else:
-        shutil.rmtree(trainings.folder, ignore_errors=True)
+        shutil.rmtree(trainings.directory, ignore_errors=True)
         print(f"inject_faults: ok, {chosen.runs} runs with {dict(trainings.met)}")
     return 1 if bad else 0
 

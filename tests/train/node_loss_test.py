@@ -23,8 +23,8 @@ def kill_node(name: str) -> None:
 def remove_node(how: str, enough: Path) -> None:
     """Trains on two nodes with one CPU each, removes the first rank's node, and lets the training finish on the other."""
     ranks = 2 if how == "kill" else 1
-    words = ["trainee", "ranks=1", f"most={ranks}", "cpus=1", "pause=100", "epochs=2000", f"until={enough}"]
-    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as program:
+    arguments = ["trainee", "ranks=1", f"most={ranks}", "cpus=1", "pause=100", "epochs=2000", f"until={enough}"]
+    with subprocess.Popen(arguments, stdout=subprocess.PIPE, text=True) as program:
         assert program.stdout is not None
         lines = program.stdout
 
@@ -41,16 +41,16 @@ def remove_node(how: str, enough: Path) -> None:
         print(lines.read())
 
 
-class Places(TraineeCase):
+class NodeLoss(TraineeCase):
     def expect_no_loss(self, how: str) -> None:
-        script = python_command(__file__, "remove_node", how, self.folder / "enough")
+        script = python_command(__file__, "remove_node", how, self.directory / "enough")
         done = troupe("run", "--local", "--nodes", "2", "--cpus", "1", *script, status=None)
         self.assertIn("steps=", done.stdout, done.stderr)
         self.assertNotIn("rolled back", done.stderr)
         epochs = int(done.stdout.split("steps=")[1].split()[0]) // 20
         self.assertIn(self.result(f"epochs={epochs}"), done.stdout)
 
-    def test_the_only_rank_with_the_state_makes_room_for_the_least(self) -> None:
+    def test_the_only_rank_with_the_state_survives_shrinking_to_the_minimum(self) -> None:
         self.expect_no_loss("kill")
 
     def test_the_node_of_all_ranks_is_drained(self) -> None:

@@ -22,18 +22,18 @@ from support.s3_server import KEY, REGION, SECRET, Request, Response, Store, err
 class Bucket(unittest.TestCase):
     def setUp(self) -> None:
         self.store = Store()
-        self.addCleanup(self.store.end)
-        self.folder = Path(tempfile.mkdtemp())
-        self.addCleanup(shutil.rmtree, self.folder)
-        self.environment = isolated_environment(self.folder) | self.store.variables()
+        self.addCleanup(self.store.close)
+        self.directory = Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.directory)
+        self.environment = isolated_environment(self.directory) | self.store.variables()
 
-    def digits(self, *words: str, **variables: str) -> subprocess.CompletedProcess[str]:
+    def digits(self, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
-            ["digits", *words], env=self.environment | variables, capture_output=True, text=True, check=False, timeout=200
+            ["digits", *arguments], env=self.environment | variables, capture_output=True, text=True, check=False, timeout=200
         )
 
-    def begun(self, *words: str) -> subprocess.Popen[str]:
-        program = subprocess.Popen(["digits", *words], env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    def start_digits(self, *arguments: str) -> subprocess.Popen[str]:
+        program = subprocess.Popen(["digits", *arguments], env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.addCleanup(program.communicate)
         self.addCleanup(program.kill)
         return program
@@ -41,10 +41,10 @@ class Bucket(unittest.TestCase):
     def checkpoints(self, run: str) -> int:
         return sum(f"{run}/names/steps/" in name for name in self.store.objects())
 
-    def test_a_killed_training_goes_on(self) -> None:
-        alone, again = str(self.folder / "alone"), str(self.folder / "again")
+    def test_a_killed_training_resumes(self) -> None:
+        alone, again = str(self.directory / "alone"), str(self.directory / "again")
         self.assertEqual(self.digits("--steps", "600", "--save", alone).returncode, 0)
-        program = self.begun("--steps", "600", "--checkpoint", "s3://runs/a b+c=d/1")
+        program = self.start_digits("--steps", "600", "--checkpoint", "s3://runs/a b+c=d/1")
         wait_until(lambda: self.checkpoints("1") > 0, self.store.refused)
         program.send_signal(signal.SIGKILL)
         self.assertEqual(program.wait(), -signal.SIGKILL, "the training finished before it was killed")
@@ -80,25 +80,25 @@ class Bucket(unittest.TestCase):
         self.assertEqual(len(denied), 1)
 
     def test_two_programs_do_not_mix(self) -> None:
-        first = self.begun("--steps", "200000", "--checkpoint", "s3://runs/x")
+        first = self.start_digits("--steps", "200000", "--checkpoint", "s3://runs/x")
         wait_until(lambda: self.checkpoints("x") > 0, self.store.refused)
-        both = [first, self.begun("--steps", "200000", "--checkpoint", "s3://runs/x")]
+        both = [first, self.start_digits("--steps", "200000", "--checkpoint", "s3://runs/x")]
         # The program that commits second fails.
         wait_until(lambda: any(one.poll() is not None for one in both), timeout=200)
         ended = next(one for one in both if one.poll() is not None)
         self.assertIn("another program is training in s3://runs/x", ended.communicate(timeout=200)[0])
 
-    def test_names_outlast_lost_answers_and_foreign_keys(self) -> None:
+    def test_names_survive_lost_responses_and_foreign_keys(self) -> None:
         def bind() -> str:
-            words = ["trainee", "bind=s3://runs/names"]
-            return subprocess.run(words, env=self.environment, capture_output=True, text=True, check=False, timeout=200).stdout
+            arguments = ["trainee", "bind=s3://runs/names"]
+            return subprocess.run(arguments, env=self.environment, capture_output=True, text=True, check=False, timeout=200).stdout
 
-        self.store.ask("PUT", "/runs/names/names/some/100%25sure", b"foreign", {})
-        self.store.loses_answers = True
+        self.store.send("PUT", "/runs/names/names/some/100%25sure", b"foreign", {})
+        self.store.loses_responses = True
         self.assertEqual(bind().splitlines(), ["some/100%sure", "some/name"])
         self.assertIn("modified concurrently", bind())
 
-    def test_what_is_wrong_is_said(self) -> None:
+    def test_errors_name_their_cause(self) -> None:
         self.assertIn("AWS_ACCESS_KEY_ID", self.digits("--checkpoint", "s3://runs/x", AWS_ACCESS_KEY_ID="").stderr)
         self.assertIn("bucket none not found", self.digits("--checkpoint", "s3://none/x").stderr)
         self.assertIn("the signature is wrong", self.digits("--checkpoint", "s3://runs/x", AWS_SECRET_ACCESS_KEY="no").stderr)
@@ -114,13 +114,13 @@ class Access(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.store = Store()
-        cls.addClassCleanup(cls.store.end)
+        cls.addClassCleanup(cls.store.close)
 
     def setUp(self) -> None:
         self.store.requests.clear()
         self.store.intercept = lambda _: None
         self.sources = CredentialServer()
-        self.addCleanup(self.sources.end)
+        self.addCleanup(self.sources.close)
         self.home = Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.home)
         self.keys = {"AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": SECRET}
@@ -137,8 +137,8 @@ class Access(unittest.TestCase):
         path.write_bytes(text.encode())
         return str(path)
 
-    def run_program(self, *words: str, **variables: str) -> str:
-        done = subprocess.run(words, env=self.environment | variables, capture_output=True, text=True, check=False, timeout=200)
+    def run_program(self, *arguments: str, **variables: str) -> str:
+        done = subprocess.run(arguments, env=self.environment | variables, capture_output=True, text=True, check=False, timeout=200)
         output = done.stdout + done.stderr
         self.assertNotIn(SECRET, output)
         return output
@@ -221,8 +221,8 @@ class Access(unittest.TestCase):
         self.assertEqual(self.sources.proofs, ["first", "second"])
 
     def test_all_checkpoints_of_a_process_share_credentials(self) -> None:
-        words = ["digits", "--steps", "20", "--checkpoint", "s3://runs/shared"]
-        self.assertIn("digits: ok", self.run_program(*words, AWS_CONTAINER_CREDENTIALS_FULL_URI=self.sources.url + "/container"))
+        arguments = ["digits", "--steps", "20", "--checkpoint", "s3://runs/shared"]
+        self.assertIn("digits: ok", self.run_program(*arguments, AWS_CONTAINER_CREDENTIALS_FULL_URI=self.sources.url + "/container"))
         opened = [request for request in self.store.requests if request.method == "GET" and request.target.endswith("/format")]
         self.assertLess(len(self.sources.proofs), len(opened))
 
@@ -233,7 +233,7 @@ class Access(unittest.TestCase):
         self.assertEqual(self.keys_used(), ["instance1"])
 
     def test_virtual_hosted_addresses_are_signed(self) -> None:
-        host = f"localhost:{self.store.door.server_address[1]}"  # libcurl maps *.localhost to loopback.
+        host = f"localhost:{self.store.proxy.server_address[1]}"  # libcurl maps *.localhost to loopback.
         self.write(".aws/config", "[default]\ns3 =\n  addressing_style = virtual\n")
         self.assert_binds(AWS_ENDPOINT_URL=f"http://{host}", **self.keys)
         self.assertEqual({request.headers["host"] for request in self.store.requests}, {f"runs.{host}"})

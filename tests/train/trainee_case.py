@@ -10,16 +10,16 @@ from support.processes import run
 
 class TraineeCase(unittest.TestCase):
     def setUp(self) -> None:
-        self.folder = Path(tempfile.mkdtemp())
-        self.addCleanup(shutil.rmtree, self.folder)
+        self.directory = Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.directory)
 
-    def run_trainee(self, status: int, words: tuple[str, ...]) -> str:
-        done = run("trainee", *words, status=status)
+    def run_trainee(self, status: int, arguments: tuple[str, ...]) -> str:
+        done = run("trainee", *arguments, status=status)
         self.messages = done.stderr
         return done.stdout
 
-    def result(self, *words: str) -> str:
-        return self.run_trainee(0, words).splitlines()[-1]
+    def result(self, *arguments: str) -> str:
+        return self.run_trainee(0, arguments).splitlines()[-1]
 
-    def failure(self, *words: str) -> str:
-        return self.run_trainee(3, words)
+    def failure(self, *arguments: str) -> str:
+        return self.run_trainee(3, arguments)

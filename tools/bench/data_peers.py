@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-ALL, PIECE, LENGTH = 1_000_000_000, 1 << 16, 512  # as in data.cpp
+ALL, CHUNK, LENGTH = 1_000_000_000, 1 << 16, 512  # as in data.cpp
 
 
 @functools.cache
@@ -23,10 +23,10 @@ def compiled(tokenizer: Path) -> Any:
 def tokenize(text: Path, tokenizer: Path) -> float:
     os.environ.update(RAYON_NUM_THREADS="2", TOKENIZERS_PARALLELISM="true")
     whole = text.read_text()
-    pieces = [whole[at : at + PIECE] for at in range(0, len(whole), PIECE)]
-    compiled(tokenizer).encode_batch(pieces[:2], add_special_tokens=False)  # This starts the threads.
+    chunks = [whole[at : at + CHUNK] for at in range(0, len(whole), CHUNK)]
+    compiled(tokenizer).encode_batch(chunks[:2], add_special_tokens=False)  # This starts the threads.
     begin = time.monotonic()
-    compiled(tokenizer).encode_batch(pieces, add_special_tokens=False)
+    compiled(tokenizer).encode_batch(chunks, add_special_tokens=False)
     return text.stat().st_size / 2**20 / (time.monotonic() - begin)
 
 
@@ -37,9 +37,9 @@ def rows_of(table: Any, tokenizer: Path) -> dict[str, Any]:
 
     texts = compute.ascii_ltrim(table["text"], " ")
     texts = texts.filter(compute.greater_equal(compute.binary_length(texts), 20))
-    made = compiled(tokenizer)
-    end = [made.token_to_id("<|endoftext|>")]
-    encoded = made.encode_batch(texts.to_pylist(), add_special_tokens=False)
+    encoder = compiled(tokenizer)
+    end = [encoder.token_to_id("<|endoftext|>")]
+    encoded = encoder.encode_batch(texts.to_pylist(), add_special_tokens=False)
     tokens = numpy.fromiter(itertools.chain.from_iterable(one.ids + end for one in encoded), numpy.int32)
     return {"tokens": tokens[: len(tokens) // LENGTH * LENGTH].reshape(-1, LENGTH)}
 
@@ -56,11 +56,11 @@ def pipeline(text: Path, tokenizer: Path) -> float:
             pass
 
     size = text.stat().st_size
-    with tempfile.TemporaryDirectory() as folder:
-        files = [f"{folder}/{i}.txt" for i in range(-(-ALL // size))]
+    with tempfile.TemporaryDirectory() as directory:
+        files = [f"{directory}/{i}.txt" for i in range(-(-ALL // size))]
         for file in files:
             Path(file).symlink_to(text.resolve())
-        ray.init(address="local", include_dashboard=False, logging_level="ERROR", _node_ip_address="127.0.0.1", _temp_dir=folder)
+        ray.init(address="local", include_dashboard=False, logging_level="ERROR", _node_ip_address="127.0.0.1", _temp_dir=directory)
         run(files[:2])  # This starts the workers before the measurement.
         begin = time.monotonic()
         run(files)

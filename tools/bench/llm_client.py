@@ -13,31 +13,31 @@ Json = dict[str, Any]
 
 
 @dataclasses.dataclass
-class Answer:
+class Completion:
     text: str = ""
     first_token_seconds: float = 0
     usage: Json = dataclasses.field(default_factory=dict)
 
 
-async def read_answer(reader: asyncio.StreamReader, begin: float, on_first_token: Callable[[], None]) -> Answer:
+async def read_completion(reader: asyncio.StreamReader, begin: float, on_first_token: Callable[[], None]) -> Completion:
     if b" 200 " not in (head := await reader.readuntil(b"\r\n\r\n")):
         raise BenchmarkError(f"a request failed: {head.decode()}{(await reader.read(1000)).decode()}")
-    answer, unread = Answer(), b""
+    completion, unread = Completion(), b""
     while size := int(await reader.readline(), 16):
         *events, unread = (unread + (await reader.readexactly(size + 2))[:-2]).split(b"\n\n")
         for event in (json.loads(line[6:]) for line in events if line.startswith(b"data: {")):
             if "error" in event:
                 raise BenchmarkError(f"a stream failed: {event}")
-            answer.usage = event.get("usage") or answer.usage
+            completion.usage = event.get("usage") or completion.usage
             if text := event["choices"] and event["choices"][0]["delta"].get("content"):
-                if not answer.text:
-                    answer.first_token_seconds = time.perf_counter() - begin
+                if not completion.text:
+                    completion.first_token_seconds = time.perf_counter() - begin
                     on_first_token()
-                answer.text += text
-    return answer
+                completion.text += text
+    return completion
 
 
-async def chat(port: int, messages: list[Json], on_first_token: Callable[[], None] = lambda: None, **fields: Any) -> Answer:
+async def chat(port: int, messages: list[Json], on_first_token: Callable[[], None] = lambda: None, **fields: Any) -> Completion:
     """Streams one completion. The time to the first token excludes the client's own connection."""
     request = {"model": "llm", "messages": messages, "stream": True, "stream_options": {"include_usage": True}, "temperature": 0, **fields}
     body = json.dumps(request).encode()
@@ -45,6 +45,6 @@ async def chat(port: int, messages: list[Json], on_first_token: Callable[[], Non
     try:
         begin = time.perf_counter()
         writer.write(b"POST /v1/chat/completions HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
-        return await asyncio.wait_for(read_answer(reader, begin, on_first_token), TIMEOUT_SECONDS)
+        return await asyncio.wait_for(read_completion(reader, begin, on_first_token), TIMEOUT_SECONDS)
     finally:
         writer.close()

@@ -240,9 +240,9 @@ class Inference(DataCase):
         from sentence_transformers import SentenceTransformer
 
         model = SentenceTransformer(MINILM, device="cpu")
-        words = sorted({word for text in paragraphs(500) for word in text.split() if word.isalpha()})
+        arguments = sorted({word for text in paragraphs(500) for word in text.split() if word.isalpha()})
         chance = random.Random(3)
-        texts = [" ".join(chance.sample(words, 3)) for _ in range(10_000)]
+        texts = [" ".join(chance.sample(arguments, 3)) for _ in range(10_000)]
         for shard in range(2):
             self.write_table(f"set/{shard}.parquet", [{"id": i, "text": texts[i]} for i in range(shard * 5000, shard * 5000 + 5000)])
         (self.work / "embed.py").write_text(EMBEDDER)

@@ -71,11 +71,11 @@ class Ddp(EcosystemCase):
                     with contextlib.suppress(ProcessLookupError):
                         os.kill(pid, number)
 
-    def job_command(self, *words):
-        return self.finish(self.start_on("login", "job", *words))
+    def job_command(self, *arguments):
+        return self.finish(self.start_on("login", "job", *arguments))
 
-    def submit(self, *words):
-        return re.search(r'"job": ?(\d+)', self.job_command("submit", "--json", "--nodes", "2", *words))[1]
+    def submit(self, *arguments):
+        return re.search(r'"job": ?(\d+)', self.job_command("submit", "--json", "--nodes", "2", *arguments))[1]
 
     def status(self, number):
         return json.loads(self.job_command("status", number, "--json"))

@@ -68,9 +68,9 @@ class GatewayCase(EcosystemCase):
                     self.assertEqual(outputs[name].dtype, wanted.dtype, message)
                     np.testing.assert_allclose(outputs[name], wanted, rtol=0, atol=tolerance, err_msg=message)
 
-    def assert_rejects(self, inputs, words):
+    def assert_rejects(self, inputs, expected):
         for protocol, status in (("http", "400"), ("grpc", "StatusCode.INVALID_ARGUMENT")):
             with self.assertRaises(InferenceServerException) as caught:
                 self.infer(protocol, inputs)
             self.assertEqual(caught.exception.status(), status, caught.exception.message())
-            self.assertIn(words, caught.exception.message())
+            self.assertIn(expected, caught.exception.message())

@@ -66,8 +66,8 @@ def example_value(key, rule):
 
 
 class Macros(SweepCase):
-    def arguments(self, words, **variables):
-        command = ["${env}", "${interpreter}", "${program}", *words, "${args_json_file}"]
+    def arguments(self, arguments, **variables):
+        command = ["${env}", "${interpreter}", "${program}", *arguments, "${args_json_file}"]
         parameters = {name: {"value": value} for name, value in SCALARS.items()}
         (trial,) = self.sweep(grid("print_arguments.py", "loss", parameters, command=command), **variables)
         self.assert_same_json(trial["record"][0]["parameters"], SCALARS)
@@ -88,8 +88,8 @@ class Macros(SweepCase):
 
     def test_environment_variables(self):
         """A variable that is not set is an error in Troupe, whereas W&B substitutes its name."""
-        words = ["${envvar:HOME}", "--data=${envvar:HOME}/a:${envvar:HOME}/b", 7]
-        self.assertEqual(self.arguments(words), [str(word) for word in create_sweep_command(list(words))])
+        arguments = ["${envvar:HOME}", "--data=${envvar:HOME}/a:${envvar:HOME}/b", 7]
+        self.assertEqual(self.arguments(arguments), [str(word) for word in create_sweep_command(list(arguments))])
 
 
 class Schema(SweepCase):

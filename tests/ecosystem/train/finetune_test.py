@@ -173,7 +173,7 @@ class Runs(FineTuningCase):
         self.assertEqual(self.result(), self.result("whole"))
         self.assertEqual((self.work / "run/model/model.safetensors").read_bytes(), (self.work / "whole/model/model.safetensors").read_bytes())
 
-    def test_a_second_run_continues_only_the_same_training_and_the_lineage_tells_all(self):
+    def test_a_second_run_continues_only_the_same_training_and_the_lineage_is_complete(self):
         self.assertRegex(self.train(), r"step 20/20  loss .* tokens/s  MFU \d+%  0s left\nstep 20: validation loss .* \(base model: validation loss")
         (self.work / "run/model/README.md").touch()
         self.assertIn("already finished", self.train())

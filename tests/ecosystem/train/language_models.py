@@ -59,8 +59,8 @@ def load(directory, dtype=torch.float32):
 
 def make_chats(count):
     generator = random.Random(count)
-    words = [generator.choices(["red", "green", "blue", "a", "longer phrase"], k=generator.randint(1, 6)) for _ in range(count)]
-    return [[{"role": "user", "content": f"{index} {' '.join(some)}"}, {"role": "assistant", "content": " ".join(reversed(some))}] for index, some in enumerate(words)]
+    arguments = [generator.choices(["red", "green", "blue", "a", "longer phrase"], k=generator.randint(1, 6)) for _ in range(count)]
+    return [[{"role": "user", "content": f"{index} {' '.join(some)}"}, {"role": "assistant", "content": " ".join(reversed(some))}] for index, some in enumerate(arguments)]
 
 
 class ModelCase(EcosystemCase):

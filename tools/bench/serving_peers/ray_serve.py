@@ -15,8 +15,8 @@ sys.path.insert(0, str(Path(__file__).parent))
 
 @serve.deployment(max_ongoing_requests=200)
 class Digits:
-    def __init__(self, folder: str) -> None:
-        sys.path.insert(0, folder)
+    def __init__(self, directory: str) -> None:
+        sys.path.insert(0, directory)
         from network import scores  # noqa: PLC0415
 
         self.scores = scores

@@ -90,7 +90,7 @@ FUNCTIONS: dict[str, tuple[Function, list[tuple[float, float]]]] = {
 COUNTERPARTS = {"tpe": "tpe", "bayes": "tpe", "cma_es": "cma_es"}
 
 
-def ask_optuna(searcher: str, name: str, seeds: int, trials: int) -> list[float]:
+def run_optuna(searcher: str, name: str, seeds: int, trials: int) -> list[float]:
     import optuna  # Optuna is not needed if the cache file has all results.
 
     optuna.logging.set_verbosity(optuna.logging.ERROR)
@@ -111,14 +111,14 @@ def reference(file: pathlib.Path | None, seeds: int, trials: int) -> Results:
     """Returns Optuna's results. Those that the cache file lacks are computed on all CPUs."""
     found: Results = json.loads(file.read_text()) if file and file.exists() else {}
     with concurrent.futures.ProcessPoolExecutor() as pool:
-        asked = {
-            pool.submit(ask_optuna, searcher, name, seeds, trials): (searcher, name)
+        futures = {
+            pool.submit(run_optuna, searcher, name, seeds, trials): (searcher, name)
             for name in FUNCTIONS
             for searcher in sorted(set(COUNTERPARTS.values()))
             if name not in found.get(searcher, {})
         }
-        for done in concurrent.futures.as_completed(asked):
-            searcher, name = asked[done]
+        for done in concurrent.futures.as_completed(futures):
+            searcher, name = futures[done]
             found.setdefault(searcher, {})[name] = done.result()
             print(f"Optuna's {searcher} on {name}: {statistics.median(done.result()):.4g}", file=sys.stderr, flush=True)
             if file:
@@ -126,7 +126,7 @@ def reference(file: pathlib.Path | None, seeds: int, trials: int) -> Results:
     return found
 
 
-def ask_troupe(program: str, seeds: int, trials: int) -> Results:
+def run_troupe(program: str, seeds: int, trials: int) -> Results:
     found: Results = {name: {} for name in COUNTERPARTS}
     lines = subprocess.run([program, str(seeds), str(trials)], capture_output=True, text=True, check=True).stdout
     for line in lines.splitlines():
@@ -158,7 +158,7 @@ def main() -> int:
     parser.add_argument("--trials", type=int, default=100, help="number of trials per seed (default: 100)")
     options = parser.parse_args()
     theirs = reference(options.reference, options.seeds, options.trials)
-    ours = ask_troupe(options.program, options.seeds, options.trials)
+    ours = run_troupe(options.program, options.seeds, options.trials)
     bad = False
     for searcher, counterpart in COUNTERPARTS.items():
         print(f"\n{searcher:12}{'Troupe':>12}{'Optuna':>12}  pairs won   (Optuna's {counterpart})")
