@@ -16,10 +16,10 @@ from support.processes import troupe
 if not (shutil.which("chromium") and shutil.which("chromedriver")):
     skip_script("chromium or chromedriver is not installed")
 
-from selenium.webdriver import ActionChains  # noqa: E402
-from selenium.webdriver.support.select import Select  # noqa: E402
-
 from support.browser import start_chromium  # noqa: E402
+
+from selenium.webdriver import ActionChains  # noqa: E402  # isort: skip
+from selenium.webdriver.support.select import Select  # noqa: E402  # isort: skip
 
 MARKUP = "</script><b>"
 # Every tenth trial explodes. The others end between 0.301 and 0.349, and trial 1 is the best.
