@@ -51,10 +51,10 @@ class OnACluster(SharedClusterCase):
         probe(self.cluster, "shell", "workflow_probe run w.yaml")
         self.assertIn("cannot run its own workflow", probe(self.cluster, "run", status=1))
 
-    def test_a_program_that_ignores_sigchld_starts_nothing(self):
-        probe(self.cluster, "shell", "echo a >> starts")
-        self.assertIn("SIGCHLD must not be ignored", probe(self.cluster, "run", status=1, launcher=("env", "--ignore-signal=CHLD")))
-        self.assertFalse((self.cluster.work / ".troupe-workflow").exists())
+    def test_a_program_may_ignore_sigchld(self):
+        probe(self.cluster, "shell", "true")
+        output = probe(self.cluster, "run", launcher=("env", "--ignore-signal=CHLD"))
+        self.assertEqual(states_in(output), [("a", "succeeded")])
 
     def test_text_reaches_the_step_unchanged(self):
         for text in ("", "~", "007", "a: \"b\" 'c' #d \\n $HOME %j\n\t\r\x01\x7f\x85\u2028\ufeff é 😀 "):

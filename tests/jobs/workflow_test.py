@@ -201,8 +201,14 @@ class OwnClusters(JobsCase):
             cluster.run("workflow", "run", "w.yaml")
         self.assertEqual(cluster.lines("starts"), ["a"])
         self.assertEqual(cluster.records("workflow", "status", "w.yaml")[0]["state"], "succeeded")
-        write_workflow(cluster, {"huge": {"command": "true", "cpus": 100000}})
-        self.assertIn("huge: failed: no node", cluster.text("workflow", "run", "w.yaml", status=1))
+
+    def test_steps_that_a_temporary_cluster_cannot_fit_fail(self):
+        cluster = self.enterContext(JobCluster())
+        needs = {"one": {"cpus": 100000}, "two": {"cpus": 100000, "nodes": 2}, "spread": {"nodes": 2, "launch": "node"}, "labeled": {"labels": {"a": "b"}}}
+        write_workflow(cluster, {name: {"command": "true", **keys} for name, keys in needs.items()})
+        output = cluster.text("workflow", "run", "w.yaml", status=1)
+        for name in needs:
+            self.assertIn(f"{name}: failed: ", output)
 
 
 if __name__ == "__main__":

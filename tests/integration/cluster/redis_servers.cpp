@@ -16,7 +16,7 @@ namespace {
 
 constexpr const char* kMaster = "troupe";
 
-// The range is that of tests/ports.py, so the port is still free when a server restarts.
+// The range is that of tests/support/ports.py, so the port is still free when a server restarts.
 int next_port() {
   static std::uint64_t next = std::random_device()();
   return static_cast<int>(10'000 + next++ % 10'000);
