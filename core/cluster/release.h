@@ -16,8 +16,8 @@ struct Release {
 
   static Release current();
   // These releases state no version, so their peers recognize them by their behavior.
-  static Release f7f83ad() { return {"0.1.0 at commit f7f83ad", 1, 1}; }
-  static Release ff7d47d() { return {"0.1.0 at commit ff7d47d", 2, 2}; }
+  static Release v0_1() { return {"0.1", 1, 1}; }
+  static Release v0_2() { return {"0.2", 2, 2}; }
 };
 
 // Fails with `mismatch` if the two cannot work together. The error names both versions and the remedy. A role

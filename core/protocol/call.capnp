@@ -56,8 +56,8 @@ struct LinkHello {
   callee @4 :UInt64;
   shared @5 :Bool;          # rings in shared memory follow as file descriptors
   lane @6 :UInt16;          # which lane of the callee
-  release @7 :UInt32;       # Release.protocol; releases f7f83ad and ff7d47d send 0
-  gpus @8 :Text;            # CUDA_VISIBLE_DEVICES, or "all"; not set by releases f7f83ad and ff7d47d
+  release @7 :UInt32;       # Release.protocol; releases 0.1 and 0.2 send 0
+  gpus @8 :Text;            # CUDA_VISIBLE_DEVICES, or "all"; not set by releases 0.1 and 0.2
 }
 
 struct LinkWelcome {

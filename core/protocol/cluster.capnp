@@ -52,7 +52,7 @@ struct TaskKey {
 }
 
 struct Release {
-  # Mirrors troupe::Release (core/cluster/release.h). Releases f7f83ad and ff7d47d do not send it.
+  # Mirrors troupe::Release (core/cluster/release.h). Releases 0.1 and 0.2 do not send it.
   version @0 :Text;
   protocol @1 :UInt32;
   oldestProtocol @2 :UInt32;

@@ -223,7 +223,7 @@ struct BatchJobRecord {
   backfilled @7 :Bool;
   overran @8 :Bool;
   graceMs @9 :Int64;           # Of an attempt that is being stopped.
-  runner @10 :UInt64;          # The actor of release ff7d47d that runs the attempt.
+  runner @10 :UInt64;          # The actor of release 0.2 that runs the attempt.
   runnerIncarnation @11 :UInt32;
   wasKilled @12 :Bool;
 }

@@ -1,4 +1,4 @@
-// Migrates the jobs of release ff7d47d, in which one actor kept the table and another ran each job.
+// Migrates the jobs of release 0.2, in which one actor kept the table and another ran each job.
 #include <cstdio>
 
 #include "gcs/control_store/control_store.h"

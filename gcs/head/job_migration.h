@@ -1,4 +1,4 @@
-// Takes over the batch jobs of release ff7d47d. Only the control thread may call these functions.
+// Takes over the batch jobs of release 0.2. Only the control thread may call these functions.
 #pragma once
 
 #include <kj/async.h>

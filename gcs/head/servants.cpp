@@ -52,9 +52,9 @@ kj::Promise<void> job_over(std::weak_ptr<HeadState> weak, JobId id, std::vector<
 Release release_of_driver(wire::JobInfo::Reader info) {
   if (info.hasRelease()) return read_release(info.getRelease());
   for (auto entry : info.getEnvironment()) {
-    if (entry.startsWith("TROUPE_CALLED_AS=")) return Release::ff7d47d();
+    if (entry.startsWith("TROUPE_CALLED_AS=")) return Release::v0_2();
   }
-  return Release::f7f83ad();
+  return Release::v0_1();
 }
 
 void require_compatible(const char* role, const Release& release) {

@@ -1,4 +1,4 @@
-// A job from the table of release ff7d47d, which an actor kept. It is plain data, which any thread may use.
+// A job from the table of release 0.2, which an actor kept. It is plain data, which any thread may use.
 #pragma once
 
 #include <string>

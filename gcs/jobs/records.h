@@ -82,7 +82,7 @@ struct BatchJob {
   std::uint16_t port = 0;
   bool backfilled = false;
   Time grace = 0;  // Of an attempt that is being stopped.
-  ActorId runner;  // If it is set, this actor of release ff7d47d runs the attempt instead of a node agent.
+  ActorId runner;  // If it is set, this actor of release 0.2 runs the attempt instead of a node agent.
   std::uint32_t runner_incarnation = 0;
 
   GangId gang;  // The reservation that it holds or waits for. It is not stored.

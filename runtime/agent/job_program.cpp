@@ -144,10 +144,10 @@ Error Job::report_refusal(const std::string& node_name, const Error& why) {
   return refusal;
 }
 
-// Only a worker of release f7f83ad exits with status 2 right after the fork: it cannot read its parameters.
+// Only a worker of release 0.1 exits with status 2 right after the fork: it cannot read its parameters.
 Error Job::too_old_program(const WorkerProcess& worker) const {
   std::string node = "node " + hooks_.parameters(worker).node_name;
-  Error error = check_compatible("the program", Release::f7f83ad(), node, Release::current()).error();
+  Error error = check_compatible("the program", Release::v0_1(), node, Release::current()).error();
   error.message = fmt::format("cannot run {}: {}", description_.executable, error.message);
   return error;
 }

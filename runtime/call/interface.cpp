@@ -27,7 +27,7 @@ std::string names_of(const ClassInterface& from) {
   return text.empty() ? "none" : text;
 }
 
-// The layout of release ff7d47d: for each class its name, and for each method its name, takes and gives.
+// The layout of release 0.2: for each class its name, and for each method its name, takes and gives.
 using PlainInterfaces = std::vector<std::pair<std::string, std::vector<std::array<std::string, 3>>>>;
 
 constexpr std::uint8_t kExtensionVersion = 1;

@@ -19,7 +19,7 @@ namespace troupe {
 
 struct MethodSignature {
   std::string name, takes, gives;
-  // Empty unless the class is shared, and in lists that release ff7d47d wrote.
+  // Empty unless the class is shared, and in lists that release 0.2 wrote.
   member_names::Types takes_names = {}, gives_names = {};
   bool operator==(const MethodSignature&) const = default;
   std::uint64_t key() const;  // tells it from others, in every build; the member names are no part of it
@@ -33,7 +33,7 @@ struct ClassInterface {
 };
 using Interfaces = std::vector<ClassInterface>;
 
-// What release ff7d47d does not know follows at the end, where that release ignores it.
+// What release 0.2 does not know follows at the end, where that release ignores it.
 std::string encode_interfaces(const Interfaces& all);
 Result<Interfaces> decode_interfaces(std::span<const std::byte> from);
 

@@ -1,4 +1,4 @@
-// A node of release f7f83ad that ran without --state kept its journals in
+// A node of release 0.1 that ran without --state kept its journals in
 // $TROUPE_HOME/nodes/NAME.PID/journals, and so does a node whose name is in use. A later node looks in
 // $TROUPE_HOME/journals/NAME instead.
 //

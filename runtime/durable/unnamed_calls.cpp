@@ -50,7 +50,7 @@ Error refusal(const ClassInterface& current, std::size_t number, const std::vect
   for (const MethodSignature& method : current.methods) all.push_back(method.name);
   return {
       ErrorKind::mismatch,
-      fmt::format("it was written by release f7f83ad, which stored no method names, and the arguments of "
+      fmt::format("it was written by release 0.1, which stored no method names, and the arguments of "
                   "method number {} fit {}. Nothing was changed. Set {} to the methods in the order of the "
                   "old build's description, then restart the node or call take_over() from a program that "
                   "has the variable; if the order is unchanged, use {}='{}={}'",

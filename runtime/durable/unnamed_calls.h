@@ -1,4 +1,4 @@
-// Release f7f83ad journaled calls by method number only. Another build may number its methods differently, so
+// Release 0.1 journaled calls by method number only. Another build may number its methods differently, so
 // such calls are replayed only if their arguments fit no other method, or if the user supplies the old order.
 //
 // Any thread. The check decodes arguments, which runs the deserialization code of the user's types.

@@ -23,6 +23,7 @@ install(FILES ${CMAKE_CURRENT_LIST_DIR}/TroupeTorch.cmake DESTINATION ${folder})
 
 configure_package_config_file(${CMAKE_CURRENT_LIST_DIR}/TroupeConfig.cmake.in ${troupe_BINARY_DIR}/TroupeConfig.cmake
                               INSTALL_DESTINATION ${folder})
-write_basic_package_version_file(${troupe_BINARY_DIR}/TroupeConfigVersion.cmake COMPATIBILITY SameMinorVersion)
+# A project that asks for an earlier release, such as 0.1, accepts this one.
+write_basic_package_version_file(${troupe_BINARY_DIR}/TroupeConfigVersion.cmake COMPATIBILITY SameMajorVersion)
 install(FILES ${troupe_BINARY_DIR}/TroupeConfig.cmake ${troupe_BINARY_DIR}/TroupeConfigVersion.cmake
         DESTINATION ${folder})

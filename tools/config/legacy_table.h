@@ -1,4 +1,4 @@
-// Reads the job table that release ff7d47d kept in the journal of its actor troupe.jobs.
+// Reads the job table that release 0.2 kept in the journal of its actor troupe.jobs.
 //
 // It is pure, and any thread may call it. The head command passes it to the head, which migrates the table.
 #pragma once

@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.16)
 project(mine CXX)
-find_package(Troupe REQUIRED)
+find_package(Troupe 0.1 REQUIRED)
 add_executable(app main.cpp)
 target_link_libraries(app PRIVATE troupe::troupe)
