@@ -28,6 +28,9 @@
 #include "troupe/tensor.h"
 #include "troupe/tokenizer.h"
 
+// This include must be the last.
+#include "troupe/detail/hide_aliases.h"
+
 namespace troupe::data {
 
 struct BrokenRecord {
@@ -312,3 +315,12 @@ requires std::is_convertible_v<Path, std::string> Texts read(const Path& path,
 }
 
 }  // namespace troupe::data
+
+#include "troupe/detail/restore_aliases.h"
+
+#if TROUPE_API_LEVEL < 3
+#include "troupe/detail/older_bindings.h"
+TROUPE_OLDER_BINDINGS(troupe::data, Report, 8, x.bytes, x.all_bytes, x.records, x.filtered, x.duplicates,
+                      x.broken, x.tokens, x.examples, x.skipped_files, x.damaged_files, x.steps,
+                      x.cached_blocks)
+#endif

@@ -24,6 +24,7 @@
 
 #include "core/cluster/durability.h"
 #include "core/codec/archive.h"
+#include "troupe/detail/api_level.h"
 
 namespace troupe {
 
@@ -53,7 +54,9 @@ class JournalPlace {
   Durability::Place place_;
   std::string path_;
 };
+#if TROUPE_API_LEVEL >= 3
 using JournalLocation = JournalPlace;
+#endif
 
 class Durable {
  public:

@@ -154,5 +154,14 @@ template <auto F, class Range, class... A>
 requires(!detail::begins_with_options<Range>) auto results_of(Range&& inputs, A&&... options_and_fixed) {
   return results_of<F>(FunctionOptions(), std::forward<Range>(inputs), std::forward<A>(options_and_fixed)...);
 }
+// These two also accept {} as the order.
+template <auto F, class Range>
+auto results_of(const FunctionOptions& options, Range&& inputs, ResultOrder order) {
+  return results_of<F>(options, std::forward<Range>(inputs), MapOptions().order(order));
+}
+template <auto F, class Range>
+requires(!detail::begins_with_options<Range>) auto results_of(Range&& inputs, ResultOrder order) {
+  return results_of<F>(std::forward<Range>(inputs), MapOptions().order(order));
+}
 
 }  // namespace troupe

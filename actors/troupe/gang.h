@@ -28,6 +28,9 @@
 #include "troupe/future.h"
 #include "troupe/options.h"
 
+// This include must be the last.
+#include "troupe/detail/hide_aliases.h"
+
 namespace troupe {
 
 // The resources of one bundle, from which its actors take theirs. An actor that requests no GPU sees all GPUs
@@ -187,3 +190,5 @@ inline bool has_reserved_bundles() { return has_reserved_places(); }
 void on_preempt(std::function<void(std::chrono::milliseconds left)> handler);
 
 }  // namespace troupe
+
+#include "troupe/detail/restore_aliases.h"

@@ -68,6 +68,10 @@ class ActorPool {
   auto map(Range&& inputs, A&&... options_and_fixed) const {
     return map_with<M>(CallOptions(), std::forward<Range>(inputs), std::forward<A>(options_and_fixed)...);
   }
+  template <auto M, class Range>
+  auto map(Range&& inputs, ResultOrder order) const {  // It also accepts {} as the order.
+    return map<M>(std::forward<Range>(inputs), MapOptions().order(order));
+  }
 
   // Calls every actor, for example to load new weights, and returns all results (Future<void> for a void
   // method). On each actor, it runs after the calls that this thread made earlier, and before later ones. An
@@ -112,6 +116,10 @@ class ActorPool {
     auto map(Range&& inputs, A&&... options_and_fixed) const {
       return pool_.template map_with<M>(options_, std::forward<Range>(inputs),
                                         std::forward<A>(options_and_fixed)...);
+    }
+    template <auto M, class Range>
+    auto map(Range&& inputs, ResultOrder order) const {
+      return map<M>(std::forward<Range>(inputs), MapOptions().order(order));
     }
 
    private:

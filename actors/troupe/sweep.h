@@ -23,6 +23,9 @@
 #include "troupe/function.h"
 #include "troupe/future.h"
 
+// This include must be the last.
+#include "troupe/detail/hide_aliases.h"
+
 namespace troupe::sweep {
 
 class Link;
@@ -172,3 +175,12 @@ T Trial::get(const std::string& name) const {
 }
 
 }  // namespace troupe::sweep
+
+#include "troupe/detail/restore_aliases.h"
+
+#if TROUPE_API_LEVEL < 3
+#include "troupe/detail/older_bindings.h"
+TROUPE_OLDER_BINDINGS(troupe::sweep, Best, 3, x.trial, x.value, x.parameters, x.values)
+TROUPE_OLDER_BINDINGS(troupe::sweep, Outcome, 7, x.best, x.trials, x.complete, x.stopped, x.failed, x.steps,
+                      x.folder, x.timed_out, x.diverged, x.pareto_front)
+#endif

@@ -22,6 +22,9 @@
 #include <unordered_map>
 #include <vector>
 
+// This include must be the last.
+#include "troupe/detail/hide_aliases.h"
+
 namespace troupe::data {
 
 using Token = std::uint32_t;
@@ -90,3 +93,5 @@ class TokenReader {
 };
 
 }  // namespace troupe::data
+
+#include "troupe/detail/restore_aliases.h"

@@ -25,6 +25,9 @@
 #include "troupe/parallel.h"
 #include "troupe/train_model.h"
 
+// This include must be the last.
+#include "troupe/detail/hide_aliases.h"
+
 namespace troupe::train {
 
 struct RankView {
@@ -411,3 +414,24 @@ class ProgressLine {
 };
 
 }  // namespace troupe::train
+
+#include "troupe/detail/restore_aliases.h"
+
+#if TROUPE_API_LEVEL < 3
+#include "troupe/detail/older_bindings.h"
+TROUPE_OLDER_BINDINGS(troupe::train, Outcome, 5, x.step, x.loss, x.evaluation, x.restarts, x.parameters,
+                      x.skipped_batches, x.resumed_from)
+TROUPE_OLDER_BINDINGS(troupe::train, Progress, 8, x.step, x.steps, x.samples, x.loss, x.evaluation,
+                      x.evaluated, x.ranks, x.slow, x.last_step, x.skipped_batches)
+TROUPE_OLDER_BINDINGS(troupe::train, Settings, 23, x.ranks, x.most_ranks, x.batch, x.shards, x.pieces,
+                      x.steps, x.epochs, x.seed, x.evaluate_every, x.report_every, x.averaging, x.has_second,
+                      x.rate, x.momentum, x.decay, x.clip, x.spike, x.schedule, x.warm_up, x.folder, x.cpus,
+                      x.gpus, x.spreads, x.selects_averaging, x.uses_torch_engine, x.beta1, x.beta2,
+                      x.epsilon, x.min_lr, x.parameter_groups, x.mixed_precision, x.zero_stage,
+                      x.shard_group_size, x.bucket_bytes, x.activation_checkpointing, x.drop_last,
+                      x.returns_parameters, x.step_timeout_ms, x.checkpoint_every_ms,
+                      x.checkpoint_every_steps, x.keep_checkpoints, x.best_metric, x.best_goal,
+                      x.initial_weights, x.log_dir, x.log_every, x.new_parameters, x.evaluates_at_start,
+                      x.parallel, x.local_sgd, x.parameter_servers, x.topology, x.peer_checkpoint_every,
+                      x.replace_straggler_after_ms, x.stall_alert_after_ms)
+#endif

@@ -8,6 +8,9 @@
 
 #include "troupe/tensor.h"
 
+// This include must be the last.
+#include "troupe/detail/hide_aliases.h"
+
 namespace troupe::train {
 
 using Metrics = std::vector<std::pair<std::string, double>>;
@@ -58,3 +61,10 @@ class Model {
 };
 
 }  // namespace troupe::train
+
+#include "troupe/detail/restore_aliases.h"
+
+#if TROUPE_API_LEVEL < 3
+#include "troupe/detail/older_bindings.h"
+TROUPE_OLDER_BINDINGS(troupe::train, Batch, 2, x.samples, x.seed, x.step, x.epoch)
+#endif

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <tuple>
 #include <type_traits>
 #include <utility>
 
@@ -113,7 +114,25 @@ constexpr void each(T& value, F&& f) {
   }
 }
 
+// A specialization has `tie(value)`, which returns references to all members. An aggregate needs one if it
+// has the tuple protocol for only some of them.
+template <class T>
+struct FieldList {};
+template <class T>
+concept HasFieldList = requires(T& value) {
+  FieldList<T>::tie(value);
+};
+
 }  // namespace fields_internal
+
+template <class T, class F>
+requires fields_internal::HasFieldList<std::remove_const_t<T>>
+constexpr void for_each_field(T& value, F&& f) {
+  using Plain = std::remove_const_t<T>;
+  auto fields = fields_internal::FieldList<Plain>::tie(value);
+  static_assert(std::tuple_size_v<decltype(fields)> == fields_internal::initialisers<Plain>());
+  std::apply([&](auto&... field) { (f(field), ...); }, fields);
+}
 
 template <class T, class F>
 constexpr void for_each_field(T& value, F&& f) {

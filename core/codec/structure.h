@@ -89,7 +89,9 @@ class Structure {
 
   template <bool Named, class T>
   void add_class() {
-    if constexpr (requires { typename T::traits_type; }) {
+    if constexpr (fields_internal::HasFieldList<T>) {
+      add_fields<Named, T>();
+    } else if constexpr (requires { typename T::traits_type; }) {
       text_ += sizeof(typename T::value_type) == 1 ? "text" : "wide text";
     } else if constexpr (requires { typename T::mapped_type; }) {
       enclosed<Named, typename T::key_type>("{", ": ");

@@ -1,4 +1,5 @@
-// Checks that each older name in docs/reference/aliases.md means the same as its current name.
+// Checks that each older name in docs/reference/aliases.md means the same as its current name, and that
+// the code of release 0.3 compiles without an API level.
 #include <gtest/gtest.h>
 #include <troupe/data.h>
 #include <troupe/metrics.h>
@@ -12,7 +13,40 @@
 
 #include <utility>
 
+// A description finds the program's class before Troupe's class of the same name.
+struct Error {
+  int twice(int number) { return 2 * number; }
+};
+template <>
+inline constexpr auto troupe::actor<Error> = describe<Error>("Error").methods<&Error::twice>();
+static_assert(troupe::is_described<Error>);
+
 namespace {
+
+int square(int number) { return number * number; }
+
+// Release 0.2 declared the order as a parameter, so it accepted {}.
+using Inputs = const std::vector<int>&;
+using Pool = const troupe::ActorPool<Error>&;
+static_assert(requires(Inputs inputs, Pool pool) {
+  troupe::results_of<&square>(inputs, {});
+  troupe::results_of<&square>(troupe::FunctionOptions(), inputs, {});
+  troupe::results_of<&square>(inputs, troupe::ResultOrder::completion);
+  pool.map<&Error::twice>(inputs, {});
+  pool.with({}).map<&Error::twice>(inputs, {});
+});
+
+TEST(Release03, BindingsNameAllMembers) {
+  auto [body, type, status, headers] = troupe::serve::Response{"text", "type", 201, {{"name", "value"}}};
+  EXPECT_EQ(headers.size(), 1U);
+  auto [samples, seed, step, epoch] = troupe::train::Batch{{}, 1, 2, 3};
+  EXPECT_EQ(epoch, 3U);
+}
+
+namespace with_directive {
+using namespace troupe::train;
+static_assert(std::is_same_v<Result, Outcome> && std::is_same_v<Metrics, Numbers>);
+}  // namespace with_directive
 
 using namespace std::chrono_literals;
 namespace data = troupe::data;

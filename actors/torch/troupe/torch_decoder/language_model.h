@@ -68,7 +68,7 @@ class LanguageModel : public train::ParallelModel {
   }
 
   // The data ranks of a mesh take turns. They must all run equally often, so the last round has fillers.
-  train::Metrics evaluate() override {
+  train::Numbers evaluate() override {
     const data::Prepared& validation = validation_rows_.value();
     const train::MeshGroup& replicas = mesh().data();
     std::uint64_t size = spec_.micro_batch_size;

@@ -32,7 +32,7 @@ struct ModelHooks {
   std::vector<ModulePointer> blocks;
   std::function<TensorList(const Batch&)> prefetch;
   std::function<at::Tensor(LossCall&)> loss;
-  std::function<Metrics()> evaluate;
+  std::function<Numbers()> evaluate;
   // A ParallelModel replaces the remaining members.
   std::shared_ptr<DeviceMesh> mesh = std::make_shared<DeviceMesh>();
   std::shared_ptr<StageLink> link = std::make_shared<StageLink>(mesh);
