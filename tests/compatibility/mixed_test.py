@@ -2,13 +2,15 @@
 """Combines the heads, nodes and programs of the releases with those of the current build. releases.py runs this."""
 
 import itertools
+import re
 import unittest
 import urllib.request
+from collections.abc import Callable
 from pathlib import Path
 
 from upgrading import CURRENT, ROOT, Upgrading, programs_of
 
-OLD_VERSION = r"Troupe 0\.1\.0 at commit f7f83ad \(protocol 1\)"
+OLD_VERSION = r"Troupe 0\.1 \(protocol 1\)"
 CURRENT_VERSION = r"Troupe \d+\.\d+\.\d+ \(protocol \d+\)"
 NODE_OPTIONS = ("node", "--name", "n1", "--cpus", "2", "--object-memory", "16MiB", "--state", ROOT / "n1")
 
@@ -29,7 +31,7 @@ class Mixed(Upgrading):
         return node
 
 
-class F7f83ad(Mixed):
+class Release01(Mixed):
     def check_refusal(self, said: str, old_role: str, remedy: str) -> None:
         self.assertRegex(said, f"{old_role} uses {OLD_VERSION}")
         self.assertRegex(said, CURRENT_VERSION)
@@ -41,26 +43,26 @@ class F7f83ad(Mixed):
         self.node_of(CURRENT)
         self.assertEqual(self.result(accounts(CURRENT), "open", "account", "n1"), "1050")
         for command in (["deposit", "account"], ["use"]):
-            self.check_refusal(self.done(accounts("f7f83ad"), *command, status=1), "this program", "rebuild")
+            self.check_refusal(self.done(accounts("0.1"), *command, status=1), "this program", "rebuild")
         self.assertEqual(self.result(accounts(CURRENT), "balance", "account"), "1050")
 
     def test_current_program_on_old_node(self) -> None:
         self.head_of(CURRENT)
-        self.node_of("f7f83ad")
+        self.node_of("0.1")
         self.check_refusal(self.done(accounts(CURRENT), "use", status=1), "the node", "restart")
 
     def test_current_program_with_old_head(self) -> None:
-        self.head_of("f7f83ad")
-        self.node_of("f7f83ad")
+        self.head_of("0.1")
+        self.node_of("0.1")
         self.check_refusal(self.done(accounts(CURRENT), "use", status=1), "the head", "restart")
 
     def test_current_node_with_old_head(self) -> None:
-        self.head_of("f7f83ad")
+        self.head_of("0.1")
         self.check_refusal(self.done(programs_of(CURRENT) / "troupe", *NODE_OPTIONS, status=1), "the head", "restart")
 
     def test_current_node_restarts_old_executable(self) -> None:
-        self.install("f7f83ad")
-        cluster = [self.head_of("f7f83ad"), self.node_of("f7f83ad")]
+        self.install("0.1")
+        cluster = [self.head_of("0.1"), self.node_of("0.1")]
         self.assertEqual(self.result("accounts", "write", "notes", "n1"), "abcde..")
         self.soon(lambda: any(ROOT.rglob("snapshot")))
         self.crash(*cluster)
@@ -77,20 +79,20 @@ class F7f83ad(Mixed):
         self.says(caller, r"result: \[abcd\]e\.\.\n")
 
 
-class F7f83adWithFf7d47dHead(Mixed):
+class Release01WithRelease02Head(Mixed):
     """This head admits every program, so only the actor can prevent the call of a wrong method."""
 
     def test_old_call_times_out_without_effect(self) -> None:
-        self.head_of("ff7d47d")
-        self.node_of("ff7d47d")
+        self.head_of("0.2")
+        self.node_of("0.2")
         self.assertEqual(self.result(accounts(CURRENT), "open", "account", "n1"), "1050")
-        self.assertRegex(self.done(accounts("f7f83ad"), "deposit-with-deadline", "account", status=1), "(?m)^failed: ")
+        self.assertRegex(self.done(accounts("0.1"), "deposit-with-deadline", "account", status=1), "(?m)^failed: ")
         self.assertEqual(self.result(accounts(CURRENT), "balance", "account"), "1050")
 
 
-class Ff7d47d(Mixed):
-    def test_every_combination_works(self) -> None:
-        both = ("ff7d47d", CURRENT)
+class Compatible(Mixed):
+    def check_every_combination(self, release: str, check_jobs: Callable[[str, str], None]) -> None:
+        both = (release, CURRENT)
         for head, node in itertools.product(both, both):
             with self.subTest(head=head, node=node):
                 self.doCleanups()
@@ -99,29 +101,35 @@ class Ff7d47d(Mixed):
                 self.node_of(node)
                 for program, other in itertools.permutations(both):
                     self.check_program(program, other)
-                self.check_jobs(head, node)
+                check_jobs(head, node)
 
     def check_program(self, release: str, other: str) -> None:
         self.assertEqual(self.result(accounts(release), "use"), "1050")
-        self.assertEqual(self.result(accounts(release), "open", release, "n1"), "1050")
-        self.assertEqual(self.result(accounts(other), "deposit", release), "1060")
+        name = f"account_of_{release}"
+        self.assertEqual(self.result(accounts(release), "open", name, "n1"), "1050")
+        self.assertEqual(self.result(accounts(other), "deposit", name), "1060")
         command = programs_of(release) / "troupe"
-        self.assertIn(release, self.done(command, "list", "actors"))
+        self.assertIn(name, self.done(command, "list", "actors"))
+
+    def job(self, name: str) -> dict:
+        return next(job for job in self.records("job", "list") if job["name"] == name)
+
+
+class Release02(Compatible):
+    def test_every_combination_works(self) -> None:
+        self.check_every_combination("0.2", self.check_jobs)
 
     def check_jobs(self, head: str, node: str) -> None:
         """Batch jobs need the command of the head's release. With the current head, they also need a current node."""
         if head != CURRENT:
             self.assertIn("head", self.done(programs_of(CURRENT) / "troupe", "job", "list", status=1))
         if head != CURRENT or node == CURRENT:
-            for program in ("ff7d47d", CURRENT):
+            for program in ("0.2", CURRENT):
                 said = self.done(programs_of(head) / "troupe", "job", "submit", "--wait", "--", accounts(program), "use")
                 self.assertIn("result: 1050", said)
 
-    def job(self, name: str) -> dict:
-        return next(job for job in self.records("job", "list") if job["name"] == name)
-
     def test_running_and_queued_jobs_survive_an_upgrade(self) -> None:
-        self.install("ff7d47d")
+        self.install("0.2")
         old_head = self.head()
         self.node("--name", "old")
         submit = ("troupe", "job", "submit", "--cpus", "2")
@@ -148,22 +156,57 @@ class Ff7d47d(Mixed):
         self.assertEqual((self.job("queued")["node"], (ROOT / "seen").read_text()), ("new", "two given unset\n"))
 
 
-class Serving(Mixed):
+class Release03(Compatible):
+    def test_every_combination_works(self) -> None:
+        self.check_every_combination("0.3", self.check_jobs)
+
+    def check_jobs(self, _head: str, _node: str) -> None:
+        for command, program in itertools.product(("0.3", CURRENT), repeat=2):
+            said = self.done(programs_of(command) / "troupe", "job", "submit", "--wait", "--", accounts(program), "use")
+            self.assertIn("result: 1050", said)
+
+    def test_running_and_queued_jobs_survive_an_upgrade(self) -> None:
+        self.install("0.3")
+        old_head = self.head()
+        self.node()
+        submit = ("troupe", "job", "submit", "--cpus", "2")
+        self.done(*submit, "--name", "running", "--", "sh", "-c", "echo $$ >> pids; until [ -e go ]; do sleep 0.05; done; exit 7")
+        self.soon((ROOT / "pids").exists)
+        self.done(*submit, "--name", "queued", "--", "sh", "-c", "echo $WHO > seen", WHO="two")
+        self.end_alone(old_head)
+
+        self.install(CURRENT)
+        self.head()
+        self.assertEqual((self.job("running")["state"], self.job("queued")["state"]), ("running", "waiting"))
+        (ROOT / "go").touch()
+        self.done("troupe", "job", "wait", str(self.job("running")["job"]), status=7)
+        self.done("troupe", "job", "wait", str(self.job("queued")["job"]))
+        self.assertEqual((len((ROOT / "pids").read_text().split()), (ROOT / "seen").read_text()), (1, "two\n"))
+
+
+class Release02Serving(Mixed):
+    release = "0.2"
+
     def test_a_running_deployment_is_taken_over_with_its_history(self) -> None:
-        self.head_of("ff7d47d")
-        self.node_of("ff7d47d")
-        old, current = programs_of("ff7d47d") / "troupe", programs_of(CURRENT) / "troupe"
+        self.head_of(self.release)
+        self.node_of(self.release)
+        old, current = programs_of(self.release) / "troupe", programs_of(CURRENT) / "troupe"
         (ROOT / "model").mkdir()
-        (ROOT / "model" / "requirements.txt").write_text("no-such-package")  # That release ignored the file.
+        if self.release == "0.2":
+            (ROOT / "model" / "requirements.txt").write_text("no-such-package")  # That release ignored the file.
         for version in (1, 2):
             (ROOT / "model" / "model.py").write_text(f"def handle(model, request): return 'version {version}'")
             self.done(old, "model", "push", "m", "model")
-            address = self.done(old, "serve", "deploy", "m", "--port", "0").split("requests go to ")[1].split(",")[0]
+            address = re.search(r"http://[^/]+", self.done(old, "serve", "deploy", "m", "--port", "0"))[0] + "/m"
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         for command, version in ((["status"], 2), (["rollback", "m"], 1)):
             self.done(current, "serve", *command)
             with direct.open(address, timeout=60) as response:
                 self.assertEqual(response.read().decode(), f"version {version}")
+
+
+class Release03Serving(Release02Serving):
+    release = "0.3"
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ import sys
 import tempfile
 
 import old_builds
-from old_builds import HERE, TOP, run
+from old_builds import COMMITS, HERE, TOP, run
 
 PARTS = ("examples", "state", "mixed")
 LOCAL = "troupe run --local --cpus 4"
@@ -26,26 +26,34 @@ COMMON = [
     f"{TWO_NODES} digits --kill --verify",
     f"! command -v conv || {TWO_NODES} conv",
 ]
+SINCE_02 = [
+    *COMMON,
+    *(f"{LOCAL} {name}" for name in ("halo_exchange", "monte_carlo", "publish_subscribe")),
+    f"{LOCAL} sh -c 'warehouse && order'",
+    f"{LOCAL} tree_reduction 20000000",
+    f"{LOCAL} word_count examples/README.md",
+    *(f"{LOCAL} snippet_{name}" for name in ("builds", "function", "gang", "metrics", "training")),
+    f"{LOCAL} --gpus 2 snippet_work",
+    f"{LOCAL} snippet_data docs",
+    f'{LOCAL} snippet_sweep "$TMPDIR/sweep"',
+    f"! command -v snippet_torch_training || {LOCAL} snippet_torch_training",
+    f"! command -v language_model || {LOCAL} python3 examples/language_model/run.py 60",
+    f"rm -rf sweeps; {LOCAL} troupe sweep run examples/sweep_digits/sweep.yaml --trials 10",
+    f"rm -rf sweeps; {LOCAL} troupe sweep run examples/sweep_digits/python.yaml --trials 2",
+    f"{LOCAL} python3 examples/serve_digits/update.py",
+    f"{TWO_NODES} python3 examples/queue/share.py",
+    "python3 examples/autoscale/grow.py",
+    *(f"docs/guides/run docs/guides/{name}.md $PWD/build/release/bin" for name in ("autoscaling", "jobs", "serving")),
+]
 RELEASES = {
-    "f7f83ad": COMMON,
-    "ff7d47d": [
-        *COMMON,
-        *(f"{LOCAL} {name}" for name in ("halo_exchange", "monte_carlo", "publish_subscribe")),
-        f"{LOCAL} sh -c 'warehouse && order'",
-        f"{LOCAL} tree_reduction 20000000",
-        f"{LOCAL} word_count examples/README.md",
-        *(f"{LOCAL} snippet_{name}" for name in ("builds", "function", "gang", "metrics", "training")),
-        f"{LOCAL} --gpus 2 snippet_work",
-        f"{LOCAL} snippet_data docs",
-        f'{LOCAL} snippet_sweep "$TMPDIR/sweep"',
-        f"! command -v snippet_torch_training || {LOCAL} snippet_torch_training",
-        f"! command -v language_model || {LOCAL} python3 examples/language_model/run.py 60",
-        f"rm -rf sweeps; {LOCAL} troupe sweep run examples/sweep_digits/sweep.yaml --trials 10",
-        f"rm -rf sweeps; {LOCAL} troupe sweep run examples/sweep_digits/python.yaml --trials 2",
-        f"{LOCAL} python3 examples/serve_digits/update.py",
-        f"{TWO_NODES} python3 examples/queue/share.py",
-        "python3 examples/autoscale/grow.py",
-        *(f"docs/guides/run docs/guides/{name}.md $PWD/build/release/bin" for name in ("autoscaling", "jobs", "serving")),
+    "0.1": COMMON,
+    "0.2": SINCE_02,
+    "0.3": [
+        *SINCE_02,
+        f"! command -v snippet_torch_parallel || {LOCAL} snippet_torch_parallel 2,2,1,0",
+        f"rm -rf sweeps; {LOCAL} troupe sweep run examples/sweep_digits/pbt.yaml",
+        "troupe plan train examples/plan/30b.yaml --cluster examples/plan/64-gpus.yaml",
+        *(f"docs/guides/run docs/guides/{name}.md $PWD/build/release/bin" for name in ("sweeps", "workflows")),
     ],
 }
 # Stands in for the release's top-level CMakeLists.txt, whose own build of the library is replaced by the installation.
@@ -58,7 +66,7 @@ endfunction()
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${{CMAKE_BINARY_DIR}}/bin)
 find_path(NLOHMANN_INCLUDE nlohmann/json.hpp REQUIRED)
 add_library(troupe_actors ALIAS troupe::troupe)
-foreach(name data serve sweep train torch)
+foreach(name data finetune serve sweep train torch workflow)
   if(TARGET troupe::${{name}} AND NOT TARGET troupe_${{name}})
     add_library(troupe_${{name}} ALIAS troupe::${{name}})
   endif()
@@ -74,7 +82,7 @@ add_subdirectory(docs)
 def build(release, directory, prefix):
     """Returns the directory of the release's programs. A second run only rebuilds what has changed."""
     directory.mkdir(parents=True, exist_ok=True)
-    archive = run("git", "-C", TOP, "archive", release, "examples", "docs", stdout=subprocess.PIPE).stdout
+    archive = run("git", "-C", TOP, "archive", COMMITS[release], "examples", "docs", stdout=subprocess.PIPE).stdout
     run("tar", "-x", "-C", directory, input=archive)
     (directory / "CMakeLists.txt").write_text(PROJECT)
     binaries = directory / "build" / "release"
@@ -101,7 +109,7 @@ def test_examples(current, releases):
     run("cmake", "--install", current, "--prefix", prefix, stdout=subprocess.DEVNULL)
     results = []
     for release in releases:
-        directory = current / "compatibility" / release
+        directory = current / "compatibility" / COMMITS[release]
         path = f"{build(release, directory, prefix)}:{prefix}/bin:/usr/bin:{os.environ['PATH']}"
         results += [passes(command, directory, path) for command in RELEASES[release]]
     print(f"{sum(results)} passed, {len(results) - sum(results)} failed")
@@ -119,12 +127,13 @@ def parse_arguments():
     parser.add_argument("releases", nargs="*", default=list(RELEASES), help="releases to test (default: all)")
     parser.add_argument("--only", choices=PARTS, action="append", help="part to run; may be repeated (default: all)")
     parser.add_argument("--write-samples", action="store_true", help="replace the releases' files in samples/ instead of testing")
+    parser.add_argument("--record", action="store_true", help="replace the releases' lists in interface/recorded/ instead of testing")
     arguments = parser.parse_intermixed_args()
     for release in arguments.releases:
         if release not in RELEASES:
             parser.error(f"release must be one of {', '.join(RELEASES)}, got {release}")
-        if subprocess.run(["git", "-C", TOP, "cat-file", "-e", release], capture_output=True, check=False).returncode != 0:
-            sys.exit(f"this clone lacks commit {release}; run `git fetch --unshallow`")
+        if subprocess.run(["git", "-C", TOP, "cat-file", "-e", COMMITS[release]], capture_output=True, check=False).returncode != 0:
+            sys.exit(f"this clone lacks commit {COMMITS[release]} of release {release}; run `git fetch --unshallow`")
     return arguments
 
 
@@ -133,12 +142,15 @@ def main():
     current = arguments.build.resolve()
     releases = arguments.releases
     parts = arguments.only or PARTS
+    if arguments.record:
+        builds = ((release, old_builds.build(release, current, ["troupe"]).parent) for release in sorted(releases))
+        return all(script_passes(current, "record_interface.py", release, build, current) for release, build in builds)
     if arguments.write_samples or set(parts) != {"examples"}:
-        for release in RELEASES:  # Some tests of one release also need the other.
+        for release in RELEASES:  # Some tests of one release also need another.
             old_builds.build(release, current)
     if arguments.write_samples:
         return script_passes(current, "write_state.py", "--anonymous", HERE / "samples", *releases)
-    selection = ["-v", *(f"-k{release.capitalize()}" for release in releases)]
+    selection = ["-v", *(f"-kRelease{release.replace('.', '')}" for release in releases)]
     results = {}
     if "state" in parts:
         with tempfile.TemporaryDirectory() as fresh:

@@ -6,12 +6,14 @@ The state comes from samples/, or from the directory in TROUPE_SAMPLES. No progr
 import hashlib
 import json
 import os
+import re
+import ssl
 import subprocess
 import unittest
 import urllib.request
 from pathlib import Path
 
-from upgrading import CURRENT, HERE, ROOT, Upgrading
+from upgrading import CURRENT, HERE, ROOT, SHARED_CLUSTER, SHARED_NODE, Upgrading
 
 SAMPLES = Path(os.environ.get("TROUPE_SAMPLES", HERE / "samples"))
 # The snapshot holds "abcd", and two calls of different methods follow it in the journal.
@@ -47,8 +49,8 @@ class Stored(Upgrading):
                 self.assertEqual(self.result("accounts", "read", name), NOTES)
 
 
-class F7f83ad(Stored):
-    release = "f7f83ad"
+class Release01(Stored):
+    release = "0.1"
 
     def account_journal(self) -> Path:
         (journal,) = [path for path in (ROOT / "n2").rglob("journal") if not path.with_name("snapshot").exists()]
@@ -64,7 +66,7 @@ class F7f83ad(Stored):
         written = journal.read_bytes()
         cluster = self.start_cluster()
         reason = self.reason_for_waiting("account", "TROUPE_JOURNAL_METHODS")
-        self.assertRegex(reason, "written by release f7f83ad.* fit withdraw and deposit")
+        self.assertRegex(reason, r"written by release 0\.1.* fit withdraw and deposit")
         self.assertEqual(journal.read_bytes(), written)
 
         self.done("accounts", "take-over", "account", TROUPE_JOURNAL_METHODS=OLD_ORDER)
@@ -101,8 +103,8 @@ class F7f83ad(Stored):
         self.assertFalse(stray.exists())
 
 
-class Ff7d47d(Stored):
-    release = "ff7d47d"
+class Release02(Stored):
+    release = "0.2"
 
     def test_actors_jobs_and_files_open(self) -> None:
         self.start_cluster()
@@ -180,6 +182,86 @@ class Ff7d47d(Stored):
     def check_prepared_data(self) -> None:
         self.assertRegex(self.expected["rows"], r"^[1-9]\d* rows of 8: \d")
         self.assertEqual(self.result("artifacts", "rows", self.expected["prepared"]), self.expected["rows"])
+
+
+class Release03(Release02):
+    release = "0.3"
+
+    def test_queues_workflow_and_datasets_open(self) -> None:
+        self.start_cluster()
+        for check in (self.check_queues, self.check_held_job, self.check_workflow, self.check_record_dataset, self.check_record_files):
+            with self.subTest(check.__name__):
+                check()
+
+    def check_queues(self) -> None:
+        self.assertIn("2h", self.done("troupe", "job", "submit", "--queue", "research", "--time-limit", "3h", "--", "true", status=1))
+        self.done("troupe", "job", "submit", "--queue", "research", "--wait", "--", "true")
+
+    def check_held_job(self) -> None:
+        (number,) = [str(job["job"]) for job in self.records("job", "list") if job["name"] == "held"]
+        self.done("troupe", "job", "release", number)
+        self.done("troupe", "job", "wait", number)
+        self.assertEqual((ROOT / "copied").read_text(), "uploaded\n")
+
+    def check_workflow(self) -> None:
+        steps = self.records("workflow", "status", "flow/workflow.yaml")
+        self.assertEqual([step["state"] for step in steps], ["succeeded", "succeeded", "succeeded", "failed"])
+        self.assertEqual([step["job"] for step in steps], [step["job"] for step in self.expected["workflow"]])
+        self.done("troupe", "workflow", "resume", "flow/workflow.yaml")
+        # The release ran all three commands. Only the failed one runs again.
+        self.assertEqual((ROOT / "flow" / "steps.log").read_text().split(), ["count", "rate", "publish", "publish"])
+
+    def check_record_dataset(self) -> None:
+        for name, options in (("dataset", ()), ("dataset_row", ("--row", "1"))):
+            (old,), (now,) = self.expected[name], self.records("data", "show", "notes", *options)
+            self.assertEqual({field: now[field] for field in old}, old)
+
+    def check_record_files(self) -> None:
+        """The command overwrites a directory only if it recognizes the directory as its own output."""
+        written = {path: path.read_text() for path in (ROOT / "shards").rglob("part-*")}
+        self.assertIn("note 7", "".join(written.values()))
+        self.done("troupe", "data", "prepare", "shards.yaml", "--overwrite")
+        self.assertEqual({path: path.read_text() for path in (ROOT / "shards").rglob("part-*")}, written)
+
+    def test_sharded_checkpoints_and_fine_tuning_run_resume(self) -> None:
+        for checkpoints, tensors in self.expected["exports"].items():
+            self.assertIn("down.weight", tensors)
+            self.assertEqual(self.exported_tensors(checkpoints), tensors)
+        if not (ROOT / "bin" / "training").exists():
+            self.skipTest("resuming needs libtorch")
+        self.start_cluster()
+        # Two ranks wrote both checkpoints, and one rank resumes from them.
+        said = self.done("training", "divided", ROOT / "divided", "8", "1")
+        self.assertIn("steps: 4 6 8\n", said)
+        self.assertAlmostEqual(float(said.split("result: ")[1].split()[0]), float(self.expected["divided_loss"]), places=4)
+
+        loss = self.result("training", "finetune", "finetune.yaml", "parallel.ranks=1")
+        self.assertAlmostEqual(float(loss), float(self.expected["fine_tuning_loss"]), places=4)
+        lineage = json.loads((ROOT / "run" / "model" / "lineage.json").read_text())
+        self.assertEqual([stage["first_step"] for stage in lineage["earlier_stages"]], [1])
+        metrics = [json.loads(line) for line in (ROOT / "run" / "metrics.jsonl").read_text().splitlines()]
+        self.assertEqual([line["step"] for line in metrics], list(range(1, 9)))
+
+    def test_users_audit_log_and_certificates(self) -> None:
+        authority = (ROOT / "shared" / "head" / "ca.pem").read_text()
+        self.env |= SHARED_CLUSTER
+        self.head("--tls", "--grace", "1")
+        self.node(*SHARED_NODE)
+        for name, command in (("users", ("user", "list")), ("audit", ("audit",))):
+            old, now = self.expected[name], self.records(*command)
+            self.assertGreaterEqual(len(old), 3)
+            self.assertEqual([{field: entry[field] for field in old[0]} for entry in now[: len(old)]], old)
+
+        tokens = self.expected["tokens"]
+        self.assertRegex(self.done("troupe", "user", "whoami", TROUPE_TOKEN=tokens["alice"], TROUPE_TLS="1"), r"alice\b.*\buser\b")
+        self.done("troupe", "drain", "n3", status=1, TROUPE_TOKEN=tokens["bob"])
+        self.done("troupe", "user", "whoami", status=1, TROUPE_TOKEN=tokens["carol"])
+
+        # A client that trusts the stored authority accepts the head, which renews its own certificate if that has expired.
+        secure = urllib.request.HTTPSHandler(context=ssl.create_default_context(cadata=authority))
+        link = re.search(r"https://\S+", self.done("troupe", "dashboard"))[0]
+        with urllib.request.build_opener(urllib.request.ProxyHandler({}), secure).open(link, timeout=60) as response:
+            self.assertEqual(response.status, 200)
 
 
 if __name__ == "__main__":

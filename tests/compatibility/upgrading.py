@@ -1,25 +1,33 @@
 """The base class of the compatibility tests: a cluster whose programs can be replaced with those of another release."""
 
+import contextlib
 import fcntl
 import json
 import os
 import re
 import shutil
+import signal
 import socket
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
+from old_builds import HERE, source_of
+
 sys.path.insert(0, str(HERE.parent / "operations"))
 from operating import Operating  # noqa: E402
 
 CURRENT = "current"
-PROGRAMS = {"troupe": "troupe", "accounts": "compatibility_accounts", "artifacts": "compatibility_artifacts"}
+# Not every release has every program, and `training` needs libtorch.
+PROGRAMS = {"troupe": "troupe"} | {name: f"compatibility_{name}" for name in ("accounts", "artifacts", "training")}
 # Stored state contains absolute paths, such as those of executables, so it must be opened where it was written.
 # A lock makes concurrent runs take turns.
 ROOT = Path("/tmp/troupe-sample")
 # The deployment stores its port, so it is fixed. It is below the range from which the kernel assigns ports.
 GATEWAY_PORT = "28471"
+# The cluster with users and TLS. The users' tokens and the certificate authority derive from its token, so that is fixed.
+SHARED_CLUSTER = {"TROUPE_HOME": f"{ROOT}/shared", "TROUPE_TOKEN": "0123456789abcdef" * 4}
+SHARED_NODE = ("--name", "n3", "--state", ROOT / "shared" / "n3", "--users-dir", ROOT / "users")
 
 
 def programs_of(release: str) -> Path:
@@ -27,7 +35,7 @@ def programs_of(release: str) -> Path:
     current = Path(shutil.which("troupe")).parent
     if release == CURRENT:
         return current
-    return current.parent / "compatibility" / f"{release}-source" / "build" / "release" / "bin"
+    return source_of(release, current.parent) / "build" / "release" / "bin"
 
 
 def try_bind(unbound: socket.socket, address: str) -> bool:
@@ -53,12 +61,14 @@ class Upgrading(Operating):
         # Jobs store their environment, so nothing but the sanitizers' options is inherited.
         self.env = {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
         self.env |= {"PATH": f"{ROOT}/bin:/usr/bin:/bin", "HOME": str(ROOT), "TROUPE_HOME": f"{ROOT}/home"}
+        self.env |= {"PYTHONPATH": f"{ROOT}/python_modules", "PYTHONDONTWRITEBYTECODE": "1"}
+        shutil.copytree(HERE / "python_modules", ROOT / "python_modules")
 
     def install(self, release: str) -> None:
         """Replaces the installed programs, as a package upgrade would."""
         (ROOT / "bin").mkdir(exist_ok=True)
         for name, built in PROGRAMS.items():
-            if (release, name) != ("f7f83ad", "artifacts"):
+            if (programs_of(release) / built).exists():
                 shutil.copy(programs_of(release) / built, ROOT / "partial")
                 (ROOT / "partial").replace(ROOT / "bin" / name)
 
@@ -71,6 +81,15 @@ class Upgrading(Operating):
         """Runs a command that prints one line of JSON for each record."""
         return [json.loads(line) for line in self.done("troupe", *words, "--json").splitlines()]
 
+    def exported_tensors(self, checkpoints: str) -> dict[str, str]:
+        """Returns the bytes of each tensor of the latest checkpoint, in hexadecimal."""
+        self.done("troupe", "checkpoint", "export", checkpoints, "exported.safetensors")
+        file = (ROOT / "exported.safetensors").read_bytes()
+        (ROOT / "exported.safetensors").unlink()
+        start = 8 + int.from_bytes(file[:8], "little")
+        tensors = {name: tensor for name, tensor in json.loads(file[8:start]).items() if name != "__metadata__"}
+        return {name: file[start:][slice(*tensor["data_offsets"])].hex() for name, tensor in tensors.items()}
+
     def actor(self, name: str) -> dict:
         return next(actor for actor in self.listed("actors") if actor["name"] == name)
 
@@ -78,8 +97,10 @@ class Upgrading(Operating):
         """Waits for a reason that matches. An actor that cannot start has no reason during each new attempt."""
         return self.soon(lambda: re.search(pattern, self.actor(name)["waiting"]), lambda: str(self.actor(name))).string
 
-    def crash(self, *processes: object) -> None:
-        """Stops processes without a shutdown, in which f7f83ad would delete its durable actors. Waits for their children."""
+    def crash(self, *processes: object, survivors: Sequence[int] = ()) -> None:
+        """Stops processes without a shutdown, in which release 0.1 would delete its durable actors. Waits for their children.
+
+        The survivors are children that would outlive them, and are killed last."""
         family = [process.pid for process in processes]
         for pid in family:
             for children in Path(f"/proc/{pid}/task").glob("*/children"):
@@ -87,6 +108,9 @@ class Upgrading(Operating):
         for process in processes:
             process.kill()
             process.wait()
+        for pid in survivors:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
         self.soon(lambda: not any(map(is_running, family)), lambda: f"still running: {list(filter(is_running, family))}")
 
 

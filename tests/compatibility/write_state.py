@@ -11,9 +11,12 @@ import tarfile
 import unittest
 from pathlib import Path
 
-from upgrading import GATEWAY_PORT, ROOT, Upgrading
+from upgrading import GATEWAY_PORT, ROOT, SHARED_CLUSTER, SHARED_NODE, Upgrading
 
 STORED = ("expected.json", "home", "n2", "sweep", "trial", "trials.log", "attempts.log", "checkpoints")
+STORED += ("shared", "flow", "records.jsonl", "records.yaml", "shards.yaml", "shards", "base", "finetune.yaml", "run", "divided")
+# Only the head's copy of the detached actors' executable is larger. Without it, they restart from the installed program.
+MAX_FILE_SIZE = 4 << 20
 # Secrets of the cluster, and files that only describe running processes.
 OMITTED = {"token", "cluster", "redis.conf", "redis.log", "sockets", "objects"}
 HIDE_MACHINE = """set -e
@@ -30,10 +33,26 @@ echo "$x" >>trials.log
 if [ "$x" = 3 ] && [ -e hold ]; then exec sleep 600; fi
 echo "loss=$(( (x - 2) * (x - 2) + 10 ))"
 """
+WORKFLOW = """steps:
+  count: {command: "echo count >>steps.log; seq 3 >numbers", outputs: [numbers]}
+  rate:
+    command: echo rate >>steps.log; printf '{"n":%s}' "$(wc -l <numbers)" >score.json
+    inputs: [numbers]
+    outputs: [score.json]
+  enough: {gate: {file: score.json, condition: n == 3}}
+  publish: {command: "echo publish >>steps.log; test ! -e ../hold", after: [enough]}
+"""
+PIPELINE = "{name: notes, input: records.jsonl, tokenize: {tokenizer: base, length: 16, packing: best_fit, keep: [number]}}"
+ARCHITECTURE = {"model_type": "llama", "vocab_size": 257, "hidden_size": 4, "intermediate_size": 4}
+ARCHITECTURE |= {"num_hidden_layers": 1, "num_attention_heads": 1}
+FINE_TUNING = """{model: base, initialize: random, data: {prepared: notes}, output: run, steps: 8, batch_size: 4, peak_tflops: 1,
+ optimizer: {lr: 0.03}, parallel: {ranks: 2, zero: 1, cpus: 0.5}}"""
 
 
 def without_machine_details(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
-    if Path(member.name).name in OMITTED:
+    """Also omits the release's programs, which include the Python modules that it gives to trials."""
+    is_stored_program = member.size > MAX_FILE_SIZE or member.name.startswith("home/blobs/names/programs")
+    if Path(member.name).name in OMITTED or is_stored_program or member.name.startswith("sweep/python-"):
         return None
     member.uid = member.gid = 0
     member.uname = member.gname = ""
@@ -46,13 +65,22 @@ class Writer(Upgrading):
         self.release = release
         self.archive = directory / f"{release}.tar.gz"
         self.expected = {}  # What the release itself reports about its state.
+        self.job_processes: list[int] = []
 
     def write(self) -> None:
         self.install(self.release)
         head = self.head()
         nodes = [self.node("--name", "n1"), self.node("--name", "n2", "--state", ROOT / "n2")]
         self.write_journals()
-        if self.release != "f7f83ad":
+        if self.release not in ("0.1", "0.2"):
+            self.write_queues()
+            self.write_held_job()
+            self.write_workflow()
+            self.write_record_dataset()
+            self.write_sharded_checkpoints()
+            self.write_fine_tuning_run()
+            self.write_users_and_certificates()
+        if self.release != "0.1":
             self.write_jobs()
             self.write_sweep()
             self.write_checkpoint()
@@ -60,7 +88,7 @@ class Writer(Upgrading):
             self.write_deployment()
             self.start_long_job()
         self.expected["actors"] = [actor for actor in self.listed("actors") if actor["class"] in ("account", "notes")]
-        self.crash(head, *nodes)
+        self.crash(head, *nodes, survivors=self.job_processes)
         (ROOT / "expected.json").write_text(json.dumps(self.expected, indent=1))
         self.archive.parent.mkdir(exist_ok=True)
         with tarfile.open(self.archive, "w:gz", format=tarfile.GNU_FORMAT) as archive:
@@ -83,10 +111,11 @@ class Writer(Upgrading):
     def start_long_job(self) -> None:
         """The job still runs when the cluster is killed. Its next attempt finishes, because `hold` is not packed."""
         (ROOT / "hold").touch()
-        script = "echo ran >>attempts.log; if [ -e hold ]; then exec sleep 600; fi"
-        self.done("troupe", "job", "submit", "--name", "interrupted", "--retries", "1", "--", "sh", "-c", script)
+        script = "echo $PPID $$ >job.pids; echo ran >>attempts.log; if [ -e hold ]; then exec sleep 600; fi"
+        self.done("troupe", "job", "submit", "--name", "interrupted", "--node", "n2", "--retries", "1", "--", "sh", "-c", script)
         self.soon(lambda: (ROOT / "attempts.log").exists() and (ROOT / "attempts.log").read_text())
         self.soon(lambda: any(job["state"] == "running" for job in self.records("job", "list")))
+        self.job_processes = [int(pid) for pid in (ROOT / "job.pids").read_text().split()]  # Its supervisor and its command.
 
     def write_sweep(self) -> None:
         """Interrupts a sweep of four trials during the third."""
@@ -116,6 +145,67 @@ class Writer(Upgrading):
             self.done("troupe", "model", "push", "line", "line.model", "--label", label, "--fact", f"factor={factor}")
             self.done("troupe", "serve", "deploy", f"line@{version}", "--port", GATEWAY_PORT)
         self.expected["models"] = self.records("model", "list")
+
+    def write_queues(self) -> None:
+        (ROOT / "queues.yaml").write_text("queues: {default: {}, research: {weight: 3, max_time_limit: 2h}}")
+        self.done("troupe", "queue", "set", "queues.yaml")
+
+    def write_held_job(self) -> None:
+        """Only the head has the job's working directory, because `upload` is not packed."""
+        (ROOT / "upload").mkdir()
+        (ROOT / "upload" / "note").write_text("uploaded\n")
+        options = ("--name", "held", "--hold", "--workdir", "upload", "--upload-workdir")
+        self.done("troupe", "job", "submit", *options, "--", "sh", "-c", f"cp note {ROOT}/copied")
+
+    def write_workflow(self) -> None:
+        """The last step fails. It succeeds later, because `hold` is not packed."""
+        (ROOT / "flow").mkdir()
+        (ROOT / "flow" / "workflow.yaml").write_text(WORKFLOW)
+        (ROOT / "hold").touch()
+        self.done("troupe", "workflow", "run", "flow/workflow.yaml", status=1)
+        self.expected["workflow"] = self.records("workflow", "status", "flow/workflow.yaml")
+
+    def write_record_dataset(self) -> None:
+        (ROOT / "base").mkdir()
+        (ROOT / "base" / "config.json").write_text(json.dumps(ARCHITECTURE))
+        (ROOT / "base" / "tokenizer_config.json").write_text("{}")
+        (ROOT / "records.jsonl").write_text("".join(json.dumps({"text": f"note {number}", "number": number}) + "\n" for number in range(8)))
+        (ROOT / "records.yaml").write_text(PIPELINE)
+        self.done("troupe", "data", "prepare", "records.yaml")
+        self.expected["dataset"] = self.records("data", "show", "notes")
+        self.expected["dataset_row"] = self.records("data", "show", "notes", "--row", "1")
+        (ROOT / "shards.yaml").write_text("{input: records.jsonl, output: {directory: shards, format: jsonl}}")
+        self.done("troupe", "data", "prepare", "shards.yaml")
+
+    def write_sharded_checkpoints(self) -> None:
+        self.expected["divided_loss"] = self.result("training", "divided", ROOT / "uninterrupted_divided", "8", "2")
+        self.assertIn("steps: 2 4\n", self.done("training", "divided", ROOT / "divided", "4", "2"))
+        self.expected["exports"] = {"divided": self.exported_tensors("divided")}
+
+    def write_fine_tuning_run(self) -> None:
+        """Pauses the run halfway, as a sweep would."""
+        (ROOT / "finetune.yaml").write_text(FINE_TUNING)
+        self.expected["fine_tuning_loss"] = self.result("training", "finetune", "finetune.yaml", "output=uninterrupted_run")
+        self.done("training", "finetune", "finetune.yaml", TROUPE_UNTIL="4")
+        self.expected["exports"]["run/checkpoints"] = self.exported_tensors("run/checkpoints")
+
+    def add_user(self, name: str, role: str) -> str:
+        """Returns the user's token, which is the only line of the output that has no space."""
+        (token,) = [line for line in self.done("troupe", "user", "add", name, "--role", role).splitlines() if " " not in line]
+        return token
+
+    def write_users_and_certificates(self) -> None:
+        ordinary = self.env
+        self.env = ordinary | SHARED_CLUSTER
+        cluster = [self.head("--tls"), self.node(*SHARED_NODE)]
+        roles = {"alice": "user", "bob": "viewer", "carol": "user"}
+        self.expected["tokens"] = {name: self.add_user(name, role) for name, role in roles.items()}
+        self.done("troupe", "user", "revoke", "carol")
+        self.done("troupe", "drain", "n3", status=1, TROUPE_TOKEN=self.expected["tokens"]["bob"])
+        self.expected["users"] = self.records("user", "list")
+        self.expected["audit"] = self.records("audit")
+        self.crash(*cluster)
+        self.env = ordinary
 
 
 def main() -> int:
