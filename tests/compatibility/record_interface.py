@@ -34,4 +34,4 @@ def record(number: str, build: Path, current: Path) -> None:
 
 
 if __name__ == "__main__":
-    record(sys.argv[1], Path(sys.argv[2]), Path(sys.argv[3]))
+    record(sys.argv[1], Path(sys.argv[2]).resolve(), Path(sys.argv[3]).resolve())

@@ -56,6 +56,8 @@ RELEASES = {
         *(f"docs/guides/run docs/guides/{name}.md $PWD/build/release/bin" for name in ("sweeps", "workflows")),
     ],
 }
+# The files outside of examples and docs that the guides use.
+GUIDE_FILES = {"0.3": ("tests/sweep/hold_trials.py",)}
 # Stands in for the release's top-level CMakeLists.txt, whose own build of the library is replaced by the installation.
 PROJECT = f"""cmake_minimum_required(VERSION 3.25)
 project(release CXX)
@@ -82,7 +84,7 @@ add_subdirectory(docs)
 def build(release, directory, prefix):
     """Returns the directory of the release's programs. A second run only rebuilds what has changed."""
     directory.mkdir(parents=True, exist_ok=True)
-    archive = run("git", "-C", TOP, "archive", COMMITS[release], "examples", "docs", stdout=subprocess.PIPE).stdout
+    archive = run("git", "-C", TOP, "archive", COMMITS[release], "examples", "docs", *GUIDE_FILES.get(release, ()), stdout=subprocess.PIPE).stdout
     run("tar", "-x", "-C", directory, input=archive)
     (directory / "CMakeLists.txt").write_text(PROJECT)
     binaries = directory / "build" / "release"
