@@ -13,13 +13,19 @@
 
 #include <utility>
 
-// A description finds the program's class before Troupe's class of the same name.
-struct Error {
+struct Doubler {
   int twice(int number) { return 2 * number; }
 };
 template <>
-inline constexpr auto troupe::actor<Error> = describe<Error>("Error").methods<&Error::twice>();
-static_assert(troupe::is_described<Error>);
+inline constexpr auto troupe::actor<Doubler> = describe<Doubler>("Doubler").methods<&Doubler::twice>();
+
+#ifndef __clang__
+// With GCC, a description finds the program's class before Troupe's class of the same name.
+struct Error {};
+template <>
+inline constexpr auto troupe::actor<Error> = describe<Error>("Error");
+static_assert(std::is_same_v<decltype(troupe::actor<Error>)::Type, ::Error>);
+#endif
 
 namespace {
 
@@ -27,13 +33,13 @@ int square(int number) { return number * number; }
 
 // Release 0.2 declared the order as a parameter, so it accepted {}.
 using Inputs = const std::vector<int>&;
-using Pool = const troupe::ActorPool<Error>&;
+using Pool = const troupe::ActorPool<Doubler>&;
 static_assert(requires(Inputs inputs, Pool pool) {
   troupe::results_of<&square>(inputs, {});
   troupe::results_of<&square>(troupe::FunctionOptions(), inputs, {});
   troupe::results_of<&square>(inputs, troupe::ResultOrder::completion);
-  pool.map<&Error::twice>(inputs, {});
-  pool.with({}).map<&Error::twice>(inputs, {});
+  pool.map<&Doubler::twice>(inputs, {});
+  pool.with({}).map<&Doubler::twice>(inputs, {});
 });
 
 TEST(Release03, BindingsNameAllMembers) {
