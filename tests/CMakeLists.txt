@@ -156,7 +156,7 @@ troupe_gtest_program(test_aliases FILES compatibility/aliases_test.cpp DEPENDS t
 troupe_gtests(test_aliases compatibility)
 troupe_gtest_program(test_api_levels FILES compatibility/release_*_test.cpp DEPENDS troupe_data troupe_train troupe_sweep)
 troupe_gtests(test_api_levels compatibility PREFIX Compatibility.)
-troupe_test(Compatibility.interface LABELS compatibility cli NEEDS troupe
+troupe_test(Compatibility.Interface LABELS compatibility cli NEEDS troupe
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/interface_test.py)
 troupe_test(Compatibility.Samples LABELS compatibility NEEDS troupe compatibility_programs
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/stored_test.py)

@@ -8,6 +8,9 @@ import urllib.request
 from collections.abc import Callable
 from pathlib import Path
 
+from support.processes import wait_for_output
+from support.waiting import wait_until
+
 from upgrading import CURRENT, ROOT, Upgrading, programs_of
 
 OLD_VERSION = r"Troupe 0\.1 \(protocol 1\)"
@@ -22,12 +25,12 @@ def accounts(release: str) -> Path:
 class Mixed(Upgrading):
     def head_of(self, release: str) -> object:
         head = self.start(programs_of(release) / "troupe", "head", "--heartbeat-timeout", "30000", "--grace", "1")
-        self.says(head, "head: listening on")
+        wait_for_output(head, "head: listening on")
         return head
 
     def node_of(self, release: str) -> object:
         node = self.start(programs_of(release) / "troupe", *NODE_OPTIONS)
-        self.says(node, "node: joined")
+        wait_for_output(node, "node: joined")
         return node
 
 
@@ -43,28 +46,28 @@ class Release01(Mixed):
         self.node_of(CURRENT)
         self.assertEqual(self.result(accounts(CURRENT), "open", "account", "n1"), "1050")
         for command in (["deposit", "account"], ["use"]):
-            self.check_refusal(self.done(accounts("0.1"), *command, status=1), "this program", "rebuild")
+            self.check_refusal(self.call(accounts("0.1"), *command, status=1), "this program", "rebuild")
         self.assertEqual(self.result(accounts(CURRENT), "balance", "account"), "1050")
 
     def test_current_program_on_old_node(self) -> None:
         self.head_of(CURRENT)
         self.node_of("0.1")
-        self.check_refusal(self.done(accounts(CURRENT), "use", status=1), "the node", "restart")
+        self.check_refusal(self.call(accounts(CURRENT), "use", status=1), "the node", "restart")
 
     def test_current_program_with_old_head(self) -> None:
         self.head_of("0.1")
         self.node_of("0.1")
-        self.check_refusal(self.done(accounts(CURRENT), "use", status=1), "the head", "restart")
+        self.check_refusal(self.call(accounts(CURRENT), "use", status=1), "the head", "restart")
 
     def test_current_node_with_old_head(self) -> None:
         self.head_of("0.1")
-        self.check_refusal(self.done(programs_of(CURRENT) / "troupe", *NODE_OPTIONS, status=1), "the head", "restart")
+        self.check_refusal(self.call(programs_of(CURRENT) / "troupe", *NODE_OPTIONS, status=1), "the head", "restart")
 
     def test_current_node_restarts_old_executable(self) -> None:
         self.install("0.1")
         cluster = [self.head_of("0.1"), self.node_of("0.1")]
         self.assertEqual(self.result("accounts", "write", "notes", "n1"), "abcde..")
-        self.soon(lambda: any(ROOT.rglob("snapshot")))
+        wait_until(lambda: any(ROOT.rglob("snapshot")))
         self.crash(*cluster)
         self.env["PATH"] = f"{programs_of(CURRENT)}:{self.env['PATH']}"
         self.head_of(CURRENT)
@@ -72,11 +75,11 @@ class Release01(Mixed):
         self.check_refusal(self.reason_for_waiting("notes", OLD_VERSION), "the program", "rebuild")
 
         caller = self.start(accounts(CURRENT), "read", "notes")
-        self.says(caller, "protocol 2 or later")
-        self.check_refusal(caller.said(), "the program", "rebuild")
+        wait_for_output(caller, "protocol 2 or later")
+        self.check_refusal(caller.output(), "the program", "rebuild")
         # The remedy works, and the actor has lost nothing.
         self.install(CURRENT)
-        self.says(caller, r"result: \[abcd\]e\.\.\n")
+        wait_for_output(caller, r"result: \[abcd\]e\.\.\n")
 
 
 class Release01WithRelease02Head(Mixed):
@@ -86,7 +89,7 @@ class Release01WithRelease02Head(Mixed):
         self.head_of("0.2")
         self.node_of("0.2")
         self.assertEqual(self.result(accounts(CURRENT), "open", "account", "n1"), "1050")
-        self.assertRegex(self.done(accounts("0.1"), "deposit-with-deadline", "account", status=1), "(?m)^failed: ")
+        self.assertRegex(self.call(accounts("0.1"), "deposit-with-deadline", "account", status=1), "(?m)^failed: ")
         self.assertEqual(self.result(accounts(CURRENT), "balance", "account"), "1050")
 
 
@@ -109,7 +112,7 @@ class Compatible(Mixed):
         self.assertEqual(self.result(accounts(release), "open", name, "n1"), "1050")
         self.assertEqual(self.result(accounts(other), "deposit", name), "1060")
         command = programs_of(release) / "troupe"
-        self.assertIn(name, self.done(command, "list", "actors"))
+        self.assertIn(name, self.call(command, "list", "actors"))
 
     def job(self, name: str) -> dict:
         return next(job for job in self.records("job", "list") if job["name"] == name)
@@ -122,37 +125,37 @@ class Release02(Compatible):
     def check_jobs(self, head: str, node: str) -> None:
         """Batch jobs need the command of the head's release. With the current head, they also need a current node."""
         if head != CURRENT:
-            self.assertIn("head", self.done(programs_of(CURRENT) / "troupe", "job", "list", status=1))
+            self.assertIn("head", self.call(programs_of(CURRENT) / "troupe", "job", "list", status=1))
         if head != CURRENT or node == CURRENT:
             for program in ("0.2", CURRENT):
-                said = self.done(programs_of(head) / "troupe", "job", "submit", "--wait", "--", accounts(program), "use")
+                said = self.call(programs_of(head) / "troupe", "job", "submit", "--wait", "--", accounts(program), "use")
                 self.assertIn("result: 1050", said)
 
     def test_running_and_queued_jobs_survive_an_upgrade(self) -> None:
         self.install("0.2")
-        old_head = self.head()
-        self.node("--name", "old")
+        old_head = self.start_head()
+        self.start_node("--name", "old")
         submit = ("troupe", "job", "submit", "--cpus", "2")
         script = "echo $$ >> pids; until [ -e go ]; do sleep 0.05; done; exit 7"
-        self.done(*submit, "--name", "running", "--", "sh", "-c", script, WHO="one", FIRST_KEY="key")
-        self.soon((ROOT / "pids").exists)
+        self.call(*submit, "--name", "running", "--", "sh", "-c", script, WHO="one", FIRST_KEY="key")
+        wait_until((ROOT / "pids").exists)
         script = 'echo "$WHO $GIVEN ${FIRST_KEY-unset}" > seen'
-        self.done(*submit, "--name", "queued", "--env", "GIVEN=given", "--", "sh", "-c", script, WHO="two")
-        self.end_alone(old_head)
+        self.call(*submit, "--name", "queued", "--env", "GIVEN=given", "--", "sh", "-c", script, WHO="two")
+        self.stop_head(old_head)
 
         self.install(CURRENT)
-        self.head()
+        self.start_head()
         self.assertEqual((self.job("running")["state"], self.job("queued")["state"]), ("running", "waiting"))
         (ROOT / "go").touch()
-        self.done("troupe", "job", "wait", str(self.job("running")["job"]), status=7)
+        self.call("troupe", "job", "wait", str(self.job("running")["job"]), status=7)
         finished = self.job("running")
         self.assertEqual((finished["state"], finished["status"], finished["attempts"]), ("failed", 7, 1))
         self.assertEqual(len((ROOT / "pids").read_text().split()), 1)
 
-        self.soon(lambda: "older release" in self.job("queued")["note"], lambda: str(self.job("queued")))
+        wait_until(lambda: "older release" in self.job("queued")["note"], lambda: str(self.job("queued")))
         self.assertFalse((ROOT / "seen").exists())
-        self.node("--name", "new")
-        self.done("troupe", "job", "wait", str(self.job("queued")["job"]))
+        self.start_node("--name", "new")
+        self.call("troupe", "job", "wait", str(self.job("queued")["job"]))
         self.assertEqual((self.job("queued")["node"], (ROOT / "seen").read_text()), ("new", "two given unset\n"))
 
 
@@ -162,25 +165,25 @@ class Release03(Compatible):
 
     def check_jobs(self, _head: str, _node: str) -> None:
         for command, program in itertools.product(("0.3", CURRENT), repeat=2):
-            said = self.done(programs_of(command) / "troupe", "job", "submit", "--wait", "--", accounts(program), "use")
+            said = self.call(programs_of(command) / "troupe", "job", "submit", "--wait", "--", accounts(program), "use")
             self.assertIn("result: 1050", said)
 
     def test_running_and_queued_jobs_survive_an_upgrade(self) -> None:
         self.install("0.3")
-        old_head = self.head()
-        self.node()
+        old_head = self.start_head()
+        self.start_node()
         submit = ("troupe", "job", "submit", "--cpus", "2")
-        self.done(*submit, "--name", "running", "--", "sh", "-c", "echo $$ >> pids; until [ -e go ]; do sleep 0.05; done; exit 7")
-        self.soon((ROOT / "pids").exists)
-        self.done(*submit, "--name", "queued", "--", "sh", "-c", "echo $WHO > seen", WHO="two")
-        self.end_alone(old_head)
+        self.call(*submit, "--name", "running", "--", "sh", "-c", "echo $$ >> pids; until [ -e go ]; do sleep 0.05; done; exit 7")
+        wait_until((ROOT / "pids").exists)
+        self.call(*submit, "--name", "queued", "--", "sh", "-c", "echo $WHO > seen", WHO="two")
+        self.stop_head(old_head)
 
         self.install(CURRENT)
-        self.head()
+        self.start_head()
         self.assertEqual((self.job("running")["state"], self.job("queued")["state"]), ("running", "waiting"))
         (ROOT / "go").touch()
-        self.done("troupe", "job", "wait", str(self.job("running")["job"]), status=7)
-        self.done("troupe", "job", "wait", str(self.job("queued")["job"]))
+        self.call("troupe", "job", "wait", str(self.job("running")["job"]), status=7)
+        self.call("troupe", "job", "wait", str(self.job("queued")["job"]))
         self.assertEqual((len((ROOT / "pids").read_text().split()), (ROOT / "seen").read_text()), (1, "two\n"))
 
 
@@ -196,11 +199,11 @@ class Release02Serving(Mixed):
             (ROOT / "model" / "requirements.txt").write_text("no-such-package")  # That release ignored the file.
         for version in (1, 2):
             (ROOT / "model" / "model.py").write_text(f"def handle(model, request): return 'version {version}'")
-            self.done(old, "model", "push", "m", "model")
-            address = re.search(r"http://[^/]+", self.done(old, "serve", "deploy", "m", "--port", "0"))[0] + "/m"
+            self.call(old, "model", "push", "m", "model")
+            address = re.search(r"http://[^/]+", self.call(old, "serve", "deploy", "m", "--port", "0"))[0] + "/m"
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         for command, version in ((["status"], 2), (["rollback", "m"], 1)):
-            self.done(current, "serve", *command)
+            self.call(current, "serve", *command)
             with direct.open(address, timeout=60) as response:
                 self.assertEqual(response.read().decode(), f"version {version}")
 

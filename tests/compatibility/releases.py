@@ -120,7 +120,7 @@ def test_examples(current, releases):
 
 def script_passes(current, script, *arguments, **variables):
     environment = {**os.environ, "PATH": f"{current}/bin:{os.environ['PATH']}", **variables}
-    return subprocess.run([sys.executable, HERE / script, *arguments], env=environment, check=False).returncode == 0
+    return subprocess.run([sys.executable, TOP / "tests/run", HERE / script, *arguments], env=environment, check=False).returncode == 0
 
 
 def parse_arguments():

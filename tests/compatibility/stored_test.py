@@ -13,6 +13,8 @@ import unittest
 import urllib.request
 from pathlib import Path
 
+from support.waiting import wait_until
+
 from upgrading import CURRENT, HERE, ROOT, SHARED_CLUSTER, SHARED_NODE, Upgrading
 
 SAMPLES = Path(os.environ.get("TROUPE_SAMPLES", HERE / "samples"))
@@ -31,8 +33,8 @@ class Stored(Upgrading):
         self.install(CURRENT)
 
     def start_cluster(self, *head_options: str, **node_variables: str) -> list:
-        head = self.head("--grace", "1", *head_options)
-        return [head, self.node("--name", "n1"), self.node("--name", "n2", "--state", ROOT / "n2", **node_variables)]
+        head = self.start_head("--grace", "1", *head_options)
+        return [head, self.start_node("--name", "n1"), self.start_node("--name", "n2", "--state", ROOT / "n2", **node_variables)]
 
     def check_head_store(self) -> None:
         self.assertEqual({actor["name"] for actor in self.expected["actors"]}, {"account", "in_store", "with_state", "without_state"})
@@ -69,7 +71,7 @@ class Release01(Stored):
         self.assertRegex(reason, r"written by release 0\.1.* fit withdraw and deposit")
         self.assertEqual(journal.read_bytes(), written)
 
-        self.done("accounts", "take-over", "account", TROUPE_JOURNAL_METHODS=OLD_ORDER)
+        self.call("accounts", "take-over", "account", TROUPE_JOURNAL_METHODS=OLD_ORDER)
         self.assertEqual(self.result("accounts", "balance", "account"), "1050")
         self.assertEqual(self.result("accounts", "deposit", "account"), "1060")
         self.crash(*cluster)
@@ -80,7 +82,7 @@ class Release01(Stored):
         journal = self.account_journal()
         cluster = self.start_cluster(TROUPE_JOURNAL_METHODS=f"other=a,b;{OLD_ORDER}")
         self.assertEqual(self.result("accounts", "balance", "account"), "1050")
-        self.soon(journal.with_name("snapshot").exists, lambda: "the replayed calls were not replaced with a snapshot")
+        wait_until(journal.with_name("snapshot").exists, lambda: "the replayed calls were not replaced with a snapshot")
         self.crash(*cluster)
         self.start_cluster()
         self.assertEqual(self.result("accounts", "balance", "account"), "1050")
@@ -124,8 +126,8 @@ class Release02(Stored):
         self.assertEqual(outcomes["fails"], ("failed", 3, 2))
         for old in self.expected["jobs"]:
             self.assertEqual({field: jobs[old["name"]][field] for field in old}, old)
-        self.assertRegex(self.done("troupe", "job", "logs", str(jobs["greets"]["job"])), "(?m)^hello$")
-        self.assertIn("again\n", self.done("troupe", "job", "submit", "--wait", "--", "echo", "again"))
+        self.assertRegex(self.call("troupe", "job", "logs", str(jobs["greets"]["job"])), "(?m)^hello$")
+        self.assertIn("again\n", self.call("troupe", "job", "submit", "--wait", "--", "echo", "again"))
 
     def test_interrupted_job_runs_again(self) -> None:
         self.start_cluster("--job-node-timeout", "1s")
@@ -133,12 +135,12 @@ class Release02(Stored):
         def job() -> dict:
             return next(job for job in self.records("job", "list") if job["name"] == "interrupted")
 
-        self.soon(lambda: job()["state"] in ("succeeded", "failed"), lambda: str(job()))
+        wait_until(lambda: job()["state"] in ("succeeded", "failed"), lambda: str(job()))
         self.assertEqual((job()["state"], job()["attempts"]), ("succeeded", 2), job())
         self.assertEqual((ROOT / "attempts.log").read_text(), "ran\nran\n")
 
     def check_sweep(self) -> None:
-        self.done("troupe", "sweep", "resume", "sweep")
+        self.call("troupe", "sweep", "resume", "sweep")
         trials = [(trial["parameters"]["x"], trial["state"], trial["best"]) for trial in self.records("sweep", "trials", "sweep")]
         self.assertEqual(trials, [(1, "complete", 11), (2, "complete", 10), (3, "complete", 11), (4, "complete", 14)])
         # The release ran trials 1 to 3. Only the interrupted one runs again.
@@ -151,7 +153,7 @@ class Release02(Stored):
         for old, now in zip(self.expected["models"], models, strict=True):
             self.assertEqual({field: now[field] for field in old}, old)
             directory = ROOT / f"pulled{old['version']}"
-            self.done("troupe", "model", "pull", f"line@{old['labels'][0]}", directory)
+            self.call("troupe", "model", "pull", f"line@{old['labels'][0]}", directory)
             (file,) = old["files"]
             self.assertEqual(hashlib.sha256((directory / file["path"]).read_bytes()).hexdigest(), file["blob"])
 
@@ -159,7 +161,7 @@ class Release02(Stored):
         def ready() -> list[dict]:
             return [deployment for deployment in self.records("serve", "status") if deployment["ready"] > 0]
 
-        (deployment,) = self.soon(ready, lambda: self.done("troupe", "serve", "status"))
+        (deployment,) = wait_until(ready, lambda: self.call("troupe", "serve", "status"))
         (address,) = deployment["addresses"]
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with direct.open(address, timeout=60) as response:
@@ -171,11 +173,11 @@ class Release02(Stored):
     def test_deployment_serves_again(self) -> None:
         self.start_cluster()
         self.assertEqual(self.infer(3), [5 * 3 + 1])
-        self.done("troupe", "serve", "rollback", "line")
+        self.call("troupe", "serve", "rollback", "line")
         self.assertEqual(self.infer(3), [2 * 3 + 1])
 
     def check_checkpoint(self) -> None:
-        said = self.done("artifacts", "train", ROOT / "checkpoints", "40")
+        said = self.call("artifacts", "train", ROOT / "checkpoints", "40")
         self.assertIn("steps: 20 30 40\n", said)  # A resumed run first reports the step of its checkpoint.
         self.assertAlmostEqual(float(said.split("result: ")[1].split()[0]), float(self.expected["slope"]), places=4)
 
@@ -194,20 +196,20 @@ class Release03(Release02):
                 check()
 
     def check_queues(self) -> None:
-        self.assertIn("2h", self.done("troupe", "job", "submit", "--queue", "research", "--time-limit", "3h", "--", "true", status=1))
-        self.done("troupe", "job", "submit", "--queue", "research", "--wait", "--", "true")
+        self.assertIn("2h", self.call("troupe", "job", "submit", "--queue", "research", "--time-limit", "3h", "--", "true", status=1))
+        self.call("troupe", "job", "submit", "--queue", "research", "--wait", "--", "true")
 
     def check_held_job(self) -> None:
         (number,) = [str(job["job"]) for job in self.records("job", "list") if job["name"] == "held"]
-        self.done("troupe", "job", "release", number)
-        self.done("troupe", "job", "wait", number)
+        self.call("troupe", "job", "release", number)
+        self.call("troupe", "job", "wait", number)
         self.assertEqual((ROOT / "copied").read_text(), "uploaded\n")
 
     def check_workflow(self) -> None:
         steps = self.records("workflow", "status", "flow/workflow.yaml")
         self.assertEqual([step["state"] for step in steps], ["succeeded", "succeeded", "succeeded", "failed"])
         self.assertEqual([step["job"] for step in steps], [step["job"] for step in self.expected["workflow"]])
-        self.done("troupe", "workflow", "resume", "flow/workflow.yaml")
+        self.call("troupe", "workflow", "resume", "flow/workflow.yaml")
         # The release ran all three commands. Only the failed one runs again.
         self.assertEqual((ROOT / "flow" / "steps.log").read_text().split(), ["count", "rate", "publish", "publish"])
 
@@ -220,7 +222,7 @@ class Release03(Release02):
         """The command overwrites a directory only if it recognizes the directory as its own output."""
         written = {path: path.read_text() for path in (ROOT / "shards").rglob("part-*")}
         self.assertIn("note 7", "".join(written.values()))
-        self.done("troupe", "data", "prepare", "shards.yaml", "--overwrite")
+        self.call("troupe", "data", "prepare", "shards.yaml", "--overwrite")
         self.assertEqual({path: path.read_text() for path in (ROOT / "shards").rglob("part-*")}, written)
 
     def test_sharded_checkpoints_and_fine_tuning_run_resume(self) -> None:
@@ -231,7 +233,7 @@ class Release03(Release02):
             self.skipTest("resuming needs libtorch")
         self.start_cluster()
         # Two ranks wrote both checkpoints, and one rank resumes from them.
-        said = self.done("training", "divided", ROOT / "divided", "8", "1")
+        said = self.call("training", "divided", ROOT / "divided", "8", "1")
         self.assertIn("steps: 4 6 8\n", said)
         self.assertAlmostEqual(float(said.split("result: ")[1].split()[0]), float(self.expected["divided_loss"]), places=4)
 
@@ -245,21 +247,21 @@ class Release03(Release02):
     def test_users_audit_log_and_certificates(self) -> None:
         authority = (ROOT / "shared" / "head" / "ca.pem").read_text()
         self.env |= SHARED_CLUSTER
-        self.head("--tls", "--grace", "1")
-        self.node(*SHARED_NODE)
+        self.start_head("--tls", "--grace", "1")
+        self.start_node(*SHARED_NODE)
         for name, command in (("users", ("user", "list")), ("audit", ("audit",))):
             old, now = self.expected[name], self.records(*command)
             self.assertGreaterEqual(len(old), 3)
             self.assertEqual([{field: entry[field] for field in old[0]} for entry in now[: len(old)]], old)
 
         tokens = self.expected["tokens"]
-        self.assertRegex(self.done("troupe", "user", "whoami", TROUPE_TOKEN=tokens["alice"], TROUPE_TLS="1"), r"alice\b.*\buser\b")
-        self.done("troupe", "drain", "n3", status=1, TROUPE_TOKEN=tokens["bob"])
-        self.done("troupe", "user", "whoami", status=1, TROUPE_TOKEN=tokens["carol"])
+        self.assertRegex(self.call("troupe", "user", "whoami", TROUPE_TOKEN=tokens["alice"], TROUPE_TLS="1"), r"alice\b.*\buser\b")
+        self.call("troupe", "drain", "n3", status=1, TROUPE_TOKEN=tokens["bob"])
+        self.call("troupe", "user", "whoami", status=1, TROUPE_TOKEN=tokens["carol"])
 
         # A client that trusts the stored authority accepts the head, which renews its own certificate if that has expired.
         secure = urllib.request.HTTPSHandler(context=ssl.create_default_context(cadata=authority))
-        link = re.search(r"https://\S+", self.done("troupe", "dashboard"))[0]
+        link = re.search(r"https://\S+", self.call("troupe", "dashboard"))[0]
         with urllib.request.build_opener(urllib.request.ProxyHandler({}), secure).open(link, timeout=60) as response:
             self.assertEqual(response.status, 200)
 

@@ -8,14 +8,14 @@ import re
 import shutil
 import signal
 import socket
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from support.cluster import ClusterCase
+from support.waiting import wait_until
+
 from old_builds import HERE, source_of
 
-sys.path.insert(0, str(HERE.parent / "operations"))
-from operating import Operating  # noqa: E402
 
 CURRENT = "current"
 # Not every release has every program, and `training` needs libtorch.
@@ -46,18 +46,18 @@ def try_bind(unbound: socket.socket, address: str) -> bool:
     return True
 
 
-class Upgrading(Operating):
+class Upgrading(ClusterCase):
     def setUp(self) -> None:
         lock = os.open(ROOT.with_suffix(".lock"), os.O_RDONLY | os.O_CREAT, 0o644)
         self.addCleanup(os.close, lock)
         fcntl.flock(lock, fcntl.LOCK_EX)
         # This is the lock of core/os/port.h, which keeps the clusters of other tests from selecting the port.
         claim = self.enterContext(socket.socket(socket.AF_UNIX))
-        self.soon(lambda: try_bind(claim, f"\0troupe-port-{GATEWAY_PORT}"))
+        wait_until(lambda: try_bind(claim, f"\0troupe-port-{GATEWAY_PORT}"))
         shutil.rmtree(ROOT, ignore_errors=True)
         ROOT.mkdir(mode=0o700)
         self.addCleanup(shutil.rmtree, ROOT)
-        self.folder = ROOT
+        self.directory = self.work = ROOT
         # Jobs store their environment, so nothing but the sanitizers' options is inherited.
         self.env = {name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}
         self.env |= {"PATH": f"{ROOT}/bin:/usr/bin:/bin", "HOME": str(ROOT), "TROUPE_HOME": f"{ROOT}/home"}
@@ -73,17 +73,17 @@ class Upgrading(Operating):
                 (ROOT / "partial").replace(ROOT / "bin" / name)
 
     def result(self, *words: object, **variables: str) -> str:
-        said = self.done(*words, **variables)
+        said = self.call(*words, **variables)
         self.assertRegex(said, r"(?m)^result: ")
         return re.search(r"(?m)^result: (.*)$", said)[1]
 
     def records(self, *words: object) -> list[dict]:
         """Runs a command that prints one line of JSON for each record."""
-        return [json.loads(line) for line in self.done("troupe", *words, "--json").splitlines()]
+        return [json.loads(line) for line in self.call("troupe", *words, "--json").splitlines()]
 
     def exported_tensors(self, checkpoints: str) -> dict[str, str]:
         """Returns the bytes of each tensor of the latest checkpoint, in hexadecimal."""
-        self.done("troupe", "checkpoint", "export", checkpoints, "exported.safetensors")
+        self.call("troupe", "checkpoint", "export", checkpoints, "exported.safetensors")
         file = (ROOT / "exported.safetensors").read_bytes()
         (ROOT / "exported.safetensors").unlink()
         start = 8 + int.from_bytes(file[:8], "little")
@@ -95,7 +95,7 @@ class Upgrading(Operating):
 
     def reason_for_waiting(self, name: str, pattern: str) -> str:
         """Waits for a reason that matches. An actor that cannot start has no reason during each new attempt."""
-        return self.soon(lambda: re.search(pattern, self.actor(name)["waiting"]), lambda: str(self.actor(name))).string
+        return wait_until(lambda: re.search(pattern, self.actor(name)["waiting"]), lambda: str(self.actor(name))).string
 
     def crash(self, *processes: object, survivors: Sequence[int] = ()) -> None:
         """Stops processes without a shutdown, in which release 0.1 would delete its durable actors. Waits for their children.
@@ -111,7 +111,7 @@ class Upgrading(Operating):
         for pid in survivors:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
-        self.soon(lambda: not any(map(is_running, family)), lambda: f"still running: {list(filter(is_running, family))}")
+        wait_until(lambda: not any(map(is_running, family)), lambda: f"still running: {list(filter(is_running, family))}")
 
 
 def is_running(pid: int) -> bool:

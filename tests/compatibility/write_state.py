@@ -11,6 +11,9 @@ import tarfile
 import unittest
 from pathlib import Path
 
+from support import python_command
+from support.waiting import wait_until
+
 from upgrading import GATEWAY_PORT, ROOT, SHARED_CLUSTER, SHARED_NODE, Upgrading
 
 STORED = ("expected.json", "home", "n2", "sweep", "trial", "trials.log", "attempts.log", "checkpoints")
@@ -69,8 +72,8 @@ class Writer(Upgrading):
 
     def write(self) -> None:
         self.install(self.release)
-        head = self.head()
-        nodes = [self.node("--name", "n1"), self.node("--name", "n2", "--state", ROOT / "n2")]
+        head = self.start_head()
+        nodes = [self.start_node("--name", "n1"), self.start_node("--name", "n2", "--state", ROOT / "n2")]
         self.write_journals()
         if self.release not in ("0.1", "0.2"):
             self.write_queues()
@@ -101,20 +104,20 @@ class Writer(Upgrading):
         self.assertEqual(self.result("accounts", "write", "without_state", "n1"), "abcde..")
         self.assertEqual(self.result("accounts", "write", "with_state", "n2"), "abcde..")
         self.assertEqual(self.result("accounts", "open", "account", "n2"), "1050")
-        self.soon(lambda: len(list(ROOT.rglob("snapshot"))) == 2)
+        wait_until(lambda: len(list(ROOT.rglob("snapshot"))) == 2)
 
     def write_jobs(self) -> None:
-        self.done("troupe", "job", "submit", "--name", "greets", "--node", "n1", "--wait", "--", "echo", "hello")
-        self.done("troupe", "job", "submit", "--name", "fails", "--retries", "1", "--wait", "--", "sh", "-c", "exit 3", status=3)
+        self.call("troupe", "job", "submit", "--name", "greets", "--node", "n1", "--wait", "--", "echo", "hello")
+        self.call("troupe", "job", "submit", "--name", "fails", "--retries", "1", "--wait", "--", "sh", "-c", "exit 3", status=3)
         self.expected["jobs"] = self.records("job", "list")
 
     def start_long_job(self) -> None:
         """The job still runs when the cluster is killed. Its next attempt finishes, because `hold` is not packed."""
         (ROOT / "hold").touch()
         script = "echo $PPID $$ >job.pids; echo ran >>attempts.log; if [ -e hold ]; then exec sleep 600; fi"
-        self.done("troupe", "job", "submit", "--name", "interrupted", "--node", "n2", "--retries", "1", "--", "sh", "-c", script)
-        self.soon(lambda: (ROOT / "attempts.log").exists() and (ROOT / "attempts.log").read_text())
-        self.soon(lambda: any(job["state"] == "running" for job in self.records("job", "list")))
+        self.call("troupe", "job", "submit", "--name", "interrupted", "--node", "n2", "--retries", "1", "--", "sh", "-c", script)
+        wait_until(lambda: (ROOT / "attempts.log").exists() and (ROOT / "attempts.log").read_text())
+        wait_until(lambda: any(job["state"] == "running" for job in self.records("job", "list")))
         self.job_processes = [int(pid) for pid in (ROOT / "job.pids").read_text().split()]  # Its supervisor and its command.
 
     def write_sweep(self) -> None:
@@ -125,13 +128,13 @@ class Writer(Upgrading):
         (ROOT / "trials.log").touch()
         options = ["--metric", "loss", "--goal", "minimize", "--searcher", "grid", "--concurrency", "1", "--out", "sweep"]
         sweep = self.start("troupe", "sweep", "run", "./trial", "x=1,2,3,4", *options)
-        self.soon(lambda: (ROOT / "trials.log").read_text().split() == ["1", "2", "3"], sweep.said)
-        self.done("troupe", "sweep", "stop", "sweep")
+        wait_until(lambda: (ROOT / "trials.log").read_text().split() == ["1", "2", "3"], sweep.output)
+        self.call("troupe", "sweep", "stop", "sweep")
         sweep.wait(60)
 
     def write_checkpoint(self) -> None:
         self.expected["slope"] = self.result("artifacts", "train", ROOT / "uninterrupted", "40")
-        self.assertIn("steps: 10 20\n", self.done("artifacts", "train", ROOT / "checkpoints", "20"))
+        self.assertIn("steps: 10 20\n", self.call("artifacts", "train", ROOT / "checkpoints", "20"))
 
     def write_prepared_data(self) -> None:
         (ROOT / "texts").mkdir()
@@ -141,28 +144,28 @@ class Writer(Upgrading):
 
     def write_deployment(self) -> None:
         for version, factor, label in ((1, "2", "stable"), (2, "5", "canary")):
-            self.done("artifacts", "model", "line.model", factor)
-            self.done("troupe", "model", "push", "line", "line.model", "--label", label, "--fact", f"factor={factor}")
-            self.done("troupe", "serve", "deploy", f"line@{version}", "--port", GATEWAY_PORT)
+            self.call("artifacts", "model", "line.model", factor)
+            self.call("troupe", "model", "push", "line", "line.model", "--label", label, "--fact", f"factor={factor}")
+            self.call("troupe", "serve", "deploy", f"line@{version}", "--port", GATEWAY_PORT)
         self.expected["models"] = self.records("model", "list")
 
     def write_queues(self) -> None:
         (ROOT / "queues.yaml").write_text("queues: {default: {}, research: {weight: 3, max_time_limit: 2h}}")
-        self.done("troupe", "queue", "set", "queues.yaml")
+        self.call("troupe", "queue", "set", "queues.yaml")
 
     def write_held_job(self) -> None:
         """Only the head has the job's working directory, because `upload` is not packed."""
         (ROOT / "upload").mkdir()
         (ROOT / "upload" / "note").write_text("uploaded\n")
         options = ("--name", "held", "--hold", "--workdir", "upload", "--upload-workdir")
-        self.done("troupe", "job", "submit", *options, "--", "sh", "-c", f"cp note {ROOT}/copied")
+        self.call("troupe", "job", "submit", *options, "--", "sh", "-c", f"cp note {ROOT}/copied")
 
     def write_workflow(self) -> None:
         """The last step fails. It succeeds later, because `hold` is not packed."""
         (ROOT / "flow").mkdir()
         (ROOT / "flow" / "workflow.yaml").write_text(WORKFLOW)
         (ROOT / "hold").touch()
-        self.done("troupe", "workflow", "run", "flow/workflow.yaml", status=1)
+        self.call("troupe", "workflow", "run", "flow/workflow.yaml", status=1)
         self.expected["workflow"] = self.records("workflow", "status", "flow/workflow.yaml")
 
     def write_record_dataset(self) -> None:
@@ -171,37 +174,37 @@ class Writer(Upgrading):
         (ROOT / "base" / "tokenizer_config.json").write_text("{}")
         (ROOT / "records.jsonl").write_text("".join(json.dumps({"text": f"note {number}", "number": number}) + "\n" for number in range(8)))
         (ROOT / "records.yaml").write_text(PIPELINE)
-        self.done("troupe", "data", "prepare", "records.yaml")
+        self.call("troupe", "data", "prepare", "records.yaml")
         self.expected["dataset"] = self.records("data", "show", "notes")
         self.expected["dataset_row"] = self.records("data", "show", "notes", "--row", "1")
         (ROOT / "shards.yaml").write_text("{input: records.jsonl, output: {directory: shards, format: jsonl}}")
-        self.done("troupe", "data", "prepare", "shards.yaml")
+        self.call("troupe", "data", "prepare", "shards.yaml")
 
     def write_sharded_checkpoints(self) -> None:
         self.expected["divided_loss"] = self.result("training", "divided", ROOT / "uninterrupted_divided", "8", "2")
-        self.assertIn("steps: 2 4\n", self.done("training", "divided", ROOT / "divided", "4", "2"))
+        self.assertIn("steps: 2 4\n", self.call("training", "divided", ROOT / "divided", "4", "2"))
         self.expected["exports"] = {"divided": self.exported_tensors("divided")}
 
     def write_fine_tuning_run(self) -> None:
         """Pauses the run halfway, as a sweep would."""
         (ROOT / "finetune.yaml").write_text(FINE_TUNING)
         self.expected["fine_tuning_loss"] = self.result("training", "finetune", "finetune.yaml", "output=uninterrupted_run")
-        self.done("training", "finetune", "finetune.yaml", TROUPE_UNTIL="4")
+        self.call("training", "finetune", "finetune.yaml", TROUPE_UNTIL="4")
         self.expected["exports"]["run/checkpoints"] = self.exported_tensors("run/checkpoints")
 
     def add_user(self, name: str, role: str) -> str:
         """Returns the user's token, which is the only line of the output that has no space."""
-        (token,) = [line for line in self.done("troupe", "user", "add", name, "--role", role).splitlines() if " " not in line]
+        (token,) = [line for line in self.call("troupe", "user", "add", name, "--role", role).splitlines() if " " not in line]
         return token
 
     def write_users_and_certificates(self) -> None:
         ordinary = self.env
         self.env = ordinary | SHARED_CLUSTER
-        cluster = [self.head("--tls"), self.node(*SHARED_NODE)]
+        cluster = [self.start_head("--tls"), self.start_node(*SHARED_NODE)]
         roles = {"alice": "user", "bob": "viewer", "carol": "user"}
         self.expected["tokens"] = {name: self.add_user(name, role) for name, role in roles.items()}
-        self.done("troupe", "user", "revoke", "carol")
-        self.done("troupe", "drain", "n3", status=1, TROUPE_TOKEN=self.expected["tokens"]["bob"])
+        self.call("troupe", "user", "revoke", "carol")
+        self.call("troupe", "drain", "n3", status=1, TROUPE_TOKEN=self.expected["tokens"]["bob"])
         self.expected["users"] = self.records("user", "list")
         self.expected["audit"] = self.records("audit")
         self.crash(*cluster)
@@ -211,7 +214,7 @@ class Writer(Upgrading):
 def main() -> int:
     if sys.argv[1] == "--anonymous":
         unshare = ["unshare", "--map-root-user", "--uts", "--mount", "sh", "-c", HIDE_MACHINE, "sh"]
-        os.execvp("unshare", [*unshare, sys.executable, __file__, *sys.argv[2:]])
+        os.execvp("unshare", [*unshare, *python_command(__file__, *sys.argv[2:])])
     writers = unittest.TestSuite(Writer(release, Path(sys.argv[1]).resolve()) for release in sys.argv[2:])
     return 0 if unittest.TextTestRunner().run(writers).wasSuccessful() else 1
 
