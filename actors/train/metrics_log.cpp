@@ -8,7 +8,6 @@
 #include <cmath>
 #include <cstring>
 #include <filesystem>
-#include <map>
 
 #include "actors/support/tensorboard/events.h"
 #include "actors/train/announce.h"
@@ -39,40 +38,6 @@ Metrics values_of(const StepMetrics& step) {
 }
 
 }  // namespace
-
-std::vector<StepMetrics> merge_steps(const std::vector<Report>& reports) {
-  struct Mean {
-    double sum = 0, count = 0;
-  };
-  struct Merging {
-    const StepMetrics* first = nullptr;
-    std::map<std::string, Mean> means;
-    std::map<std::string, double> sums;
-    std::uint64_t peak_memory = 0;
-  };
-  std::map<std::uint64_t, Merging> by_step;
-  for (const Report& report : reports) {
-    for (const StepMetrics& step : report.steps) {
-      Merging& merging = by_step[step.step];
-      if (merging.first == nullptr) merging.first = &step;
-      for (const auto& [name, value] : step.values) {
-        merging.means[name].sum += value;
-        ++merging.means[name].count;
-      }
-      for (const auto& [name, value] : step.sums) merging.sums[name] += value;
-      merging.peak_memory = std::max(merging.peak_memory, step.peak_memory);
-    }
-  }
-  std::vector<StepMetrics> merged;
-  for (const auto& [number, merging] : by_step) {
-    StepMetrics& step = merged.emplace_back(*merging.first);
-    step.values.clear();
-    for (const auto& [name, mean] : merging.means) step.values.emplace_back(name, mean.sum / mean.count);
-    step.sums.assign(merging.sums.begin(), merging.sums.end());
-    step.peak_memory = merging.peak_memory;
-  }
-  return merged;
-}
 
 MetricsLog::MetricsLog(const Settings& settings)
     : directory_(settings.log_dir), print_every_(settings.log_every) {

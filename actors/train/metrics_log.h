@@ -10,12 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "actors/train/rank/rank.h"
+#include "troupe/train.h"
 
 namespace troupe::train {
-
-// Returns the steps that the ranks have reported, with the model's values averaged over the ranks.
-std::vector<StepMetrics> merge_steps(const std::vector<Report>& reports);
 
 class MetricsLog {
  public:

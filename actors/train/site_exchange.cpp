@@ -13,17 +13,12 @@
 
 namespace troupe::train {
 
-std::string site_directory(const LocalSgd& options, std::uint32_t site) {
-  return fmt::format("{}{}site-{}", options.exchange_dir, options.exchange_dir.ends_with('/') ? "" : "/",
-                     site);
-}
-
 SiteExchange::SiteExchange(const Settings& settings)
     : options_(settings.local_sgd.value()), steps_(settings.steps), seed_(settings.seed) {
   // A site can be one round ahead of another site, which can roll back by one round.
   constexpr std::size_t kKeptRounds = 3;
   for (std::uint32_t site = 0; site < options_.sites; ++site)
-    sites_.emplace_back(site_directory(options_, site), kKeptRounds);
+    sites_.emplace_back(site_directory(options_.exchange_dir, site), kKeptRounds);
   sites_[options_.site].load_newest([](const Manifest&) {});
 }
 
@@ -72,7 +67,7 @@ std::string SiteExchange::find_manifest(std::uint32_t site, std::uint64_t step) 
     throw_failure(Error(ErrorKind::invalid_argument,
                         fmt::format("{} does not belong to this training: {}; all sites need the same model, "
                                     "seed, steps and interval, and a new run needs a new exchange directory",
-                                    site_directory(options_, site), reason)));
+                                    site_directory(options_.exchange_dir, site), reason)));
   };
   SettingList theirs = Manifest::parse(sites_[site].blobs().read(rounds.back().blob)).settings;
   for (const auto& [name, value] : shared_settings()) {

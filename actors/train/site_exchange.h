@@ -16,13 +16,11 @@
 
 namespace troupe::train {
 
-std::string site_directory(const LocalSgd& options, std::uint32_t site);
-
 class SiteExchange {
  public:
   explicit SiteExchange(const Settings& settings);
 
-  std::string own_directory() const { return site_directory(options_, options_.site); }
+  std::string own_directory() const { return site_directory(options_.exchange_dir, options_.site); }
   bool is_due(std::uint64_t step) const { return step > 0 && (step % options_.every == 0 || step == steps_); }
   // Throws if this site's directory has parameters that a run at this step cannot have published. The step is
   // empty if the run has no checkpoint.

@@ -28,7 +28,9 @@ class GeneratedCompletion final : public GenerationClient,
 
   bool is_stream() const override { return call_->request.is_stream; }
   void restart() override { completion_ = new_completion(); }
-  const StreamingCall& call() const override { return *call_; }
+  bool has_stream() const override { return call_->has_stream(); }
+  bool is_unwanted() const override { return call_->is_unwanted(); }
+  bool is_congested() const override { return call_->is_congested(); }
 
   bool add(const std::string& chunk) override {
     try {

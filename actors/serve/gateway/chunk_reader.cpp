@@ -1,6 +1,5 @@
 #include "actors/serve/gateway/chunk_reader.h"
 
-#include "actors/serve/gateway/call.h"
 #include "actors/serve/openai/errors.h"
 #include "actors/serve/openai/json_object.h"
 
@@ -16,11 +15,11 @@ void ChunkReader::finish(const Outcome& outcome) {
   client_->finish(outcome);
 }
 
-bool ChunkReader::has_output() const { return client_->call().has_stream(); }
+bool ChunkReader::has_output() const { return client_->has_stream(); }
 
-bool ChunkReader::is_unwanted() const { return client_->call().is_unwanted(); }
+bool ChunkReader::is_unwanted() const { return client_->is_unwanted(); }
 
-bool ChunkReader::is_congested() const { return client_->call().is_congested(); }
+bool ChunkReader::is_congested() const { return client_->is_congested(); }
 
 std::optional<Outcome> ChunkReader::read(const EnginePart& part) {
   unread_ += part.data;

@@ -13,8 +13,6 @@
 
 namespace troupe::serve {
 
-class StreamingCall;
-
 // The client of a generation. One thread at a time calls add(), restart() and finish().
 class GenerationClient {
  public:
@@ -27,7 +25,9 @@ class GenerationClient {
   virtual bool add(const std::string& chunk) = 0;  // Returns false to stop the generation.
   virtual void restart() = 0;                      // Discards the chunks that have not been sent.
   virtual void finish(const Outcome& outcome) = 0;
-  virtual const StreamingCall& call() const = 0;
+  virtual bool has_stream() const = 0;  // Whether the response has started.
+  virtual bool is_unwanted() const = 0;
+  virtual bool is_congested() const = 0;
 };
 
 class ChunkReader final : public ResponseReader {

@@ -6,9 +6,9 @@
 #include <ctime>
 #include <numeric>
 
-#include "actors/serve/gateway/call.h"
 #include "actors/serve/gateway/model_options.h"
 #include "actors/serve/gateway/rows.h"
+#include "actors/serve/model/load.h"
 #include "actors/serve/model/plain.h"
 #include "actors/serve/registry/registry.h"
 #include "actors/serve/replica/place_replicas.h"
@@ -252,7 +252,7 @@ void Host::generate(std::string request, const std::shared_ptr<GenerationClient>
     return 200;
   };
   enqueue_task(
-      std::move(task), [client] { return client->call().is_unwanted(); },
+      std::move(task), [client] { return client->is_unwanted(); },
       [client](const Outcome& outcome) { client->finish(outcome); });
 }
 

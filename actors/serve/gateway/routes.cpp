@@ -130,7 +130,9 @@ class Generation final : public GenerationClient {
 
   bool is_stream() const override { return is_stream_; }
   void restart() override { chunks_.clear(); }
-  const StreamingCall& call() const override { return call_; }
+  bool has_stream() const override { return call_.has_stream(); }
+  bool is_unwanted() const override { return call_.is_unwanted(); }
+  bool is_congested() const override { return call_.is_congested(); }
 
   bool add(const std::string& chunk) override {
     if (is_stream_)

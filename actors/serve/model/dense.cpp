@@ -57,7 +57,7 @@ void DenseNetwork::save(const std::string& path) const {
                                 {"outputs", layer.outputs},
                                 {"activation", kActivations[static_cast<int>(layer.activation)]}});
   std::ofstream out(path, std::ios::binary);
-  out << kDenseMark << header.dump() << "\n";
+  out << kDenseMagic << header.dump() << "\n";
   for (const DenseLayer& layer : layers)
     for (const auto* numbers : {&layer.weights, &layer.biases})
       out.write(reinterpret_cast<const char*>(numbers->data()),
@@ -68,10 +68,10 @@ void DenseNetwork::save(const std::string& path) const {
 
 DenseNetwork DenseNetwork::load(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
-  std::string mark(kDenseMark.size(), 0), line;
+  std::string mark(kDenseMagic.size(), 0), line;
   in.read(mark.data(), static_cast<std::streamsize>(mark.size()));
   if (!in) refuse("cannot read " + path);
-  if (mark != kDenseMark)
+  if (mark != kDenseMagic)
     refuse(fmt::format("{} is not a supported dense network: it must start with \"troupe dense 1\"", path));
   if (!std::getline(in, line) || line.size() > kLongestHeader)
     refuse(fmt::format("{} has no valid layer header", path));

@@ -17,8 +17,6 @@
 
 namespace troupe::serve {
 
-inline constexpr std::string_view kDenseMark = "troupe dense 1\n";
-
 class DenseModel final : public Model {
  public:
   explicit DenseModel(const DenseNetwork& network);

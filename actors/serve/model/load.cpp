@@ -1,24 +1,15 @@
+#include "actors/serve/model/load.h"
+
 #include <fmt/core.h>
 
 #include "actors/serve/engine/make_engines.h"
 #include "actors/serve/model/dense.h"
 #include "actors/serve/model/process/make_processes.h"
-#include "actors/serve/protocol/bad_request.h"
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/registry.h"
 #include "troupe/errors.h"
 
 namespace troupe::serve {
-
-std::uint32_t push(const std::string& model, const std::string& path,
-                   const std::vector<std::pair<std::string, std::string>>& facts) {
-  Blobs blobs;
-  return Registry(blobs).push(model, path, facts).number;
-}
-
-void Model::generate(const std::string& /*request*/, const OnPiece& /*on_piece*/) {
-  throw BadRequest("this model does not support text generation");
-}
 
 std::unique_ptr<Model> load_model(const ModelVersion& version, Blobs& blobs, const ModelOptions& options,
                                   const std::stop_token& unwanted) {

@@ -1,4 +1,4 @@
-// Loads a model of any format. Thread: any.
+// The options with which a model is loaded. Plain data; any thread.
 #pragma once
 
 #include <chrono>
@@ -42,9 +42,5 @@ struct ModelOptions {
   std::uint32_t max_concurrency = 0;
   EngineOptions engine;
 };
-
-// Throws Failure with the reason if the model cannot be loaded.
-std::unique_ptr<Model> load_model(const ModelVersion& version, Blobs& blobs, const ModelOptions& options,
-                                  const std::stop_token& unwanted = {});
 
 }  // namespace troupe::serve

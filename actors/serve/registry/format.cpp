@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "actors/serve/model/dense.h"
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/language_model.h"
 #include "troupe/errors.h"
@@ -80,7 +79,7 @@ FileKind classify_file(const ModelFile& file, Blobs& blobs) {
   }
   std::string head = read_part(file, blobs, 0, kHeadBytes);
   if (is_one_of(extension, {".joblib", ".pkl", ".pickle"})) return {"python", may_be_estimator(head)};
-  if (head.starts_with(kDenseMark)) return {"dense"};
+  if (head.starts_with(kDenseMagic)) return {"dense"};
   return {is_xgboost(head) ? "xgboost" : ""};
 }
 

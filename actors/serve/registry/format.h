@@ -12,6 +12,9 @@
 
 namespace troupe::serve {
 
+// The first line of a dense network's file.
+inline constexpr std::string_view kDenseMagic = "troupe dense 1\n";
+
 struct ModelChoice {
   // One of dense, program, python, onnx, torchscript, pt2, huggingface, xgboost and gguf. In a deployment, it
   // is kEngineFormat for a model that an engine serves.

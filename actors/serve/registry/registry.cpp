@@ -15,6 +15,7 @@
 #include "actors/support/settings/section.h"
 #include "troupe/errors.h"
 #include "troupe/program.h"
+#include "troupe/serve.h"
 
 namespace troupe::serve {
 namespace {
@@ -321,6 +322,12 @@ void Registry::pull(const ModelVersion& version, const std::string& folder) cons
     fs::permissions(
         to, fs::perms::owner_read | fs::perms::owner_write | fs::perms::group_read | fs::perms::others_read);
   }
+}
+
+std::uint32_t push(const std::string& model, const std::string& path,
+                   const std::vector<std::pair<std::string, std::string>>& facts) {
+  Blobs blobs;
+  return Registry(blobs).push(model, path, facts).number;
 }
 
 }  // namespace troupe::serve

@@ -7,6 +7,7 @@
 #include <optional>
 #include <thread>
 
+#include "actors/serve/model/load.h"
 #include "actors/serve/registry/registry.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"

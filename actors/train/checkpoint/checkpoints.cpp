@@ -24,6 +24,10 @@ std::string name_of(std::uint64_t step) {
 
 }  // namespace
 
+std::string site_directory(const std::string& exchange_dir, std::uint32_t site) {
+  return fmt::format("{}{}site-{}", exchange_dir, exchange_dir.ends_with('/') ? "" : "/", site);
+}
+
 bool is_fatal_read_error(const std::exception& error) {
   const auto* failure = dynamic_cast<const Failure*>(&error);
   return failure != nullptr &&

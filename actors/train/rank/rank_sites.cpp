@@ -6,9 +6,9 @@
 
 #include "actors/train/answers.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
+#include "actors/train/checkpoint/checkpoints.h"
 #include "actors/train/rank/rank.h"
 #include "actors/train/rank/redistribute.h"
-#include "actors/train/site_exchange.h"
 
 namespace troupe::train {
 namespace {
@@ -50,7 +50,7 @@ Report Rank::load_mean(const std::vector<std::string>& manifest_blobs) {
     std::deque<Blobs> stores;
     std::deque<CheckpointReader> sites;
     for (std::uint32_t site = 0; site < manifest_blobs.size(); ++site) {
-      std::string directory = site_directory(settings_.local_sgd.value(), site);
+      std::string directory = site_directory(settings_.local_sgd.value().exchange_dir, site);
       Blobs& blobs = stores.emplace_back(directory);
       sites.emplace_back(Manifest::parse(blobs.read(manifest_blobs[site])), blobs, false);
       check_same_parameters(tensors, sites.back(), directory);
