@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "actors/serve/plan/plan.h"
+#include "actors/serve/deployment/config.h"
 #include "actors/support/settings/section.h"
 #include "actors/workflow/definition.h"
 #include "tests/fuzz/target.h"

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "actors/serve/model/values.h"
+#include "actors/serve/protocol/values.h"
 #include "tools/backends/backend.h"
 
 namespace {

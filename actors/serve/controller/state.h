@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/serve/gateway/messages.h"
+#include "actors/serve/deployment/messages.h"
 
 namespace troupe::serve {
 

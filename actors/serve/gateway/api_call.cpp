@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "actors/serve/gateway/token_meter.h"
+#include "actors/serve/scheduler/token_meter.h"
 
 namespace troupe::serve {
 

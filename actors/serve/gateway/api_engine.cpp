@@ -1,7 +1,7 @@
 // Passes a request of the OpenAI API to an engine, and its response to the client.
 #include "actors/serve/gateway/api_call.h"
-#include "actors/serve/model/plain.h"
 #include "actors/serve/openai/event_relay.h"
+#include "actors/serve/protocol/plain.h"
 #include "troupe/text.h"
 
 namespace troupe::serve {

@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "actors/serve/gateway/room.h"
+#include "actors/serve/gateway/byte_budget.h"
 #include "actors/serve/gateway/routes.h"
 #include "troupe/http.h"
 

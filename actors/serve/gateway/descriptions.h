@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "actors/serve/gateway/table.h"
+#include "actors/serve/scheduler/table.h"
 
 namespace troupe::serve {
 

@@ -7,8 +7,8 @@
 #include <future>
 #include <set>
 
-#include "actors/serve/gateway/rollout.h"
 #include "actors/serve/registry/registry.h"
+#include "actors/serve/rollout/rollout.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
 #include "troupe/gang.h"

@@ -17,10 +17,10 @@
 #include <thread>
 #include <vector>
 
-#include "actors/serve/gateway/board.h"
+#include "actors/serve/deployment/messages.h"
 #include "actors/serve/gateway/listeners.h"
-#include "actors/serve/gateway/messages.h"
-#include "actors/serve/gateway/table.h"
+#include "actors/serve/gateway/status_publisher.h"
+#include "actors/serve/scheduler/table.h"
 #include "troupe/actor.h"
 
 namespace troupe::serve {

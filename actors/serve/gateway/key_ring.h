@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "actors/serve/gateway/messages.h"
+#include "actors/serve/deployment/messages.h"
 
 namespace troupe::serve {
 

@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "actors/serve/gateway/exchange.h"
-#include "actors/serve/gateway/table.h"
+#include "actors/serve/scheduler/table.h"
 
 namespace troupe::serve {
 

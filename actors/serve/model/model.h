@@ -9,7 +9,7 @@
 
 #include "actors/serve/engine/engine_options.h"
 #include "actors/serve/engine/hang_watch.h"
-#include "actors/serve/model/values.h"
+#include "actors/serve/protocol/values.h"
 #include "actors/serve/registry/format.h"
 #include "troupe/blob.h"
 

@@ -4,8 +4,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "actors/serve/model/plain.h"
 #include "actors/serve/protocol/infer.h"
+#include "actors/serve/protocol/plain.h"
 #include "actors/serve/protocol/text.h"
 #include "troupe/http.h"
 

@@ -14,7 +14,7 @@ namespace troupe::serve {
 enum class Route : unsigned char { infer, generate, plain };
 
 struct Probe {
-  Values inputs;         // The tensors, or a plain request (plain.h).
+  Values inputs;         // The tensors, or a plain request (protocol/plain.h).
   std::string prompt{};  // The JSON of a generation request, or empty.
 
   Route route() const;

@@ -8,8 +8,8 @@
 #include <nlohmann/json.hpp>
 #include <span>
 
-#include "actors/serve/model/values.h"
 #include "actors/serve/openai/errors.h"
+#include "actors/serve/protocol/values.h"
 #include "troupe/text.h"
 
 namespace troupe::serve {

@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "actors/serve/model/values.h"
 #include "actors/serve/protocol/bad_request.h"
+#include "actors/serve/protocol/values.h"
 #include "troupe/text.h"
 
 namespace troupe::serve {

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "actors/serve/gateway/messages.h"
+#include "actors/serve/deployment/messages.h"
 #include "actors/serve/model/worker_pool.h"
 #include "actors/serve/replica/reservations.h"
 

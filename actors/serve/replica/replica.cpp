@@ -7,8 +7,8 @@
 #include <optional>
 #include <thread>
 
-#include "actors/serve/model/load.h"
 #include "actors/serve/registry/registry.h"
+#include "actors/serve/replica/load_model.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
 #include "troupe/gang.h"

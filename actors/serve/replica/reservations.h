@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/serve/gateway/messages.h"
+#include "actors/serve/deployment/messages.h"
 #include "actors/serve/replica/replica.h"
 #include "troupe/handle.h"
 #include "troupe/options.h"

@@ -1,4 +1,4 @@
-#include "actors/serve/gateway/autoscaler.h"
+#include "actors/serve/scheduler/autoscaler.h"
 
 #include <gtest/gtest.h>
 

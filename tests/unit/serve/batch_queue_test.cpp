@@ -1,4 +1,4 @@
-#include "actors/serve/gateway/batch_queue.h"
+#include "actors/serve/scheduler/batch_queue.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

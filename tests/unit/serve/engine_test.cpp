@@ -6,7 +6,7 @@
 
 #include "actors/serve/engine/hang_watch.h"
 #include "actors/serve/engine/presets.h"
-#include "actors/serve/gateway/prefix_router.h"
+#include "actors/serve/scheduler/prefix_router.h"
 #include "troupe/errors.h"
 
 namespace troupe::serve {

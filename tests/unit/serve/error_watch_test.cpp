@@ -1,4 +1,4 @@
-#include "actors/serve/gateway/error_watch.h"
+#include "actors/serve/deployment/error_watch.h"
 
 #include <gtest/gtest.h>
 

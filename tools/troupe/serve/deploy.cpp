@@ -16,9 +16,9 @@
 #include <sstream>
 #include <thread>
 
+#include "actors/serve/deployment/config.h"
+#include "actors/serve/deployment/engine_config.h"
 #include "actors/serve/gateway/listening.h"
-#include "actors/serve/plan/engine_plan.h"
-#include "actors/serve/plan/plan.h"
 #include "actors/support/checked.h"
 #include "core/os/port.h"
 #include "core/text/encoding.h"

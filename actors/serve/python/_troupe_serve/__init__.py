@@ -1,1 +1,1 @@
-"""Runs a model in Python for a gateway. The protocol is described in model/process/model_process.h."""
+"""Runs a model in Python for a gateway. The protocol is described in process/model_process.h."""

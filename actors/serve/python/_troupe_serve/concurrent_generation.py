@@ -1,7 +1,7 @@
 """Runs the calls of an async generate() concurrently.
 
 The gateway opens a connection for each request and sends an HTTP POST. The response has one JSON message per line
-(gateway/chunk_reader.h). The gateway closes the connection to cancel the generation.
+(scheduler/chunk_reader.h). The gateway closes the connection to cancel the generation.
 """
 
 from __future__ import annotations

@@ -59,7 +59,7 @@ def for_each_chunk(chunks: Any, send: Callable[[Any], bool]) -> None:
 
 
 def to_response(result: Any) -> list[Any]:
-    """Returns the body, the content type, the status, and the names and values of the headers (model/plain.h)."""
+    """Returns the body, the content type, the status, and the names and values of the headers (protocol/plain.h)."""
     body, *rest = result if isinstance(result, tuple) and result else (result,)
     headers = rest.pop() if rest and isinstance(rest[-1], (Mapping, list)) else {}
     if len(rest) > 1:

@@ -18,7 +18,7 @@ DTYPES = {
 }  # fmt: skip
 DATATYPES = {dtype: datatype for datatype, dtype in DTYPES.items()}
 ALIGNMENT = 64
-MISSING_TEXT = b"\xff"  # A null in the JSON data of a BYTES input (kMissingText in model/values.h).
+MISSING_TEXT = b"\xff"  # A null in the JSON data of a BYTES input (kMissingText in protocol/values.h).
 
 
 class BFloat16:

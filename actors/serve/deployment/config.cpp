@@ -1,0 +1,292 @@
+#include "actors/serve/deployment/config.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cmath>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+#include "actors/serve/deployment/engine_config.h"
+#include "actors/serve/model/probe.h"
+#include "actors/serve/protocol/bad_request.h"
+#include "actors/serve/registry/companions.h"
+#include "actors/support/settings/section.h"
+#include "troupe/errors.h"
+
+namespace troupe::serve {
+namespace {
+
+using settings::Section;
+using settings::YamlNode;
+
+constexpr std::size_t kLongestFile = std::size_t{1} << 20;
+
+ServePlan::Shares read_shares(const Section& from) {
+  ServePlan::Shares out;
+  for (const auto& [label, share] : from.all().pairs) {
+    if (!from.has(label.text.c_str()))
+      from.fail(fmt::format("{} has no percentage; write it as {{canary: 10}}, with a space after the colon",
+                            label.text),
+                label);
+    out.emplace_back(label.text, static_cast<std::uint32_t>(from.integer(label.text.c_str(), 0, 0, 100)));
+  }
+  return out;
+}
+
+std::int64_t milliseconds(const Section& from, const char* key, std::int64_t otherwise) {
+  return from.has(key) ? std::llround(from.seconds(key) * 1e3) : otherwise;
+}
+
+Scaling read_scaling(const Section& from) {
+  constexpr std::int64_t kMost = 1000;
+  from.expect({"min", "max", "target", "window", "up", "down"});
+  Scaling out;
+  if (!from.has("max")) from.fail("max is missing; set the maximum number of replicas");
+  out.most = static_cast<std::uint32_t>(from.integer("max", 1, 1, kMost));
+  out.least = static_cast<std::uint32_t>(from.integer("min", 1, 0, kMost));
+  if (out.least > out.most)
+    from.fail(fmt::format("min must be <= max ({}), got {}", out.most, out.least), from.node("min"));
+  out.target = from.number("target", out.target);
+  if (!(out.target > 0))
+    from.fail(fmt::format("target (in-flight requests per replica) must be > 0, got {}", out.target),
+              from.node("target"));
+  out.window = milliseconds(from, "window", out.window);
+  out.up = milliseconds(from, "up", out.up);
+  out.down = milliseconds(from, "down", out.down);
+  constexpr std::int64_t kLongest = 3'600'000;
+  auto check_limit = [&](const char* key, std::int64_t ms) {
+    if (ms > kLongest) from.fail(fmt::format("{} must be at most 1h, got {}", key, from.text(key)));
+  };
+  check_limit("window", out.window);
+  check_limit("up", out.up);
+  check_limit("down", out.down);
+  return out;
+}
+
+// Returns nothing for a value that is not true or false.
+std::optional<bool> truth_at(const Section& from, const char* key) {
+  settings::Value value = settings::to_value(from.node(key));
+  return std::holds_alternative<bool>(value) ? std::optional(std::get<bool>(value)) : std::nullopt;
+}
+
+std::int64_t read_timeout(const Section& from, const char* key, std::int64_t otherwise) {
+  constexpr double kMaxSeconds = 365.0 * 24 * 3600;
+  if (!from.has(key)) return otherwise;
+  if (from.seconds(key) > kMaxSeconds)
+    from.fail(fmt::format("{} must be at most 365d, got {}", key, from.text(key)), from.node(key));
+  std::int64_t ms = milliseconds(from, key, otherwise);
+  if (ms < 1) from.fail(fmt::format("{} must be at least 1ms, got {}", key, from.text(key)), from.node(key));
+  return ms;
+}
+
+void read_timeouts(const Section& all, Deployment& to) {
+  to.timeout_ms = read_timeout(all, "timeout", to.timeout_ms);
+  to.load_timeout_ms = read_timeout(all, "load_timeout", to.load_timeout_ms);
+  to.warmup_timeout_ms = read_timeout(all, "warmup_timeout", std::max(to.warmup_timeout_ms, to.timeout_ms));
+  to.stream_timeout_ms = read_timeout(all, "stream_timeout", std::max(to.stream_timeout_ms, to.timeout_ms));
+  to.hang_timeout_ms = read_timeout(all, "hang_timeout", 0);
+  if (to.hang_timeout_ms > 0 && to.hang_timeout_ms < to.timeout_ms) {
+    all.fail(fmt::format("hang_timeout must be at least timeout ({}ms), got {}", to.timeout_ms,
+                         all.text("hang_timeout")),
+             all.node("hang_timeout"));
+  }
+}
+
+std::map<std::string, std::string> read_env(const Section& from) {
+  std::map<std::string, std::string> out;
+  for (const auto& [name, value] : from.all().pairs) {
+    if (name.text.empty() || name.text.find_first_of(std::string_view("= \0", 3)) != std::string::npos)
+      from.fail(fmt::format("env must have the form {{NAME: value}}, got the name \"{}\"", name.text), name);
+    if (value.kind != YamlNode::Kind::scalar || value.text.find('\0') != std::string::npos)
+      from.fail(fmt::format("{} must be a string or a number; write \"\" for an empty value", name.text),
+                name);
+    out[name.text] = value.text;
+  }
+  return out;
+}
+
+RollbackRule read_rollback(const Section& all) {
+  RollbackRule out;
+  if (std::optional<bool> is_enabled = truth_at(all, "rollback")) {
+    out.is_enabled = *is_enabled;
+    return out;
+  }
+  Section from = all.section("rollback", "rollback");
+  from.expect({"error_rate_increase", "min_errors", "window"});
+  out.increase = from.number("error_rate_increase", out.increase);
+  if (!(out.increase >= 0 && out.increase < 1)) {
+    from.fail(fmt::format("error_rate_increase must be at least 0 and below 1, got {}", out.increase),
+              from.node("error_rate_increase"));
+  }
+  out.min_errors = static_cast<std::uint32_t>(from.integer("min_errors", out.min_errors, 1, 1'000'000));
+  out.window_ms = read_timeout(from, "window", out.window_ms);
+  return out;
+}
+
+std::string read_warmup_file(const Section& all, const YamlNode& item) {
+  constexpr std::uintmax_t kMaxBytes = std::uintmax_t{64} << 20;
+  std::filesystem::path path = std::filesystem::path(all.file()).parent_path() / item.text;
+  std::error_code error;
+  if (std::filesystem::file_size(path, error) > kMaxBytes) {
+    all.fail(fmt::format("warmup must name JSON files of at most 64MiB, got {}{}", path.string(),
+                         error ? " (" + error.message() + ")" : ""),
+             item);
+  }
+  std::ostringstream text;
+  text << std::ifstream(path, std::ios::binary).rdbuf();
+  return text::to_utf8(text.str());
+}
+
+// Each request is the name of a JSON file, or the request itself.
+std::vector<std::string> read_warmup(const Section& all) {
+  const YamlNode& node = all.node("warmup");
+  std::vector<std::string> out;
+  for (const YamlNode& item : node.kind == YamlNode::Kind::list ? node.items : std::vector{node}) {
+    out.push_back(item.kind == YamlNode::Kind::scalar ? read_warmup_file(all, item)
+                                                      : settings::to_json(settings::to_value(item)));
+    try {
+      check_probe(out.back());
+    } catch (const BadRequest& wrong) {
+      all.fail(fmt::format("warmup request {} is invalid: {}", out.size(), wrong.what()), item);
+    }
+  }
+  return out;
+}
+
+void read_environment(const Section& all, ServePlan& out) {
+  Deployment& to = out.deployment;
+  to.python = program_path(all.text("python", out.backend == "python" ? "python3" : ""), all.file());
+  if (all.has("env")) to.env = read_env(all.section("env", "env"));
+  std::optional<bool> installs = truth_at(all, "requirements");
+  out.requires_requirements = all.has("requirements") && installs.value_or(true);
+  if (installs.value_or(true))
+    to.requirements = installs ? "requirements.txt" : all.text("requirements", "requirements.txt");
+}
+
+void check_backend(const ServePlan& plan, const ModelVersion& version, const ModelChoice& choice) {
+  bool python_reads_it =
+      choice.format != "dense" && choice.format != "program" && choice.format != kEngineFormat;
+  if (plan.backend.empty() || plan.backend == choice.format || (plan.backend == "python" && python_reads_it))
+    return;
+  throw_failure(Error(ErrorKind::invalid_argument,
+                      fmt::format("{} has the format {}, which the {} backend cannot serve; omit `backend`",
+                                  version.name(), choice.format, plan.backend)));
+}
+
+}  // namespace
+
+std::string program_path(const std::string& name, const std::string& file) {
+  const char* home = std::getenv("HOME");
+  if (name.rfind("~/", 0) == 0 && home != nullptr) return home + name.substr(1);
+  if (name.find('/') == name.npos) return name;
+  return (std::filesystem::absolute(file).parent_path() / name).lexically_normal().string();
+}
+
+ServePlan read_plan(const std::string& text, const std::string& file) {
+  if (text.size() > kLongestFile)
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("{} is too large for a deployment file (maximum: 1MiB)", file)));
+  YamlNode tree = settings::parse_yaml(text::to_utf8(text), file);
+  Section all(tree, file, "a deployment");
+  all.expect({"name",        "model",        "traffic",        "shadow",       "replicas",
+              "autoscaling", "batching",     "queue",          "timeout",      "backend",
+              "python",      "cpus",         "gpus",           "memory",       "node",
+              "file",        "env",          "requirements",   "warmup",       "replay",
+              "rollback",    "load_timeout", "warmup_timeout", "hang_timeout", "stream_timeout",
+              "engine",      "adapters",     "max_concurrency"});
+  ServePlan out;
+  out.model = all.text("model");
+  if (out.model.empty()) all.fail("model is missing; set the name of the model to serve");
+  if (all.has("traffic") && out.model.find('@') != out.model.npos)
+    all.fail(fmt::format("model must not include a version when traffic is set, got \"{}\"", out.model),
+             all.node("model"));
+  if (all.has("traffic")) {
+    Section traffic = all.section("traffic", "traffic");
+    out.traffic = read_shares(traffic);
+    std::uint32_t sum = 0;
+    for (const auto& [label, percent] : out.traffic) sum += percent;
+    if (sum != 100) traffic.fail(fmt::format("traffic percentages must sum to 100, got {}", sum));
+  }
+  if (all.has("shadow")) out.shadow = read_shares(all.section("shadow", "shadow"));
+  Deployment& to = out.deployment;
+  to.name = all.text("name", out.model.substr(0, out.model.find('@')));
+  check_name_at(all, all.node(all.has("name") ? "name" : "model"), to.name, "a deployment name");
+  to.replicas = static_cast<std::uint32_t>(all.integer("replicas", 1, 1, 1000));
+  if (all.has("autoscaling")) to.scaling = read_scaling(all.section("autoscaling", "autoscaling"));
+  if (all.has("backend"))
+    out.backend = all.choice(
+        "backend", {"dense", "program", "python", "torchscript", "onnx", "pt2", "huggingface", "xgboost"});
+  out.file = all.text("file");
+  read_environment(all, out);
+  if (std::optional<bool> warms_up = truth_at(all, "warmup"))
+    to.warms_up = *warms_up;
+  else if (all.has("warmup"))
+    out.warmup_requests = read_warmup(all);
+  to.replay = all.choice("replay", {"safe", "all", "none"});
+  if (all.has("rollback")) to.rollback = read_rollback(all);
+  to.cpus = all.number("cpus", 0);
+  to.gpus = all.number("gpus", 0);
+  if (to.cpus < 0) all.fail(fmt::format("cpus must be >= 0, got {}", to.cpus));
+  if (to.gpus < 0) all.fail(fmt::format("gpus must be >= 0, got {}", to.gpus));
+  to.memory = all.bytes("memory");
+  if (constexpr double kMinMemory = 1 << 20; to.memory > 0 && to.memory < kMinMemory) {
+    all.fail(fmt::format("memory must be 0 or at least 1MiB, got {0:.0f} bytes; add a unit, as in {0:.0f}MiB",
+                         to.memory),
+             all.node("memory"));
+  }
+  to.node = all.text("node");
+  to.queue = static_cast<std::uint32_t>(all.integer("queue", 1000, 1, 1'000'000));
+  read_timeouts(all, to);
+  out.has_timeout = all.has("timeout");
+  read_engine_plan(all, out);
+  if (all.has("batching")) {
+    Section batching = all.section("batching", "batching");
+    batching.expect({"size", "delay"});
+    to.batch_rows = batching.integer("size", 32, 1, 1'000'000);
+    to.batch_delay_us = std::llround(batching.seconds("delay") * 1e6);
+    if (to.batch_delay_us / 1000 >= to.timeout_ms)
+      batching.fail(
+          fmt::format("delay must be shorter than timeout ({}ms), got {}; include a unit, such as 5ms",
+                      to.timeout_ms, batching.text("delay")),
+          batching.node("delay"));
+  }
+  return out;
+}
+
+Deployment resolve(const ServePlan& plan, Blobs& blobs) {
+  Registry registry(blobs);
+  Deployment out = plan.deployment;
+  for (const std::string& request : plan.warmup_requests) out.warmup_blobs.push_back(blobs.add(request));
+  auto share = [&](const std::string& which, std::uint32_t percent) -> VersionShare {
+    ModelVersion version = registry.find(which);
+    ModelChoice choice = choose_for_plan(plan, version, blobs);
+    check_backend(plan, version, choice);
+    if (plan.requires_requirements && find_file(version.files, ".", out.requirements) == nullptr) {
+      throw_failure(Error(
+          ErrorKind::invalid_argument,
+          fmt::format("requirements must name a file of {}, got \"{}\"", version.name(), out.requirements)));
+    }
+    return {version.record, version.number, percent, choice.format, choice.file};
+  };
+  if (plan.traffic.empty()) out.versions.push_back(share(plan.model, 100));
+  std::string prefix = plan.model.substr(0, plan.model.find('@')) + "@";
+  auto add = [&](const ServePlan::Shares& from, std::vector<VersionShare>& to) {
+    for (const auto& [label, percent] : from) {
+      VersionShare one = share(std::string(prefix).append(label), percent);
+      auto same = std::ranges::find(to, one.record, &VersionShare::record);
+      if (same == to.end())
+        to.push_back(one);
+      else  // two labels of one version
+        same->percent = std::min(same->percent + percent, 100U);
+    }
+  };
+  add(plan.traffic, out.versions);
+  add(plan.shadow, out.shadows);
+  resolve_engine(plan, out, blobs);
+  return out;
+}
+
+}  // namespace troupe::serve

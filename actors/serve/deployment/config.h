@@ -1,0 +1,38 @@
+// What a deployment's file says, and what follows from it with the models that there are.
+//
+// Any thread. Errors: InvalidArgument with the file and its line; NotFound: there is no such model.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "actors/serve/deployment/messages.h"
+#include "actors/serve/registry/registry.h"
+
+namespace troupe::serve {
+
+struct ServePlan {
+  Deployment deployment;  // without its versions
+  std::string model;      // as Registry::find() takes it
+  std::string backend;    // empty: as its files say
+  std::string file;       // The model among the files of each version, or empty if there is only one.
+  bool requires_requirements = false;        // The user has named the requirements file.
+  std::vector<std::string> warmup_requests;  // As JSON.
+  using Shares = std::vector<std::pair<std::string, std::uint32_t>>;
+  Shares traffic, shadow;  // labels or numbers of versions, and percents
+  bool has_timeout = false;
+  bool names_engine = false;
+  std::map<std::string, std::string> adapters;  // From the name that clients use to the model.
+};
+
+// Resolves the path of a program relative to the deployment file. A name without a slash stays as it is.
+std::string program_path(const std::string& name, const std::string& file);
+
+ServePlan read_plan(const std::string& text, const std::string& file);
+// It adds the warm-up requests to the blobs.
+Deployment resolve(const ServePlan& plan, Blobs& blobs);
+
+}  // namespace troupe::serve

@@ -1,0 +1,44 @@
+// One process that has a model: arrays in memory that both see, words through a socket. What runs there is
+// the Python runner, or a program that calls troupe::serve::run_model().
+//
+//   ← {"inputs":{…},"outputs":{…},"parameters":bool,"informational":bool,"generates":bool,"concurrent":bool}
+//     when the model is loaded. A concurrent model also takes generations on a second socket (chunk_reader.h).
+//   → {"inputs":[{"name","datatype","shape","at"}],"end":N}   at: in the memory; N: where outputs may begin
+//   ← {"outputs":[{"name","datatype","shape","at","size"}]} or {"error":"…","is_input":bool}
+//   → {"plain":[…],"end":N}, answered likewise (protocol/plain.h)
+//   → {"generate":{…}}, ← {"piece":{…}}, → more or stop, …, ← {"end":true}
+//
+// Owner: a WorkerPool. Thread: one at a time.
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <stop_token>
+#include <string>
+#include <vector>
+
+#include "actors/serve/model/worker.h"
+#include "actors/serve/process/replica_program.h"
+
+namespace troupe::serve {
+
+class ModelProcess final : public Worker {
+ public:
+  // Returns when the model has been loaded. Throws with what the program has written when it has not. The
+  // directory of the memory and the socket is appended to the command.
+  ModelProcess(const ProcessOptions& options, const std::stop_token& unwanted);
+  ~ModelProcess() override;  // Gives the process a few seconds to exit by itself.
+
+  const Signature& signature() const override;
+  Values predict(const Values& inputs) override;
+  void generate(const std::string& request, const OnPiece& on_piece) override;
+  bool has_ended() override;
+  bool generates() const override;
+  std::shared_ptr<Engine> engine() const override;
+
+ private:
+  struct State;
+  std::unique_ptr<State> state_;
+};
+
+}  // namespace troupe::serve

@@ -1,0 +1,29 @@
+#include "actors/serve/replica/load_model.h"
+
+#include <fmt/core.h>
+
+#include "actors/serve/model/dense.h"
+#include "actors/serve/process/make_engines.h"
+#include "actors/serve/process/make_processes.h"
+#include "actors/serve/registry/companions.h"
+#include "actors/serve/registry/registry.h"
+#include "troupe/errors.h"
+
+namespace troupe::serve {
+
+std::unique_ptr<Model> load_model(const ModelVersion& version, Blobs& blobs, const ModelOptions& options,
+                                  const std::stop_token& unwanted) {
+  const ModelFile* file = find_file(version.files, ".", options.choice.file);
+  if (options.choice.format == "dense" && file != nullptr)
+    return std::make_unique<DenseModel>(DenseNetwork::load(blobs.path(file->blob)));
+  if (options.choice.format == kEngineFormat)
+    return std::make_unique<WorkerPool>(make_engines(version, blobs, options), unwanted, options);
+  for (const char* format : {"python", "program", "onnx", "torchscript", "pt2", "huggingface", "xgboost"})
+    if (options.choice.format == format)
+      return std::make_unique<WorkerPool>(make_processes(version, blobs, options), unwanted, options);
+  throw_failure(Error(ErrorKind::invalid_argument,
+                      fmt::format("{} has the format \"{}\", which this version of Troupe cannot serve",
+                                  version.name(), options.choice.format)));
+}
+
+}  // namespace troupe::serve

@@ -1,0 +1,79 @@
+// One update of a deployment in a gateway: it loads and tests the new versions, and brings up their replicas.
+//
+// If the cluster has no free resources for a new replica, the rollout takes those of an old one. Both
+// versions then serve, in proportion to their replicas. While the only old replica is being replaced,
+// requests wait in its queue, and move to the new version afterward.
+//
+// Owner and thread: the gateway's loader. Errors: Failure. Without commit(), the destructor restores the
+// previous versions.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <vector>
+
+#include "actors/serve/replica/reservations.h"
+#include "actors/serve/scheduler/table.h"
+
+namespace troupe::serve {
+
+class Rollout {
+ public:
+  struct Callbacks {
+    std::function<void(const Served&)> publish;      // Routes the requests by this entry.
+    std::function<void(const std::string&)> report;  // Tells what the rollout is doing or waiting for.
+  };
+
+  // `previous` has no versions for a first deployment.
+  Rollout(Deployment deployment, Served previous, std::shared_ptr<SpareReservations> spare,
+          std::stop_token unwanted, Callbacks callbacks);
+  ~Rollout();
+  Rollout(const Rollout&) = delete;
+  Rollout& operator=(const Rollout&) = delete;
+
+  // Returns the new entry when it is ready for all the traffic.
+  const Served& run();
+  // Call it after publishing that entry.
+  void commit();
+  const std::string& warning() const { return warning_; }
+
+ private:
+  struct Donor {
+    std::shared_ptr<Host> host;
+    std::optional<std::uint32_t> cap;
+  };
+  enum class Urgency : unsigned char { if_free, may_replace, required };
+
+  std::shared_ptr<Host> reusable_host(const VersionShare& share) const;
+  std::shared_ptr<Host> load(const VersionShare& share);
+  void add_warning(const std::string& warning);
+  void grow(Host& host);
+  void wait_for_replicas(Host& host, std::uint32_t count);
+  bool reserve(std::size_t count, Urgency urgency);
+  bool has_free_resources() const;
+  Donor* useful_donor();
+  bool frees_enough(const Donor& donor) const;
+  void take_replica(Donor& donor);
+  void publish_both();
+  void restore();
+  void throw_if_unwanted() const;
+
+  const Deployment deployment_;
+  const ReplicaNeeds needs_;
+  const Served previous_;
+  const std::shared_ptr<SpareReservations> spare_;
+  const std::stop_token unwanted_;
+  const Callbacks callbacks_;
+  Served next_;
+  std::vector<std::shared_ptr<Host>> loaded_;  // The hosts that this rollout has created.
+  std::vector<Donor> donors_;                  // The previous hosts that hold resources and do not stay.
+  std::string warning_;
+  bool is_tested_ = false;
+  bool is_published_ = false;
+  bool is_committed_ = false;
+};
+
+}  // namespace troupe::serve

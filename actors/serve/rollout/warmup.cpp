@@ -1,0 +1,180 @@
+#include "actors/serve/rollout/warmup.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <array>
+
+#include "actors/serve/protocol/infer.h"
+#include "actors/serve/protocol/plain.h"
+#include "troupe/errors.h"
+
+namespace troupe::serve {
+namespace {
+
+Outcome try_probe(Host& host, const Probe& probe) {
+  try {
+    Values outputs = send_probe(host.model(), probe, std::chrono::milliseconds(host.deployment().timeout_ms));
+    std::string wrong = probe.route() == Route::infer ? check_outputs(outputs, host.signature()) : "";
+    return wrong.empty() ? Outcome() : Outcome{{}, 500, wrong};
+  } catch (const std::exception& failure) {
+    return outcome_of(failure);
+  }
+}
+
+// These Python exceptions are not caused by the values in a request.
+bool is_programming_error(const std::string& why) {
+  return std::ranges::any_of(
+      std::array{"NameError: ", "ImportError: ", "ModuleNotFoundError: ", "SyntaxError: "},
+      [&](const char* name) { return why.find(name) != std::string::npos; });
+}
+
+[[noreturn]] void reject(const Host& host, const std::string& why) {
+  throw_failure(Error(ErrorKind::invalid_argument, fmt::format("{} {}", host.version().name(), why)));
+}
+
+std::string send_zeros(Host& host) {
+  Probe zeros{zeros_for(host.signature())};
+  Outcome outcome;
+  try {
+    outcome.why = check_outputs(host.model().predict(zeros.inputs), host.signature());
+  } catch (const std::exception& failure) {
+    outcome = outcome_of(failure);
+  }
+  if (outcome.why.empty()) {
+    host.samples().add(std::move(zeros));
+    return "";
+  }
+  bool is_broken = outcome.status == 200 || outcome.is_lost ||
+                   (host.deployment().revision > 1 && is_programming_error(outcome.why));
+  if (is_broken) reject(host, "failed its warmup request: " + outcome.why);
+  std::string warning = fmt::format(
+      "{} is untested because it rejected the default warmup request (all zeros); set `warmup` to a valid "
+      "request: {}",
+      host.version().name(), outcome.why);
+  std::printf("%s\n", warning.c_str());
+  return outcome.status >= 500 ? warning : "";
+}
+
+// Without a request of a client, only a programming error shows that a generation is broken.
+void try_default_prompt(Host& host) {
+  const ModelOptions& options = host.options();
+  if (host.uses_engine() || !options.choice.file.ends_with(".py") || !options.warmup.sends_zeros ||
+      !options.warmup.requests.empty())
+    return;
+  try {
+    host.model().generate(R"({"text_input":"Hello"})", [](const std::string&) { return false; });
+  } catch (const std::exception& failure) {
+    if (std::string why = outcome_of(failure).why; is_programming_error(why))
+      reject(host, "fails to generate text: " + why);
+  }
+}
+
+// Returns nothing if the sample does not fit the signature.
+std::optional<Probe> matched(const Probe& sample, const Signature& signature, const std::string& name) {
+  InferRequest request;
+  request.inputs = sample.inputs;
+  try {
+    match(request, signature, name);
+  } catch (const BadRequest&) {
+    return std::nullopt;
+  }
+  return Probe{std::move(request.inputs)};
+}
+
+class Replay {
+ public:
+  Replay(Host& host, const Served& previous, bool replays_all)
+      : host_(host), previous_(previous), replays_all_(replays_all) {}
+
+  // Returns nothing if the sample says nothing about the version.
+  std::optional<Outcome> send(const Probe& sample) {
+    if (sample.route() == Route::generate) return try_probe(host_, sample);
+    return sample.route() == Route::infer ? send_inference(sample) : send_plain(sample);
+  }
+
+  bool has_other_inputs() const { return has_other_inputs_; }
+
+ private:
+  std::optional<Outcome> send_inference(const Probe& sample) {
+    const std::string& name = host_.deployment().name;
+    Signature strict = host_.signature();
+    strict.is_informational = false;
+    std::optional<Probe> probe = matched(sample, host_.signature(), name);
+    std::optional<Outcome> outcome;
+    if (probe) outcome = try_probe(host_, *probe);
+    // A version that declares other inputs is meant to take other requests.
+    if (outcome && (outcome->status != 400 || matched(sample, strict, name))) return outcome;
+    has_other_inputs_ = true;
+    return std::nullopt;
+  }
+
+  std::optional<Outcome> send_plain(const Probe& sample) {
+    Request request = to_request(sample.inputs);
+    request.headers.emplace_back("x-troupe-replay", "1");
+    if (replays_all_ || request.method == "GET" || request.method == "HEAD") {
+      Outcome outcome = try_probe(host_, {to_values(std::move(request))});
+      // The path may have been removed, or the client's session may have expired.
+      if (outcome.status >= 400 && outcome.status < 500) return std::nullopt;
+      return outcome;
+    }
+    // Repeating the request could repeat its side effects, so the versions are compared on a GET of its path.
+    Probe get{to_values(Request{"GET", request.path, "", "", "", {request.headers.back()}})};
+    Outcome outcome = try_probe(host_, get);
+    if (outcome.status < 500) return std::nullopt;
+    Host& old = *previous_.versions.front().host;
+    bool is_new_fault =
+        old.replicas() > 0 ? try_probe(old, get).status < 500 : is_programming_error(outcome.why);
+    return is_new_fault ? std::optional(outcome) : std::nullopt;
+  }
+
+  Host& host_;
+  const Served& previous_;
+  bool replays_all_;
+  bool has_other_inputs_ = false;
+};
+
+}  // namespace
+
+std::string warm_up(Host& host) {
+  const WarmupOptions& options = host.options().warmup;
+  for (std::size_t i = 0; i < options.requests.size(); ++i) {
+    std::string why;
+    try {
+      why = try_probe(host, read_probe(options.requests[i], host.signature())).why;
+    } catch (const BadRequest& wrong) {
+      why = wrong.what();
+    }
+    if (!why.empty()) reject(host, fmt::format("failed warmup request {}: {}", i + 1, why));
+  }
+  bool needs_zeros = options.requests.empty() && options.sends_zeros && !host.signature().inputs.empty();
+  return needs_zeros ? send_zeros(host) : "";
+}
+
+std::string replay(Host& host, const Served& previous, const std::string& mode) {
+  if (mode == "none" || previous.versions.empty()) return "";
+  // An engine has other routes than any other model, and its requests have no side effects.
+  if (host.uses_engine() != previous.versions.front().host->uses_engine()) return "";
+  std::vector<Probe> samples = previous.samples();
+  Replay replay(host, previous, mode == "all" || host.uses_engine());
+  for (Route route : {Route::infer, Route::generate, Route::plain}) {
+    std::string why;
+    for (const Probe& sample : samples) {
+      std::optional<Outcome> outcome = sample.route() == route ? replay.send(sample) : std::nullopt;
+      if (!outcome) continue;
+      why = outcome->why;
+      if (outcome->status == 200) break;
+    }
+    if (!why.empty())
+      reject(host, "fails on all replayed recent requests (`replay: none` skips them): " + why);
+  }
+  if (std::ranges::find(samples, Route::generate, &Probe::route) == samples.end()) try_default_prompt(host);
+  // The next update may come before the next client.
+  std::ranges::reverse(samples);
+  for (const Probe& sample : samples)
+    if (sample.route() != Route::infer || !replay.has_other_inputs()) host.samples().add(sample);
+  if (!replay.has_other_inputs()) return "";
+  return fmt::format("{} does not accept the inputs that the previous version took", host.version().name());
+}
+
+}  // namespace troupe::serve

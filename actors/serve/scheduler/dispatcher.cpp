@@ -1,0 +1,213 @@
+#include "actors/serve/scheduler/dispatcher.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <future>
+#include <set>
+
+#include "actors/serve/engine/event_loop.h"
+
+namespace troupe::serve {
+namespace {
+
+// Deadlines, disconnected clients and clients that have caught up are noticed within this time.
+constexpr auto kRequestCheckInterval = std::chrono::milliseconds(20);
+// A replica whose connection has failed gets no requests for this time, in which its worker notices an exit.
+constexpr auto kAvoidFailedReplica = std::chrono::milliseconds(500);
+// A request that crashes an engine must not crash all of them.
+constexpr int kMaxRetries = 1;
+
+}  // namespace
+
+struct Dispatcher::Job {
+  EngineRequest request;
+  PromptPrefixes prompt;
+  std::shared_ptr<ResponseReader> reader;
+  Clock::time_point came = Clock::now();
+  Clock::time_point deadline{};
+  std::uint64_t ticket = 0;
+  std::unique_ptr<EngineCall> call{};
+  ReplicaId replica = 0;
+  std::uint64_t attempt = 0;
+  std::set<ReplicaId> failed_on{};
+  int retries = 0;
+  bool is_paused = false;
+};
+
+void Dispatcher::submit(EngineRequest request, PromptPrefixes prompt,
+                        std::shared_ptr<ResponseReader> reader) {
+  ++in_progress_;
+  auto job = std::make_shared<Job>(Job{std::move(request), std::move(prompt), std::move(reader)});
+  post_to_engine_loop([self = shared_from_this(), job = std::move(job)] { self->admit(job); });
+}
+
+void Dispatcher::set_engines(std::vector<std::shared_ptr<Engine>> engines, bool is_unavailable) {
+  post_to_engine_loop(
+      [this, self = shared_from_this(), engines = std::move(engines), is_unavailable]() mutable {
+        std::erase_if(targets_, [&](const auto& entry) {
+          bool is_gone = std::erase(engines, entry.second.engine) == 0;
+          if (is_gone) router_.forget(entry.first);
+          return is_gone;
+        });
+        for (auto& engine : engines) targets_[++last_replica_].engine = std::move(engine);
+        is_unavailable_ = is_unavailable;
+        start_waiting();
+      });
+}
+
+void Dispatcher::set_rerouting(bool reroutes) {
+  post_to_engine_loop([self = shared_from_this(), reroutes] {
+    self->reroutes_ = reroutes;
+    self->start_waiting();
+  });
+}
+
+void Dispatcher::abort_all() {
+  auto done = std::make_shared<std::promise<void>>();
+  std::future<void> result = done->get_future();
+  post_to_engine_loop([this, done] {
+    for (auto* jobs : {&queue_, &running_})
+      while (!jobs->empty())
+        finish(JobPointer(jobs->begin()->second), {{}, 503, "the gateway is shutting down"});
+    done->set_value();
+  });
+  result.wait();
+}
+
+void Dispatcher::admit(const JobPointer& job) {
+  job->ticket = ++last_ticket_;
+  job->deadline = job->came + options_.timeout;
+  queue_.emplace(job->ticket, job);
+  start_waiting();
+  if (queue_.size() > options_.queue && queue_.contains(job->ticket))
+    finish(job, {{}, 429, fmt::format("the request queue of {} is full", options_.name)});
+  schedule_check();
+}
+
+std::vector<Dispatcher::ReplicaId> Dispatcher::candidates_for(const Job& job) const {
+  std::vector<ReplicaId> out;
+  auto now = Clock::now();
+  for (const auto& [id, target] : targets_) {
+    if (target.engine->is_ready() && now >= target.avoided_until &&
+        router_.load(id) < target.engine->max_concurrency())
+      out.push_back(id);
+  }
+  auto has_failed = [&](ReplicaId id) { return job.failed_on.contains(id); };
+  if (!std::ranges::all_of(out, has_failed)) std::erase_if(out, has_failed);
+  return out;
+}
+
+bool Dispatcher::has_untried_replica(const Job& job) const {
+  return std::ranges::any_of(targets_, [&](const auto& entry) {
+    return entry.second.engine->is_ready() && !job.failed_on.contains(entry.first);
+  });
+}
+
+void Dispatcher::start_waiting() {
+  while (!queue_.empty()) {
+    JobPointer job = queue_.begin()->second;
+    if (reroutes_)
+      finish(job, rerouted_outcome());
+    else if (is_unavailable_)
+      finish(job, {{}, 503, "no replica could be loaded; see the server log"});
+    else if (std::vector<ReplicaId> candidates = candidates_for(*job); !candidates.empty())
+      start_attempt(job, router_.choose(job->prompt, candidates));
+    else
+      break;
+  }
+  publish_queue_length();
+}
+
+// The length changes only while a request keeps the metrics valid.
+void Dispatcher::publish_queue_length() {
+  if (waiting_.exchange(queue_.size()) != queue_.size()) options_.traffic->set_queue_length(queue_.size());
+}
+
+void Dispatcher::start_attempt(const JobPointer& job, ReplicaId replica) {
+  running_.insert(queue_.extract(job->ticket));
+  if (job->attempt++ == 0) options_.traffic->count_queue_time(Clock::now() - job->came);
+  job->replica = replica;
+  router_.start(replica, job->prompt);
+  job->reader->start_attempt();
+  job->call = targets_.at(replica).engine->start(job->request);
+  read_next(job);
+}
+
+void Dispatcher::read_next(const JobPointer& job) {
+  // The time that a slow client takes does not count against the engine.
+  if (job->reader->has_output()) job->deadline = Clock::now() + options_.timeout;
+  job->is_paused = job->reader->is_congested();
+  if (job->is_paused) return;
+  job->call->read(
+      [self = shared_from_this(), weak = std::weak_ptr(job), attempt = job->attempt](const EnginePart& part) {
+        if (JobPointer same = weak.lock(); same && same->call && same->attempt == attempt)
+          self->on_part(same, part);
+      });
+}
+
+void Dispatcher::on_part(const JobPointer& job, const EnginePart& part) {
+  std::optional<Outcome> outcome = part.status == 0 ? std::nullopt : job->reader->read(part);
+  if (job->reader->has_output()) std::string().swap(job->request.body);  // It cannot be retried.
+  if (!outcome && part.state == EnginePart::State::more) return read_next(job);
+  if (outcome && outcome->status < 500 && outcome->status != 429)
+    finish(job, *outcome);
+  else
+    on_failure(job, part, outcome);
+  start_waiting();
+}
+
+// Without an outcome, the connection has failed. The request may then wait for the replica's replacement.
+void Dispatcher::on_failure(const JobPointer& job, const EnginePart& part,
+                            const std::optional<Outcome>& outcome) {
+  job->failed_on.insert(job->replica);
+  if (auto target = targets_.find(job->replica); target != targets_.end() && !outcome)
+    target->second.avoided_until = Clock::now() + kAvoidFailedReplica;
+  if (part.state != EnginePart::State::unreachable) ++job->retries;
+  if (job->reader->has_output() || job->retries > kMaxRetries ||
+      (outcome && !(options_.retries_errors && has_untried_replica(*job))))
+    return finish(
+        job, outcome.value_or(Outcome{{}, 502, "the replica exited before its response was complete", true}));
+  end_attempt(*job);
+  queue_.insert(running_.extract(job->ticket));
+}
+
+void Dispatcher::end_attempt(Job& job) {
+  if (std::exchange(job.call, nullptr)) router_.finish(job.replica, job.prompt);
+  job.is_paused = false;
+}
+
+void Dispatcher::finish(const JobPointer& job, const Outcome& outcome) {
+  end_attempt(*job);
+  running_.erase(job->ticket);
+  queue_.erase(job->ticket);
+  publish_queue_length();
+  --in_progress_;
+  if (!outcome.is_rerouted) options_.count(outcome.status, Clock::now() - job->came);
+  std::exchange(job->reader, nullptr)->finish(outcome);
+}
+
+void Dispatcher::schedule_check() {
+  if ((queue_.empty() && running_.empty()) || std::exchange(is_check_scheduled_, true)) return;
+  post_to_engine_loop(kRequestCheckInterval, [this, self = shared_from_this()] {
+    is_check_scheduled_ = false;
+    auto now = Clock::now();
+    for (auto* jobs : {&queue_, &running_})
+      for (auto entry = jobs->begin(); entry != jobs->end();) check(JobPointer((entry++)->second), now);
+    start_waiting();
+    schedule_check();
+  });
+}
+
+void Dispatcher::check(const JobPointer& job, Clock::time_point now) {
+  if (job->reader->is_unwanted())
+    finish(job, {{}, 499, "the client disconnected"});
+  else if (job->request.is_stream && now > job->came + options_.stream_timeout)
+    finish(job, {{}, 504, "the stream has reached its time limit (stream_timeout)"});
+  else if (job->is_paused)
+    read_next(job);
+  else if (now > job->deadline)
+    finish(job, {{}, 504, "the request timed out waiting for the model (timeout)"});
+}
+
+}  // namespace troupe::serve
