@@ -7,9 +7,9 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "actors/train/driver/run.h"
 #include "actors/train/parameter_server/server_run.h"
-#include "actors/train/plan/batches.h"
-#include "actors/train/run.h"
+#include "actors/train/policy/batches.h"
 #include "troupe/errors.h"
 #include "troupe/train.h"
 

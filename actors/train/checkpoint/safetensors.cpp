@@ -12,9 +12,9 @@
 #include <set>
 #include <span>
 
-#include "actors/train/announce.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
 #include "actors/train/checkpoint/chunk.h"
+#include "actors/train/report/announce.h"
 
 namespace troupe::train {
 namespace {

@@ -7,13 +7,13 @@
 #include <cmath>
 #include <map>
 
-#include "actors/train/announce.h"
-#include "actors/train/answers.h"
-#include "actors/train/gang_options.h"
-#include "actors/train/metrics_log.h"
 #include "actors/train/parameter_server/worker.h"
-#include "actors/train/plan/batches.h"
-#include "actors/train/plan/schedule.h"
+#include "actors/train/policy/batches.h"
+#include "actors/train/policy/gang_options.h"
+#include "actors/train/policy/schedule.h"
+#include "actors/train/rank/call_result.h"
+#include "actors/train/report/announce.h"
+#include "actors/train/report/metrics_log.h"
 #include "troupe/gang.h"
 #include "troupe/runtime.h"
 #include "troupe/text.h"

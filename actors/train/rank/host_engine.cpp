@@ -6,7 +6,7 @@
 #include <chrono>
 #include <cstring>
 
-#include "actors/train/plan/batches.h"
+#include "actors/train/policy/batches.h"
 
 namespace troupe::train {
 

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "actors/train/plan/holdings.h"
+#include "actors/train/policy/shards.h"
 #include "troupe/actor.h"
 #include "troupe/handle.h"
 

@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <thread>
 
-#include "actors/train/answers.h"
-#include "actors/train/job_label.h"
+#include "actors/train/rank/call_result.h"
 #include "actors/train/rank/host_engine.h"
+#include "actors/train/report/job_label.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
 #include "troupe/gang.h"

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "actors/train/checkpoint/tensor_source.h"
-#include "actors/train/plan/holdings.h"
+#include "actors/train/policy/shards.h"
 #include "actors/train/rank/peer_store.h"
 #include "actors/train/rank/saver.h"
 #include "troupe/actor.h"

@@ -1,7 +1,7 @@
 // The methods of a rank that copy its state to and from the memory of other nodes.
 #include <deque>
 
-#include "actors/train/answers.h"
+#include "actors/train/rank/call_result.h"
 #include "actors/train/rank/rank.h"
 
 namespace troupe::train {

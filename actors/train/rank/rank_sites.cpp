@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <deque>
 
-#include "actors/train/answers.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
 #include "actors/train/checkpoint/checkpoints.h"
+#include "actors/train/rank/call_result.h"
 #include "actors/train/rank/rank.h"
 #include "actors/train/rank/redistribute.h"
 

@@ -1,10 +1,10 @@
 // The methods of a rank that export and replace its state.
 #include <algorithm>
 
-#include "actors/train/answers.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
 #include "actors/train/checkpoint/checkpoints.h"
 #include "actors/train/checkpoint/safetensors.h"
+#include "actors/train/rank/call_result.h"
 #include "actors/train/rank/rank.h"
 #include "actors/train/rank/redistribute.h"
 

@@ -3,10 +3,10 @@
 
 #include <cmath>
 
-#include "actors/train/job_label.h"
-#include "actors/train/plan/batches.h"
-#include "actors/train/plan/schedule.h"
+#include "actors/train/policy/batches.h"
+#include "actors/train/policy/schedule.h"
 #include "actors/train/rank/rank.h"
+#include "actors/train/report/job_label.h"
 #include "troupe/metrics.h"
 
 namespace troupe::train {

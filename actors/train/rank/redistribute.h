@@ -5,7 +5,7 @@
 
 #include <vector>
 
-#include "actors/train/plan/holdings.h"
+#include "actors/train/policy/shards.h"
 
 namespace troupe::train {
 

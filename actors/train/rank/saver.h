@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "actors/train/checkpoint/manifest.h"
-#include "actors/train/plan/holdings.h"
+#include "actors/train/policy/shards.h"
 #include "actors/train/rank/state.h"
 
 namespace troupe::train {

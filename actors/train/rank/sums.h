@@ -6,7 +6,7 @@
 #include <functional>
 #include <vector>
 
-#include "actors/train/plan/tree.h"
+#include "actors/train/policy/tree.h"
 #include "actors/train/rank/state.h"
 #include "troupe/group.h"
 

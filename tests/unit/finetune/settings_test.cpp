@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "actors/finetune/config.h"
-#include "actors/finetune/rank_resources.h"
+#include "actors/finetune/run/rank_resources.h"
 #include "actors/support/folders/temporary.h"
 #include "troupe/errors.h"
 

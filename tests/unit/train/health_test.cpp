@@ -3,8 +3,8 @@
 
 #include <random>
 
-#include "actors/train/plan/invariants.h"
-#include "actors/train/plan/slowest.h"
+#include "actors/train/policy/invariants.h"
+#include "actors/train/policy/straggler_detector.h"
 
 namespace troupe::train {
 namespace {

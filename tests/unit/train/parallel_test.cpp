@@ -12,7 +12,7 @@
 
 #include "actors/train/checkpoint/column_blocks.h"
 #include "actors/train/checkpoint/manifest.h"
-#include "actors/train/plan/course.h"
+#include "actors/train/policy/training_loop.h"
 #include "troupe/errors.h"
 #include "troupe/flexsp.h"
 

@@ -5,10 +5,10 @@
 #include <cmath>
 #include <memory>
 
-#include "actors/finetune/base_model.h"
 #include "actors/finetune/config.h"
 #include "actors/finetune/planner/calibration.h"
 #include "actors/finetune/planner/search.h"
+#include "actors/finetune/run/base_model.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"

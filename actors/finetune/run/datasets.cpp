@@ -1,0 +1,192 @@
+#include "actors/finetune/run/datasets.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <numeric>
+
+#include "actors/data/bridge/python_worker.h"
+#include "actors/data/cache/pinned_datasets.h"
+#include "actors/train/report/announce.h"
+#include "troupe/errors.h"
+#include "troupe/records.h"
+
+namespace troupe::finetune {
+namespace {
+
+constexpr std::uint64_t kMinRecordsToHoldOut = 100;
+constexpr std::uint64_t kMaxRecordsByDefault = 1000;
+constexpr double kDefaultValidationFraction = 0.05;
+
+// Reads all rows once, so that a row that the model cannot take fails before the training.
+void check_and_digest(Dataset& dataset, const DecoderConfig& decoder) {
+  const data::Prepared& rows = dataset.rows;
+  Sha256 hash;
+  for (std::uint64_t row = 0; row < rows.rows(); ++row) {
+    data::TrainingBatch batch = rows.take_for_training({&row, 1});
+    auto used = static_cast<std::size_t>(std::ranges::count(batch.mask.span<const bool>(), true));
+    if (used == 0) continue;
+    if (auto token = std::ranges::max(batch.tokens.span<const std::int32_t>().first(used));
+        token >= decoder.vocab_size)
+      reject_input(fmt::format(
+          "the data has the token {}, but the model's vocab_size is {}; use the model's tokenizer", token,
+          decoder.vocab_size));
+    if (auto last = std::ranges::max(batch.positions.span<const std::int32_t>().first(used));
+        last >= decoder.max_positions)
+      reject_input(
+          fmt::format("the data has a sequence of {} tokens; set max_length to at most the model's "
+                      "max_position_embeddings ({})",
+                      last + 1, decoder.max_positions));
+    dataset.tokens += static_cast<std::int64_t>(used);
+    dataset.longest_row = std::max(dataset.longest_row, static_cast<std::int64_t>(used));
+    hash.add(std::to_string(used));
+    for (const Tensor& tensor : {batch.tokens, batch.loss_mask, batch.positions})
+      hash.add({static_cast<const char*>(tensor.data()), used * size_of(tensor.dtype())});
+  }
+  dataset.digest = hash.finish();
+}
+
+Dataset describe_rows(const data::Prepared& rows, Json source, const BaseModel& base) {
+  Dataset dataset{rows, {}, std::move(source)};
+  check_and_digest(dataset, base.decoder);
+  dataset.lineage["rows"] = rows.rows();
+  dataset.lineage["sha256_of_rows"] = dataset.digest;
+  const Json metadata = rows.metadata().empty() ? Json::object() : Json::parse(rows.metadata());
+  for (const char* key : {"documents", "tokens", "loss_tokens", "steps"}) {
+    if (metadata.contains(key)) dataset.lineage[key] = metadata[key];
+  }
+  return dataset;
+}
+
+Json describe_files(const std::vector<std::string>& paths) {
+  Json files = Json::object();
+  for (const std::string& path : paths)
+    files[path] = std::filesystem::is_regular_file(path) ? "sha256:" + sha256_of_file(path)
+                                                         : "a directory, pattern or URL";
+  return {{"files", files}};
+}
+
+// The fingerprint also changes with the version of transformers, so only other tokens prove a mismatch.
+void check_tokenizer(const std::string& name, const Json& metadata, const BaseModel& base) {
+  constexpr const char* kSample = "The quick brown fox jumps over 12 lazy dogs.";
+  auto describe = [&](const Json& tokenizer) {
+    return data::PythonWorker::shared()
+        .call("describe_model", {{"tokenizer", tokenizer}, {"sample", kSample}})
+        .fields;
+  };
+  const Json own = describe(base.directory);
+  if (metadata.contains("fingerprint") && metadata["fingerprint"] == own.at("fingerprint")) return;
+  Json tokens;
+  try {
+    if (metadata.contains("fingerprint")) {
+      tokens = describe(metadata["tokenizer"]).at("sample_ids");
+    } else if (metadata.contains("tokenizer")) {
+      tokens = data::Tokenizer::load(metadata["tokenizer"]).encode(kSample);
+    }
+  } catch (const Failure& failure) {
+    train::announce(failure.error().message);
+  }
+  if (!tokens.is_null() && tokens != own.at("sample_ids"))
+    reject_input(
+        fmt::format("data.prepared must be tokenized for the model, but {} has the tokenizer {}, which gives "
+                    "other tokens",
+                    name, metadata["tokenizer"].dump()));
+  train::announce(fmt::format(
+      "warning: cannot confirm that {} was prepared with the tokenizer and the chat template of this model",
+      name));
+}
+
+Datasets open_prepared(const std::string& name, const BaseModel& base) {
+  auto open = [&](const std::string& split) {
+    return describe_rows(data::Prepared(data::open_pinned(split)), {{"prepared", split}}, base);
+  };
+  Datasets datasets{open(data::find_one_pinned(name).name), std::nullopt};
+  for (const data::PinnedDataset& split : data::find_pinned(name)) {
+    if (split.name == name + "/validation") datasets.validation = open(split.name);
+  }
+  check_tokenizer(name, Json::parse(datasets.train.rows.metadata(), nullptr, false), base);
+  return datasets;
+}
+
+data::TokenizeOptions tokenize_options(const DataConfig& config, const BaseModel& base) {
+  data::TokenizeOptions options{base.directory, config.max_length, config.packing};
+  if (config.format == DataFormat::chat) options.messages = config.field.empty() ? "messages" : config.field;
+  if (config.format == DataFormat::text) options.text = config.field.empty() ? "text" : config.field;
+  if (config.format == DataFormat::completion) {
+    options.prompt = "prompt";
+    options.completion = "completion";
+  }
+  options.chat_template = config.chat_template;
+  options.loss_on_all_tokens = config.loss_on_all_tokens;
+  return options;
+}
+
+// The steps between reading and tokenizing only select a split.
+void check_dropped_records(const Json& steps, double max_fraction) {
+  auto kept_by = [](const Json& step) {
+    return step.at("output").get<double>() / std::max(step.at("input").get<double>(), 1.0);
+  };
+  if (double dropped = 1 - kept_by(steps.front()) * kept_by(steps.back()); dropped > max_fraction)
+    reject_input(fmt::format(
+        "{:.0f}% of the records were dropped for the reasons above, but data.max_dropped_fraction is {}; "
+        "fix the records, raise data.max_length, or raise that limit",
+        100 * dropped, max_fraction));
+}
+
+bool has_records(const data::Records& records, std::uint64_t min) {
+  std::uint64_t count = 0;
+  records.take(min).for_each([&](const data::Record&) { ++count; });
+  return count == min;
+}
+
+// Returns the fraction of the records to hold out, which is 0 if the validation set would be empty.
+double fraction_to_hold_out(const DataConfig& config) {
+  if (!config.validation_files.empty()) return 0;
+  if (config.validation_fraction) return *config.validation_fraction;
+  data::Records quiet =
+      data::read_records(config.files, data::ReadOptions().on_progress([](const data::Report&) {}));
+  if (has_records(quiet, kMinRecordsToHoldOut) &&
+      has_records(quiet.split({kDefaultValidationFraction}).validation, 1)) {
+    train::announce(fmt::format(
+        "holding out about {:g}% of the records for validation, of which at most {} are evaluated; "
+        "data.validation_fraction changes this",
+        100 * kDefaultValidationFraction, kMaxRecordsByDefault));
+    return kDefaultValidationFraction;
+  }
+  train::announce(
+      fmt::format("there is no validation, because the data has fewer than {} distinct records; set "
+                  "data.validation_files or data.validation_fraction to get a validation loss",
+                  kMinRecordsToHoldOut));
+  return 0;
+}
+
+}  // namespace
+
+Datasets prepare_datasets(const DataConfig& config, const BaseModel& base) {
+  if (!config.prepared.empty()) return open_prepared(config.prepared, base);
+  auto tokenize = [&](const data::Records& records, const Json& source) {
+    Dataset dataset = describe_rows(records.tokenize(tokenize_options(config, base)).prepare(), source, base);
+    check_dropped_records(dataset.lineage.at("steps"), config.max_dropped_fraction);
+    return dataset;
+  };
+  data::Records records = data::read_records(config.files);
+  Json source = describe_files(config.files);
+  if (double fraction = fraction_to_hold_out(config); fraction > 0) {
+    data::RecordSplits splits = records.split({fraction});
+    source["validation_fraction"] = fraction;
+    Dataset train = tokenize(splits.train, source);
+    if (!has_records(splits.validation, 1))
+      reject_input(
+          fmt::format("data.validation_fraction must hold out at least one record, got {}", fraction));
+    return {train, tokenize(config.validation_fraction ? splits.validation
+                                                       : splits.validation.take(kMaxRecordsByDefault),
+                            source)};
+  }
+  Datasets datasets{tokenize(records, source), std::nullopt};
+  if (!config.validation_files.empty())
+    datasets.validation =
+        tokenize(data::read_records(config.validation_files), describe_files(config.validation_files));
+  return datasets;
+}
+
+}  // namespace troupe::finetune

@@ -1,0 +1,131 @@
+#include "actors/finetune/run/reporter.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cmath>
+#include <cstdlib>
+#include <fstream>
+
+#include "troupe/errors.h"
+
+namespace troupe::finetune {
+namespace {
+
+constexpr std::chrono::seconds kTimeBetweenLines{10};
+
+std::uint64_t append_line(const std::filesystem::path& path, const Json& values) {
+  std::string line = values.dump() + "\n";
+  std::ofstream out(path, std::ios::app | std::ios::binary);
+  if (!(out << line << std::flush)) throw_failure(system_error(errno, "cannot write " + path.string()));
+  return line.size();
+}
+
+void report_to_sweep(const Json& values) {
+  if (const char* path = std::getenv("TROUPE_RESULTS_PATH")) append_line(path, values);
+}
+
+double logged_value(const train::Metrics& values, const std::string& name) {
+  auto found = std::ranges::find(values, name, &train::Metrics::value_type::first);
+  return found == values.end() ? 0 : found->second;
+}
+
+}  // namespace
+
+Json describe_validation(std::optional<double> loss, std::optional<double> base_loss) {
+  Json values = Json::object();
+  if (loss) values.update({{"val_loss", *loss}, {"val_perplexity", std::exp(*loss)}});
+  if (base_loss)
+    values.update({{"base_val_loss", *base_loss}, {"base_val_perplexity", std::exp(*base_loss)}});
+  return values;
+}
+
+Reporter::Reporter(const Config& config, std::uint64_t steps)
+    : path_(std::filesystem::path(config.output) / "metrics.jsonl"),
+      steps_(steps),
+      ranks_(config.parallel.ranks),
+      peak_flops_(config.peak_tflops * 1e12) {
+  const char* metric = std::getenv("TROUPE_METRIC");
+  reports_steps_to_sweep_ = metric != nullptr && !std::string_view(metric).starts_with("val_");
+  std::ifstream in(path_, std::ios::binary);
+  std::uint64_t end = 0;
+  for (std::string line; std::getline(in, line) && !in.eof();) {
+    Json values = Json::parse(line, nullptr, false);
+    if (!values.is_object() || !values["step"].is_number_unsigned()) break;
+    end += line.size() + 1;
+    lines_.push_back({values["step"], end});
+  }
+}
+
+void Reporter::write_line(const Json& values) {
+  std::uint64_t step = values.at("step");
+  while (!lines_.empty() && lines_.back().step >= step) lines_.pop_back();
+  std::uint64_t begin = lines_.empty() ? 0 : lines_.back().end;
+  if (std::filesystem::exists(path_)) std::filesystem::resize_file(path_, begin);
+  lines_.push_back({step, begin + append_line(path_, values)});
+}
+
+Json Reporter::read_line(std::uint64_t step) const {
+  auto line = std::ranges::find(lines_, step, &Line::step);
+  if (line == lines_.end()) return {{"step", step}};
+  std::ifstream in(path_, std::ios::binary);
+  in.seekg(static_cast<std::streamoff>(line == lines_.begin() ? 0 : std::prev(line)->end));
+  std::string text;
+  std::getline(in, text);
+  Json values = Json::parse(text, nullptr, false);
+  return values.is_object() ? values : Json{{"step", step}};
+}
+
+void Reporter::add_step(const train::StepMetrics& step) {
+  double tokens = logged_value(step.sums, "tokens");
+  double peak = ranks_ * (peak_flops_ > 0 ? peak_flops_ : logged_value(step.values, "peak_flops"));
+  double mfu = logged_value(step.sums, "flops") / step.seconds / peak;
+  Json values = {{"step", step.step},
+                 {"loss", step.loss},
+                 {"lr", step.lr},
+                 {"grad_norm", step.grad_norm},
+                 {"tokens", std::llround(tokens)},
+                 {"loss_tokens", std::llround(step.loss_weight)},
+                 {"seconds", step.seconds},
+                 {"tokens_per_second", tokens / step.seconds},
+                 {"mfu", mfu},
+                 {"peak_host_memory", step.peak_memory}};
+  for (const auto& [name, value] : step.sums) {
+    if (name.starts_with("bytes_sent/") && value > 0) values[name] = std::llround(value);
+  }
+  write_line(values);
+  if (reports_steps_to_sweep_) report_to_sweep(values);
+
+  mean_seconds_ = mean_seconds_ == 0 ? step.seconds : 0.9 * mean_seconds_ + 0.1 * step.seconds;
+  std::string line =
+      fmt::format("step {}/{}  loss {:.4f}  lr {:.3g}  {:.0f} tokens/s  MFU {:.0f}%  {} left", step.step,
+                  steps_, step.loss, step.lr, tokens / step.seconds, 100 * mfu,
+                  text::format_duration(mean_seconds_ * static_cast<double>(steps_ - step.step)));
+  auto now = std::chrono::steady_clock::now();
+  bool is_due = !status_.is_terminal() && (!printed_at_ || now - *printed_at_ >= kTimeBetweenLines);
+  if (!is_due && step.step < steps_) return status_.update(line);
+  printed_at_ = now;
+  status_.print(line);
+}
+
+void Reporter::add_evaluation(std::uint64_t step, double loss, std::optional<double> base_loss) {
+  auto describe = [](double value) {
+    return fmt::format("validation loss {:.4f}, perplexity {:.2f}", value, std::exp(value));
+  };
+  if (step == 0) return status_.print("base model: " + describe(loss));
+  status_.print(fmt::format("step {}: {}{}", step, describe(loss),
+                            base_loss ? " (base model: " + describe(*base_loss) + ")" : ""));
+  Json values = read_line(step);
+  values.update(describe_validation(loss, base_loss));
+  write_line(values);
+  // JSON has no NaN, but a sweep must learn that the trial has diverged.
+  if (!std::isfinite(loss)) values["val_loss"] = values["val_perplexity"] = "NaN";
+  if (!reports_steps_to_sweep_) report_to_sweep(values);
+}
+
+void Reporter::add_straggler(const std::string& description) {
+  if (straggler_.empty() && !description.empty()) status_.print(description);
+  straggler_ = description;
+}
+
+}  // namespace troupe::finetune

@@ -1,0 +1,209 @@
+#include "actors/train/driver/checkpoint_manager.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <utility>
+
+#include "actors/train/policy/setting_list.h"
+#include "actors/train/report/announce.h"
+#include "troupe/errors.h"
+#include "troupe/metrics.h"
+
+namespace troupe::train {
+namespace {
+
+// Where none can be held, as in a bucket, the second program finds out by the checkpoints of the first.
+bool can_be_locked(const std::string& folder) { return folder.find("://") == std::string::npos; }
+
+std::optional<double> find_metric(const Metrics& metrics, const std::string& name) {
+  auto found = std::ranges::find(metrics, name, &Metrics::value_type::first);
+  return found == metrics.end() ? std::nullopt : std::optional(found->second);
+}
+
+void check_resumable(const Settings& settings, const Manifest& newest) {
+  if (newest.seed != settings.seed)
+    throw_failure(
+        Error(ErrorKind::invalid_argument, fmt::format("seed() is {}, but the checkpoints in {} use seed {}; "
+                                                       "use that seed or a different checkpoint_dir()",
+                                                       settings.seed, settings.folder, newest.seed)));
+  if (settings.epochs > 0 && newest.step > 0 && newest.batch > 0 && newest.batch != settings.batch)
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("batch_size() is {}, but the checkpoints in {} count epochs with batch "
+                                    "size {}; keep that batch size, or use steps() instead of epochs()",
+                                    settings.batch, settings.folder, newest.batch)));
+}
+
+}  // namespace
+
+Saves::Saves(const Settings& settings, bool has_lr_schedule)
+    : settings_(settings), has_lr_schedule_(has_lr_schedule) {
+  const std::string& folder = settings_.folder;
+  if (folder.empty()) return;
+  checkpoints_.emplace(folder, settings_.keep_checkpoints);
+  try {
+    if (can_be_locked(folder))
+      lock_.emplace(folder + "/driver", "troupe training 1", [](std::string_view) {});
+  } catch (const AlreadyExists&) {
+    throw_failure(Error(ErrorKind::already_exists, "another program is training in " + folder));
+  } catch (const Failure&) {
+    lock_error_ = std::current_exception();
+  }
+  std::optional<Manifest> newest;
+  checkpoints_->load_newest([&](const Manifest& found) { newest = found; });
+  if (newest)
+    check_resumable(settings_, *newest);
+  else
+    expect_writable();
+  if (settings_.best_metric.empty()) return;
+  if (auto best = checkpoints_->best()) {
+    best_value_ = find_metric(best->evaluation, settings_.best_metric);
+    if (!best_value_)
+      announce(fmt::format("the best checkpoint in {} has no metric {}, so the next evaluation replaces it",
+                           folder, settings_.best_metric));
+  }
+}
+
+void Saves::expect_writable() {
+  if (lock_error_) std::rethrow_exception(lock_error_);
+  if (!saved_ || has_written_) return;
+  // A blob that exists already might not be written again.
+  auto unique = std::chrono::system_clock::now().time_since_epoch().count();
+  remove_blobs({checkpoints_->blobs().add(fmt::format("write test {}", unique))});
+  has_written_ = true;
+}
+
+std::optional<Manifest> Saves::read_manifest(const std::string& blob, std::string& damage) {
+  try {
+    return Manifest::parse(checkpoints_->blobs().read(blob));
+  } catch (const Failure& failure) {
+    if (is_fatal_read_error(failure)) throw;
+    damage = failure.what();
+    return std::nullopt;
+  }
+}
+
+void Saves::loaded(const Manifest& manifest, std::uint64_t dataset_size, bool is_resume) {
+  saved_ = manifest;
+  if (!is_resume) return;
+  SettingList before = manifest.settings;
+  if (before.empty() && manifest.batch > 0) before = {{"batch_size", std::to_string(manifest.batch)}};
+  std::string text = fmt::format("training resumes from step {} in {}", manifest.step, settings_.folder);
+  for (const std::string& change :
+       describe_changes(before, list_settings(settings_, dataset_size, has_lr_schedule_)))
+    text += "\n  " + change;
+  announce(text);
+}
+
+std::optional<std::uint64_t> Saves::saved_step() const {
+  return saved_ ? std::optional(saved_->step) : std::nullopt;
+}
+
+std::uint64_t Saves::begin(std::uint64_t dataset_size, Metrics evaluation) {
+  unfinished_[++last_id_] = {dataset_size, std::move(evaluation)};
+  return last_id_;
+}
+
+void Saves::add(WrittenPart part) {
+  auto checkpoint = unfinished_.find(part.checkpoint_id);
+  if (checkpoint != unfinished_.end()) checkpoint->second.parts.push_back(std::move(part));
+}
+
+bool Saves::commit(bool is_fatal) {
+  bool has_ended = false;
+  while (!unfinished_.empty()) {
+    const std::vector<WrittenPart>& parts = unfinished_.begin()->second.parts;
+    if (parts.empty() || parts.size() < parts[0].parts) break;
+    commit_one(unfinished_.extract(unfinished_.begin()).mapped(), is_fatal);
+    has_ended = true;
+  }
+  return has_ended;
+}
+
+void Saves::commit_one(const Unfinished& checkpoint, bool is_fatal) {
+  try {
+    Manifest manifest = manifest_of(checkpoint);
+    checkpoints_->commit(manifest);
+    saved_ = std::move(manifest);
+    has_written_ = true;
+    last_error_.clear();
+  } catch (const AlreadyExists&) {
+    throw;
+  } catch (const Failure& failure) {
+    remove_chunks(checkpoint);
+    if (is_fatal && !has_written_) throw;
+    last_error_ = failure.what();
+    announce("failed to write a checkpoint: " + last_error_);
+  }
+  raise_alert("checkpoint_failed", last_error_);
+}
+
+// The chunks would keep a full disk full. Those that a committed checkpoint needs remain.
+void Saves::remove_chunks(const Unfinished& checkpoint) {
+  std::vector<std::string> chunks;
+  for (const WrittenPart& part : checkpoint.parts) {
+    for (const WrittenChunk& chunk : part.chunks) chunks.push_back(chunk.blob);
+  }
+  remove_blobs(chunks);
+}
+
+void Saves::remove_blobs(const std::vector<std::string>& blobs) {
+  try {
+    if (!blobs.empty()) checkpoints_->blobs().collect(blobs);
+  } catch (const Failure&) {
+    return;  // They are removed a day later.
+  }
+}
+
+Manifest Saves::manifest_of(const Unfinished& checkpoint) const {
+  const WrittenPart& first = checkpoint.parts[0];
+  Manifest manifest{first.cursor.step,
+                    first.cursor.position,
+                    settings_.seed,
+                    first.digest,
+                    {},
+                    combine_parts(checkpoint.parts, settings_.uses_torch_engine),
+                    first.cursor.loss,
+                    settings_.batch,
+                    settings_.uses_torch_engine,
+                    first.cursor.skipped_batches,
+                    list_settings(settings_, checkpoint.dataset_size, has_lr_schedule_),
+                    checkpoint.evaluation};
+  for (const WrittenPart& part : checkpoint.parts) {
+    if (!part.problem.empty())
+      throw_failure(Error(ErrorKind::unavailable, fmt::format("cannot write the checkpoint for step {}: {}",
+                                                              manifest.step, part.problem)));
+  }
+  return manifest;
+}
+
+bool Saves::improves(const Metrics& evaluation) const {
+  if (settings_.best_metric.empty()) return false;
+  std::optional<double> value = find_metric(evaluation, settings_.best_metric);
+  if (!value) {
+    std::string names;
+    for (const auto& metric : evaluation) names += (names.empty() ? "" : ", ") + metric.first;
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("keep_best_checkpoint() must name a metric of evaluate() ({}), got \"{}\"",
+                          names.empty() ? "which returns none" : names, settings_.best_metric)));
+  }
+  if (!std::isfinite(*value) || !best_value_) return std::isfinite(*value);
+  return settings_.best_goal == MetricGoal::minimize ? *value < *best_value_ : *value > *best_value_;
+}
+
+void Saves::keep_as_best(const Metrics& evaluation) {
+  Manifest manifest = *saved_;
+  manifest.evaluation = evaluation;
+  try {
+    checkpoints_->set_best(manifest);
+    best_value_ = find_metric(evaluation, settings_.best_metric);
+  } catch (const Failure& failure) {
+    announce(fmt::format("failed to keep the checkpoint of step {} as the best: {}", manifest.step,
+                         failure.what()));
+  }
+}
+
+}  // namespace troupe::train

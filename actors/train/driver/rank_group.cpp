@@ -1,0 +1,298 @@
+// Starts the ranks and forms their groups.
+#include "actors/train/driver/rank_group.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <chrono>
+#include <numeric>
+#include <utility>
+
+#include "actors/train/policy/gang_options.h"
+#include "actors/train/report/announce.h"
+#include "troupe/nodes.h"
+#include "troupe/runtime.h"
+
+namespace troupe::train {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr auto kPatience = 1s;  // with one that the others can do without
+constexpr auto kLong = 5s;      // to wait without a word
+constexpr auto kNotice = 10s;   // in which it leaves
+constexpr auto kGpuJoinTimeout = 5min;
+constexpr int kLast = -1000;  // whoever wants the place comes before it
+constexpr int kRetries = 3;   // of a call whose rank died, one after the other
+
+ActorOptions asking(ActorOptions options, const Settings& settings) {
+  if (settings.cpus > 0) options.cpus(settings.cpus);
+  if (settings.gpus > 0) options.gpus(settings.gpus);
+  return options.max_restarts(-1);
+}
+
+// The ranks would otherwise wait for a second set of resources, while the job holds the first.
+void check_job_has_topology(const std::string& level) {
+  const char* bundles = std::getenv("TROUPE_GANG_PLACES");
+  const char* job_level = std::getenv("TROUPE_GANG_TOPOLOGY");
+  if (level.empty() || bundles == nullptr || std::strtoul(bundles, nullptr, 10) < 2 ||
+      (job_level != nullptr && level == job_level))
+    return;
+  throw_failure(
+      Error(ErrorKind::invalid_argument, fmt::format("training requires the topology level {0}, but its job "
+                                                     "does not; submit the job with --require-topology {0}",
+                                                     level)));
+}
+
+bool has_room_beside(const std::string& node, const Bundle& bundle) {
+  return std::ranges::any_of(schedulable_nodes(), [&](const NodeDescription& other) {
+    return other.name != node && other.free.covers(bundle.resources());
+  });
+}
+
+}  // namespace
+
+Crew::Crew(const detail::Recipe& recipe, const Settings& settings) : recipe_(recipe), settings_(settings) {
+  check_job_has_topology(settings.topology.required);
+  auto count = static_cast<int>(settings.ranks);
+  // The ranks of a tensor-parallel group share a bundle, and so a node.
+  auto per_bundle = static_cast<int>(settings.parallel.tensor);
+  // A gang may have to wait beside a job's reservation, so the ranks go without one if they can.
+  if (!has_reserved_places() || settings.parallel.divides_model() || !settings.topology.required.empty()) {
+    Bundle bundle;
+    bundle.cpus(settings.cpus * per_bundle).gpus(settings.gpus * per_bundle);
+    gang_ = Gang(count / per_bundle, bundle, gang_options_of(settings));
+  }
+  auto seat = [&](int i) {
+    return asking(gang_.size() > 0 ? gang_.seat(i / per_bundle) : ActorOptions(), settings);
+  };
+  for (int i = 0; i < count; ++i)
+    required_.push_back(spawn<Rank>(seat(i), recipe, settings, static_cast<std::uint32_t>(i)));
+  wait_for_places();
+  auto places = GangOptions().priority(kLast).preemptible(kNotice);
+  for (std::uint32_t i = settings.ranks; i < settings.most_ranks; ++i) {
+    Extra& extra = extras_.emplace_back();
+    extra.gang = Gang(1, Bundle().cpus(settings.cpus).gpus(settings.gpus), places);
+    extra.rank = spawn<Rank>(asking(extra.gang.seat(0), settings), recipe, settings, i);
+    prepare(extra);
+  }
+}
+
+// Returns false if the ranks have their resources.
+bool Crew::tell_why_waiting() const {
+  if (gang_.size() == 0) return false;
+  std::string problem;
+  auto asked = gang_.waiting();
+  std::string why = result_of(asked, problem).value_or("");
+  if (!why.empty()) announce("training is waiting for resources: " + why);
+  return !why.empty();
+}
+
+// Infeasible, when no cluster like this one has them.
+void Crew::wait_for_places() const {
+  if (gang_.size() == 0) return;
+  auto placed = gang_.placed();
+  if (!placed.wait_for(kLong)) tell_why_waiting();
+  placed.get();
+}
+
+Crew::~Crew() {
+  for (auto& rank : required_) (void)rank.kill();
+  for (auto& extra : extras_) (void)extra.rank.kill();
+}
+
+void Crew::prepare(Extra& extra) {
+  extra.has_joined = false;
+  extra.prepared = extra.rank.with(CallOptions().retries(kRetries)).call<&Rank::prepare>();
+}
+
+// Those that were with the others are asked anew, since one may be what was lost. They have a second
+// together.
+void Crew::add_extras() {
+  for (Extra& extra : extras_)
+    if (extra.has_joined) prepare(extra);
+  auto end = std::chrono::steady_clock::now() + kPatience;
+  for (Extra& extra : extras_) {
+    if (!extra.prepared.wait_for(
+            std::max<std::chrono::nanoseconds>(end - std::chrono::steady_clock::now(), 0ns)))
+      continue;
+    std::string problem;
+    std::optional<Prepared> prepared = result_of(extra.prepared, problem);
+    extra.has_joined = prepared.has_value();
+    if (prepared)
+      add_rank(extra.rank, *prepared);
+    else
+      prepare(extra);
+  }
+}
+
+bool Crew::has_more() {
+  return std::any_of(extras_.begin(), extras_.end(),
+                     [](const Extra& extra) { return !extra.has_joined && extra.prepared.ready(); });
+}
+
+// The original bundle stays reserved, because a gang keeps all of its bundles.
+bool Crew::prepare_replacement(std::size_t rank) {
+  constexpr auto kSpareRetryDelay = 10s;
+  bool can_move = rank < required_.size() && !replacements_.contains(rank) &&
+                  settings_.topology.required.empty() && !has_reserved_places();
+  if (!can_move || (spare_ && spare_->index != rank)) spare_.reset();
+  auto now = std::chrono::steady_clock::now();
+  if (!can_move || (!spare_ && now < next_spare_request_)) return false;
+  if (!spare_) {
+    next_spare_request_ = now + kSpareRetryDelay;
+    Bundle bundle = Bundle().cpus(settings_.cpus).gpus(settings_.gpus);
+    Gang gang;
+    try {
+      // A gang that must wait could preempt other work, or launch a node.
+      if (!has_room_beside(views_[rank].node, bundle)) return false;
+      gang = Gang(1, bundle, GangOptions().priority(kLast).exclude_node(views_[rank].node));
+      if (!gang.placed().wait_for(kPatience)) return false;
+    } catch (const Failure&) {
+      return false;
+    }
+    // After any failure, the rank returns to its original bundle, which is still reserved.
+    auto actor = spawn<Rank>(asking(gang.seat(0), settings_).max_restarts(0), recipe_, settings_,
+                             static_cast<std::uint32_t>(rank));
+    spare_ = Spare{rank, gang, actor, actor.call<&Rank::prepare>()};
+  }
+  if (!spare_->prepared.ready()) return false;
+  try {
+    spare_->prepared.get();
+  } catch (const Failure& failure) {
+    warn_once(fmt::format("the replacement of rank {} failed to start: {}", rank, failure.what()));
+    spare_.reset();
+    return false;
+  }
+  return true;
+}
+
+void Crew::replace_straggler(bool is_saved) {
+  Spare spare = std::move(spare_).value();
+  spare_.reset();
+  bool is_replicated = settings_.zero_stage == 0 && settings_.averaging != Averaging::parameter_server;
+  if (!is_saved && !is_replicated) {
+    std::string problem;
+    copy_ = DriverCopy::take(ranks_, tensors_, source_rule_, DriverCopy::Contents::resumable_state, problem);
+    if (!copy_) return;
+  }
+  announce(fmt::format("training is replacing {}, which stays slow", describe_rank(spare.index)));
+  (void)required_[spare.index].kill();
+  required_[spare.index] = spare.rank;
+  replacements_[spare.index] = spare.gang;
+}
+
+// The required ranks may be waiting for the very resources of the elastic ranks, which alone have the last
+// steps.
+void Crew::relieve_extras() {
+  if (ranks_.size() <= required_.size() || std::exchange(has_relieved_, true)) return;
+  auto others = std::span(ranks_).subspan(required_.size());
+  std::string problem;
+  if (!copy_)
+    copy_ = DriverCopy::take(others, tensors_, source_rule_, DriverCopy::Contents::resumable_state, problem);
+  if (!copy_) return;
+  for (auto& rank : others) rank.tell<&Rank::release>();
+}
+
+void Crew::release(bool is_saved) {
+  std::string problem;
+  if (!is_saved && !copy_)
+    copy_ = DriverCopy::take(ranks_, tensors_, source_rule_, DriverCopy::Contents::resumable_state, problem);
+  for (auto& rank : ranks_) rank.tell<&Rank::release>();
+}
+
+void Crew::add_rank(const Handle<Rank>& rank, const Prepared& prepared) {
+  if (samples_ != 0 && prepared.samples != samples_ && !ranks_.empty())
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("Model::samples() must be the same on all ranks, got {} on {} and {} on {}",
+                          samples_, views_[0].node, prepared.samples, prepared.view.node)));
+  if (settings_.drop_last && prepared.samples < settings_.batch)
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("with drop_last(), batch_size() must be at most the number of samples ({}), got {}",
+                          prepared.samples, settings_.batch)));
+  ranks_.push_back(rank);
+  views_.push_back(prepared.view);
+  samples_ = prepared.samples;
+  is_on_gpu_ = prepared.is_on_gpu;
+  job_id_ = prepared.job_id;
+  for (const std::string& warning : prepared.warnings) warn_once(warning);
+}
+
+void Crew::add_required(std::string& problem) {
+  std::vector<Future<Prepared>> calls;
+  calls.reserve(required_.size());
+  for (auto& rank : required_)
+    calls.push_back(rank.with(CallOptions().retries(kRetries)).call<&Rank::prepare>());
+  std::vector<Prepared> all;
+  bool has_told = false;
+  for (auto& call : calls) {
+    if (!call.wait_for(kPatience)) relieve_extras();
+    if (!call.wait_for(kLong) && !std::exchange(has_told, true) && !tell_why_waiting())
+      announce(fmt::format("training is waiting for rank {} to construct its model", all.size()));
+    if (std::string silence = wait_for_model(all.size(), call); !silence.empty()) {
+      problem = silence;
+      return;
+    }
+    std::size_t rank = all.size();
+    std::optional<Prepared> prepared = result_of(call, problem);
+    if (!prepared && replacements_.erase(rank) > 0)
+      required_[rank] = spawn<Rank>(asking(gang_.seat(static_cast<int>(rank)), settings_), recipe_, settings_,
+                                    static_cast<std::uint32_t>(rank));
+    all.push_back(prepared.value_or(Prepared()));
+  }
+  if (!problem.empty()) return;
+  ranks_.clear();
+  views_.clear();
+  for (std::size_t i = 0; i < all.size(); ++i) add_rank(required_[i], all[i]);
+}
+
+Formation Crew::make_formation() {
+  Formation formation;
+  formation.ranks = static_cast<std::uint32_t>(ranks_.size());
+  if (formation.ranks == 1) return formation;
+  auto options =
+      GroupOptions().keep_order().timeout(std::chrono::milliseconds(collective_timeout_ms(settings_)));
+  formation.control = make_group(ranks_, options);
+  if (is_on_gpu_ && settings_.gpus >= 1)
+    formation.gpu_group = make_group(ranks_, options.gpu().join_timeout(kGpuJoinTimeout));
+  else if (is_on_gpu_)
+    warn_once(
+        fmt::format("gradients are reduced through host memory, because NCCL needs a whole GPU for each "
+                    "rank, and gpus() is {}",
+                    settings_.gpus));
+
+  if (settings_.zero_stage == 0) {
+    formation.shard_groups.resize(formation.ranks);
+    std::iota(formation.shard_groups.begin(), formation.shard_groups.end(), 0);
+  } else if (settings_.shard_group_size) {
+    std::vector<std::string> nodes;
+    for (const RankView& view : views_) nodes.push_back(view.node);
+    formation.shard_groups = assign_shard_groups(nodes, *settings_.shard_group_size);
+    if (formation.shard_groups.empty())
+      warn_once(
+          fmt::format("the state is sharded across all {} ranks, because hybrid_sharding() cannot divide "
+                      "them into equal groups",
+                      formation.ranks));
+  }
+  formation.shard_groups.resize(formation.ranks, 0);
+  return formation;
+}
+
+std::string Crew::form() {
+  std::string problem;
+  add_required(problem);
+  if (!problem.empty()) return problem;
+  add_extras();
+  if (tensors_.empty()) {
+    auto call = ranks_.front().call<&Rank::tensors>();
+    tensors_ = result_of(call, problem).value_or(tensors_);
+    if (!problem.empty()) return problem;
+  }
+  Formation formation = make_formation();
+  call_all([&](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::join>(formation); }, problem);
+  return problem;
+}
+
+}  // namespace troupe::train

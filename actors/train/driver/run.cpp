@@ -1,0 +1,526 @@
+#include "actors/train/driver/run.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <map>
+#include <memory>
+#include <optional>
+#include <thread>
+#include <utility>
+
+#include "actors/train/driver/checkpoint_manager.h"
+#include "actors/train/driver/preemption_notice.h"
+#include "actors/train/driver/rank_group.h"
+#include "actors/train/driver/recovery.h"
+#include "actors/train/driver/run_alerts.h"
+#include "actors/train/driver/site_exchange.h"
+#include "actors/train/driver/status_publisher.h"
+#include "actors/train/policy/straggler_detector.h"
+#include "actors/train/policy/training_loop.h"
+#include "actors/train/report/announce.h"
+#include "actors/train/report/metrics_log.h"
+#include "troupe/errors.h"
+#include "troupe/gang.h"
+#include "troupe/metrics.h"
+
+namespace troupe::train {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::int64_t kStretch = 500;  // ms between two looks
+constexpr auto kAgain = 100ms;
+constexpr int kMostSetbacks = 10;
+constexpr auto kEndOfProgram = 60s;  // it ends once its notice has been dealt with
+constexpr int kFinalSaveAttempts = 3;
+constexpr auto kSaveRetryDelay = 1s;
+constexpr std::uint64_t kMaxScheduledSteps = 1000;  // The learning rates that one call carries.
+
+Course::Time now() {
+  auto time = std::chrono::steady_clock::now().time_since_epoch();
+  return std::chrono::duration_cast<std::chrono::milliseconds>(time).count();
+}
+
+// Returns the steps that the ranks have reported, with the model's values averaged over the ranks.
+std::vector<StepMetrics> merge_steps(const std::vector<Report>& reports) {
+  struct Mean {
+    double sum = 0, count = 0;
+  };
+  struct Merging {
+    const StepMetrics* first = nullptr;
+    std::map<std::string, Mean> means;
+    std::map<std::string, double> sums;
+    std::uint64_t peak_memory = 0;
+  };
+  std::map<std::uint64_t, Merging> by_step;
+  for (const Report& report : reports) {
+    for (const StepMetrics& step : report.steps) {
+      Merging& merging = by_step[step.step];
+      if (merging.first == nullptr) merging.first = &step;
+      for (const auto& [name, value] : step.values) {
+        merging.means[name].sum += value;
+        ++merging.means[name].count;
+      }
+      for (const auto& [name, value] : step.sums) merging.sums[name] += value;
+      merging.peak_memory = std::max(merging.peak_memory, step.peak_memory);
+    }
+  }
+  std::vector<StepMetrics> merged;
+  for (const auto& [number, merging] : by_step) {
+    StepMetrics& step = merged.emplace_back(*merging.first);
+    step.values.clear();
+    for (const auto& [name, mean] : merging.means) step.values.emplace_back(name, mean.sum / mean.count);
+    step.sums.assign(merging.sums.begin(), merging.sums.end());
+    step.peak_memory = merging.peak_memory;
+  }
+  return merged;
+}
+
+class Run {
+ public:
+  Run(const detail::Recipe& recipe, const Settings& settings, const detail::Callbacks& callbacks);
+  ~Run() {
+    notice_->is_over = notice_->may_go = true;
+    raise_alarm("slow_rank", "");
+    raise_alarm("checkpoint_failed", "");
+  }
+  Outcome go();
+
+ private:
+  // The methods that return bool return false if a rank was lost.
+  void form();
+  void train();
+  bool end_stretch(bool tolerates_write_error);
+  bool finish_checkpoint();
+  void record_steps(const std::vector<Report>& reports);
+  void failed(const std::string& problem);
+  void go_back(const Report& report);
+  std::vector<double> scheduled_rates(std::uint64_t until) const;
+  std::uint64_t begin_checkpoint();
+  bool is_saved() const { return saves_.saved_step() == course_.step(); }
+  bool save();
+  void make_room();
+  bool copy_to_peers();
+  void replace_straggler();
+  template <class Work>
+  void charge(const char* cause, Work work);
+  bool needs_average() const;
+  void average();
+  bool needs_evaluation() const;
+  bool evaluate();
+  void report();
+  void note();
+  void show();
+  bool finish(Outcome& out);
+
+  Settings settings_;
+  const detail::Callbacks& callbacks_;
+  Saves saves_;  // before the ranks wait for places: they may be in vain
+  MetricsLog log_;
+  Course course_;
+  RunBoard board_;
+  RunAlerts alerts_;
+  Crew crew_;
+  PeerCheckpoints peers_;
+  Recovery recovery_;
+  Progress progress_;
+  int setbacks_ = 0;
+  std::shared_ptr<Notice> notice_ = std::make_shared<Notice>();
+  std::uint64_t first_step_ = 0, went_back_at_ = 0;
+  std::uint64_t last_logged_step_ = 0;  // It is ahead of the course if the last call of the ranks failed.
+  std::optional<std::uint64_t> evaluated_step_, averaged_step_;
+  std::optional<SiteExchange> exchange_;
+  Slowest slowest_;
+  std::optional<std::size_t> slow_rank_;
+  Course::Time slow_since_ = 0;
+  Cursor cursor_;         // Of the last complete stretch.
+  bool is_sound_ = true;  // the last batch had a loss
+  bool is_formed_ = false, has_begun_ = false, is_shown_ = true, must_leave_ = false,
+       has_announced_skip_ = false;
+};
+
+Run::Run(const detail::Recipe& recipe, const Settings& settings, const detail::Callbacks& callbacks)
+    : settings_(settings),
+      callbacks_(callbacks),
+      saves_(settings, callbacks.lr_schedule != nullptr),
+      log_(settings),
+      course_(settings, now()),
+      board_(settings),
+      alerts_(settings_),
+      crew_(recipe, settings),
+      peers_(crew_),
+      recovery_(settings_, crew_, saves_, peers_) {
+  if (!saves_.has_folder()) return;
+  if (settings.local_sgd) exchange_.emplace(settings);
+  on_preempt([notice = notice_](std::chrono::milliseconds left) { notice->wait(left); });
+}
+
+// Runs `work`, and counts its duration as time lost to that cause.
+template <class Work>
+void Run::charge(const char* cause, Work work) {
+  Course::Time start = now();
+  work();
+  board_.add_lost_time(cause, static_cast<double>(now() - start) / 1000);
+}
+
+void Run::failed(const std::string& problem) {
+  is_formed_ = false;
+  notice_->may_go = true;
+  if (saves_.has_unfinished()) course_.abandoned_checkpoint();
+  saves_.abandon_unfinished();
+  if (!course_.failed())
+    throw_failure(Error(ErrorKind::unavailable,
+                        fmt::format("training failed repeatedly without making progress: {}", problem)));
+  announce("training is recovering from a failure: " + problem);
+  board_.set_state("recovering");
+  std::this_thread::sleep_for(kAgain);
+}
+
+void Run::form() {
+  std::string problem = crew_.form();
+  std::optional<Cursor> cursor = problem.empty() ? recovery_.restore(problem) : std::nullopt;
+  if (!cursor) return failed(problem);
+  log_.set_job_id(crew_.job_id());
+  board_.formed(crew_.job_id(), crew_.samples(), cursor->step);
+  alerts_.reached(cursor->step, 0);
+  cursor_ = *cursor;
+  slow_rank_.reset();
+  std::uint64_t last_step = std::max(course_.step(), std::exchange(last_logged_step_, 0));
+  if (cursor->step < last_step) {
+    announce(fmt::format("training rolled back from step {} to {}", last_step, cursor->step));
+    evaluated_step_.reset();
+  }
+  progress_.step = notice_->step = cursor->step;
+  progress_.loss = cursor->loss;
+  progress_.skipped_batches = cursor->skipped_batches;
+  notice_->saved_step = saves_.saved_step().value_or(0);
+  course_.formed(cursor->step, crew_.samples(), cursor->position, cursor->skipped_batches);
+  if (!has_begun_ && exchange_) exchange_->check_is_same_run(saves_.saved_step());
+  if (!std::exchange(has_begun_, true)) first_step_ = cursor->step;
+  averaged_step_.reset();
+  if (is_saved()) course_.has_checkpoint(now());
+  if (!course_.is_over()) saves_.expect_writable();
+  is_formed_ = true;
+}
+
+void Run::record_steps(const std::vector<Report>& reports) {
+  for (const Report& report : reports) {
+    progress_.skipped_batches = std::max(progress_.skipped_batches, report.cursor.skipped_batches);
+    if (!report.first_skipped || std::exchange(has_announced_skip_, true)) continue;
+    constexpr std::size_t kMaxListed = 64;
+    std::vector<std::uint64_t> samples = detail::part_of_batch(*report.first_skipped, 0, 1).samples;
+    samples.resize(std::min(samples.size(), kMaxListed));
+    announce(
+        fmt::format("training skipped a batch after step {}, because its loss or gradient was NaN or "
+                    "infinite; its samples are {}{}",
+                    report.first_skipped->step, fmt::join(samples, ", "),
+                    report.first_skipped->size > kMaxListed ? " and more" : ""));
+  }
+  std::vector<StepMetrics> steps = merge_steps(reports);
+  if (steps.empty()) return;
+  log_.add_steps(steps, progress_.skipped_batches);
+  board_.add_steps(steps, reports.size());
+  alerts_.reached(steps.back().step, steps.back().seconds);
+  progress_.last_step = steps.back();
+  last_logged_step_ = steps.back().step;
+  for (const StepMetrics& step : steps) {
+    progress_.samples += step.samples;
+    if (callbacks_.on_step) callbacks_.on_step(step);
+  }
+}
+
+bool Run::end_stretch(bool tolerates_write_error) {
+  std::string problem;
+  Course::Time start = now();
+  std::vector<Report> reports = crew_.end_training(problem);
+  if (!problem.empty()) board_.add_lost_time("failures", static_cast<double>(now() - start) / 1000);
+  alerts_.check_reports(reports, course_.step(), problem.empty());
+  record_steps(reports);
+  Course::Time held_up = 0;
+  for (Report& report : reports) {
+    for (WrittenPart& part : report.written) saves_.add(std::move(part));
+    held_up = std::max(held_up, report.checkpoint_stall_ms);
+    must_leave_ |= report.must_leave;
+    if (report.needs_rollback) go_back(report);
+  }
+  // A checkpoint was taken before the steps, so a failure among them does not spoil it.
+  if (saves_.commit(!tolerates_write_error)) course_.saved();
+  if (auto saved = saves_.saved_step()) board_.add_checkpoint(*saved);
+  if (held_up > 0) board_.add_lost_time("checkpoints", static_cast<double>(held_up) / 1000);
+  notice_->saved_step = saves_.saved_step().value_or(0);
+  if (!problem.empty()) {
+    failed(problem);
+    return false;
+  }
+  crew_.drop_copy();
+  is_sound_ = reports.front().is_sound;
+  cursor_ = reports.front().cursor;
+  progress_.loss = reports.front().cursor.loss;
+  progress_.step = notice_->step = reports.front().cursor.step;
+  crew_.source_rule().min_step = progress_.step;
+  if (progress_.step > went_back_at_) setbacks_ = 0;
+  course_.reached(progress_.step, held_up);
+  alerts_.check_checkpoint(saves_.saved_step().value_or(0), progress_.step,
+                           course_.checkpoint_interval(now()));
+  return true;
+}
+
+void Run::go_back(const Report& report) {
+  if (!recovery_.is_rolling_back() && ++setbacks_ >= kMostSetbacks)
+    throw_failure(
+        Error(ErrorKind::unavailable,
+              fmt::format(
+                  "training rolled back {} times because {}; try a lower learning rate or gradient clipping",
+                  kMostSetbacks, report.problem)));
+  recovery_.roll_back(report.cursor);
+  went_back_at_ = std::max(went_back_at_, report.cursor.step);
+}
+
+std::uint64_t Run::begin_checkpoint() {
+  return saves_.begin(crew_.samples(), evaluated_step_ == course_.step() ? progress_.evaluation : Metrics());
+}
+
+// Waits for the checkpoint that is being written, if any. The step timeout does not apply.
+bool Run::finish_checkpoint() {
+  if (!saves_.has_unfinished()) return true;
+  crew_.begin_training({course_.step(), course_.steps(), 0, 0, true});
+  return end_stretch(false);
+}
+
+// Compares the replicas, and returns when the current step has a checkpoint or the attempt has failed.
+bool Run::save() {
+  bool writes = saves_.has_folder() && !is_saved();
+  crew_.begin_training({course_.step(), course_.steps(), 0, writes ? begin_checkpoint() : 0, true});
+  if (!end_stretch(true)) return false;
+  if (is_saved()) course_.has_checkpoint(now());
+  return true;
+}
+
+std::string in_words(const Slow& slow, const RankView& rank) {
+  return fmt::format(
+      "rank {} on {} (process {}) is a straggler: it takes {:.1f} times as long as the other ranks",
+      slow.rank, rank.node, rank.pid, slow.times);
+}
+
+void Run::note() {
+  progress_.steps = course_.is_over() ? course_.step() : course_.steps();
+  progress_.ranks = crew_.views();
+  std::vector<double> seconds;
+  for (const RankView& rank : progress_.ranks) seconds.push_back(rank.per_sample);
+  // The ranks of a divided model wait for each other within a pass, so their times reveal no straggler.
+  auto slow = settings_.parallel.divides_model() ? std::nullopt : slowest_.look(seconds);
+  progress_.slow = slow ? in_words(*slow, progress_.ranks[slow->rank]) : std::string();
+  raise_alarm("slow_rank", progress_.slow);
+  std::optional<std::size_t> slow_rank = slow ? std::optional(slow->rank) : std::nullopt;
+  if (std::exchange(slow_rank_, slow_rank) != slow_rank) slow_since_ = now();
+  board_.update(progress_);
+  is_shown_ = false;
+}
+
+void Run::show() {
+  if (!std::exchange(is_shown_, true) && callbacks_.on_progress) callbacks_.on_progress(progress_);
+}
+
+std::vector<double> Run::scheduled_rates(std::uint64_t until) const {
+  std::vector<double> rates;
+  for (std::uint64_t step = course_.step(); step < until; ++step) {
+    rates.push_back(callbacks_.lr_schedule(step, course_.steps()));
+    if (!std::isfinite(rates.back()) || rates.back() < 0)
+      throw_failure(Error(ErrorKind::invalid_argument,
+                          fmt::format("lr_schedule() must return a finite value >= 0, got {} for step {}",
+                                      rates.back(), step)));
+  }
+  return rates;
+}
+
+void Run::train() {
+  std::uint64_t interval = settings_.checkpoint_every_steps.value_or(0);
+  if (interval > 0 && course_.step() % interval == 0 && is_sound_ && !finish_checkpoint()) return;
+  Course::Stretch stretch = course_.next(now(), is_sound_);
+  notice_->may_go = false;
+  Orders orders{stretch.until, course_.steps(), kStretch, stretch.saves ? begin_checkpoint() : 0};
+  orders.dataset_size = crew_.samples();
+  if (callbacks_.lr_schedule) {
+    orders.until = std::min(orders.until, course_.step() + kMaxScheduledSteps);
+    orders.learning_rates = scheduled_rates(orders.until);
+  }
+  crew_.begin_training(orders);
+  show();
+  if (!end_stretch(false)) return;
+  note();
+  if (course_.is_over() || !copy_to_peers()) return;
+  replace_straggler();
+  // The ranks that write a checkpoint may not all be in the next group.
+  if (is_formed_ && crew_.has_more() && finish_checkpoint()) is_formed_ = false;
+}
+
+bool Run::copy_to_peers() {
+  std::uint64_t interval = settings_.peer_checkpoint_every;
+  if (interval == 0 || course_.step() % interval != 0 || !is_sound_) return true;
+  std::string problem;
+  charge("peer checkpoints", [&] { peers_.save(cursor_, problem); });
+  if (!problem.empty()) failed(problem);
+  return problem.empty();
+}
+
+void Run::replace_straggler() {
+  std::int64_t delay = settings_.replace_straggler_after_ms;
+  if (!slow_rank_ || delay == 0 || now() - slow_since_ < delay) return crew_.cancel_replacement();
+  if (!is_sound_ || !crew_.prepare_replacement(*slow_rank_)) return;
+  charge("stragglers", [&] {
+    if (!save()) return;
+    crew_.replace_straggler(is_saved());
+    slowest_ = {};
+    is_formed_ = false;
+  });
+}
+
+bool Run::needs_average() const {
+  return exchange_ && averaged_step_ != course_.step() && exchange_->is_due(course_.step());
+}
+
+// A site that returns to this step after a failure gets the same mean, because nothing is published twice.
+void Run::average() {
+  if (!finish_checkpoint()) return;
+  std::string problem;
+  if (!exchange_->has_published(course_.step())) {
+    auto parts =
+        crew_.call_all([&](const Handle<Rank>& rank,
+                           std::size_t) { return rank.call<&Rank::publish>(exchange_->own_directory()); },
+                       problem);
+    if (!problem.empty()) return failed(problem);
+    exchange_->commit(course_.step(), parts);
+  }
+  auto manifests = exchange_->wait_for_sites(course_.step(), [&] { return notice_->is_given.load(); });
+  if (manifests.empty()) return make_room();
+  // The downloads can take longer than a collective operation may wait.
+  crew_.call_all(
+      [&](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::load_mean>(manifests); }, problem);
+  if (!problem.empty()) return failed(problem);
+  crew_.call_all([](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::share_mean>(); },
+                 problem);
+  if (!problem.empty()) return failed(problem);
+  averaged_step_ = course_.step();
+  saves_.forget_saved_step();
+  peers_.discard();
+  save();
+}
+
+bool Run::needs_evaluation() const {
+  return evaluated_step_ != course_.step() &&
+         (course_.reports() || (course_.evaluates() && (course_.step() > 0 || settings_.evaluates_at_start)));
+}
+
+bool Run::evaluate() {
+  std::string problem;
+  auto reports = crew_.call_all(
+      [](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::evaluate>(); }, problem);
+  if (!problem.empty()) {
+    failed(problem);
+    return false;
+  }
+  progress_.evaluation = std::move(reports.front().evaluation);
+  progress_.evaluated = course_.step();
+  evaluated_step_ = course_.step();
+  log_.add_evaluation(course_.step(), progress_.evaluation);
+  if (callbacks_.on_evaluation) callbacks_.on_evaluation(course_.step(), progress_.evaluation);
+  if (!saves_.improves(progress_.evaluation)) return true;
+  if (!save()) {
+    evaluated_step_.reset();
+    return false;
+  }
+  if (is_saved())
+    saves_.keep_as_best(progress_.evaluation);
+  else
+    announce(fmt::format("step {} has the best {} so far, but it is not kept, because its checkpoint failed",
+                         course_.step(), settings_.best_metric));
+  return true;
+}
+
+void Run::report() {
+  Metrics values = progress_.evaluation;
+  if (std::ranges::find(values, "loss", &Metrics::value_type::first) == values.end())
+    values.emplace(values.begin(), "loss", progress_.loss);
+  course_.reported(callbacks_.on_report(static_cast<std::int64_t>(course_.step()), values));
+}
+
+// Whoever must go may, once the work is saved.
+void Run::make_room() {
+  if (!save()) return;
+  notice_->may_go = true;
+  if (notice_->is_given) {
+    board_.set_state("preempted");
+    std::this_thread::sleep_for(kEndOfProgram);
+    throw_failure(Error(ErrorKind::cancelled, "training was preempted"));
+  }
+  must_leave_ = is_formed_ = false;
+  crew_.release(is_saved());
+}
+
+bool Run::finish(Outcome& out) {
+  for (int attempt = 1;; ++attempt) {
+    if (!save()) return false;
+    if (!saves_.has_folder() || is_saved() || attempt == kFinalSaveAttempts) break;
+    std::this_thread::sleep_for(attempt * kSaveRetryDelay);
+  }
+  notice_->may_go = true;
+  bool is_lost = saves_.has_folder() && !is_saved();
+  out = {course_.step(), progress_.loss, progress_.evaluation, 0, {}, progress_.skipped_batches, first_step_};
+  if (settings_.returns_parameters) {
+    std::string problem;
+    auto copy = DriverCopy::take(crew_.ranks(), crew_.tensors(), crew_.source_rule(),
+                                 DriverCopy::Contents::state_dict, problem);
+    if (!copy) {
+      failed(problem);
+      return false;
+    }
+    out.parameters = std::move(*copy).to_parameters();
+  }
+  for (const RankView& rank : crew_.views()) out.restarts += rank.incarnation - 1;
+  note();
+  show();
+  if (out.skipped_batches > 0)
+    announce(fmt::format("training skipped {} batches in {} steps", out.skipped_batches, out.step));
+  if (!is_lost) {
+    board_.set_state("succeeded");
+    return true;
+  }
+  Error error(
+      ErrorKind::unavailable,
+      fmt::format("training finished after {} steps, but the final checkpoint could not be written to {}: {}",
+                  out.step, settings_.folder, saves_.last_error()));
+  throw CheckpointError(error, std::move(out));
+}
+
+Outcome Run::go() {
+  Outcome out;
+  for (bool is_done = false; !is_done;) {
+    if (!is_formed_)
+      charge(has_begun_ ? "recovery" : "startup", [&] { form(); });
+    else if ((must_leave_ || notice_->is_given) && !course_.is_over())
+      charge("preemption", [&] { make_room(); });
+    else if (needs_average())
+      charge("local SGD", [&] { average(); });
+    else if (needs_evaluation())
+      charge("evaluation", [&] { evaluate(); });
+    else if (course_.reports())
+      report();
+    else if (!course_.is_over())
+      train();
+    else
+      is_done = finish(out);
+  }
+  return out;
+}
+
+}  // namespace
+
+Outcome run(const detail::Recipe& recipe, const Settings& settings, const detail::Callbacks& callbacks) {
+  return Run(recipe, settings, callbacks).go();
+}
+
+}  // namespace troupe::train

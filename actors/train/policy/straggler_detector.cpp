@@ -1,0 +1,34 @@
+#include "actors/train/policy/straggler_detector.h"
+
+#include <algorithm>
+
+namespace troupe::train {
+namespace {
+
+constexpr double kSlow = 1.5, kSlightlySlow = 1.2;
+constexpr int kStretches = 5, kLongStretches = 10;
+
+}  // namespace
+
+std::optional<Slow> Slowest::look(const std::vector<double>& seconds) {
+  if (seconds.size() < 2) return std::nullopt;
+  streaks_.resize(seconds.size());
+  std::vector<double> sorted = seconds;
+  std::sort(sorted.begin(), sorted.end());
+  std::size_t middle = (sorted.size() - 1) / 2;
+  std::optional<Slow> slowest;
+  for (std::size_t rank = 0; rank < seconds.size(); ++rank) {
+    double median_of_others = seconds[rank] > sorted[middle] ? sorted[middle] : sorted[middle + 1];
+    double ratio = median_of_others > 0 ? seconds[rank] / median_of_others : 0;
+    Streak& streak = streaks_[rank];
+    streak.slow = ratio >= kSlow ? streak.slow + 1 : 0;
+    // A single ordinary stretch does not clear a rank that has been slightly slow for long.
+    streak.slightly_slow =
+        std::clamp(streak.slightly_slow + (ratio >= kSlightlySlow ? 1 : -2), 0, 2 * kLongStretches);
+    bool is_straggler = streak.slow >= kStretches || streak.slightly_slow >= kLongStretches;
+    if (is_straggler && (!slowest || ratio > slowest->times)) slowest = Slow{rank, ratio};
+  }
+  return slowest;
+}
+
+}  // namespace troupe::train

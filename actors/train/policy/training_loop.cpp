@@ -1,0 +1,93 @@
+#include "actors/train/policy/training_loop.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include "actors/train/policy/batches.h"
+
+namespace troupe::train {
+namespace {
+
+constexpr int kMostInARow = 10;                     // failures without a step between them
+constexpr Course::Time kUntilOneFails = 3'600'000;  // what is expected of machines that nothing is known of
+constexpr Course::Time kLeastInterval = 1'000;
+
+}  // namespace
+
+double best_checkpoint_interval(double cost, double time_between_failures) {
+  return std::sqrt(2 * cost * time_between_failures);
+}
+
+void Course::formed(std::uint64_t step, std::uint64_t samples, std::uint64_t position,
+                    std::uint64_t skipped_batches) {
+  step_ = step;
+  saved_step_ = std::min(saved_step_, step);
+  steps_ = total_steps(settings_, samples, step, position, skipped_batches);
+}
+
+void Course::has_checkpoint(Time now) {
+  has_saved_ = true;
+  saved_at_ = now;
+  saved_step_ = step_;
+}
+
+Course::Stretch Course::next(Time now, bool may_save) {
+  Stretch out{steps_, false};
+  for (std::uint64_t each :
+       {settings_.evaluate_every, settings_.report_every, settings_.checkpoint_every_steps.value_or(0),
+        settings_.local_sgd ? settings_.local_sgd->every : 0, settings_.peer_checkpoint_every})
+    if (each > 0) out.until = std::min(out.until, (step_ / each + 1) * each);
+  out.saves = !settings_.folder.empty() && may_save && is_checkpoint_due(now);
+  if (out.saves) {
+    has_checkpoint(now);
+    is_saving_ = true;
+  }
+  return out;
+}
+
+bool Course::is_checkpoint_due(Time now) const {
+  if (!has_saved_) return true;  // The first checkpoint shows whether the directory is writable.
+  if (auto steps = settings_.checkpoint_every_steps; steps && step_ / *steps > saved_step_ / *steps)
+    return true;
+  if (is_saving_) return false;
+  if (settings_.checkpoint_every_ms) return now - saved_at_ >= *settings_.checkpoint_every_ms;
+  return !settings_.checkpoint_every_steps && now - saved_at_ >= interval(now);
+}
+
+// Half of what is lost when somebody fails is the way since the last checkpoint: the sum of that and of what
+// the checkpoints cost is least here (Young 1974).
+Course::Time Course::interval(Time now) const {
+  double between = static_cast<double>(now - began_ + kUntilOneFails) / (failures_ + 1);
+  double best = best_checkpoint_interval(static_cast<double>(std::max<Time>(cost_, 1)), between);
+  return std::max(kLeastInterval, static_cast<Time>(best));
+}
+
+void Course::reached(std::uint64_t step, Time cost) {
+  if (cost > 0) cost_ = cost;
+  step_ = step;
+  if (step <= furthest_) return;
+  furthest_ = step;
+  in_a_row_ = 0;
+}
+
+bool Course::evaluates() const {
+  return settings_.evaluate_every > 0 && (is_over() || step_ % settings_.evaluate_every == 0);
+}
+
+bool Course::reports() const {
+  return settings_.report_every > 0 && step_ > reported_ &&
+         (is_over() || step_ % settings_.report_every == 0);
+}
+
+void Course::reported(bool goes_on) {
+  reported_ = step_;
+  if (!goes_on) stop_ = step_;
+}
+
+bool Course::failed() {
+  ++failures_;
+  is_saving_ = false;
+  return ++in_a_row_ < kMostInARow;
+}
+
+}  // namespace troupe::train
