@@ -10,8 +10,8 @@
 #include <string>
 
 #include "actors/data/read/parts.h"
-#include "actors/data/records/fields.h"
-#include "actors/data/records/record_json.h"
+#include "actors/data/read/record_json.h"
+#include "actors/data/steps/fields.h"
 #include "actors/data/text/utf8.h"
 #include "tests/fuzz/memory_file.h"
 #include "tests/fuzz/target.h"

@@ -10,8 +10,8 @@
 #include <fstream>
 #include <optional>
 
+#include "actors/data/base/interruption.h"
 #include "actors/data/bridge/python_files.h"
-#include "actors/data/run/interruption.h"
 #include "actors/support/bridge/channel.h"
 #include "troupe/errors.h"
 #include "troupe/program.h"

@@ -9,7 +9,7 @@
 #include <span>
 #include <vector>
 
-#include "actors/data/cache/hash.h"
+#include "actors/data/fingerprint/hash.h"
 #include "troupe/blob.h"
 #include "troupe/errors.h"
 #include "troupe/text.h"

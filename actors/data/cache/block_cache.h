@@ -11,7 +11,7 @@
 #include <string>
 #include <unordered_set>
 
-#include "actors/data/run/block.h"
+#include "actors/data/steps/block.h"
 
 namespace troupe::data {
 

@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "actors/data/curate/room.h"
+#include "actors/data/base/mapped_buffer.h"
 
 namespace troupe::data {
 

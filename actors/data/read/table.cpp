@@ -1,9 +1,9 @@
 #include <fstream>
 #include <optional>
 
+#include "actors/data/base/unlinked_file.h"
 #include "actors/data/bridge/python_worker.h"
 #include "actors/data/read/containers.h"
-#include "actors/data/write/unlinked_file.h"
 
 namespace troupe::data {
 namespace {

@@ -8,8 +8,8 @@
 #include "actors/data/read/archive.h"
 #include "actors/data/read/containers.h"
 #include "actors/data/read/dataset_names.h"
+#include "actors/data/read/record_json.h"
 #include "actors/data/read/records.h"
-#include "actors/data/records/record_json.h"
 #include "actors/data/text/utf8.h"
 #include "troupe/text.h"
 

@@ -6,13 +6,13 @@
 #include <filesystem>
 #include <utility>
 
-#include "actors/data/cache/hash.h"
-#include "actors/data/cache/shelf.h"
-#include "actors/data/records/record_json.h"
+#include "actors/data/cache/dataset_cache.h"
+#include "actors/data/fingerprint/hash.h"
+#include "actors/data/read/record_json.h"
 #include "actors/data/records/record_run.h"
 #include "actors/data/records/tokenize_setup.h"
+#include "actors/data/report/progress.h"
 #include "actors/data/rows/rows_file.h"
-#include "actors/data/run/progress.h"
 #include "actors/data/write/shard_writer.h"
 #include "troupe/errors.h"
 #include "troupe/records.h"

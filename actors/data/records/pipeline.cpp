@@ -7,9 +7,9 @@
 #include <set>
 
 #include "actors/data/bridge/python_worker.h"
-#include "actors/data/cache/code_identity.h"
-#include "actors/data/cache/hash.h"
-#include "actors/data/records/record_json.h"
+#include "actors/data/fingerprint/code_identity.h"
+#include "actors/data/fingerprint/hash.h"
+#include "actors/data/read/record_json.h"
 
 namespace troupe::data {
 namespace {

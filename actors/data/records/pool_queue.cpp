@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "actors/data/bridge/python_worker.h"
-#include "actors/data/records/record_json.h"
+#include "actors/data/read/record_json.h"
 #include "actors/data/run/block_queue.h"
 #include "actors/data/run/outcome.h"
 #include "troupe/pool.h"

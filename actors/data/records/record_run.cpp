@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "actors/data/records/record_json.h"
+#include "actors/data/read/record_json.h"
 #include "troupe/runtime.h"
 
 namespace troupe::data {

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "actors/data/curate/sieve.h"
-#include "actors/data/records/record_json.h"
-#include "actors/data/records/record_work.h"
+#include "actors/data/curate/deduplicator.h"
+#include "actors/data/read/record_json.h"
+#include "actors/data/steps/record_work.h"
 #include "troupe/errors.h"
 
 namespace troupe::data {

@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "actors/data/run/block.h"
-#include "actors/data/run/tally.h"
+#include "actors/data/report/report_builder.h"
+#include "actors/data/steps/block.h"
 
 namespace troupe::data {
 

@@ -8,8 +8,8 @@
 #include <filesystem>
 
 #include "actors/data/curate/near.h"
+#include "actors/data/read/record_json.h"
 #include "actors/data/records/pipeline.h"
-#include "actors/data/records/record_json.h"
 #include "troupe/errors.h"
 
 namespace troupe::data {

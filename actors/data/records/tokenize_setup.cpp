@@ -5,8 +5,8 @@
 #include <filesystem>
 
 #include "actors/data/bridge/python_worker.h"
-#include "actors/data/cache/hash.h"
-#include "actors/data/records/record_json.h"
+#include "actors/data/fingerprint/hash.h"
+#include "actors/data/read/record_json.h"
 #include "actors/data/tokens/byte_level_bpe.h"
 #include "troupe/errors.h"
 

@@ -6,10 +6,10 @@
 #include <unordered_map>
 #include <utility>
 
-#include "actors/data/cache/hash.h"
-#include "actors/data/records/record_json.h"
-#include "actors/data/records/record_work.h"
+#include "actors/data/fingerprint/hash.h"
+#include "actors/data/read/record_json.h"
 #include "actors/data/run/source_blocks.h"
+#include "actors/data/steps/record_work.h"
 
 namespace troupe::data {
 namespace {

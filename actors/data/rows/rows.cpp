@@ -4,9 +4,9 @@
 #include <optional>
 #include <utility>
 
-#include "actors/data/cache/code_identity.h"
-#include "actors/data/cache/hash.h"
-#include "actors/data/cache/shelf.h"
+#include "actors/data/cache/dataset_cache.h"
+#include "actors/data/fingerprint/code_identity.h"
+#include "actors/data/fingerprint/hash.h"
 #include "actors/data/rows/batch_tensors.h"
 #include "actors/data/rows/rows_file.h"
 #include "actors/data/run/flow.h"

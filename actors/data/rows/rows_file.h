@@ -9,9 +9,9 @@
 #include <string_view>
 #include <vector>
 
+#include "actors/data/base/unlinked_file.h"
 #include "actors/data/rows/example_packer.h"
 #include "actors/data/rows/packer.h"
-#include "actors/data/write/unlinked_file.h"
 
 namespace troupe::data {
 

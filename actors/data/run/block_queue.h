@@ -8,8 +8,8 @@
 #include <memory>
 #include <string>
 
-#include "actors/data/run/block.h"
-#include "actors/data/run/tally.h"
+#include "actors/data/report/report_builder.h"
+#include "actors/data/steps/block.h"
 
 namespace troupe::data {
 

@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "actors/data/curate/sieve.h"
+#include "actors/data/curate/deduplicator.h"
 #include "actors/data/run/source_blocks.h"
 #include "troupe/data.h"
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "actors/data/cache/hash.h"
-#include "actors/data/run/progress.h"
+#include "actors/data/fingerprint/hash.h"
+#include "actors/data/report/progress.h"
 
 namespace troupe::data {
 

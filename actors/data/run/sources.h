@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "actors/data/read/files.h"
-#include "actors/data/run/block.h"
 #include "actors/data/run/pace.h"
 #include "actors/data/run/reader.h"
+#include "actors/data/steps/block.h"
 #include "troupe/errors.h"
 #include "troupe/future.h"
 #include "troupe/handle.h"

@@ -10,9 +10,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include "actors/data/tokens/form.h"
 #include "actors/data/tokens/merger.h"
 #include "actors/data/tokens/pattern.h"
+#include "actors/data/tokens/tokenizer_config.h"
 #include "actors/data/tokens/word_coder.h"
 
 namespace troupe::data {

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "actors/data/tokens/alphabet.h"
-#include "actors/data/tokens/form.h"
 #include "actors/data/tokens/pattern.h"
+#include "actors/data/tokens/tokenizer_config.h"
 #include "troupe/errors.h"
 
 namespace troupe::data {

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "actors/data/tokens/form.h"
+#include "actors/data/tokens/tokenizer_config.h"
 
 namespace troupe::data {
 

@@ -3,7 +3,7 @@
 #include <cstring>
 
 #include "actors/data/bridge/python_worker.h"
-#include "actors/data/cache/hash.h"
+#include "actors/data/fingerprint/hash.h"
 #include "troupe/errors.h"
 
 namespace troupe::data {

@@ -8,7 +8,7 @@
 #include <new>
 #include <utility>
 
-#include "actors/data/tokens/word_memory.h"
+#include "actors/data/tokens/bpe_cache.h"
 
 namespace troupe::data {
 namespace {

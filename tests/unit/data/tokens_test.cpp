@@ -8,8 +8,8 @@
 #include "actors/data/rows/rows_file.h"
 #include "actors/data/run/pace.h"
 #include "actors/data/tokens/alphabet.h"
-#include "actors/data/tokens/form.h"
 #include "actors/data/tokens/pattern.h"
+#include "actors/data/tokens/tokenizer_config.h"
 #include "troupe/errors.h"
 #include "troupe/tokeniser.h"
 

@@ -4,10 +4,10 @@
 #include <filesystem>
 
 #include "actors/data/bridge/python_files.h"
+#include "actors/data/read/record_json.h"
 #include "actors/data/read/records.h"
-#include "actors/data/records/record_json.h"
 #include "actors/data/records/tokenize_setup.h"
-#include "actors/data/run/progress.h"
+#include "actors/data/report/progress.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/table.h"

@@ -4,9 +4,9 @@
 #include <filesystem>
 #include <fstream>
 
+#include "actors/data/base/interruption.h"
 #include "actors/data/bridge/python_files.h"
-#include "actors/data/records/record_json.h"
-#include "actors/data/run/interruption.h"
+#include "actors/data/read/record_json.h"
 #include "actors/data/write/shard_writer.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"

@@ -3,7 +3,7 @@
 
 #include <limits>
 
-#include "actors/data/records/record_json.h"
+#include "actors/data/read/record_json.h"
 #include "tools/troupe/data/pipeline_file.h"
 #include "troupe/errors.h"
 

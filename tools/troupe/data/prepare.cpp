@@ -7,8 +7,8 @@
 #include <filesystem>
 #include <fstream>
 
-#include "actors/data/records/record_json.h"
-#include "actors/data/run/interruption.h"
+#include "actors/data/base/interruption.h"
+#include "actors/data/read/record_json.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"

@@ -1,4 +1,4 @@
-#include "actors/data/run/progress.h"
+#include "actors/data/report/progress.h"
 
 #include <fmt/format.h>
 

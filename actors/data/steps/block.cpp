@@ -1,12 +1,12 @@
-#include "actors/data/run/block.h"
+#include "actors/data/steps/block.h"
 
 #include <mutex>
 #include <optional>
 #include <utility>
 
-#include "actors/data/records/record_work.h"
-#include "actors/data/run/slices.h"
-#include "actors/data/run/steps.h"
+#include "actors/data/steps/record_work.h"
+#include "actors/data/steps/slices.h"
+#include "actors/data/steps/steps.h"
 #include "actors/data/text/utf8.h"
 #include "troupe/errors.h"
 

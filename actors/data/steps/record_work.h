@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "actors/data/run/block.h"
+#include "actors/data/steps/block.h"
 #include "troupe/detail/record_functions.h"
 
 namespace troupe::data {

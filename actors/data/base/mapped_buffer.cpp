@@ -1,4 +1,4 @@
-#include "actors/data/curate/room.h"
+#include "actors/data/base/mapped_buffer.h"
 
 #include <fcntl.h>
 #include <fmt/core.h>

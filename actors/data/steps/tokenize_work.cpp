@@ -1,4 +1,4 @@
-#include "actors/data/records/tokenize_work.h"
+#include "actors/data/steps/tokenize_work.h"
 
 #include <algorithm>
 #include <cstring>
@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "actors/data/bridge/python_worker.h"
-#include "actors/data/records/fields.h"
-#include "actors/data/records/record_json.h"
+#include "actors/data/read/record_json.h"
+#include "actors/data/steps/fields.h"
 #include "actors/data/text/utf8.h"
 #include "actors/data/tokens/pattern.h"
 #include "troupe/errors.h"

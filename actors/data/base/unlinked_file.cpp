@@ -1,4 +1,4 @@
-#include "actors/data/write/unlinked_file.h"
+#include "actors/data/base/unlinked_file.h"
 
 #include <fcntl.h>
 #include <fmt/core.h>

@@ -1,4 +1,4 @@
-#include "actors/data/cache/code_identity.h"
+#include "actors/data/fingerprint/code_identity.h"
 
 #include <link.h>
 
@@ -9,7 +9,7 @@
 #include <set>
 #include <span>
 
-#include "actors/data/cache/hash.h"
+#include "actors/data/fingerprint/hash.h"
 
 namespace troupe::data {
 namespace {

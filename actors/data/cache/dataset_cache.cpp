@@ -1,12 +1,12 @@
-#include "actors/data/cache/shelf.h"
+#include "actors/data/cache/dataset_cache.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 #include <chrono>
 
-#include "actors/data/cache/hash.h"
-#include "actors/data/run/progress.h"
+#include "actors/data/fingerprint/hash.h"
+#include "actors/data/report/progress.h"
 #include "troupe/errors.h"
 #include "troupe/text.h"
 

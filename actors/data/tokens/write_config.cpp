@@ -1,7 +1,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/data/tokens/alphabet.h"
-#include "actors/data/tokens/form.h"
+#include "actors/data/tokens/tokenizer_config.h"
 
 namespace troupe::data {
 

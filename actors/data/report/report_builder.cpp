@@ -1,12 +1,12 @@
-#include "actors/data/run/tally.h"
+#include "actors/data/report/report_builder.h"
 
 #include <fmt/core.h>
 
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "actors/data/run/interruption.h"
-#include "actors/data/run/progress.h"
+#include "actors/data/base/interruption.h"
+#include "actors/data/report/progress.h"
 #include "troupe/errors.h"
 
 namespace troupe::data {

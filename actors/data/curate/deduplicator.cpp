@@ -1,4 +1,4 @@
-#include "actors/data/curate/sieve.h"
+#include "actors/data/curate/deduplicator.h"
 
 #include <algorithm>
 #include <utility>

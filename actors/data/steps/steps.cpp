@@ -1,4 +1,4 @@
-#include "actors/data/run/steps.h"
+#include "actors/data/steps/steps.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -6,7 +6,7 @@
 #include <exception>
 #include <utility>
 
-#include "actors/data/curate/sieve.h"
+#include "actors/data/curate/deduplicator.h"
 #include "actors/data/text/normalise.h"
 #include "actors/data/text/utf8.h"
 #include "troupe/errors.h"

@@ -1,4 +1,4 @@
-#include "actors/data/records/record_work.h"
+#include "actors/data/steps/record_work.h"
 
 #define XXH_INLINE_ALL
 #include <fmt/core.h>
@@ -8,10 +8,10 @@
 #include <utility>
 
 #include "actors/data/bridge/python_worker.h"
-#include "actors/data/curate/sieve.h"
-#include "actors/data/records/fields.h"
-#include "actors/data/records/record_json.h"
-#include "actors/data/records/tokenize_work.h"
+#include "actors/data/curate/deduplicator.h"
+#include "actors/data/read/record_json.h"
+#include "actors/data/steps/fields.h"
+#include "actors/data/steps/tokenize_work.h"
 #include "actors/data/text/utf8.h"
 #include "troupe/errors.h"
 

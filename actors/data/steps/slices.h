@@ -5,7 +5,7 @@
 #include <functional>
 #include <span>
 
-#include "actors/data/run/block.h"
+#include "actors/data/steps/block.h"
 
 namespace troupe::data {
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/data/records/record_work.h"
+#include "actors/data/steps/record_work.h"
 
 namespace troupe::data {
 

@@ -6,8 +6,8 @@
 
 #include "actors/data/text/normalise.h"
 #include "actors/data/tokens/alphabet.h"
-#include "actors/data/tokens/form.h"
 #include "actors/data/tokens/pattern.h"
+#include "actors/data/tokens/tokenizer_config.h"
 #include "troupe/errors.h"
 
 namespace troupe::data {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/data/run/block.h"
+#include "actors/data/steps/block.h"
 
 namespace troupe::data {
 

@@ -1,4 +1,4 @@
-#include "actors/data/run/slices.h"
+#include "actors/data/steps/slices.h"
 
 #include <tbb/parallel_for.h>
 #include <tbb/task_arena.h>

@@ -1,4 +1,4 @@
-#include "actors/data/records/record_json.h"
+#include "actors/data/read/record_json.h"
 
 #include <fmt/format.h>
 #include <openssl/evp.h>

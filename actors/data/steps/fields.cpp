@@ -1,4 +1,4 @@
-#include "actors/data/records/fields.h"
+#include "actors/data/steps/fields.h"
 
 #include <fmt/format.h>
 
@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-#include "actors/data/records/record_json.h"
+#include "actors/data/read/record_json.h"
 #include "actors/data/text/normalise.h"
 #include "actors/data/text/utf8.h"
 #include "troupe/records.h"

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/data/run/block.h"
+#include "actors/data/steps/block.h"
 #include "troupe/data.h"
 #include "troupe/text.h"
 
