@@ -16,5 +16,5 @@ set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/texts.cpp PROPERTIES SKI
 troupe_use_precompiled(troupe_precompiled_json troupe_sweep)
 troupe_batch(troupe_sweep search FILES search/* space/*)
 troupe_batch(troupe_sweep state LIGHT FILES state/* stopping/*)
-troupe_batch(troupe_sweep files LIGHT FILES metrics/* plan/* report/*)
+troupe_batch(troupe_sweep files LIGHT FILES config/* metrics/* report/*)
 troupe_batch(troupe_sweep run LIGHT FILES *)

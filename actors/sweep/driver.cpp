@@ -6,7 +6,7 @@
 #include <cmath>
 #include <thread>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/multi_node.h"
 #include "actors/sweep/trial/program_copy.h"
 #include "actors/sweep/trial/worker.h"

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/sweep/conductor.h"
+#include "actors/sweep/controller/controller.h"
 #include "troupe/future.h"
 #include "troupe/handle.h"
 #include "troupe/sweep.h"
@@ -17,7 +17,7 @@ namespace troupe::sweep {
 
 class Driver {
  public:
-  // `folder` has a journal (folder.h); it is absolute, as nodes have other working folders.
+  // `folder` has a journal (storage/directory.h); it is absolute, as nodes have other working folders.
   // `launch` submits the function that runs its trials. AlreadyExists: another program runs this sweep.
   Driver(std::string folder, detail::Launch launch);
   ~Driver();

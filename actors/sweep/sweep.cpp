@@ -10,8 +10,8 @@
 #include <filesystem>
 
 #include "actors/sweep/driver.h"
-#include "actors/sweep/folder.h"
-#include "actors/sweep/trial/leaving.h"
+#include "actors/sweep/storage/directory.h"
+#include "actors/sweep/trial/drain.h"
 #include "actors/sweep/trial/worker.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"

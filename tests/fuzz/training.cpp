@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/finetune/planner/hardware.h"
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 #include "tests/fuzz/file_readers.h"
 #include "tools/troupe/data/pipeline_file.h"
 #include "tools/troupe/plan/sequence_files.h"

@@ -130,7 +130,7 @@ class Components(unittest.TestCase):
                 self.assertNotEqual(components.components_of(name), frozenset(), name)
 
     def test_a_change_selects_its_component_and_those_that_use_the_file(self):
-        self.assertEqual(components_after("actors/sweep/results.cpp"), {"lint", "sweep"})
+        self.assertEqual(components_after("actors/sweep/storage/results.cpp"), {"lint", "sweep"})
         self.assertEqual(components_after("tests/unit/sweep/report_test.cpp"), {"lint", "sweep"})
         self.assertEqual(components_after("docs/snippets/gang.cpp"), {"lint", "jobs"})
         self.assertIn("integration", components_after("examples/programs/word_count.cpp"))

@@ -12,7 +12,7 @@
 #include <thread>
 
 #include "actors/sweep/driver.h"
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 #include "tools/bench/harness.h"
 #include "tools/bench/sweeps/suggestions.h"
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 #include "actors/sweep/state/report.h"
 
 namespace troupe::sweep {

@@ -6,8 +6,8 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "actors/sweep/folder.h"
-#include "actors/sweep/view.h"
+#include "actors/sweep/controller/view.h"
+#include "actors/sweep/storage/directory.h"
 
 namespace troupe::sweep {
 namespace {

@@ -5,8 +5,8 @@
 #include <map>
 
 #include "actors/support/tensorboard/events.h"
-#include "actors/sweep/folder.h"
 #include "actors/sweep/state/record.h"
+#include "actors/sweep/storage/directory.h"
 #include "troupe/errors.h"
 #include "troupe/record_file.h"
 

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 #include "actors/sweep/stopping/rule.h"
 
 namespace troupe::sweep {

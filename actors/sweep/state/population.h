@@ -9,7 +9,7 @@
 #include <deque>
 #include <vector>
 
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 #include "actors/sweep/search/random.h"
 
 namespace troupe::sweep {

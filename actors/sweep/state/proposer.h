@@ -8,7 +8,7 @@
 #include <optional>
 #include <unordered_set>
 
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 
 namespace troupe::sweep {
 

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 #include "actors/sweep/state/report.h"
 #include "actors/sweep/stopping/rule.h"
 

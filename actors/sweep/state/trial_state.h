@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 #include "actors/sweep/state/report.h"
 
 namespace troupe::sweep {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 
 namespace troupe::sweep {
 

@@ -7,7 +7,7 @@
 
 #include <chrono>
 
-#include "actors/sweep/conductor.h"
+#include "actors/sweep/controller/controller.h"
 #include "troupe/handle.h"
 
 namespace troupe::sweep {

@@ -4,7 +4,7 @@
 
 #include <optional>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/bounded_log.h"
 #include "actors/sweep/trial/program_copy.h"
 #include "actors/sweep/trial/program_trial.h"

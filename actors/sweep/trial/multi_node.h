@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/sweep/conductor.h"
+#include "actors/sweep/controller/controller.h"
 #include "troupe/future.h"
 #include "troupe/handle.h"
 

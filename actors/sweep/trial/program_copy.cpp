@@ -6,7 +6,7 @@
 #include <filesystem>
 
 #include "actors/support/folders/tree.h"
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 #include "troupe/context.h"
 #include "troupe/detail/keep_resources.h"
 #include "troupe/errors.h"

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "actors/support/folders/temporary.h"
-#include "actors/sweep/conductor.h"
+#include "actors/sweep/controller/controller.h"
 #include "troupe/handle.h"
 
 namespace troupe::sweep {

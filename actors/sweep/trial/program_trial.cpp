@@ -5,11 +5,11 @@
 #include <filesystem>
 #include <thread>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/controller/trial_clock.h"
+#include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/bounded_log.h"
-#include "actors/sweep/trial/leaving.h"
+#include "actors/sweep/trial/drain.h"
 #include "actors/sweep/trial/report_sources.h"
-#include "actors/sweep/trial/trial_clock.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
 

@@ -3,7 +3,7 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {

@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/command_line.h"
 #include "actors/sweep/trial/python_hooks.h"
 

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include "actors/sweep/trial/messages.h"
+#include "actors/sweep/controller/messages.h"
 #include "troupe/program.h"
 
 namespace troupe::sweep {

@@ -6,9 +6,9 @@
 #include <optional>
 #include <thread>
 
-#include "actors/sweep/folder.h"
-#include "actors/sweep/parcels.h"
-#include "actors/sweep/trial/leaving.h"
+#include "actors/sweep/storage/directory.h"
+#include "actors/sweep/storage/directory_transfer.h"
+#include "actors/sweep/trial/drain.h"
 #include "actors/sweep/trial/program_copy.h"
 #include "actors/sweep/trial/program_trial.h"
 #include "troupe/context.h"

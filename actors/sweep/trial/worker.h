@@ -8,7 +8,7 @@
 #include <functional>
 #include <string>
 
-#include "actors/sweep/conductor.h"
+#include "actors/sweep/controller/controller.h"
 #include "actors/sweep/trial/link.h"
 #include "troupe/handle.h"
 

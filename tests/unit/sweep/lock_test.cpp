@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <thread>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {

@@ -6,7 +6,7 @@
 
 #include <filesystem>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 
 namespace troupe::sweep {
 namespace {

@@ -1,8 +1,8 @@
-#include "actors/sweep/plan/typed_sweep.h"
+#include "actors/sweep/config/typed_sweep.h"
 
 #include <gtest/gtest.h>
 
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {

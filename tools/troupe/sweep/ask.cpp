@@ -7,8 +7,8 @@
 #include <memory>
 #include <thread>
 
-#include "actors/sweep/conductor.h"
-#include "actors/sweep/folder.h"
+#include "actors/sweep/controller/controller.h"
+#include "actors/sweep/storage/directory.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/sweep/sweep.h"
 #include "troupe/errors.h"

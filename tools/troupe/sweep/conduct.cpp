@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "actors/sweep/driver.h"
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/sweep/display.h"
 #include "tools/troupe/sweep/summary.h"

@@ -8,9 +8,9 @@
 
 #include "actors/jobs/environment.h"
 #include "actors/jobs/submission.h"
+#include "actors/sweep/controller/view.h"
 #include "actors/sweep/driver.h"
-#include "actors/sweep/folder.h"
-#include "actors/sweep/view.h"
+#include "actors/sweep/storage/directory.h"
 #include "core/base/labels.h"
 #include "core/os/fd.h"
 #include "core/os/process.h"

@@ -7,7 +7,7 @@
 #include <chrono>
 #include <string>
 
-#include "actors/sweep/conductor.h"
+#include "actors/sweep/controller/controller.h"
 #include "core/text/status_line.h"
 
 namespace troupe::tools {

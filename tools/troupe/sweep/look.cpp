@@ -8,8 +8,8 @@
 #include <memory>
 #include <thread>
 
-#include "actors/sweep/folder.h"
-#include "actors/sweep/view.h"
+#include "actors/sweep/controller/view.h"
+#include "actors/sweep/storage/directory.h"
 #include "core/text/units.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/metadata.h"

@@ -6,9 +6,9 @@
 #include <memory>
 #include <sstream>
 
+#include "actors/sweep/controller/view.h"
 #include "actors/sweep/stopping/rules.h"
 #include "actors/sweep/trial/command_line.h"
-#include "actors/sweep/view.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/sweep/sweep.h"

@@ -8,12 +8,12 @@
 #include <sstream>
 #include <utility>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/config/typed_sweep.h"
+#include "actors/sweep/controller/view.h"
+#include "actors/sweep/controller/warm_start.h"
 #include "actors/sweep/metrics/metric_pattern.h"
-#include "actors/sweep/plan/typed_sweep.h"
+#include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/command_line.h"
-#include "actors/sweep/view.h"
-#include "actors/sweep/warm_start.h"
 #include "core/os/process.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/client/head_client.h"

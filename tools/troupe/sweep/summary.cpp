@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 #include "tools/troupe/cli/table.h"
 #include "tools/troupe/command.h"
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "actors/sweep/view.h"
+#include "actors/sweep/controller/view.h"
 
 namespace troupe::tools {
 

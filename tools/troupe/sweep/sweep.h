@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/command.h"
 

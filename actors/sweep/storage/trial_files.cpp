@@ -1,10 +1,10 @@
-#include "actors/sweep/trial_files.h"
+#include "actors/sweep/storage/trial_files.h"
 
 #include <algorithm>
 #include <cmath>
 #include <filesystem>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 
 namespace troupe::sweep {
 namespace {

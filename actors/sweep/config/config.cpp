@@ -1,4 +1,4 @@
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 
 #include <algorithm>
 

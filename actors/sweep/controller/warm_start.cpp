@@ -1,11 +1,11 @@
-#include "actors/sweep/warm_start.h"
+#include "actors/sweep/controller/warm_start.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 #include <cmath>
 
-#include "actors/sweep/view.h"
+#include "actors/sweep/controller/view.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {

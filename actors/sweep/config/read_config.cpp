@@ -5,9 +5,9 @@
 #include <cmath>
 
 #include "actors/support/settings/section.h"
-#include "actors/sweep/plan/plan.h"
-#include "actors/sweep/plan/read_parameters.h"
-#include "actors/sweep/plan/read_schedule.h"
+#include "actors/sweep/config/config.h"
+#include "actors/sweep/config/read_parameters.h"
+#include "actors/sweep/config/read_schedule.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {

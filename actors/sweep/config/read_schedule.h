@@ -2,7 +2,7 @@
 #pragma once
 
 #include "actors/support/settings/section.h"
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 
 namespace troupe::sweep {
 

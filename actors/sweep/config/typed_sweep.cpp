@@ -1,4 +1,4 @@
-#include "actors/sweep/plan/typed_sweep.h"
+#include "actors/sweep/config/typed_sweep.h"
 
 #include <fmt/core.h>
 

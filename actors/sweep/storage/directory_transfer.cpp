@@ -1,4 +1,4 @@
-#include "actors/sweep/parcels.h"
+#include "actors/sweep/storage/directory_transfer.h"
 
 #include <filesystem>
 

@@ -1,11 +1,11 @@
-#include "actors/sweep/results.h"
+#include "actors/sweep/storage/results.h"
 
 #include <algorithm>
 #include <cmath>
 #include <cstdio>
 #include <set>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/sweep/view.h"
+#include "actors/sweep/controller/view.h"
 
 namespace troupe::sweep {
 

@@ -1,4 +1,4 @@
-#include "actors/sweep/conductor.h"
+#include "actors/sweep/controller/controller.h"
 
 #include <fmt/core.h>
 #include <unistd.h>
@@ -8,8 +8,8 @@
 #include <filesystem>
 #include <iterator>
 
-#include "actors/sweep/folder.h"
-#include "actors/sweep/parcels.h"
+#include "actors/sweep/storage/directory.h"
+#include "actors/sweep/storage/directory_transfer.h"
 #include "troupe/detail/time_slice.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"

@@ -1,8 +1,8 @@
-#include "actors/sweep/plan/read_schedule.h"
+#include "actors/sweep/config/read_schedule.h"
 
 #include <fmt/core.h>
 
-#include "actors/sweep/plan/read_parameters.h"
+#include "actors/sweep/config/read_parameters.h"
 
 namespace troupe::sweep {
 

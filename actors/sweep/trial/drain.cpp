@@ -1,4 +1,4 @@
-#include "actors/sweep/trial/leaving.h"
+#include "actors/sweep/trial/drain.h"
 
 #include <atomic>
 #include <mutex>

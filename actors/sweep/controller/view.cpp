@@ -1,11 +1,11 @@
-#include "actors/sweep/view.h"
+#include "actors/sweep/controller/view.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 #include <cstdio>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {

@@ -1,5 +1,5 @@
 // The `parameters` of a sweep file.
-#include "actors/sweep/plan/read_parameters.h"
+#include "actors/sweep/config/read_parameters.h"
 
 #include <fmt/core.h>
 

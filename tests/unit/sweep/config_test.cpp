@@ -1,5 +1,5 @@
 // Sweep files as people write and save them.
-#include "actors/sweep/plan/plan.h"
+#include "actors/sweep/config/config.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

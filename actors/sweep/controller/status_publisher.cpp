@@ -1,4 +1,4 @@
-#include "actors/sweep/board.h"
+#include "actors/sweep/controller/status_publisher.h"
 
 #include <fmt/core.h>
 

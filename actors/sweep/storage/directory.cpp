@@ -1,4 +1,4 @@
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 
 #include <fcntl.h>
 #include <fmt/core.h>

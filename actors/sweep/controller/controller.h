@@ -1,7 +1,7 @@
 // The actor that has a sweep's state and its journal: it hands out trials, judges their reports, and writes
 // the results. Made anew, it reads the journal and goes on.
 //
-// Owner: the driver. Files: the sweep's folder (folder.h).
+// Owner: the driver. Files: the sweep's folder (storage/directory.h).
 #pragma once
 
 #include <chrono>
@@ -11,13 +11,13 @@
 #include <string>
 #include <vector>
 
-#include "actors/sweep/board.h"
-#include "actors/sweep/results.h"
+#include "actors/sweep/controller/messages.h"
+#include "actors/sweep/controller/status_publisher.h"
+#include "actors/sweep/controller/trial_clock.h"
+#include "actors/sweep/controller/view.h"
 #include "actors/sweep/state/sweep_state.h"
-#include "actors/sweep/trial/messages.h"
-#include "actors/sweep/trial/trial_clock.h"
-#include "actors/sweep/trial_files.h"
-#include "actors/sweep/view.h"
+#include "actors/sweep/storage/results.h"
+#include "actors/sweep/storage/trial_files.h"
 #include "troupe/actor.h"
 #include "troupe/record_file.h"
 #include "troupe/sweep.h"
@@ -48,7 +48,8 @@ class Conductor {
 
   // A trial that was paused may be promoted while its last worker still saves.
   bool is_still_run(std::uint32_t trial, std::uint32_t attempt) const;  // in an earlier attempt
-  // For nodes that do not see the folders: parcels (parcels.h). The sweep is not over while one is lent.
+  // For nodes that do not see the folders: parcels (storage/directory_transfer.h). The sweep is not over
+  // while one is lent.
   std::string lend_program();
   std::string lend_trial(std::uint32_t worker);
   void take_back(std::uint32_t trial, std::uint32_t attempt, const std::string& parcel);
