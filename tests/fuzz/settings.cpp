@@ -71,7 +71,7 @@ void read_tree(const std::string& text) {
   for (const auto& [key, value] : root.pairs) parameters.emplace_back(key.text, settings::to_value(value));
   require(nlohmann::json::accept(settings::to_json(parameters)), "parameters become valid JSON");
   try_reading([&] {
-    if (root.find("model") != nullptr) serve::read_plan(text, kFile);
+    if (root.find("model") != nullptr) serve::read_config(text, kFile);
     if (root.find("steps") != nullptr) workflow::parse_workflow(text, kFile);
   });
   int keys_left = kMostKeys;

@@ -25,7 +25,7 @@ bool may_have_large_id(std::string_view json) {
 }
 
 // A file may normalize the text, lack some bytes, or give two tokens the same ID.
-bool is_lossless(const data::TokeniserForm& form, std::string_view text) {
+bool is_lossless(const data::TokenizerConfig& form, std::string_view text) {
   std::bitset<256> known;
   for (const std::string& token : form.tokens)
     if (token.size() == 1) known.set(static_cast<unsigned char>(token[0]));

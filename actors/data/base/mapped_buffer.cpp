@@ -43,8 +43,8 @@ void* room_for(std::size_t bytes) {
 
 }  // namespace
 
-Room::Room(std::size_t bytes) : bytes_(room_for(bytes), Unmap{bytes}) {}
+MappedBuffer::MappedBuffer(std::size_t bytes) : bytes_(room_for(bytes), Unmap{bytes}) {}
 
-void Room::Unmap::operator()(void* bytes) const { ::munmap(bytes, size); }
+void MappedBuffer::Unmap::operator()(void* bytes) const { ::munmap(bytes, size); }
 
 }  // namespace troupe::data

@@ -10,10 +10,10 @@
 
 namespace troupe::data {
 
-class Room {
+class MappedBuffer {
  public:
-  Room() : bytes_(nullptr, Unmap{0}) {}
-  explicit Room(std::size_t bytes);
+  MappedBuffer() : bytes_(nullptr, Unmap{0}) {}
+  explicit MappedBuffer(std::size_t bytes);
   template <class T>
   std::span<T> as() const {
     return {static_cast<T*>(bytes_.get()), bytes_.get_deleter().size / sizeof(T)};

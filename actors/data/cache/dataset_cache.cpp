@@ -19,7 +19,7 @@ std::string summary_name(const std::string& key) { return "data-summaries/" + ke
 
 }  // namespace
 
-std::optional<Prepared> Shelf::find(const std::string& key, const std::string& input) {
+std::optional<Prepared> DatasetCache::find(const std::string& key, const std::string& input) {
   for (auto& [name, blob] : blobs_.list("data")) {
     if (!name.ends_with(key) || !blobs_.has(blob)) continue;
     std::string summary;
@@ -40,7 +40,7 @@ std::optional<Prepared> Shelf::find(const std::string& key, const std::string& i
   return std::nullopt;
 }
 
-Prepared Shelf::add(const std::string& key, const std::string& path, const Report& report) {
+Prepared DatasetCache::add(const std::string& key, const std::string& path, const Report& report) {
   std::string used_key = report.damaged_files.empty() ? key : Hash().add(key).add("incomplete").end();
   std::string blob = blobs_.add_file(path);
   blobs_.bind(summary_name(used_key), blobs_.add(describe_result(report)));
@@ -48,7 +48,7 @@ Prepared Shelf::add(const std::string& key, const std::string& path, const Repor
   return Prepared(blob);
 }
 
-void Shelf::bind(const std::string& key, const std::string& blob) {
+void DatasetCache::bind(const std::string& key, const std::string& blob) {
   auto all = blobs_.list("data");
   blobs_.bind(fmt::format("data/{:020}-{}", std::chrono::system_clock::now().time_since_epoch().count(), key),
               blob);

@@ -11,7 +11,7 @@
 
 namespace troupe::data {
 
-class Shelf {
+class DatasetCache {
  public:
   // Announces a hit, and repeats the summary of the run that created the dataset.
   std::optional<Prepared> find(const std::string& key, const std::string& input);

@@ -12,7 +12,7 @@ std::size_t digests_of(const detail::Step& step) {
   return step.kind == detail::StepKind::near ? digests_of_sketch(step.bands) : 0;
 }
 
-Sieve::Sieve(const std::vector<detail::Step>& steps) {
+Deduplicator::Deduplicator(const std::vector<detail::Step>& steps) {
   for (const detail::Step& step : steps) {
     if (digests_of(step) == 0) continue;
     steps_.push_back({step, {}, {}});
@@ -20,7 +20,7 @@ Sieve::Sieve(const std::vector<detail::Step>& steps) {
   }
 }
 
-bool Sieve::Step::is_new(std::span<const Digest> digests) {
+bool Deduplicator::Step::is_new(std::span<const Digest> digests) {
   if (rule.kind == detail::StepKind::deduplicate) return seen.add(digests[0]);
   Sketch sketch = sketch_in(digests);
   // Few texts for a band: what millions have in common, such as a licence, must not make each meet them all.
@@ -37,7 +37,7 @@ bool Sieve::Step::is_new(std::span<const Digest> digests) {
     }
   }
   if (++texts >= sketches.as<Sketch>().size()) {
-    Room old = std::exchange(sketches, Room(2 * texts * sizeof(Sketch)));
+    MappedBuffer old = std::exchange(sketches, MappedBuffer(2 * texts * sizeof(Sketch)));
     std::ranges::copy(old.as<Sketch>(), sketches.as<Sketch>().begin());
   }
   sketches.as<Sketch>()[texts] = sketch;
@@ -45,7 +45,7 @@ bool Sieve::Step::is_new(std::span<const Digest> digests) {
   return true;
 }
 
-bool Sieve::passes(std::span<const DigestSet::Digest> digests) {
+bool Deduplicator::passes(std::span<const DigestSet::Digest> digests) {
   for (Step& step : steps_) {
     auto own = digests.subspan(0, digests_of(step.rule));
     digests = digests.subspan(own.size());

@@ -14,12 +14,12 @@ namespace troupe::data {
 // How many digests a step gives for each text.
 std::size_t digests_of(const detail::Step& step);
 
-class Sieve {
+class Deduplicator {
  public:
-  explicit Sieve(const std::vector<detail::Step>& steps);
+  explicit Deduplicator(const std::vector<detail::Step>& steps);
   std::size_t width() const {
     return width_;
-  }  // digests of a text, of all steps; 0: there is nothing to sieve
+  }  // digests of a text, of all steps; 0: there is nothing to deduplicate
   // Whether it is new to each step. Zeros: a step that it has not come to.
   bool passes(std::span<const DigestSet::Digest> digests);
 
@@ -28,8 +28,8 @@ class Sieve {
     bool is_new(std::span<const DigestSet::Digest> digests);
 
     detail::Step rule;
-    DigestSet seen;  // of near ones: a band, and the number of a text with it, from 1
-    Room sketches;   // by those numbers
+    DigestSet seen;         // of near ones: a band, and the number of a text with it, from 1
+    MappedBuffer sketches;  // by those numbers
     std::uint64_t texts = 0;
   };
   std::vector<Step> steps_;

@@ -7,7 +7,7 @@ namespace troupe::data {
 
 template <class F>
 DigestSet::Digest& DigestSet::place_of(std::uint64_t first, F is_it) const {
-  auto places = room_.as<Digest>();
+  auto places = buffer_.as<Digest>();
   std::size_t at = first & (places.size() - 1);
   while (places[at] != Digest{} && !is_it(places[at])) at = (at + 1) & (places.size() - 1);
   return places[at];
@@ -15,7 +15,7 @@ DigestSet::Digest& DigestSet::place_of(std::uint64_t first, F is_it) const {
 
 void DigestSet::grow() {
   constexpr std::size_t kFirst = 1 << 16;  // bytes
-  Room old = std::exchange(room_, Room(std::max(kFirst, 2 * room_.as<char>().size())));
+  MappedBuffer old = std::exchange(buffer_, MappedBuffer(std::max(kFirst, 2 * buffer_.as<char>().size())));
   for (const Digest& one : old.as<Digest>())
     if (one != Digest{}) place_of(one[0], [](const Digest&) { return false; }) = one;
 }
@@ -25,7 +25,7 @@ std::uint64_t DigestSet::second_of(std::uint64_t first) const {
 }
 
 bool DigestSet::add(const Digest& digest) {
-  if (size_ * 2 >= room_.as<Digest>().size()) grow();
+  if (size_ * 2 >= buffer_.as<Digest>().size()) grow();
   Digest& place = place_of(digest[0], [&](const Digest& one) { return one == digest; });
   if (place != Digest{}) return false;
   place = digest;

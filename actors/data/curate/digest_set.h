@@ -25,7 +25,7 @@ class DigestSet {
   template <class F>
   Digest& place_of(std::uint64_t first, F is_it) const;  // or a free one
 
-  Room room_;  // a power of two of places, at most half full; zeros: free, and no digest
+  MappedBuffer buffer_;  // a power of two of places, at most half full; zeros: free, and no digest
   std::size_t size_ = 0;
 };
 

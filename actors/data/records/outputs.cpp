@@ -134,10 +134,10 @@ Prepared TokenizedRecords::build(bool may_use_cache) const {
                         .add(options_.length)
                         .add(static_cast<int>(options_.packing))
                         .end();
-  Shelf shelf;
+  DatasetCache dataset_cache;
   // The file of bad records is written from the cached blocks.
   if (may_use_cache && pipeline.settings.aside.empty())
-    if (auto cached = shelf.find(key, describe_source(pipeline))) return *cached;
+    if (auto cached = dataset_cache.find(key, describe_source(pipeline))) return *cached;
 
   BlockCache cache(may_use_cache ? BlockCache::Mode::reuse : BlockCache::Mode::replace);
   RecordRun run(std::move(pipeline), cache, cache, tokenizer.native_json);
@@ -152,7 +152,7 @@ Prepared TokenizedRecords::build(bool may_use_cache) const {
   packer.finish();
   writer.finish(metadata_of(tokenizer.description, options_.packing, run.report(), loss_tokens)
                     .dump(-1, ' ', true, Record::error_handler_t::replace));
-  return shelf.add(key, writer.path(), run.report());
+  return dataset_cache.add(key, writer.path(), run.report());
 }
 
 }  // namespace troupe::data

@@ -78,8 +78,8 @@ const LibraryClasses<BatchWorker> batch_worker_class;
 
 class PoolQueue final : public BlockQueue {
  public:
-  PoolQueue(detail::RecordStep step, Tally& tally)
-      : step_(std::move(step)), placement_(parse_json(step_.placement)), tally_(tally) {}
+  PoolQueue(detail::RecordStep step, ReportBuilder& report_builder)
+      : step_(std::move(step)), placement_(parse_json(step_.placement)), report_builder_(report_builder) {}
   ~PoolQueue() override {
     for (Future<Block>& result : results_) result.cancel();
   }
@@ -94,7 +94,7 @@ class PoolQueue final : public BlockQueue {
   }
 
   Block pop(const std::string& place) override {
-    while (!results_.front().wait_for(std::chrono::milliseconds(100))) tally_.tick();
+    while (!results_.front().wait_for(std::chrono::milliseconds(100))) report_builder_.tick();
     Future<Block> result = std::move(results_.front());
     results_.pop_front();
     try {
@@ -108,15 +108,15 @@ class PoolQueue final : public BlockQueue {
  private:
   detail::RecordStep step_;
   Record placement_;
-  Tally& tally_;
+  ReportBuilder& report_builder_;
   std::optional<ActorPool<BatchWorker>> pool_;
   std::deque<Future<Block>> results_;
 };
 
 }  // namespace
 
-std::unique_ptr<BlockQueue> make_pool_queue(detail::RecordStep step, Tally& tally) {
-  return std::make_unique<PoolQueue>(std::move(step), tally);
+std::unique_ptr<BlockQueue> make_pool_queue(detail::RecordStep step, ReportBuilder& report_builder) {
+  return std::make_unique<PoolQueue>(std::move(step), report_builder);
 }
 
 }  // namespace troupe::data

@@ -62,7 +62,7 @@ void check_that_pools_fit(const RecordPipeline& pipeline) {
 RecordRun::RecordRun(RecordPipeline pipeline, BlockCache& cache, BlockCache& pool_cache,
                      const std::string& native_tokenizer)
     : pipeline_(std::move(pipeline)),
-      tally_(pipeline_.settings, pipeline_.on_progress),
+      report_builder_(pipeline_.settings, pipeline_.on_progress),
       cache_(cache),
       pool_cache_(pool_cache) {
   check_that_pools_fit(pipeline_);
@@ -73,8 +73,8 @@ RecordRun::RecordRun(RecordPipeline pipeline, BlockCache& cache, BlockCache& poo
 
 void RecordRun::register_steps(const RecordPipeline& pipeline, const std::string& prefix) {
   auto add = [&](const void* step, const std::string& name) {
-    indices_[step] = tally_.report().steps.size();
-    tally_.report().steps.push_back({prefix + name});
+    indices_[step] = report_builder_.report().steps.size();
+    report_builder_.report().steps.push_back({prefix + name});
   };
   for (std::size_t i = 0; i < pipeline.mixed.size(); ++i)
     register_steps(pipeline.mixed[i], fmt::format("{}input {}: ", prefix, i + 1));
@@ -84,7 +84,7 @@ void RecordRun::register_steps(const RecordPipeline& pipeline, const std::string
 
 StagePlan RecordRun::plan_stage(const RecordPipeline& pipeline, std::size_t begin, std::size_t end) {
   bool uses_pool_cache = begin < end && pipeline.steps[begin].runs_on_pool;
-  StagePlan stage{{}, {}, {}, tally_, uses_pool_cache ? pool_cache_ : cache_, schemas_};
+  StagePlan stage{{}, {}, {}, report_builder_, uses_pool_cache ? pool_cache_ : cache_, schemas_};
   for (std::size_t i = begin; i < end; ++i) {
     stage.plan.record_steps.push_back(pipeline.steps[i]);
     stage.counts.push_back(counts_of(&pipeline.steps[i]));
@@ -122,10 +122,10 @@ StreamPointer RecordRun::open(const RecordPipeline& pipeline) {
 std::optional<Block> RecordRun::next() {
   std::optional<Block> block = stream_->next();
   if (block) {
-    tally_.report().tokens += block->tokens.size();
+    report_builder_.report().tokens += block->tokens.size();
   } else {
     stream_.reset();
-    tally_.finish();
+    report_builder_.finish();
   }
   return block;
 }

@@ -20,17 +20,17 @@ class RecordRun {
             const std::string& native_tokenizer = {});
 
   std::optional<Block> next();  // At the end, this shows the summary and returns nothing.
-  const Report& report() const { return tally_.report(); }
+  const Report& report() const { return report_builder_.report(); }
   const std::set<std::string>& schemas() const { return schemas_; }
 
  private:
   StreamPointer open(const detail::RecordPipeline& pipeline);
   void register_steps(const detail::RecordPipeline& pipeline, const std::string& prefix);
-  StepCounts counts_of(const void* step) { return {&tally_, indices_.at(step)}; }
+  StepCounts counts_of(const void* step) { return {&report_builder_, indices_.at(step)}; }
   StagePlan plan_stage(const detail::RecordPipeline& pipeline, std::size_t begin, std::size_t end);
 
   const detail::RecordPipeline pipeline_;
-  Tally tally_;
+  ReportBuilder report_builder_;
   BlockCache& cache_;
   BlockCache& pool_cache_;
   ObjectRef<std::string> native_tokenizer_;

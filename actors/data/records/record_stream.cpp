@@ -18,7 +18,7 @@ class DigestSelection final : public RecordStream {
   DigestSelection(StreamPointer input, const detail::RecordStep& step, StepCounts counts)
       : input_(std::move(input)), counts_(counts) {
     if (step.kind == detail::RecordStepKind::deduplicate) {
-      sieve_.emplace(std::vector{deduplication_rule(parse_json(step.settings))});
+      deduplicator_.emplace(std::vector{deduplication_rule(parse_json(step.settings))});
       return;
     }
     Record placement = parse_json(step.placement);
@@ -31,24 +31,24 @@ class DigestSelection final : public RecordStream {
     if (!block) return std::nullopt;
     Block kept;
     kept.ends_file = block->ends_file;
-    std::size_t width = sieve_ ? sieve_->width() : 1;
+    std::size_t width = deduplicator_ ? deduplicator_->width() : 1;
     for (std::size_t i = 0; i < block->ends.size(); ++i)
       if (is_selected(std::span(block->digests).subspan(i * width, width))) copy_record(*block, i, kept);
     std::size_t dropped = block->ends.size() - kept.ends.size();
     counts_->output -= dropped;
-    if (sieve_) counts_.tally->report().duplicates += dropped;
+    if (deduplicator_) counts_.report_builder->report().duplicates += dropped;
     return kept;
   }
 
  private:
   bool is_selected(std::span<const Digest> digests) {
-    if (sieve_) return sieve_->passes(digests);
+    if (deduplicator_) return deduplicator_->passes(digests);
     return (static_cast<double>(digests[0][0]) * 0x1p-64 < fraction_) == is_validation_;
   }
 
   StreamPointer input_;
   StepCounts counts_;
-  std::optional<Sieve> sieve_;
+  std::optional<Deduplicator> deduplicator_;
   double fraction_ = 0;
   bool is_validation_ = false;
 };

@@ -26,8 +26,8 @@ using StreamPointer = std::unique_ptr<RecordStream>;
 
 // The entry of a step in the report of a run.
 struct StepCounts {
-  StepReport* operator->() const { return &tally->report().steps[index]; }
-  Tally* tally = nullptr;
+  StepReport* operator->() const { return &report_builder->report().steps[index]; }
+  ReportBuilder* report_builder = nullptr;
   std::size_t index = 0;
 };
 

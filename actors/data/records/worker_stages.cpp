@@ -59,7 +59,7 @@ class StageCounter {
 class FileStage final : public RecordStream {
  public:
   FileStage(const detail::RecordPipeline& pipeline, StagePlan stage)
-      : blocks_(pipeline.inputs, pipeline.settings, std::move(stage.plan), stage.key, stage.tally,
+      : blocks_(pipeline.inputs, pipeline.settings, std::move(stage.plan), stage.key, stage.report_builder,
                 stage.cache),
         counter_(stage.counts),
         schemas_(stage.schemas) {}
@@ -127,7 +127,7 @@ class WorkerStage final : public RecordStream {
         queue_(std::move(queue)),
         key_(stage.key),
         counter_(stage.counts),
-        tally_(stage.tally),
+        report_builder_(stage.report_builder),
         cache_(stage.cache),
         schemas_(stage.schemas) {}
 
@@ -139,24 +139,25 @@ class WorkerStage final : public RecordStream {
     }
     Pending pending = std::move(pending_.front());
     pending_.pop_front();
-    Block block =
-        pending.cached ? std::move(*pending.cached) : queue_->pop(tally_.describe(pending.origins.front()));
+    Block block = pending.cached ? std::move(*pending.cached)
+                                 : queue_->pop(report_builder_.describe(pending.origins.front()));
     if (pending.cached)
-      ++tally_.report().cached_blocks;
+      ++report_builder_.report().cached_blocks;
     else
       cache_.store(pending.key, block);
     if (!block.schema.empty()) schemas_.insert(block.schema);
-    tally_.warn_once(block.warnings);
+    report_builder_.warn_once(block.warnings);
     block.ends_file = pending.ends_file;
     for (Origin& origin : block.origins) origin = pending.origins.at(origin.line);
-    for (BrokenRecord& broken : block.broken) tally_.add_malformed(pending.origins.at(broken.line), broken);
-    tally_.report().filtered += block.filtered;
+    for (BrokenRecord& broken : block.broken)
+      report_builder_.add_malformed(pending.origins.at(broken.line), broken);
+    report_builder_.report().filtered += block.filtered;
     // The first report is about parsing the group, which rejects only a record that a step has made too
     // large.
     if (!block.steps.front().notes.empty())
       block.steps.at(1).notes[kMalformedNote] += block.records - block.steps[0].output;
     counter_.add(std::span(block.steps).subspan(1), block.broken);
-    tally_.tick();
+    report_builder_.tick();
     return block;
   }
 
@@ -194,7 +195,7 @@ class WorkerStage final : public RecordStream {
   std::unique_ptr<BlockQueue> queue_;
   std::string key_;
   StageCounter counter_;
-  Tally& tally_;
+  ReportBuilder& report_builder_;
   BlockCache& cache_;
   std::set<std::string>& schemas_;
   std::deque<Pending> pending_;
@@ -213,11 +214,12 @@ StreamPointer process_in_workers(StreamPointer input, StagePlan stage, double cp
   const detail::RecordStep& first = stage.plan.record_steps.front();
   if (first.runs_on_pool) {
     Grouper batches(std::move(input), parse_json(first.settings).at("batch_size"), kMostRecord);
-    return std::make_unique<WorkerStage>(std::move(batches), make_pool_queue(first, stage.tally), stage);
+    return std::make_unique<WorkerStage>(std::move(batches), make_pool_queue(first, stage.report_builder),
+                                         stage);
   }
   Grouper groups(std::move(input), std::numeric_limits<std::size_t>::max(), kPart / 2);
-  return std::make_unique<WorkerStage>(std::move(groups), make_task_queue(stage.plan, cpus, stage.tally),
-                                       stage);
+  return std::make_unique<WorkerStage>(std::move(groups),
+                                       make_task_queue(stage.plan, cpus, stage.report_builder), stage);
 }
 
 }  // namespace troupe::data

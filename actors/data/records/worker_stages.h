@@ -1,5 +1,5 @@
-// The stages of a pipeline of records whose steps run in workers. The tally and the cache must outlive them.
-// A stage fails early if a step rejects all of its first 1,000 records.
+// The stages of a pipeline of records whose steps run in workers. The report builder and the cache must
+// outlive them. A stage fails early if a step rejects all of its first 1,000 records.
 #pragma once
 
 #include <set>
@@ -16,7 +16,7 @@ struct StagePlan {
   Plan plan;
   std::string key;                 // Identifies the steps in the cache.
   std::vector<StepCounts> counts;  // For each step.
-  Tally& tally;
+  ReportBuilder& report_builder;
   BlockCache& cache;
   std::set<std::string>& schemas;  // Receives the column types of the blocks.
 };

@@ -18,7 +18,7 @@ constexpr std::size_t kMaxExamples = 10;
 
 }  // namespace
 
-Tally::Tally(const detail::Settings& settings, std::function<void(const Report&)> on_progress)
+ReportBuilder::ReportBuilder(const detail::Settings& settings, std::function<void(const Report&)> on_progress)
     : is_strict_(settings.is_strict),
       bad_records_path_(settings.aside),
       on_progress_(std::move(on_progress)) {
@@ -27,16 +27,16 @@ Tally::Tally(const detail::Settings& settings, std::function<void(const Report&)
   if (!bad_records_) throw_failure(system_error(errno, "cannot write " + bad_records_path_));
 }
 
-std::uint32_t Tally::add_file(const std::string& path) {
+std::uint32_t ReportBuilder::add_file(const std::string& path) {
   files_.push_back(path);
   return static_cast<std::uint32_t>(files_.size() - 1);
 }
 
-std::string Tally::describe(Origin origin) const {
+std::string ReportBuilder::describe(Origin origin) const {
   return fmt::format("{} from line {}", files_.at(origin.file), origin.line + 1);
 }
 
-void Tally::add_malformed(Origin origin, BrokenRecord& record) {
+void ReportBuilder::add_malformed(Origin origin, BrokenRecord& record) {
   record.file = files_.at(origin.file);
   record.line = origin.line + 1;
   ++report_.broken;
@@ -52,16 +52,16 @@ void Tally::add_malformed(Origin origin, BrokenRecord& record) {
   if (report_.examples.size() < kMaxExamples) report_.examples.push_back(record);
 }
 
-void Tally::announce(const std::string& line) {
+void ReportBuilder::announce(const std::string& line) {
   if (!on_progress_) status_.print(line);
 }
 
-void Tally::tick() {
+void ReportBuilder::tick() {
   throw_if_interrupted();
   if (Clock::now() - shown_ >= kProgressInterval) show(false);
 }
 
-void Tally::show(bool is_end) {
+void ReportBuilder::show(bool is_end) {
   shown_ = Clock::now();
   if (on_progress_) return on_progress_(report_);
   std::string line =
@@ -72,7 +72,7 @@ void Tally::show(bool is_end) {
   status_.print(line);
 }
 
-void Tally::finish() {
+void ReportBuilder::finish() {
   if (bad_records_.is_open() && !bad_records_.flush())
     throw_failure(system_error(errno, "cannot write " + bad_records_path_));
   show(true);

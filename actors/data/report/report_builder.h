@@ -18,9 +18,9 @@
 
 namespace troupe::data {
 
-class Tally {
+class ReportBuilder {
  public:
-  Tally(const detail::Settings& settings, std::function<void(const Report&)> on_progress);
+  ReportBuilder(const detail::Settings& settings, std::function<void(const Report&)> on_progress);
 
   Report& report() { return report_; }
   const Report& report() const { return report_; }

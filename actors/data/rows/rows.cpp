@@ -99,17 +99,17 @@ Prepared Rows::build(bool may_use_cache) const {
                         .add(length_)
                         .add(pads_)
                         .end();
-  Shelf shelf;
+  DatasetCache dataset_cache;
   // The file of bad records is written from the cached blocks.
   if (may_use_cache && settings.aside.empty())
-    if (auto cached = shelf.find(key, chain_.places.front())) return *cached;
+    if (auto cached = dataset_cache.find(key, chain_.places.front())) return *cached;
   Flow flow(chain_, inputs, &tokeniser_, may_use_cache ? BlockCache::Mode::reuse : BlockCache::Mode::replace,
             plan_key);
   RowFlow row_flow(flow, {length_, tokeniser_.end(), pads_});
   RowsWriter writer(length_, tokeniser_.size());
   for (RowList rows = row_flow.next(); rows.size() > 0; rows = row_flow.next()) writer.add(rows);
   writer.finish();
-  return shelf.add(key, writer.path(), flow.report());
+  return dataset_cache.add(key, writer.path(), flow.report());
 }
 
 struct Batches::Iterator::State {

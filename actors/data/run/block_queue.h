@@ -26,9 +26,9 @@ class BlockQueue {
   virtual Block pop(const std::string& place) = 0;  // `place` describes the oldest piece in errors.
 };
 
-// Runs each piece as a remote function that reserves `cpus`. The tally must outlive the queue.
-std::unique_ptr<BlockQueue> make_task_queue(Plan plan, double cpus, Tally& tally);
+// Runs each piece as a remote function that reserves `cpus`. The report builder must outlive the queue.
+std::unique_ptr<BlockQueue> make_task_queue(Plan plan, double cpus, ReportBuilder& report_builder);
 // Runs the map_batches step on a pool of actors, which starts with the first piece.
-std::unique_ptr<BlockQueue> make_pool_queue(detail::RecordStep step, Tally& tally);
+std::unique_ptr<BlockQueue> make_pool_queue(detail::RecordStep step, ReportBuilder& report_builder);
 
 }  // namespace troupe::data

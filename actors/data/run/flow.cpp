@@ -19,19 +19,19 @@ Plan plan_of(const detail::Chain& chain, const Tokeniser* tokeniser) {
 Flow::Flow(const detail::Chain& chain, const Inputs& inputs, const Tokeniser* tokeniser,
            BlockCache::Mode cache_mode, const std::string& plan_key)
     : has_tokens_(tokeniser != nullptr),
-      tally_(chain.settings, chain.on_progress),
+      report_builder_(chain.settings, chain.on_progress),
       cache_(cache_mode),
-      blocks_(inputs, chain.settings, plan_of(chain, tokeniser), plan_key, tally_, cache_),
-      sieve_(chain.steps) {}
+      blocks_(inputs, chain.settings, plan_of(chain, tokeniser), plan_key, report_builder_, cache_),
+      deduplicator_(chain.steps) {}
 
 void Flow::leave_out_duplicates(Block& block) {
-  if (sieve_.width() == 0) return;
+  if (deduplicator_.width() == 0) return;
   std::uint64_t begin = 0, to = 0;
   std::size_t left = 0, gone = 0;
   std::span<const Digest> digests = block.digests;
   for (std::size_t i = 0; i < block.ends.size(); ++i) {
     std::uint64_t end = block.ends[i];
-    bool is_new = sieve_.passes(digests.subspan(i * sieve_.width(), sieve_.width()));
+    bool is_new = deduplicator_.passes(digests.subspan(i * deduplicator_.width(), deduplicator_.width()));
     if (gone < block.left_out.size() && block.left_out[gone] == i) {
       ++gone;
     } else if (is_new) {
@@ -42,7 +42,7 @@ void Flow::leave_out_duplicates(Block& block) {
       has_tokens_ ? move(block.tokens) : move(block.text);
       block.ends[left++] = to += end - begin;
     } else {
-      ++tally_.report().duplicates;
+      ++report_builder_.report().duplicates;
     }
     begin = end;
   }
@@ -52,9 +52,9 @@ void Flow::leave_out_duplicates(Block& block) {
 
 std::optional<Block> Flow::next() {
   std::optional<Block> block = blocks_.next();
-  Report& report = tally_.report();
+  Report& report = report_builder_.report();
   if (!block) {
-    tally_.finish();
+    report_builder_.finish();
     if (report.records > 0 && report.broken == report.records) fail_all_malformed(report.examples.front());
     return std::nullopt;
   }

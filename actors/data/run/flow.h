@@ -20,16 +20,16 @@ class Flow {
        BlockCache::Mode cache_mode = BlockCache::Mode::off, const std::string& plan_key = {});
 
   std::optional<Block> next();  // Returns nothing at the end.
-  const Report& report() const { return tally_.report(); }
+  const Report& report() const { return report_builder_.report(); }
 
  private:
   void leave_out_duplicates(Block& block);
 
   bool has_tokens_;
-  Tally tally_;
+  ReportBuilder report_builder_;
   BlockCache cache_;
   SourceBlocks blocks_;
-  Sieve sieve_;
+  Deduplicator deduplicator_;
 };
 
 // The texts of a block.

@@ -9,18 +9,18 @@
 namespace troupe::data {
 
 SourceBlocks::SourceBlocks(const Inputs& inputs, const detail::Settings& settings, Plan plan,
-                           const std::string& plan_key, Tally& tally, BlockCache& cache)
+                           const std::string& plan_key, ReportBuilder& report_builder, BlockCache& cache)
     : key_(Hash().add(plan_key).add(settings).end()),
-      tally_(tally),
+      report_builder_(report_builder),
       cache_(cache),
       sources_(inputs.files, settings, [this](const File& file) { return cached_progress(file); }),
-      queue_(make_task_queue(std::move(plan), settings.cpus, tally)) {
-  Report& report = tally.report();
+      queue_(make_task_queue(std::move(plan), settings.cpus, report_builder)) {
+  Report& report = report_builder.report();
   report.all_bytes += sources_.bytes();
   report.skipped_files.insert(report.skipped_files.end(), inputs.skipped.begin(), inputs.skipped.end());
-  tally.announce(describe_inputs(sources_.files_by_format()));
-  for (const std::string& warning : inputs.warnings) tally.warn(warning);
-  if (!inputs.skipped.empty()) tally.warn(describe_skipped(inputs.skipped));
+  report_builder.announce(describe_inputs(sources_.files_by_format()));
+  for (const std::string& warning : inputs.warnings) report_builder.warn(warning);
+  if (!inputs.skipped.empty()) report_builder.warn(describe_skipped(inputs.skipped));
 }
 
 std::string SourceBlocks::key_of(const File& file, std::uint64_t number) const {
@@ -35,7 +35,7 @@ Sources::Progress SourceBlocks::cached_progress(const File& file) {
     ++progress.pieces;
     progress.bytes += block->input_bytes;
     progress.is_complete = block->ends_file;
-    tally_.tick();
+    report_builder_.tick();
   }
   return progress;
 }
@@ -48,10 +48,10 @@ void SourceBlocks::fill() {
     std::string key = key_of(*next->file, next->number);
     pending_.push_back({std::move(*next), std::move(key)});
   }
-  tally_.set_readers(sources_.readers());
+  report_builder_.set_readers(sources_.readers());
   for (std::string& problem : sources_.take_damaged_files()) {
-    tally_.warn("data: skipping the rest of a damaged file: " + problem);
-    tally_.report().damaged_files.push_back(std::move(problem));
+    report_builder_.warn("data: skipping the rest of a damaged file: " + problem);
+    report_builder_.report().damaged_files.push_back(std::move(problem));
   }
 }
 
@@ -61,10 +61,10 @@ Block SourceBlocks::take(const Pending& pending) {
     if (!cached)
       throw_failure(Error(ErrorKind::unavailable, "another program evicted a cached block of " +
                                                       pending.piece.file->path + "; run the pipeline again"));
-    ++tally_.report().cached_blocks;
+    ++report_builder_.report().cached_blocks;
     return std::move(*cached);
   }
-  Block block = queue_->pop(tally_.describe(next_origin_));
+  Block block = queue_->pop(report_builder_.describe(next_origin_));
   block.input_bytes = pending.piece.bytes;
   block.ends_file = pending.piece.ends_file;
   if (!pending.piece.is_damaged) cache_.store(pending.key, block);
@@ -76,18 +76,18 @@ std::optional<Block> SourceBlocks::next() {
   if (pending_.empty()) return std::nullopt;
   Pending pending = std::move(pending_.front());
   pending_.pop_front();
-  if (pending.piece.number == 0) next_origin_ = {tally_.add_file(pending.piece.file->path), 0};
+  if (pending.piece.number == 0) next_origin_ = {report_builder_.add_file(pending.piece.file->path), 0};
   Block block = take(pending);
-  Report& report = tally_.report();
-  tally_.warn_once(block.warnings);
+  Report& report = report_builder_.report();
+  report_builder_.warn_once(block.warnings);
   report.bytes += block.input_bytes;
   report.records += block.records;
   report.filtered += block.filtered;
   for (Origin& origin : block.origins) origin = {next_origin_.file, next_origin_.line + origin.line};
   for (BrokenRecord& broken : block.broken)
-    tally_.add_malformed({next_origin_.file, next_origin_.line + broken.line}, broken);
+    report_builder_.add_malformed({next_origin_.file, next_origin_.line + broken.line}, broken);
   next_origin_.line += block.lines;
-  tally_.tick();
+  report_builder_.tick();
   return block;
 }
 

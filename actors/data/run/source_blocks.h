@@ -1,8 +1,8 @@
 // The first stage of a pipeline: it reads the input files, and returns their processed blocks in order.
 // Blocks that are cached are not read again.
 //
-// The run owns the object and uses it from one thread. The tally and the cache must outlive it. Errors: as
-// Sources, BlockQueue and Tally.
+// The run owns the object and uses it from one thread. The report builder and the cache must outlive it.
+// Errors: as Sources, BlockQueue and ReportBuilder.
 #pragma once
 
 #include <deque>
@@ -20,7 +20,7 @@ class SourceBlocks {
  public:
   // `plan_key` identifies the steps of the plan in the cache.
   SourceBlocks(const Inputs& inputs, const detail::Settings& settings, Plan plan, const std::string& plan_key,
-               Tally& tally, BlockCache& cache);
+               ReportBuilder& report_builder, BlockCache& cache);
   // The block's malformed records have been reported, and its origins refer to the files.
   std::optional<Block> next();
 
@@ -35,7 +35,7 @@ class SourceBlocks {
   Block take(const Pending& pending);
 
   std::string key_;
-  Tally& tally_;
+  ReportBuilder& report_builder_;
   BlockCache& cache_;
   Sources sources_;
   std::unique_ptr<BlockQueue> queue_;

@@ -17,7 +17,8 @@ using namespace std::chrono_literals;
 
 class TaskQueue final : public BlockQueue {
  public:
-  TaskQueue(Plan plan, double cpus, Tally& tally) : plan_(std::move(plan)), cpus_(cpus), tally_(tally) {
+  TaskQueue(Plan plan, double cpus, ReportBuilder& report_builder)
+      : plan_(std::move(plan)), cpus_(cpus), report_builder_(report_builder) {
     reserved_.cpus(cpus).retries(kMaxRetries);
     unreserved_.cpus(0).retries(kMaxRetries);
   }
@@ -66,7 +67,7 @@ class TaskQueue final : public BlockQueue {
   void await_oldest() {
     Clock::time_point stalled_since = Clock::now();
     for (auto limit = 0ms; !tasks_.front().result.wait_for(limit); limit = 100ms) {
-      tally_.tick();
+      report_builder_.tick();
       if (!troupe::detail::waits_for_function_workers(reserved_))
         stalled_since = Clock::now();
       else if ((has_stalled_ || Clock::now() - stalled_since > kMaxStall) && are_all_cpus_held())
@@ -87,7 +88,7 @@ class TaskQueue final : public BlockQueue {
   // that they use CPUs that become free and the autoscaler sees the demand.
   void run_unreserved() {
     if (!std::exchange(has_stalled_, true))
-      tally_.warn(
+      report_builder_.warn(
           "data: actors or other jobs hold all CPUs; until one is free, two blocks at a time run without "
           "reserving a CPU");
     for (std::size_t i = 0; i < std::min(tasks_.size(), kMaxUnreserved); ++i) {
@@ -101,7 +102,7 @@ class TaskQueue final : public BlockQueue {
 
   Plan plan_;
   double cpus_;
-  Tally& tally_;
+  ReportBuilder& report_builder_;
   FunctionOptions reserved_;
   FunctionOptions unreserved_;
   std::deque<Task> tasks_;
@@ -112,8 +113,8 @@ class TaskQueue final : public BlockQueue {
 
 }  // namespace
 
-std::unique_ptr<BlockQueue> make_task_queue(Plan plan, double cpus, Tally& tally) {
-  return std::make_unique<TaskQueue>(std::move(plan), cpus, tally);
+std::unique_ptr<BlockQueue> make_task_queue(Plan plan, double cpus, ReportBuilder& report_builder) {
+  return std::make_unique<TaskQueue>(std::move(plan), cpus, report_builder);
 }
 
 }  // namespace troupe::data

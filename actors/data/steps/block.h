@@ -38,8 +38,8 @@ struct Block {
   std::string text;
   std::vector<Token> tokens;
   std::vector<std::uint64_t> ends;  // of each text in these
-  // Sieve::width() for each text. One that a later step has left out is here too, without its words: others
-  // may be like it.
+  // Deduplicator::width() for each text. One that a later step has left out is here too, without its words:
+  // others may be like it.
   std::vector<Digest> digests;
   std::vector<std::uint32_t> left_out;  // which those are
   std::uint64_t records = 0, filtered = 0, lines = 0;

@@ -135,7 +135,8 @@ void add_digests(const Record& settings, const Record& record, Block& block) {
   const auto& field = settings.at("field").get_ref<const std::string&>();
   bool is_null = !field.empty() && field_of(record, field).is_null();
   if (is_null) ++block.steps.back().notes["with a null " + field];
-  if (is_null && !settings.contains("seed")) {  // The sieve takes zeros for a record that is not a duplicate.
+  if (is_null &&
+      !settings.contains("seed")) {  // The deduplicator takes zeros for a record that is not a duplicate.
     block.digests.resize(block.digests.size() + digests_of(deduplication_rule(settings)));
   } else if (settings.contains("bands")) {
     add_sketch(string_field_of(record, field), deduplication_rule(settings), block.digests);

@@ -24,7 +24,7 @@ void reject_record(const NumberedRecord& item, std::string problem, Block& block
 // A tokenize, deduplicate or split step can only be the last one. Throws if a step cannot run at all.
 Block process_records(const Plan& plan, std::string_view text, const Layout& layout);
 
-// Returns the rule of a deduplicate step, for the sieve.
+// Returns the rule of a deduplicate step, for the deduplicator.
 detail::Step deduplication_rule(const Record& settings);
 
 }  // namespace troupe::data

@@ -17,7 +17,7 @@ namespace troupe::data {
 
 // Of words below `Bytes` bytes, in 2^Bits places.
 template <std::size_t Bytes, unsigned Bits>
-class WordMemory {
+class BpeCache {
  public:
   using Key = std::array<std::uint64_t, Bytes / 8>;  // the word, zeros, its size
   struct alignas(32) Slot {

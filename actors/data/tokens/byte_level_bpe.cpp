@@ -9,7 +9,7 @@
 
 namespace troupe::data {
 
-ByteLevelBpe::ByteLevelBpe(const std::string& json) : form_(read_form(json)), merger_(form_) {
+ByteLevelBpe::ByteLevelBpe(const std::string& json) : form_(read_config(json)), merger_(form_) {
   for (const std::string& one : form_.expressions) patterns_.emplace_back(one);
   for (Token i = 0; i < form_.tokens.size(); ++i) numbers_.emplace(form_.tokens[i], i);
   std::string all;

@@ -79,7 +79,7 @@ class Learning {
       for (std::uint32_t word : std::exchange(use.words, {})) merge(words_[word], merges_.back());
       push();
     }
-    return write_form(tokens_, merges_);
+    return write_config(tokens_, merges_);
   }
 
  private:

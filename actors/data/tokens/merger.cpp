@@ -43,7 +43,7 @@ struct Scratch {
 
 }  // namespace
 
-Merger::Merger(const TokeniserForm& form)
+Merger::Merger(const TokenizerConfig& form)
     : merges_(form.merges), slots_(std::bit_ceil(form.merges.size() * 2 + 2), kFree) {
   for (Token i = 0; i < form.tokens.size(); ++i)
     if (form.tokens[i].size() == 1) bytes_[static_cast<unsigned char>(form.tokens[i][0])] = i;

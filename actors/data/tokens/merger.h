@@ -16,7 +16,7 @@ namespace troupe::data {
 
 class Merger {
  public:
-  explicit Merger(const TokeniserForm& form);
+  explicit Merger(const TokenizerConfig& form);
   void encode(std::string_view word, std::vector<Token>& to) const;
 
  private:

@@ -51,7 +51,7 @@ class Form {
  public:
   explicit Form(element root) : root_(root), model_(root["model"]) {}
 
-  TokeniserForm read() {
+  TokenizerConfig read() {
     if (std::string type = model_type(); type != "BPE")
       refuse(fmt::format("model.type must be BPE, got \"{}\"", type));
     for (const char* key : {"dropout", "continuing_subword_prefix", "end_of_word_suffix"})
@@ -167,14 +167,14 @@ class Form {
   }
 
   element root_, model_;
-  TokeniserForm out_;
+  TokenizerConfig out_;
   std::unordered_map<std::string, Token> numbers_;
   bool is_of_bytes_ = false;
 };
 
 }  // namespace
 
-TokeniserForm read_form(const std::string& json) {
+TokenizerConfig read_config(const std::string& json) {
   simdjson::dom::parser parser;
   try {
     return Form(parser.parse(json)).read();

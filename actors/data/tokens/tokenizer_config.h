@@ -19,7 +19,7 @@ struct AddedToken {
   bool is_special = false;
 };
 
-struct TokeniserForm {
+struct TokenizerConfig {
   std::vector<std::string> tokens;        // the bytes of each; empty: no such token
   std::vector<Merge> merges;              // the first ones go first
   std::vector<AddedToken> added;          // beside those
@@ -29,8 +29,8 @@ struct TokeniserForm {
 };
 
 // InvalidArgument: it is damaged, or asks for what is not known here, which the message names.
-TokeniserForm read_form(const std::string& json);
+TokenizerConfig read_config(const std::string& json);
 // Of one with these merges, whose tokens are <|endoftext|>, the bytes and what the merges make.
-std::string write_form(const std::vector<std::string>& tokens, const std::vector<Merge>& merges);
+std::string write_config(const std::vector<std::string>& tokens, const std::vector<Merge>& merges);
 
 }  // namespace troupe::data

@@ -16,8 +16,8 @@ namespace {
 std::atomic<std::uint32_t> coders{0};
 
 constexpr std::size_t kWordsAtOnce = 128;
-using ShortWords = WordMemory<16, 19>;
-using LongWords = WordMemory<48, 14>;
+using ShortWords = BpeCache<16, 19>;
+using LongWords = BpeCache<48, 14>;
 struct Memory {  // 20 MiB
   ShortWords short_words;
   LongWords long_words;

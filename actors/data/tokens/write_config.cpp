@@ -5,7 +5,7 @@
 
 namespace troupe::data {
 
-std::string write_form(const std::vector<std::string>& tokens, const std::vector<Merge>& merges) {
+std::string write_config(const std::vector<std::string>& tokens, const std::vector<Merge>& merges) {
   using nlohmann::ordered_json;
   ordered_json vocabulary = ordered_json::object(), pairs = ordered_json::array();
   vocabulary[tokens[0]] = 0;

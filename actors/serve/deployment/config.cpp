@@ -24,8 +24,8 @@ using settings::YamlNode;
 
 constexpr std::size_t kLongestFile = std::size_t{1} << 20;
 
-ServePlan::Shares read_shares(const Section& from) {
-  ServePlan::Shares out;
+DeploymentConfig::Shares read_shares(const Section& from) {
+  DeploymentConfig::Shares out;
   for (const auto& [label, share] : from.all().pairs) {
     if (!from.has(label.text.c_str()))
       from.fail(fmt::format("{} has no percentage; write it as {{canary: 10}}, with a space after the colon",
@@ -156,7 +156,7 @@ std::vector<std::string> read_warmup(const Section& all) {
   return out;
 }
 
-void read_environment(const Section& all, ServePlan& out) {
+void read_environment(const Section& all, DeploymentConfig& out) {
   Deployment& to = out.deployment;
   to.python = program_path(all.text("python", out.backend == "python" ? "python3" : ""), all.file());
   if (all.has("env")) to.env = read_env(all.section("env", "env"));
@@ -166,7 +166,7 @@ void read_environment(const Section& all, ServePlan& out) {
     to.requirements = installs ? "requirements.txt" : all.text("requirements", "requirements.txt");
 }
 
-void check_backend(const ServePlan& plan, const ModelVersion& version, const ModelChoice& choice) {
+void check_backend(const DeploymentConfig& plan, const ModelVersion& version, const ModelChoice& choice) {
   bool python_reads_it =
       choice.format != "dense" && choice.format != "program" && choice.format != kEngineFormat;
   if (plan.backend.empty() || plan.backend == choice.format || (plan.backend == "python" && python_reads_it))
@@ -185,7 +185,7 @@ std::string program_path(const std::string& name, const std::string& file) {
   return (std::filesystem::absolute(file).parent_path() / name).lexically_normal().string();
 }
 
-ServePlan read_plan(const std::string& text, const std::string& file) {
+DeploymentConfig read_config(const std::string& text, const std::string& file) {
   if (text.size() > kLongestFile)
     throw_failure(Error(ErrorKind::invalid_argument,
                         fmt::format("{} is too large for a deployment file (maximum: 1MiB)", file)));
@@ -197,7 +197,7 @@ ServePlan read_plan(const std::string& text, const std::string& file) {
               "file",        "env",          "requirements",   "warmup",       "replay",
               "rollback",    "load_timeout", "warmup_timeout", "hang_timeout", "stream_timeout",
               "engine",      "adapters",     "max_concurrency"});
-  ServePlan out;
+  DeploymentConfig out;
   out.model = all.text("model");
   if (out.model.empty()) all.fail("model is missing; set the name of the model to serve");
   if (all.has("traffic") && out.model.find('@') != out.model.npos)
@@ -241,7 +241,7 @@ ServePlan read_plan(const std::string& text, const std::string& file) {
   to.queue = static_cast<std::uint32_t>(all.integer("queue", 1000, 1, 1'000'000));
   read_timeouts(all, to);
   out.has_timeout = all.has("timeout");
-  read_engine_plan(all, out);
+  read_engine_config(all, out);
   if (all.has("batching")) {
     Section batching = all.section("batching", "batching");
     batching.expect({"size", "delay"});
@@ -256,13 +256,13 @@ ServePlan read_plan(const std::string& text, const std::string& file) {
   return out;
 }
 
-Deployment resolve(const ServePlan& plan, Blobs& blobs) {
+Deployment resolve(const DeploymentConfig& plan, Blobs& blobs) {
   Registry registry(blobs);
   Deployment out = plan.deployment;
   for (const std::string& request : plan.warmup_requests) out.warmup_blobs.push_back(blobs.add(request));
   auto share = [&](const std::string& which, std::uint32_t percent) -> VersionShare {
     ModelVersion version = registry.find(which);
-    ModelChoice choice = choose_for_plan(plan, version, blobs);
+    ModelChoice choice = choose_for_config(plan, version, blobs);
     check_backend(plan, version, choice);
     if (plan.requires_requirements && find_file(version.files, ".", out.requirements) == nullptr) {
       throw_failure(Error(
@@ -273,7 +273,7 @@ Deployment resolve(const ServePlan& plan, Blobs& blobs) {
   };
   if (plan.traffic.empty()) out.versions.push_back(share(plan.model, 100));
   std::string prefix = plan.model.substr(0, plan.model.find('@')) + "@";
-  auto add = [&](const ServePlan::Shares& from, std::vector<VersionShare>& to) {
+  auto add = [&](const DeploymentConfig::Shares& from, std::vector<VersionShare>& to) {
     for (const auto& [label, percent] : from) {
       VersionShare one = share(std::string(prefix).append(label), percent);
       auto same = std::ranges::find(to, one.record, &VersionShare::record);

@@ -14,7 +14,7 @@
 
 namespace troupe::serve {
 
-struct ServePlan {
+struct DeploymentConfig {
   Deployment deployment;  // without its versions
   std::string model;      // as Registry::find() takes it
   std::string backend;    // empty: as its files say
@@ -31,8 +31,8 @@ struct ServePlan {
 // Resolves the path of a program relative to the deployment file. A name without a slash stays as it is.
 std::string program_path(const std::string& name, const std::string& file);
 
-ServePlan read_plan(const std::string& text, const std::string& file);
+DeploymentConfig read_config(const std::string& text, const std::string& file);
 // It adds the warm-up requests to the blobs.
-Deployment resolve(const ServePlan& plan, Blobs& blobs);
+Deployment resolve(const DeploymentConfig& plan, Blobs& blobs);
 
 }  // namespace troupe::serve

@@ -110,7 +110,7 @@ EngineOptions read_engine(const Section& all, const Deployment& deployment) {
 }
 
 // Takes a list of models, or a map from the names that clients use to models.
-void read_adapters(const Section& all, ServePlan& plan) {
+void read_adapters(const Section& all, DeploymentConfig& plan) {
   const YamlNode& node = all.node("adapters");
   auto add = [&](const std::string& name, const YamlNode& model) {
     if (model.kind != YamlNode::Kind::scalar)
@@ -126,7 +126,7 @@ void read_adapters(const Section& all, ServePlan& plan) {
 }
 
 // A command may serve files of any format.
-std::string file_for_command(const ServePlan& plan, const ModelVersion& version, Blobs& blobs) {
+std::string file_for_command(const DeploymentConfig& plan, const ModelVersion& version, Blobs& blobs) {
   if (const ModelFile* named = find_file(version.files, ".", plan.file)) return named->path;
   if (!plan.file.empty()) return choose_model(version, plan.file, blobs).file;
   if (version.files.size() == 1) return version.files.front().path;
@@ -157,14 +157,14 @@ void check_name_at(const Section& from, const YamlNode& at, const std::string& n
   }
 }
 
-void read_engine_plan(const Section& all, ServePlan& plan) {
+void read_engine_config(const Section& all, DeploymentConfig& plan) {
   plan.names_engine = all.has("engine");
   if (plan.names_engine) plan.deployment.engine = read_engine(all, plan.deployment);
   if (all.has("adapters")) read_adapters(all, plan);
   plan.deployment.max_concurrency = static_cast<std::uint32_t>(all.integer("max_concurrency", 0, 1, 10'000));
 }
 
-ModelChoice choose_for_plan(const ServePlan& plan, const ModelVersion& version, Blobs& blobs) {
+ModelChoice choose_for_config(const DeploymentConfig& plan, const ModelVersion& version, Blobs& blobs) {
   const std::string engine(kEngineFormat);
   if (!plan.deployment.engine.command.empty()) return {engine, file_for_command(plan, version, blobs)};
   ModelChoice choice = choose_model(version, plan.file, blobs);
@@ -180,7 +180,7 @@ ModelChoice choose_for_plan(const ServePlan& plan, const ModelVersion& version, 
   return choice;
 }
 
-void resolve_engine(const ServePlan& plan, Deployment& deployment, Blobs& blobs) {
+void resolve_engine(const DeploymentConfig& plan, Deployment& deployment, Blobs& blobs) {
   for (const auto& [name, model] : plan.adapters)
     deployment.engine.adapters.push_back(resolve_adapter(name, Registry(blobs).find(model), blobs));
   if (deployment.engine.has_adapter(deployment.name))

@@ -10,11 +10,11 @@ namespace troupe::serve {
 // Like check_name(), but the error names the file and the line of `at`.
 void check_name_at(const settings::Section& from, const settings::YamlNode& at, const std::string& name,
                    const char* what);
-void read_engine_plan(const settings::Section& all, ServePlan& plan);
+void read_engine_config(const settings::Section& all, DeploymentConfig& plan);
 // Returns the model to serve. Its format is kEngineFormat if an engine serves it.
-ModelChoice choose_for_plan(const ServePlan& plan, const ModelVersion& version, Blobs& blobs);
+ModelChoice choose_for_config(const DeploymentConfig& plan, const ModelVersion& version, Blobs& blobs);
 // Adds the adapters and the defaults of engines to a deployment that has its versions.
-void resolve_engine(const ServePlan& plan, Deployment& deployment, Blobs& blobs);
+void resolve_engine(const DeploymentConfig& plan, Deployment& deployment, Blobs& blobs);
 // Throws if clients could not tell a name or an adapter of the deployment from those of the other one.
 void check_distinct_names(const Deployment& deployment, const Deployment& other);
 

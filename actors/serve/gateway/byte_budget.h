@@ -11,27 +11,27 @@
 
 namespace troupe::serve {
 
-class Room {
+class ByteBudget {
  public:
-  struct Leave {
+  struct Release {
     std::size_t bytes;
-    void operator()(Room* room) const { room->taken_ -= bytes; }
+    void operator()(ByteBudget* budget) const { budget->taken_ -= bytes; }
   };
-  using Share = std::unique_ptr<Room, Leave>;
+  using Share = std::unique_ptr<ByteBudget, Release>;
 
-  constexpr explicit Room(std::size_t bytes) : most_(bytes) {}
+  constexpr explicit ByteBudget(std::size_t bytes) : max_bytes_(bytes) {}
   // BadRequest, 429: there is none. Small requests are not counted.
   Share take(std::size_t bytes) {
     if (bytes < kSmall) return {};
     Share share(this, {bytes});
-    if ((taken_ += bytes) > most_)
+    if ((taken_ += bytes) > max_bytes_)
       throw BadRequest("too many large requests are in progress; retry later", 429);
     return share;
   }
 
  private:
   static constexpr std::size_t kSmall = std::size_t{16} << 10;
-  std::size_t most_;
+  std::size_t max_bytes_;
   std::atomic<std::size_t> taken_{0};
 };
 

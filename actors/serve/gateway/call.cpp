@@ -9,7 +9,7 @@
 namespace troupe::serve {
 namespace {
 
-constinit Room room_for_bodies(std::size_t{1} << 30);
+constinit ByteBudget body_budget(std::size_t{1} << 30);
 
 // A client's W3C traceparent is taken over: the span bears it, and its flag "sampled" decides.
 telemetry::Span span_of(const Exchange& request) {
@@ -34,7 +34,7 @@ Call::Call(const Router& by, std::shared_ptr<Exchange> of, std::shared_ptr<Host>
       host(std::move(to)),
       model(std::move(name)),
       span(span_of(*exchange)),
-      room(room_for_bodies.take(exchange->body().size())) {}
+      reserved_bytes(body_budget.take(exchange->body().size())) {}
 
 bool Call::handle_failure(const Outcome& outcome) const {
   if (outcome.is_rerouted)

@@ -24,7 +24,7 @@ struct Call {
   std::shared_ptr<Host> host;
   std::string model;
   telemetry::Span span;
-  Room::Share room;
+  ByteBudget::Share reserved_bytes;
 };
 
 // A call whose response may be a stream of server-sent events.

@@ -168,7 +168,7 @@ GatewayView Gateway::apply(const Wanted& wanted) {
     }
   }
   GatewayView out = view();
-  if (!out.address.empty()) board_.show(*table(), out.address);
+  if (!out.address.empty()) status_publisher_.show(*table(), out.address);
   return out;
 }
 

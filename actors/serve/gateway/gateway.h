@@ -66,7 +66,7 @@ class Gateway {
   void bury();  // models that nobody uses any more: their end may take a while
 
   const Router router_{[this] { return table(); }};
-  Board board_;
+  StatusPublisher status_publisher_;
   std::set<std::shared_ptr<Host>> retired_;  // under the lock
   GatewayOptions options_;
   mutable std::mutex mutex_;

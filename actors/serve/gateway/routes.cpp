@@ -20,7 +20,7 @@ namespace {
 constexpr std::string_view kModels = "/v2/models";
 constexpr std::string_view kRepository = "/v2/repository";
 
-constinit Room room_for_shadows(std::size_t{256} << 20);  // their own: no client is refused for them
+constinit ByteBudget shadow_budget(std::size_t{256} << 20);  // their own: no client is refused for them
 
 // The path's next part, decoded where it has to be; "" at its end.
 std::string next_part(std::string_view& path) {
@@ -77,7 +77,7 @@ void ask_shadows(const Served& served, const InferRequest& asked, const std::str
     InferRequest copy = asked;
     try {
       match(copy, shadow.host->signature(), model);
-      auto room = std::make_shared<Room::Share>(room_for_shadows.take(bytes));
+      auto room = std::make_shared<ByteBudget::Share>(shadow_budget.take(bytes));
       shadow.host->predict(std::move(copy.inputs), UINT64_MAX, {}, {}, [room](const Outcome&) {});
     } catch (const BadRequest&) {
       shadow.host->count_failure();

@@ -4,7 +4,7 @@
 
 namespace troupe::serve {
 
-void Board::show(const Table& table, const std::string& address) {
+void StatusPublisher::show(const Table& table, const std::string& address) {
   auto now = std::chrono::steady_clock::now();
   if (now < due_) return;
   due_ = now + std::chrono::seconds(1);

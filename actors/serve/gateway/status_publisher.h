@@ -7,7 +7,7 @@
 
 namespace troupe::serve {
 
-class Board {
+class StatusPublisher {
  public:
   void show(const Table& table, const std::string& address);  // often; it does so each second
 

@@ -38,11 +38,11 @@ Conductor::Conductor(const std::string& folder, bool goes_on) : folder_(folder) 
     if (record.kind == Record::Kind::plan && !plan_) {
       plan_ = std::make_unique<Plan>(read_plan(record.source));
       state_ = std::make_unique<SweepState>(*plan_);
-      board_ = std::make_unique<Board>(folder_, *plan_, *state_);
+      status_publisher_ = std::make_unique<StatusPublisher>(folder_, *plan_, *state_);
     }
     if (!state_) return;
     state_->apply(record);
-    board_->take(record);
+    status_publisher_->take(record);
   });
   if (!state_)
     throw_failure(Error(ErrorKind::invalid_argument,
@@ -53,7 +53,7 @@ Conductor::Conductor(const std::string& folder, bool goes_on) : folder_(folder) 
   // What ran when the last one ended runs again.
   for (const TrialState& trial : state_->trials()) {
     files_->review(trial);
-    if (trial.standing == Standing::running && !goes_on)
+    if (trial.status == TrialStatus::running && !goes_on)
       end(trial.number, trial.attempt, Ending::interrupted, "");
   }
   commit();
@@ -76,7 +76,7 @@ void Conductor::announce(const std::string& notice) {
 
 void Conductor::write(const Record& record) {
   journal_->add(encode_record(record));
-  board_->take(record);
+  status_publisher_->take(record);
 }
 
 void Conductor::end(std::uint32_t trial, std::uint32_t attempt, Ending ending, const std::string& note) {
@@ -88,29 +88,29 @@ void Conductor::end(std::uint32_t trial, std::uint32_t attempt, Ending ending, c
   record.note = note;
   record.time = now();
   const TrialState& state = state_->trials().at(trial - 1);
-  bool was_running = state.standing == Standing::running && state.attempt == attempt;
-  std::uint32_t paused = state_->count(Standing::paused);
+  bool was_running = state.status == TrialStatus::running && state.attempt == attempt;
+  std::uint32_t paused = state_->count(TrialStatus::paused);
   write(record);
   state_->apply(record);
   curves_.end(trial);
   unreviewed_.push_back(trial);
   // The end of a generation stops other trials too.
   for (std::size_t i = 0;
-       plan_->pbt && paused >= state_->count(Standing::paused) && i < state_->trials().size(); ++i) {
+       plan_->pbt && paused >= state_->count(TrialStatus::paused) && i < state_->trials().size(); ++i) {
     const TrialState& other = state_->trials()[i];
-    if (other.standing != Standing::stopped || other.step + plan_->pbt->perturbation_interval < state.until)
+    if (other.status != TrialStatus::stopped || other.step + plan_->pbt->perturbation_interval < state.until)
       continue;
     unreviewed_.push_back(other.number);
-    board_->refresh(other.number);
+    status_publisher_->refresh(other.number);
   }
-  bool is_routine = state.standing == Standing::stopped && note.empty();
+  bool is_routine = state.status == TrialStatus::stopped && note.empty();
   // The state of a paused trial does not change when its process crashes or has to be terminated.
   bool is_unsaved =
       !was_running && (ending == Ending::failed || (ending == Ending::stopped && !note.empty()));
   if (is_unsaved && news_.size() < kMostNews) news_.push_back(fmt::format("trial {}: {}", trial, note));
   if (was_running && !is_routine && !is_interrupted_ && !state.note.empty() && news_.size() < kMostNews)
     news_.push_back(fmt::format("trial {}: {}{}", trial, state.note,
-                                state.standing == Standing::waiting ? "\nthe trial will be retried" : ""));
+                                state.status == TrialStatus::waiting ? "\nthe trial will be retried" : ""));
 }
 
 void Conductor::take_reports(const Message& message) {
@@ -252,7 +252,7 @@ bool Conductor::is_still_run(std::uint32_t trial, std::uint32_t attempt) const {
 }
 
 std::string Conductor::lend_program() {
-  if (program_.empty()) program_ = Parcels(folder_).send_program(plan_->folder);
+  if (program_.empty()) program_ = DirectoryTransfer(folder_).send_program(plan_->folder);
   return program_;
 }
 
@@ -260,13 +260,14 @@ std::string Conductor::lend_trial(std::uint32_t worker) {
   auto active = active_.find(worker);
   if (active == active_.end()) return {};  // an earlier conductor's: it is stopped with its first report
   active->second.is_lent = true;
-  return Parcels(folder_).send_trial(active->second.trial, folder_of(folder_, active->second.trial));
+  return DirectoryTransfer(folder_).send_trial(active->second.trial,
+                                               folder_of(folder_, active->second.trial));
 }
 
 void Conductor::take_back(std::uint32_t trial, std::uint32_t attempt, const std::string& parcel) {
   // Else a later attempt has begun without it.
   if (state_->trials().at(trial - 1).attempt == attempt || is_still_run(trial, attempt + 1))
-    Parcels(folder_).receive_trial(trial, parcel, folder_of(folder_, trial));
+    DirectoryTransfer(folder_).receive_trial(trial, parcel, folder_of(folder_, trial));
 }
 
 Outcome Conductor::outcome() const {
@@ -285,7 +286,7 @@ Outcome Conductor::outcome() const {
 }
 
 void Conductor::publish() {
-  board_->expedite();
+  status_publisher_->expedite();
   results_->expedite();
   (void)view();
 }
@@ -300,13 +301,13 @@ View Conductor::view() {
   out.busy_workers = static_cast<std::uint32_t>(active_.size());
   for (const auto& [worker, active] : active_) out.has_lent = out.has_lent || active.is_lent;
   out.over = out.over && active_.empty();  // Stopped and paused trials may still be saving.
-  if (out.over && !std::exchange(program_, {}).empty()) Parcels(folder_).drop_all();
+  if (out.over && !std::exchange(program_, {}).empty()) DirectoryTransfer(folder_).drop_all();
   out.news = std::exchange(news_, {});
   if (auto time = std::chrono::steady_clock::now(); time - synced_ > std::chrono::seconds(1) || out.over) {
     journal_->sync();
     synced_ = time;
   }
-  board_->show(out);
+  status_publisher_->show(out);
   results_->write(*state_, out.over);
   return out;
 }

@@ -84,7 +84,7 @@ class Conductor {
   std::unique_ptr<Results> results_;
   std::map<std::uint32_t, Active> active_;  // by worker
   Curves curves_;
-  std::unique_ptr<Board> board_;
+  std::unique_ptr<StatusPublisher> status_publisher_;
   std::unique_ptr<TrialFiles> files_;
   std::vector<std::uint32_t> unreviewed_;  // Trials that ended since the journal was last written.
   std::vector<std::string> news_;

@@ -24,10 +24,10 @@ std::string few_digits(double number) {
 
 }  // namespace
 
-Board::Board(const std::string& folder, const Plan& plan, const SweepState& state)
+StatusPublisher::StatusPublisher(const std::string& folder, const Plan& plan, const SweepState& state)
     : folder_(folder), plan_(plan), state_(state) {}
 
-void Board::take(const Record& record) {
+void StatusPublisher::take(const Record& record) {
   if (record.trial < first_ || record.trial > state_.trials().size() + 1) return;
   changed_.insert(record.trial);
   for (const auto& [name, value] : record.metrics) {
@@ -51,21 +51,21 @@ void Board::take(const Record& record) {
   }
 }
 
-void Board::refresh(std::uint32_t trial) {
+void StatusPublisher::refresh(std::uint32_t trial) {
   if (trial >= first_) changed_.insert(trial);
 }
 
-std::string Board::json_of(const TrialState& trial) {
+std::string StatusPublisher::json_of(const TrialState& trial) {
   std::string curve;
   for (const auto& [step, value] : curves_[trial.number].points)
     curve += (curve.empty() ? "[" : ",[") + few_digits(step) + "," + few_digits(value) + "]";
-  return "{\"state\":" + quote_json(to_string(trial.standing)) + ",\"best\":" + few_digits(trial.value) +
+  return "{\"state\":" + quote_json(to_string(trial.status)) + ",\"best\":" + few_digits(trial.value) +
          ",\"step\":" + std::to_string(trial.step) +
          ",\"parameters\":" + to_json(plan_.parameters(trial.number, trial.at)) +
          ",\"note\":" + telemetry::quote(trial.note, 300) + ",\"curve\":[" + curve + "]}";
 }
 
-void Board::show(const View& view) {
+void StatusPublisher::show(const View& view) {
   auto now = std::chrono::steady_clock::now();
   if (now < next_update_ && !view.over) return;
   next_update_ = now + kUpdateInterval;
@@ -84,10 +84,10 @@ void Board::show(const View& view) {
                      ",\"sign\":" + few_digits(plan_.metric.loss(1)) + ",\"best\":" + few_digits(best) +
                      ",\"parameters\":" + telemetry::quote(view.best.parameters) +
                      ",\"closed\":" + quote_json(view.closed) + ",\"trials\":" + std::to_string(view.begun);
-  for (Standing standing : kStandings) {
-    json += "," + quote_json(to_string(standing)) + ":" + std::to_string(state_.count(standing));
-    gauge("troupe_sweep_trials", "Trials by state.", {{"sweep", folder_}, {"state", to_string(standing)}})
-        .set(state_.count(standing));
+  for (TrialStatus status : kTrialStatuses) {
+    json += "," + quote_json(to_string(status)) + ":" + std::to_string(state_.count(status));
+    gauge("troupe_sweep_trials", "Trials by state.", {{"sweep", folder_}, {"state", to_string(status)}})
+        .set(state_.count(status));
   }
   telemetry::show("sweeps", folder_, json + "}", true);
 }

@@ -13,11 +13,11 @@
 
 namespace troupe::sweep {
 
-class Board {
+class StatusPublisher {
  public:
   static constexpr std::uint32_t kShown = 5000, kPoints = 32;  // trials at least; of a curve at most
 
-  Board(const std::string& folder, const Plan& plan, const SweepState& state);
+  StatusPublisher(const std::string& folder, const Plan& plan, const SweepState& state);
   void take(const Record& record);
   void refresh(std::uint32_t trial);      // The trial changed without a record of its own.
   void expedite() { next_update_ = {}; }  // The next call of show() does not wait for the update interval.

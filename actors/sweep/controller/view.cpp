@@ -63,7 +63,7 @@ View view_of(const Plan& plan, const SweepState& state, const Curves& curves) {
   View out;
   if (state.running() > 0) {
     for (const TrialState& trial : state.trials())
-      if (trial.standing == Standing::running && out.running.size() < kMostRows)
+      if (trial.status == TrialStatus::running && out.running.size() < kMostRows)
         out.running.push_back(row_of(plan, trial, curves));
   }
   if (const TrialState* best = state.best()) {
@@ -71,32 +71,32 @@ View view_of(const Plan& plan, const SweepState& state, const Curves& curves) {
     out.best.parameters = show(plan.parameters(best->number, best->at));
   }
   out.begun = static_cast<std::uint32_t>(state.trials().size());
-  out.complete = state.count(Standing::complete);
-  out.stopped = state.count(Standing::stopped);
-  out.paused = state.count(Standing::paused);
-  out.timed_out = state.count(Standing::timed_out);
-  out.diverged = state.count(Standing::diverged);
-  out.failed = state.count(Standing::failed) + out.timed_out + out.diverged;
+  out.complete = state.count(TrialStatus::complete);
+  out.stopped = state.count(TrialStatus::stopped);
+  out.paused = state.count(TrialStatus::paused);
+  out.timed_out = state.count(TrialStatus::timed_out);
+  out.diverged = state.count(TrialStatus::diverged);
+  out.failed = state.count(TrialStatus::failed) + out.timed_out + out.diverged;
   out.max_trials = state.max_trials();
-  out.waiting = state.count(Standing::waiting);
+  out.waiting = state.count(TrialStatus::waiting);
   out.wanted = state.wanted();
   out.closed = state.closed();
   out.over = state.over();
   return out;
 }
 
-Onlooker::Onlooker(const std::string& folder) : journal_(journal_of(folder), kJournalKind) {
+JournalReader::JournalReader(const std::string& folder) : journal_(journal_of(folder), kJournalKind) {
   look();
   if (!state_)
     throw_failure(Error(ErrorKind::invalid_argument,
                         fmt::format("{} contains no sweep configuration; the sweep never started", folder)));
 }
 
-void Onlooker::look() {
+void JournalReader::look() {
   journal_.poll([this](std::string_view text) { take(decode_record(text)); });
 }
 
-void Onlooker::take(const Record& record) {
+void JournalReader::take(const Record& record) {
   if (record.kind == Record::Kind::plan && !plan_) {
     source_ = record.source;
     plan_ = std::make_unique<Plan>(read_plan(source_));

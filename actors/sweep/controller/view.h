@@ -54,9 +54,9 @@ std::string show(const Parameters& parameters);   // "lr=0.1 layers=2"
 std::string brief(const Parameters& parameters);  // the same with a few digits
 
 // Reads the journal of a sweep that others may be writing. Errors: NotFound, InvalidArgument, Failure.
-class Onlooker {
+class JournalReader {
  public:
-  explicit Onlooker(const std::string& folder);
+  explicit JournalReader(const std::string& folder);
   void look();  // at what has come since
   const Plan& plan() const { return *plan_; }
   const PlanSource& source() const { return source_; }

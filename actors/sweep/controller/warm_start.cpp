@@ -56,7 +56,7 @@ struct EarlierResult {
 };
 
 // The results that the earlier sweep inherited are passed on, unless they were stored as Pareto ranks.
-std::vector<EarlierResult> results_of(const Onlooker& earlier) {
+std::vector<EarlierResult> results_of(const JournalReader& earlier) {
   const Plan& plan = earlier.plan();
   bool has_one_metric = plan.other_metrics.empty();
   std::vector<EarlierResult> results;
@@ -65,8 +65,8 @@ std::vector<EarlierResult> results_of(const Onlooker& earlier) {
       results.push_back({"an inherited result", plan.space.values(prior.at), {prior.metrics.front().second}});
   }
   for (const TrialState& trial : earlier.state().trials()) {
-    bool is_idle = trial.standing != Standing::running && trial.standing != Standing::waiting;
-    if (trial.standing == Standing::complete || (has_one_metric && is_idle && !std::isnan(trial.value)))
+    bool is_idle = trial.status != TrialStatus::running && trial.status != TrialStatus::waiting;
+    if (trial.status == TrialStatus::complete || (has_one_metric && is_idle && !std::isnan(trial.value)))
       results.push_back({fmt::format("trial {}", trial.number), plan.parameters(trial.number, trial.at),
                          earlier.state().objectives(trial)});
   }
@@ -80,7 +80,7 @@ WarmStart read_warm_start(const std::string& earlier_directory, const Plan& plan
     throw_failure(Error(ErrorKind::invalid_argument,
                         fmt::format("cannot warm-start from {}: {}", earlier_directory, reason)));
   };
-  Onlooker earlier(earlier_directory);
+  JournalReader earlier(earlier_directory);
   if (plan.pbt || earlier.plan().pbt)
     refuse("population-based training does not support it; use initial_trials");
   if (objectives_of(earlier.plan()) != objectives_of(plan))

@@ -14,8 +14,8 @@ struct WarmStart {
   std::string summary;  // Tells the user how many results were used and skipped.
 };
 
-// Throws what Onlooker throws, and InvalidArgument if the metrics differ or no result fits the new search
-// space.
+// Throws what JournalReader throws, and InvalidArgument if the metrics differ or no result fits the new
+// search space.
 WarmStart read_warm_start(const std::string& earlier_directory, const Plan& plan);
 
 }  // namespace troupe::sweep

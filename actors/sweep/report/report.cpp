@@ -128,7 +128,7 @@ Json finite_or_null(double value) { return std::isfinite(value) ? Json(value) : 
 Json trial_of(const Plan& plan, const SweepState& state, const TrialState& trial, const Json& axes) {
   Parameters parameters = plan.parameters(trial.number, trial.at);
   Json out = {{"number", trial.number},
-              {"state", to_string(trial.standing)},
+              {"state", to_string(trial.status)},
               {"eligible", !std::isnan(trial.value)},
               {"step", trial.step},
               {"seconds", trial.took},
@@ -159,7 +159,7 @@ Json trials_of(const std::string& folder, const Plan& plan, const SweepState& st
     return std::isnan(trial.value) ? HUGE_VAL : plan.metric.loss(trial.value);
   };
   auto end_time = [](const TrialState& trial) {
-    return trial.standing == Standing::running ? HUGE_VAL : trial.began + trial.took;
+    return trial.status == TrialStatus::running ? HUGE_VAL : trial.began + trial.took;
   };
   std::vector<std::uint32_t> order(state.trials().size() + 1);
   std::set<std::uint32_t> improved;
@@ -192,7 +192,7 @@ Json trials_of(const std::string& folder, const Plan& plan, const SweepState& st
 }  // namespace
 
 std::string report_page(const std::string& folder) {
-  Onlooker all(folder);
+  JournalReader all(folder);
   const Plan& plan = all.plan();
   const SweepState& state = all.state();
   Json data = {{"title", plan.name.empty() ? folder : plan.name},
@@ -200,8 +200,8 @@ std::string report_page(const std::string& folder) {
                {"rank_by", plan.ranks_by_last ? "last" : "best"},
                {"counts", Json::object()},
                {"metrics", Json::array()}};
-  for (Standing standing : kStandings)
-    if (state.count(standing) > 0) data["counts"][to_string(standing)] = state.count(standing);
+  for (TrialStatus status : kTrialStatuses)
+    if (state.count(status) > 0) data["counts"][to_string(status)] = state.count(status);
   std::vector<Metric> metrics = plan.other_metrics;
   if (!plan.metric.name.empty()) metrics.insert(metrics.begin(), plan.metric);
   for (const Metric& metric : metrics)

@@ -1,7 +1,7 @@
 // A page with pictures of a sweep, in one file that needs no network: the best value over time, learning
 // curves, parallel coordinates, and which parameters matter.
 //
-// Thread: one at a time. Errors: as of Onlooker.
+// Thread: one at a time. Errors: as of JournalReader.
 #pragma once
 
 #include <string>

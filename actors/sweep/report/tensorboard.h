@@ -1,6 +1,6 @@
 // Event files as TensorBoard reads them: a run for each trial, with all its metrics.
 //
-// Thread: one at a time. Errors: as of Onlooker; Failure when a file cannot be written.
+// Thread: one at a time. Errors: as of JournalReader; Failure when a file cannot be written.
 #pragma once
 
 #include <string>

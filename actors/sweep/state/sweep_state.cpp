@@ -33,7 +33,7 @@ Record SweepState::restart(std::uint32_t trial, std::int64_t until) const {
 bool SweepState::has_proof_of_health() const {
   if (has_result_ || first_wave_ == 0) return true;
   return std::any_of(trials_.begin(), trials_.begin() + first_wave_, [](const TrialState& trial) {
-    return trial.standing == Standing::running && trial.has_metric;
+    return trial.status == TrialStatus::running && trial.has_metric;
   });
 }
 
@@ -82,7 +82,7 @@ std::uint32_t SweepState::wanted() const {
   } else {
     bool is_unlimited = run_cap_ == 0 && plan_.space.places() == 0;
     startable += is_unlimited ? kMany : max_trials() - std::min<std::uint64_t>(max_trials(), trials_.size());
-    startable += count(Standing::paused);
+    startable += count(TrialStatus::paused);
   }
   return static_cast<std::uint32_t>(std::min(kMany, running() + startable));
 }
@@ -118,10 +118,10 @@ void SweepState::apply(const Record& record) {
   }
 }
 
-void SweepState::stand(TrialState& trial, Standing standing) {
-  --counts_[static_cast<int>(trial.standing)];
-  trial.standing = standing;
-  ++counts_[static_cast<int>(standing)];
+void SweepState::stand(TrialState& trial, TrialStatus status) {
+  --counts_[static_cast<int>(trial.status)];
+  trial.status = status;
+  ++counts_[static_cast<int>(status)];
 }
 
 void SweepState::add_trial(const Record& record) {
@@ -136,7 +136,7 @@ void SweepState::add_trial(const Record& record) {
     histories_[record.trial].progress = inherited;
   }
   trials_.push_back(std::move(trial));
-  ++counts_[static_cast<int>(Standing::running)];
+  ++counts_[static_cast<int>(TrialStatus::running)];
   proposer_.began(record.trial, record.at);
 }
 
@@ -148,7 +148,7 @@ void SweepState::start(const Record& record) {
     add_trial(record);
   }
   TrialState& trial = trials_[record.trial - 1];
-  if (trial.standing == Standing::paused && !was_decided) (void)rule_->next();
+  if (trial.status == TrialStatus::paused && !was_decided) (void)rule_->next();
   TrialHistory& history = histories_[record.trial];
   history.start_attempt();
   // The values of a failed attempt count again only if this one continues from them. Version 1 journals lack
@@ -159,7 +159,7 @@ void SweepState::start(const Record& record) {
     trial.last = NAN;
   }
   if (population_) {
-    if (trial.standing != Standing::waiting) population_->started();
+    if (trial.status != TrialStatus::waiting) population_->started();
     history.progress.last = history.progress.checkpoint;  // The conductor restores that checkpoint.
   }
   std::erase(again_, record.trial);
@@ -167,7 +167,7 @@ void SweepState::start(const Record& record) {
   trial.attempt = record.attempt;
   trial.until = record.until;
   trial.note.clear();
-  stand(trial, Standing::running);
+  stand(trial, TrialStatus::running);
 }
 
 // With several objectives, the record's metric is a Pareto rank rather than a value.
@@ -192,14 +192,14 @@ void SweepState::reopen(const Record& record) {
   }
   for (TrialState& trial : trials_) {
     if (!record.retries_failed ||
-        (trial.standing != Standing::failed && trial.standing != Standing::timed_out))
+        (trial.status != TrialStatus::failed && trial.status != TrialStatus::timed_out))
       continue;
     trial.failures = 0;
     trial.losses = 0;
     // Its bracket has moved on, so it runs to the end.
     if (plan_.stopping.kind == Stopping::Kind::hyperband) trial.until = plan_.max_steps();
     rank(trial, NAN);
-    stand(trial, Standing::waiting);
+    stand(trial, TrialStatus::waiting);
     again_.push_back(trial.number);
   }
 }

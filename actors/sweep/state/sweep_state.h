@@ -59,8 +59,8 @@ class SweepState {
   std::vector<double> objectives(const TrialState& trial) const;
   const TrialState* best() const;
   std::vector<std::uint32_t> pareto_front() const { return pareto_.front(); }
-  std::uint32_t running() const { return count(Standing::running); }
-  std::uint32_t count(Standing standing) const { return counts_[static_cast<int>(standing)]; }
+  std::uint32_t running() const { return count(TrialStatus::running); }
+  std::uint32_t count(TrialStatus status) const { return counts_[static_cast<int>(status)]; }
 
  private:
   using Ranked = std::pair<double, std::uint32_t>;  // A loss and a trial. Ties go to the earlier trial.
@@ -74,7 +74,7 @@ class SweepState {
   void add_trial(const Record& record);
   void add_prior(const Record& record);
   void reopen(const Record& record);
-  void stand(TrialState& trial, Standing standing);
+  void stand(TrialState& trial, TrialStatus status);
 
   // trial_reports.cpp judges their reports.
   Verdict report(const Record& record, std::optional<Verdict> written);
@@ -88,7 +88,7 @@ class SweepState {
   void end(const Record& record);
   std::string missing_objective(const TrialState& trial) const;
   void retry_or_fail(TrialState& trial, Ending ending);
-  void conclude(TrialState& trial, Standing standing);
+  void conclude(TrialState& trial, TrialStatus status);
   void count_source(const TrialState& trial);
   void tell_searcher(const TrialState& trial);
   void tell_population(TrialState& trial);
@@ -117,7 +117,7 @@ class SweepState {
   std::uint32_t early_failures_ = 0, first_wave_ = 0;
   bool decided_ = false;  // The rule already knows about the next start.
   bool idle_ = false;     // next() found nothing, and nothing has happened since.
-  std::uint32_t counts_[std::size(kStandings)] = {};
+  std::uint32_t counts_[std::size(kTrialStatuses)] = {};
 };
 
 }  // namespace troupe::sweep

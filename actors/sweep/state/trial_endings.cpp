@@ -36,11 +36,11 @@ void SweepState::end(const Record& record) {
   if (trial.attempt != record.attempt) return;
   // It crashed while it saved its checkpoint. The stopping rule has it already, and may give it another
   // attempt.
-  if (trial.standing == Standing::paused && record.ending == Ending::failed) {
+  if (trial.status == TrialStatus::paused && record.ending == Ending::failed) {
     trial.note = record.note;
     rank(trial, NAN);
   }
-  if (trial.standing != Standing::running) return;
+  if (trial.status != TrialStatus::running) return;
   const TrialHistory& history = histories_[trial.number];
   bool is_finishing = history.is_finishing;
   trial.took = record.time - trial.began;
@@ -54,14 +54,14 @@ void SweepState::end(const Record& record) {
   bool has_all_steps = plan_.max_steps() > 0 && trial.step >= plan_.max_steps();
   if (record.ending == Ending::complete) trial.note.clear();
   if (population_ && is_finishing && !has_all_steps) {
-    conclude(trial, Standing::paused);
+    conclude(trial, TrialStatus::paused);
   } else if (record.ending == Ending::stopped && !has_all_steps) {
     rule_->failed(trial.number);
-    conclude(trial, Standing::stopped);
+    conclude(trial, TrialStatus::stopped);
   } else {
     if (!is_finishing) full_length_ = trial.step;
     rule_->ended(trial.number);
-    conclude(trial, Standing::complete);
+    conclude(trial, TrialStatus::complete);
   }
   tell_population(trial);
 }
@@ -75,12 +75,12 @@ void SweepState::retry_or_fail(TrialState& trial, Ending ending) {
     rank(trial, NAN);
   }
   if (retries) {
-    stand(trial, Standing::waiting);
+    stand(trial, TrialStatus::waiting);
     again_.push_back(trial.number);
     return;
   }
   rule_->failed(trial.number);
-  conclude(trial, ending == Ending::timed_out ? Standing::timed_out : Standing::failed);
+  conclude(trial, ending == Ending::timed_out ? TrialStatus::timed_out : TrialStatus::failed);
   tell_population(trial);
   if (has_result_) return;
   if (++early_failures_ == kMaxEarlyFailures) first_wave_ = static_cast<std::uint32_t>(trials_.size());
@@ -88,33 +88,32 @@ void SweepState::retry_or_fail(TrialState& trial, Ending ending) {
     closed_ = fmt::format("the first {} trials have all failed", kMaxEarlyFailures);
 }
 
-void SweepState::conclude(TrialState& trial, Standing standing) {
-  bool may_diverge = standing != Standing::failed && (standing != Standing::paused || population_);
+void SweepState::conclude(TrialState& trial, TrialStatus status) {
+  bool may_diverge = status != TrialStatus::failed && (status != TrialStatus::paused || population_);
   if (may_diverge && trial.has_metric && !std::isfinite(trial.last)) {
-    standing = Standing::diverged;
+    status = TrialStatus::diverged;
     trial.note = fmt::format("{} was {} at step {}", plan_.metric.name, show_number(trial.last), trial.step);
-  } else if (standing == Standing::complete && !plan_.other_metrics.empty()) {
+  } else if (status == TrialStatus::complete && !plan_.other_metrics.empty()) {
     std::vector<double> values = objectives(trial);
     for (std::size_t i = 1; i < values.size(); ++i) {
       if (std::isfinite(values[i])) continue;
-      standing = Standing::diverged;
+      status = TrialStatus::diverged;
       trial.note = fmt::format("{} was {}", plan_.other_metrics[i - 1].name, show_number(values[i]));
     }
   }
-  stand(trial, standing);
-  bool is_void = standing == Standing::failed || standing == Standing::diverged;
+  stand(trial, status);
+  bool is_void = status == TrialStatus::failed || status == TrialStatus::diverged;
   rank(trial, is_void ? NAN : ranking_value(trial));
-  has_result_ =
-      has_result_ || (standing != Standing::failed && (standing != Standing::timed_out || trial.has_metric));
-  if (plan_.ranks_by_last && has_ended(standing) && !std::isnan(trial.value))
-    check_target(trial, trial.value);
+  has_result_ = has_result_ ||
+                (status != TrialStatus::failed && (status != TrialStatus::timed_out || trial.has_metric));
+  if (plan_.ranks_by_last && has_ended(status) && !std::isnan(trial.value)) check_target(trial, trial.value);
   count_source(trial);
   tell_searcher(trial);
-  if (standing == Standing::paused) {
+  if (status == TrialStatus::paused) {
     TrialHistory& history = histories_[trial.number];
     history.progress.checkpoint = history.progress.last;
     history.final_step = 0;
-  } else if (standing != Standing::failed && standing != Standing::timed_out) {
+  } else if (status != TrialStatus::failed && status != TrialStatus::timed_out) {
     histories_.erase(trial.number);
     if (std::isnan(trial.value)) return;
     Ranked ranked(plan_.metric.loss(trial.value), trial.number);
@@ -133,14 +132,14 @@ void SweepState::count_source(const TrialState& trial) {
 
 void SweepState::tell_searcher(const TrialState& trial) {
   if (plan_.metric.name.empty())
-    return proposer_.ended(trial.number, trial.standing == Standing::complete ? 0 : NAN);
+    return proposer_.ended(trial.number, trial.status == TrialStatus::complete ? 0 : NAN);
   if (plan_.other_metrics.empty()) {
     double value = trial.value;
-    if (trial.standing == Standing::failed && plan_.metric.impute != Metric::Impute::worst)
+    if (trial.status == TrialStatus::failed && plan_.metric.impute != Metric::Impute::worst)
       value = plan_.metric.impute == Metric::Impute::best ? trial.best : trial.last;
     return proposer_.ended(trial.number, std::isfinite(value) ? plan_.metric.loss(value) : NAN);
   }
-  if (trial.standing != Standing::complete) return proposer_.ended(trial.number, NAN);
+  if (trial.status != TrialStatus::complete) return proposer_.ended(trial.number, NAN);
   for (auto [number, pareto_rank] : pareto_.add(trial.number, plan_.losses(objectives(trial))))
     proposer_.ended(number, pareto_rank);
 }
@@ -148,14 +147,14 @@ void SweepState::tell_searcher(const TrialState& trial) {
 void SweepState::tell_population(TrialState& trial) {
   if (!population_) return;
   std::vector<std::uint32_t> replaced;
-  if (trial.standing == Standing::paused) {
+  if (trial.status == TrialStatus::paused) {
     replaced = population_->paused(trial.number, plan_.metric.loss(trial.last), trial.at);
   } else {
-    replaced = trial.standing == Standing::complete ? population_->completed() : population_->failed();
+    replaced = trial.status == TrialStatus::complete ? population_->completed() : population_->failed();
   }
   for (std::uint32_t number : replaced) {
     trials_[number - 1].note = "replaced by a copy of a better trial";
-    conclude(trials_[number - 1], Standing::stopped);
+    conclude(trials_[number - 1], TrialStatus::stopped);
   }
 }
 

@@ -22,10 +22,11 @@ std::optional<Record> SweepState::judge(std::uint32_t number, std::uint32_t atte
                                         double time) {
   if (number == 0 || number > trials_.size()) return {};
   const TrialState& trial = trials_[number - 1];
-  if (trial.attempt != attempt || (trial.standing != Standing::running && trial.standing != Standing::paused))
+  if (trial.attempt != attempt ||
+      (trial.status != TrialStatus::running && trial.status != TrialStatus::paused))
     return {};
   TrialHistory& history = histories_[number];
-  bool is_paused = trial.standing == Standing::paused;
+  bool is_paused = trial.status == TrialStatus::paused;
   if (find_value(given.metrics, plan_.metric.name) && (is_paused || history.is_finishing)) {
     ++history.renewals;
     // After its last step, a program may evaluate its model before it saves. A later epoch shows that it
@@ -60,8 +61,8 @@ Directive SweepState::directive(std::uint32_t number, std::uint32_t attempt) con
   const TrialState& trial = trials_[number - 1];
   if (trial.attempt != attempt) return stop;
   if (history.overruns) return {stop.kind, 0, history.renewals};
-  if (trial.standing != Standing::running && trial.standing != Standing::paused) return stop;
-  if (trial.standing == Standing::paused || history.is_finishing)
+  if (trial.status != TrialStatus::running && trial.status != TrialStatus::paused) return stop;
+  if (trial.status == TrialStatus::paused || history.is_finishing)
     return {finish.kind, finish.timeout_seconds, history.renewals};
   if (closed_.empty()) return {};
   if (!history.has_reported) return stop;
@@ -111,7 +112,7 @@ Verdict SweepState::report(const Record& record, std::optional<Verdict> written)
   if (record.trial == 0 || record.trial > trials_.size()) return Verdict::stop;
   TrialState& trial = trials_[record.trial - 1];
   std::optional<double> value = find_value(record.metrics, plan_.metric.name);
-  if (!value || trial.standing != Standing::running) {
+  if (!value || trial.status != TrialStatus::running) {
     store_metrics(trial, record.metrics);
     return Verdict::go_on;
   }
@@ -132,9 +133,9 @@ Verdict SweepState::report(const Record& record, std::optional<Verdict> written)
     trial.took = record.time - trial.began;
     // Journals of version 1 have the verdict stop for a trial's last step.
     bool is_last = plan_.version < 2 && plan_.stopping.max > 0 && record.step >= plan_.stopping.max;
-    conclude(trial, verdict == Verdict::pause ? Standing::paused
-                    : is_last                 ? Standing::complete
-                                              : Standing::stopped);
+    conclude(trial, verdict == Verdict::pause ? TrialStatus::paused
+                    : is_last                 ? TrialStatus::complete
+                                              : TrialStatus::stopped);
   }
   return verdict;
 }

@@ -2,10 +2,10 @@
 
 namespace troupe::sweep {
 
-const char* to_string(Standing standing) {
+const char* to_string(TrialStatus status) {
   constexpr const char* kNames[] = {"running", "waiting", "paused",    "complete",
                                     "stopped", "failed",  "timed_out", "diverged"};
-  return kNames[static_cast<int>(standing)];
+  return kNames[static_cast<int>(status)];
 }
 
 void TrialHistory::add(TrialState& trial, const Metric& metric, const Report& report, double value) {

@@ -14,7 +14,7 @@
 
 namespace troupe::sweep {
 
-enum class Standing : std::uint8_t {
+enum class TrialStatus : std::uint8_t {
   running,
   waiting,  // It will run again, because it was lost or is retried.
   paused,   // The stopping rule or the population may resume it.
@@ -24,17 +24,17 @@ enum class Standing : std::uint8_t {
   timed_out,
   diverged,  // Its last value of the metric is not finite.
 };
-inline constexpr Standing kStandings[] = {Standing::running,   Standing::waiting, Standing::paused,
-                                          Standing::complete,  Standing::stopped, Standing::failed,
-                                          Standing::timed_out, Standing::diverged};
-const char* to_string(Standing standing);
-inline bool has_ended(Standing standing) { return standing >= Standing::complete; }
+inline constexpr TrialStatus kTrialStatuses[] = {
+    TrialStatus::running, TrialStatus::waiting, TrialStatus::paused,    TrialStatus::complete,
+    TrialStatus::stopped, TrialStatus::failed,  TrialStatus::timed_out, TrialStatus::diverged};
+const char* to_string(TrialStatus status);
+inline bool has_ended(TrialStatus status) { return status >= TrialStatus::complete; }
 
 struct TrialState {
   std::uint32_t number = 0;  // Trial numbers start at 1.
   std::uint32_t attempt = 0, failures = 0, losses = 0;
   std::uint32_t parent = 0;  // The trial whose checkpoint it started from.
-  Standing standing = Standing::running;
+  TrialStatus status = TrialStatus::running;
   bool has_metric = false;
   Point at;
   std::int64_t step = 0, until = 0;

@@ -6,9 +6,11 @@
 
 namespace troupe::sweep {
 
-std::string Parcels::name() const { return "sweeps/" + std::to_string(std::hash<std::string>()(sweep_)); }
+std::string DirectoryTransfer::name() const {
+  return "sweeps/" + std::to_string(std::hash<std::string>()(sweep_));
+}
 
-std::string Parcels::send_program(const std::string& folder) const {
+std::string DirectoryTransfer::send_program(const std::string& folder) const {
   auto results = std::filesystem::relative(sweep_, folder);
   if (results.parent_path().filename() == "sweeps") results = results.parent_path();
   Blobs blobs;
@@ -17,7 +19,7 @@ std::string Parcels::send_program(const std::string& folder) const {
   return tree.blob;
 }
 
-std::string Parcels::send_trial(std::uint32_t trial, const std::string& folder) const {
+std::string DirectoryTransfer::send_trial(std::uint32_t trial, const std::string& folder) const {
   if (!std::filesystem::exists(folder)) return {};
   Blobs blobs;
   folders::Tree tree = folders::pack_whole(blobs, folder);
@@ -25,7 +27,8 @@ std::string Parcels::send_trial(std::uint32_t trial, const std::string& folder) 
   return tree.blob;
 }
 
-void Parcels::receive_trial(std::uint32_t trial, const std::string& parcel, const std::string& folder) const {
+void DirectoryTransfer::receive_trial(std::uint32_t trial, const std::string& parcel,
+                                      const std::string& folder) const {
   if (parcel.empty()) return;
   Blobs blobs;
   // What the trial has removed does not come back, and what it had stays until all is here.
@@ -38,7 +41,7 @@ void Parcels::receive_trial(std::uint32_t trial, const std::string& parcel, cons
   blobs.unshare(name() + "/" + std::to_string(trial));
 }
 
-void Parcels::drop_all() const {
+void DirectoryTransfer::drop_all() const {
   Blobs blobs;
   blobs.unshare(name());
   blobs.collect();

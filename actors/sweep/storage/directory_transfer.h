@@ -9,9 +9,10 @@
 
 namespace troupe::sweep {
 
-class Parcels {
+class DirectoryTransfer {
  public:
-  explicit Parcels(std::string sweep) : sweep_(std::move(sweep)) {}  // its folder, where the conductor is
+  explicit DirectoryTransfer(std::string sweep)
+      : sweep_(std::move(sweep)) {}  // its folder, where the conductor is
 
   // Both give the parcel. A program's folder goes without the results of sweeps.
   std::string send_program(const std::string& folder) const;

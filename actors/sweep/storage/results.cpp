@@ -71,7 +71,7 @@ std::string Results::csv(const SweepState& state) const {
   out += ",seconds,note\n";
   std::set<std::uint32_t> front = front_of(state);
   for (const TrialState& trial : state.trials()) {
-    out += std::to_string(trial.number) + "," + to_string(trial.standing);
+    out += std::to_string(trial.number) + "," + to_string(trial.status);
     Parameters parameters = plan_.parameters(trial.number, trial.at);
     auto parameter = parameters.begin();
     for (std::size_t i = 0; i < plan_.space.size(); ++i) {
@@ -96,7 +96,7 @@ std::string Results::json_lines(const SweepState& state) const {
   std::string out;
   std::set<std::uint32_t> front = front_of(state);
   for (const TrialState& trial : state.trials()) {
-    out += "{\"trial\":" + std::to_string(trial.number) + ",\"state\":\"" + to_string(trial.standing) +
+    out += "{\"trial\":" + std::to_string(trial.number) + ",\"state\":\"" + to_string(trial.status) +
            "\",\"parameters\":" + to_json(plan_.parameters(trial.number, trial.at));
     if (!plan_.metric.name.empty())
       out += ",\"best\":" + json_number(trial.best) + ",\"value\":" + json_number(trial.value);

@@ -26,7 +26,7 @@ void TrialFiles::remove_files(std::uint32_t trial) const {
 }
 
 void TrialFiles::review(const TrialState& trial) {
-  if (!has_ended(trial.standing) || plan_.metric.name.empty()) return;
+  if (!has_ended(trial.status) || plan_.metric.name.empty()) return;
   std::error_code ignored;
   if (plan_.pbt) fs::remove_all(folder_of(directory_, trial.number) + "/start", ignored);
   kept_.emplace(std::isnan(trial.value) ? HUGE_VAL : plan_.metric.loss(trial.value), trial.number);
@@ -43,7 +43,7 @@ void TrialFiles::review(const TrialState& trial) {
 bool TrialFiles::prepare_generation(const Record& start) const {
   std::string own = folder_of(directory_, start.trial);
   bool is_new = start.trial > state_.trials().size();
-  if (!is_new && state_.trials()[start.trial - 1].standing == Standing::waiting) {
+  if (!is_new && state_.trials()[start.trial - 1].status == TrialStatus::waiting) {
     replace_directory(own + "/start", own + "/files");
     return true;
   }

@@ -14,7 +14,7 @@ std::atomic<bool> is_drained{false};
 
 }  // namespace
 
-FilesAway::FilesAway() {
+DrainGuard::DrainGuard() {
   ++folders_away;
   static std::once_flag once;
   std::call_once(once, [] {
@@ -25,7 +25,7 @@ FilesAway::FilesAway() {
   });
 }
 
-FilesAway::~FilesAway() {
+DrainGuard::~DrainGuard() {
   --folders_away;
   folders_away.notify_all();
 }

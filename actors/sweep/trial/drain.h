@@ -5,12 +5,12 @@
 
 namespace troupe::sweep {
 
-class FilesAway {
+class DrainGuard {
  public:
-  FilesAway();
-  ~FilesAway();
-  FilesAway(const FilesAway&) = delete;
-  FilesAway& operator=(const FilesAway&) = delete;
+  DrainGuard();
+  ~DrainGuard();
+  DrainGuard(const DrainGuard&) = delete;
+  DrainGuard& operator=(const DrainGuard&) = delete;
 };
 
 bool node_is_drained();

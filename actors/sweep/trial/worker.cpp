@@ -61,8 +61,8 @@ class Copies {
  private:
   const Handle<Conductor>& conductor_;
   std::uint32_t worker_;
-  Parcels parcels_;
-  FilesAway away_;
+  DirectoryTransfer parcels_;
+  DrainGuard away_;
   ProgramCopy program_;
 };
 

@@ -38,7 +38,7 @@ void check_resumable(const Settings& settings, const Manifest& newest) {
 
 }  // namespace
 
-Saves::Saves(const Settings& settings, bool has_lr_schedule)
+CheckpointManager::CheckpointManager(const Settings& settings, bool has_lr_schedule)
     : settings_(settings), has_lr_schedule_(has_lr_schedule) {
   const std::string& folder = settings_.folder;
   if (folder.empty()) return;
@@ -66,7 +66,7 @@ Saves::Saves(const Settings& settings, bool has_lr_schedule)
   }
 }
 
-void Saves::expect_writable() {
+void CheckpointManager::expect_writable() {
   if (lock_error_) std::rethrow_exception(lock_error_);
   if (!saved_ || has_written_) return;
   // A blob that exists already might not be written again.
@@ -75,7 +75,7 @@ void Saves::expect_writable() {
   has_written_ = true;
 }
 
-std::optional<Manifest> Saves::read_manifest(const std::string& blob, std::string& damage) {
+std::optional<Manifest> CheckpointManager::read_manifest(const std::string& blob, std::string& damage) {
   try {
     return Manifest::parse(checkpoints_->blobs().read(blob));
   } catch (const Failure& failure) {
@@ -85,7 +85,7 @@ std::optional<Manifest> Saves::read_manifest(const std::string& blob, std::strin
   }
 }
 
-void Saves::loaded(const Manifest& manifest, std::uint64_t dataset_size, bool is_resume) {
+void CheckpointManager::loaded(const Manifest& manifest, std::uint64_t dataset_size, bool is_resume) {
   saved_ = manifest;
   if (!is_resume) return;
   SettingList before = manifest.settings;
@@ -97,21 +97,21 @@ void Saves::loaded(const Manifest& manifest, std::uint64_t dataset_size, bool is
   announce(text);
 }
 
-std::optional<std::uint64_t> Saves::saved_step() const {
+std::optional<std::uint64_t> CheckpointManager::saved_step() const {
   return saved_ ? std::optional(saved_->step) : std::nullopt;
 }
 
-std::uint64_t Saves::begin(std::uint64_t dataset_size, Metrics evaluation) {
+std::uint64_t CheckpointManager::begin(std::uint64_t dataset_size, Metrics evaluation) {
   unfinished_[++last_id_] = {dataset_size, std::move(evaluation)};
   return last_id_;
 }
 
-void Saves::add(WrittenPart part) {
+void CheckpointManager::add(WrittenPart part) {
   auto checkpoint = unfinished_.find(part.checkpoint_id);
   if (checkpoint != unfinished_.end()) checkpoint->second.parts.push_back(std::move(part));
 }
 
-bool Saves::commit(bool is_fatal) {
+bool CheckpointManager::commit(bool is_fatal) {
   bool has_ended = false;
   while (!unfinished_.empty()) {
     const std::vector<WrittenPart>& parts = unfinished_.begin()->second.parts;
@@ -122,7 +122,7 @@ bool Saves::commit(bool is_fatal) {
   return has_ended;
 }
 
-void Saves::commit_one(const Unfinished& checkpoint, bool is_fatal) {
+void CheckpointManager::commit_one(const Unfinished& checkpoint, bool is_fatal) {
   try {
     Manifest manifest = manifest_of(checkpoint);
     checkpoints_->commit(manifest);
@@ -141,7 +141,7 @@ void Saves::commit_one(const Unfinished& checkpoint, bool is_fatal) {
 }
 
 // The chunks would keep a full disk full. Those that a committed checkpoint needs remain.
-void Saves::remove_chunks(const Unfinished& checkpoint) {
+void CheckpointManager::remove_chunks(const Unfinished& checkpoint) {
   std::vector<std::string> chunks;
   for (const WrittenPart& part : checkpoint.parts) {
     for (const WrittenChunk& chunk : part.chunks) chunks.push_back(chunk.blob);
@@ -149,7 +149,7 @@ void Saves::remove_chunks(const Unfinished& checkpoint) {
   remove_blobs(chunks);
 }
 
-void Saves::remove_blobs(const std::vector<std::string>& blobs) {
+void CheckpointManager::remove_blobs(const std::vector<std::string>& blobs) {
   try {
     if (!blobs.empty()) checkpoints_->blobs().collect(blobs);
   } catch (const Failure&) {
@@ -157,7 +157,7 @@ void Saves::remove_blobs(const std::vector<std::string>& blobs) {
   }
 }
 
-Manifest Saves::manifest_of(const Unfinished& checkpoint) const {
+Manifest CheckpointManager::manifest_of(const Unfinished& checkpoint) const {
   const WrittenPart& first = checkpoint.parts[0];
   Manifest manifest{first.cursor.step,
                     first.cursor.position,
@@ -179,7 +179,7 @@ Manifest Saves::manifest_of(const Unfinished& checkpoint) const {
   return manifest;
 }
 
-bool Saves::improves(const Metrics& evaluation) const {
+bool CheckpointManager::improves(const Metrics& evaluation) const {
   if (settings_.best_metric.empty()) return false;
   std::optional<double> value = find_metric(evaluation, settings_.best_metric);
   if (!value) {
@@ -194,7 +194,7 @@ bool Saves::improves(const Metrics& evaluation) const {
   return settings_.best_goal == MetricGoal::minimize ? *value < *best_value_ : *value > *best_value_;
 }
 
-void Saves::keep_as_best(const Metrics& evaluation) {
+void CheckpointManager::keep_as_best(const Metrics& evaluation) {
   Manifest manifest = *saved_;
   manifest.evaluation = evaluation;
   try {

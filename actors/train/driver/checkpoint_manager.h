@@ -17,11 +17,11 @@
 
 namespace troupe::train {
 
-class Saves {
+class CheckpointManager {
  public:
   // Throws AlreadyExists if another program is training there, and InvalidArgument if the checkpoints have
   // another seed, or count their epochs with another batch size.
-  Saves(const Settings& settings, bool has_lr_schedule);
+  CheckpointManager(const Settings& settings, bool has_lr_schedule);
 
   bool has_folder() const { return checkpoints_.has_value(); }
   Checkpoints& checkpoints() { return *checkpoints_; }

@@ -17,8 +17,8 @@ constexpr std::chrono::milliseconds kPollInterval{2};
 // A rank that has lost its resources would not answer, so this returns as soon as the answers suffice.
 Sources ask_for_holdings(std::span<const Handle<Rank>> ranks, const std::vector<StateTensor>& tensors,
                          const SourceRule& rule, std::chrono::seconds timeout,
-                         std::vector<Holding>& holdings) {
-  std::vector<Future<Holding>> calls;
+                         std::vector<RankShards>& holdings) {
+  std::vector<Future<RankShards>> calls;
   for (const auto& rank : ranks) calls.push_back(rank.call<&Rank::holding>());
   holdings.assign(ranks.size(), {});
   auto end = std::chrono::steady_clock::now() + timeout;
@@ -28,7 +28,7 @@ Sources ask_for_holdings(std::span<const Handle<Rank>> ranks, const std::vector<
        i = (i + 1) % calls.size()) {
     if (!calls[i].valid() || !calls[i].wait_for(kPollInterval)) continue;
     std::string ignored;
-    holdings[i] = result_of(calls[i], ignored).value_or(Holding());
+    holdings[i] = result_of(calls[i], ignored).value_or(RankShards());
     calls[i] = {};
     --left;
     sources = choose_sources(holdings, tensors, rule);
@@ -60,7 +60,7 @@ std::optional<DriverCopy> DriverCopy::take(std::span<const Handle<Rank>> ranks,
                                            const std::vector<StateTensor>& tensors, const SourceRule& rule,
                                            Contents contents, std::string& problem) {
   bool is_result = contents == Contents::state_dict;
-  std::vector<Holding> holdings;
+  std::vector<RankShards> holdings;
   Sources sources =
       ask_for_holdings(ranks, tensors, rule, is_result ? kMessageTimeout : kSignOfLife, holdings);
   if (sources.ranks.empty()) {

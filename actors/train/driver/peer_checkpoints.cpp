@@ -24,7 +24,7 @@ std::vector<std::string> PeerCheckpoints::choose_nodes() const {
   auto add = [&](const std::string& node) {
     if (std::ranges::count(chosen, node) == 0) chosen.push_back(node);
   };
-  const std::vector<RankView>& ranks = crew_.views();
+  const std::vector<RankView>& ranks = rank_group_.views();
   if (std::ranges::all_of(ranks, [&](const RankView& rank) { return stores_.contains(rank.node); })) {
     for (const RankView& rank : ranks) add(rank.node);
     if (chosen.size() > 1) return chosen;
@@ -41,7 +41,7 @@ std::vector<std::string> PeerCheckpoints::choose_nodes() const {
   }
   // Another node must have unreserved memory for two copies of the state.
   double needed = 0;
-  for (const StateTensor& tensor : crew_.tensors())
+  for (const StateTensor& tensor : rank_group_.tensors())
     needed += 2.0 * static_cast<double>(detail::element_count(tensor.shape)) *
               static_cast<double>(size_of(tensor.dtype));
   auto suitability = [&](const NodeDescription& node) {
@@ -59,7 +59,7 @@ const Handle<PeerStore>& PeerCheckpoints::store_on(const std::string& node) {
     stores_.emplace(
         node,
         spawn<PeerStore>(ActorOptions().node(node).max_restarts(0).on_failure([](const ActorFailure&) {}),
-                         crew_.tensors()));
+                         rank_group_.tensors()));
   return stores_.at(node);
 }
 
@@ -67,10 +67,10 @@ void PeerCheckpoints::save(const Cursor& cursor, std::string& problem) {
   std::vector<std::string> nodes = choose_nodes();
   if (nodes.empty()) return announce_change("no node accepts peer checkpoints");
   std::uint64_t id = ++last_id_;
-  std::vector<std::string> failures = crew_.call_all(
+  std::vector<std::string> failures = rank_group_.call_all(
       [&](const Handle<Rank>& rank, std::size_t index) {
-        auto own =
-            static_cast<std::size_t>(std::ranges::find(nodes, crew_.views()[index].node) - nodes.begin());
+        auto own = static_cast<std::size_t>(std::ranges::find(nodes, rank_group_.views()[index].node) -
+                                            nodes.begin());
         std::vector<Handle<PeerStore>> stores = {store_on(nodes[own % nodes.size()])};
         if (nodes.size() > 1) stores.push_back(store_on(nodes[(own + 1) % nodes.size()]));
         return rank.call<&Rank::copy_to_peers>(id, stores);
@@ -114,7 +114,7 @@ std::vector<PeerSlices> PeerCheckpoints::survey() {
 
 bool PeerCheckpoints::load(std::string& problem) {
   std::vector<PeerSlices> stores = survey();
-  auto shares = crew_.call_all(
+  auto shares = rank_group_.call_all(
       [](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::allocate>(); }, problem);
   if (!problem.empty()) return false;
   // In the plan, the ranks are numbered after the stores.
@@ -132,7 +132,7 @@ bool PeerCheckpoints::load(std::string& problem) {
     failure = "both copies of a part are lost";
   }
   if (failure.empty())
-    failure = std::ranges::max(crew_.call_all(
+    failure = std::ranges::max(rank_group_.call_all(
         [&](const Handle<Rank>& rank, std::size_t index) {
           return rank.call<&Rank::load_from_peers>(copy_id_, sources[index]);
         },

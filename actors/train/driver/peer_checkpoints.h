@@ -14,7 +14,7 @@ namespace troupe::train {
 
 class PeerCheckpoints {
  public:
-  explicit PeerCheckpoints(Crew& crew) : crew_(crew) {}
+  explicit PeerCheckpoints(RankGroup& rank_group) : rank_group_(rank_group) {}
   ~PeerCheckpoints();
   PeerCheckpoints(const PeerCheckpoints&) = delete;
   PeerCheckpoints& operator=(const PeerCheckpoints&) = delete;
@@ -32,7 +32,7 @@ class PeerCheckpoints {
   std::vector<PeerSlices> survey();
   void announce_change(const std::string& warning);
 
-  Crew& crew_;
+  RankGroup& rank_group_;
   std::map<std::string, Handle<PeerStore>> stores_;  // By node.
   std::optional<Cursor> cursor_;
   std::uint64_t copy_id_ = 0, last_id_ = 0;

@@ -14,7 +14,7 @@
 
 namespace troupe::train {
 
-struct Notice {
+struct PreemptionNotice {
   std::atomic<bool> is_given{false}, is_over{false};
   std::atomic<bool> may_go{true};  // nothing has been done since the last checkpoint, or nothing can be saved
   std::atomic<std::uint64_t> step{0}, saved_step{0};

@@ -52,7 +52,8 @@ bool has_room_beside(const std::string& node, const Bundle& bundle) {
 
 }  // namespace
 
-Crew::Crew(const detail::Recipe& recipe, const Settings& settings) : recipe_(recipe), settings_(settings) {
+RankGroup::RankGroup(const detail::Recipe& recipe, const Settings& settings)
+    : recipe_(recipe), settings_(settings) {
   check_job_has_topology(settings.topology.required);
   auto count = static_cast<int>(settings.ranks);
   // The ranks of a tensor-parallel group share a bundle, and so a node.
@@ -79,7 +80,7 @@ Crew::Crew(const detail::Recipe& recipe, const Settings& settings) : recipe_(rec
 }
 
 // Returns false if the ranks have their resources.
-bool Crew::tell_why_waiting() const {
+bool RankGroup::tell_why_waiting() const {
   if (gang_.size() == 0) return false;
   std::string problem;
   auto asked = gang_.waiting();
@@ -89,26 +90,26 @@ bool Crew::tell_why_waiting() const {
 }
 
 // Infeasible, when no cluster like this one has them.
-void Crew::wait_for_places() const {
+void RankGroup::wait_for_places() const {
   if (gang_.size() == 0) return;
   auto placed = gang_.placed();
   if (!placed.wait_for(kLong)) tell_why_waiting();
   placed.get();
 }
 
-Crew::~Crew() {
+RankGroup::~RankGroup() {
   for (auto& rank : required_) (void)rank.kill();
   for (auto& extra : extras_) (void)extra.rank.kill();
 }
 
-void Crew::prepare(Extra& extra) {
+void RankGroup::prepare(Extra& extra) {
   extra.has_joined = false;
   extra.prepared = extra.rank.with(CallOptions().retries(kRetries)).call<&Rank::prepare>();
 }
 
 // Those that were with the others are asked anew, since one may be what was lost. They have a second
 // together.
-void Crew::add_extras() {
+void RankGroup::add_extras() {
   for (Extra& extra : extras_)
     if (extra.has_joined) prepare(extra);
   auto end = std::chrono::steady_clock::now() + kPatience;
@@ -126,13 +127,13 @@ void Crew::add_extras() {
   }
 }
 
-bool Crew::has_more() {
+bool RankGroup::has_more() {
   return std::any_of(extras_.begin(), extras_.end(),
                      [](const Extra& extra) { return !extra.has_joined && extra.prepared.ready(); });
 }
 
 // The original bundle stays reserved, because a gang keeps all of its bundles.
-bool Crew::prepare_replacement(std::size_t rank) {
+bool RankGroup::prepare_replacement(std::size_t rank) {
   constexpr auto kSpareRetryDelay = 10s;
   bool can_move = rank < required_.size() && !replacements_.contains(rank) &&
                   settings_.topology.required.empty() && !has_reserved_places();
@@ -167,7 +168,7 @@ bool Crew::prepare_replacement(std::size_t rank) {
   return true;
 }
 
-void Crew::replace_straggler(bool is_saved) {
+void RankGroup::replace_straggler(bool is_saved) {
   Spare spare = std::move(spare_).value();
   spare_.reset();
   bool is_replicated = settings_.zero_stage == 0 && settings_.averaging != Averaging::parameter_server;
@@ -184,7 +185,7 @@ void Crew::replace_straggler(bool is_saved) {
 
 // The required ranks may be waiting for the very resources of the elastic ranks, which alone have the last
 // steps.
-void Crew::relieve_extras() {
+void RankGroup::relieve_extras() {
   if (ranks_.size() <= required_.size() || std::exchange(has_relieved_, true)) return;
   auto others = std::span(ranks_).subspan(required_.size());
   std::string problem;
@@ -194,14 +195,14 @@ void Crew::relieve_extras() {
   for (auto& rank : others) rank.tell<&Rank::release>();
 }
 
-void Crew::release(bool is_saved) {
+void RankGroup::release(bool is_saved) {
   std::string problem;
   if (!is_saved && !copy_)
     copy_ = DriverCopy::take(ranks_, tensors_, source_rule_, DriverCopy::Contents::resumable_state, problem);
   for (auto& rank : ranks_) rank.tell<&Rank::release>();
 }
 
-void Crew::add_rank(const Handle<Rank>& rank, const Prepared& prepared) {
+void RankGroup::add_rank(const Handle<Rank>& rank, const Prepared& prepared) {
   if (samples_ != 0 && prepared.samples != samples_ && !ranks_.empty())
     throw_failure(
         Error(ErrorKind::invalid_argument,
@@ -220,7 +221,7 @@ void Crew::add_rank(const Handle<Rank>& rank, const Prepared& prepared) {
   for (const std::string& warning : prepared.warnings) warn_once(warning);
 }
 
-void Crew::add_required(std::string& problem) {
+void RankGroup::add_required(std::string& problem) {
   std::vector<Future<Prepared>> calls;
   calls.reserve(required_.size());
   for (auto& rank : required_)
@@ -248,7 +249,7 @@ void Crew::add_required(std::string& problem) {
   for (std::size_t i = 0; i < all.size(); ++i) add_rank(required_[i], all[i]);
 }
 
-Formation Crew::make_formation() {
+Formation RankGroup::make_formation() {
   Formation formation;
   formation.ranks = static_cast<std::uint32_t>(ranks_.size());
   if (formation.ranks == 1) return formation;
@@ -280,7 +281,7 @@ Formation Crew::make_formation() {
   return formation;
 }
 
-std::string Crew::form() {
+std::string RankGroup::form() {
   std::string problem;
   add_required(problem);
   if (!problem.empty()) return problem;

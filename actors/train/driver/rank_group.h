@@ -19,12 +19,12 @@
 
 namespace troupe::train {
 
-class Crew {
+class RankGroup {
  public:
-  Crew(const detail::Recipe& recipe, const Settings& settings);
-  ~Crew();
-  Crew(const Crew&) = delete;
-  Crew& operator=(const Crew&) = delete;
+  RankGroup(const detail::Recipe& recipe, const Settings& settings);
+  ~RankGroup();
+  RankGroup(const RankGroup&) = delete;
+  RankGroup& operator=(const RankGroup&) = delete;
 
   // Waits until the required ranks have constructed their models, and joins them and the available elastic
   // ranks into groups. Returns the problem, if any.
@@ -47,7 +47,7 @@ class Crew {
     for (std::size_t i = 0; i < ranks_.size(); ++i) calls.push_back(start(ranks_[i], i));
     return collect(calls, HangDetector::Call::other, problem);
   }
-  void begin_training(const Orders& orders);
+  void begin_training(const StepRequest& orders);
   std::vector<Report> end_training(std::string& problem);
 
   // Starts a spare for this rank on another node, and returns whether it is ready. A replacement is not

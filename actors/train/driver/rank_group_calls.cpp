@@ -33,21 +33,21 @@ void restart_hung_rank(const Handle<Rank>& rank, const std::string& problem) {
 
 }  // namespace
 
-void Crew::warn_once(const std::string& warning) {
+void RankGroup::warn_once(const std::string& warning) {
   if (warnings_.insert(warning).second) announce("training warning: " + warning);
 }
 
-Crew::Answer Crew::note_report(const Report& report, std::string& problem) {
+RankGroup::Answer RankGroup::note_report(const Report& report, std::string& problem) {
   for (const std::string& warning : report.warnings) warn_once(warning);
   if (problem.empty()) problem = report.problem;
   return report.has_timed_out ? Answer::timed_out : Answer::arrived;
 }
 
-std::string Crew::describe_rank(std::size_t rank) const {
+std::string RankGroup::describe_rank(std::size_t rank) const {
   return fmt::format("rank {} on {} (process {})", rank, views_[rank].node, views_[rank].pid);
 }
 
-std::string Crew::restart_hung_ranks(const std::vector<std::size_t>& hung, std::int64_t waited_ms) {
+std::string RankGroup::restart_hung_ranks(const std::vector<std::size_t>& hung, std::int64_t waited_ms) {
   std::string problem;
   for (std::size_t rank : hung) {
     problem = fmt::format("{} has not responded for {}", describe_rank(rank), in_units(waited_ms));
@@ -57,7 +57,7 @@ std::string Crew::restart_hung_ranks(const std::vector<std::size_t>& hung, std::
 }
 
 // Returns the problem, if any. The time during which the ranks wait for resources does not count.
-std::string Crew::wait_for_model(std::size_t rank, Future<Prepared>& call) const {
+std::string RankGroup::wait_for_model(std::size_t rank, Future<Prepared>& call) const {
   std::int64_t start = steady_ms();
   while (!call.wait_for(std::chrono::milliseconds(kReminderMs))) {
     std::int64_t now = steady_ms();
@@ -76,7 +76,7 @@ std::string Crew::wait_for_model(std::size_t rank, Future<Prepared>& call) const
   return {};
 }
 
-std::string Crew::wait_for_answers(const Poll& poll, HangDetector::Call kind) {
+std::string RankGroup::wait_for_answers(const Poll& poll, HangDetector::Call kind) {
   std::int64_t start = steady_ms();
   std::int64_t last_answer = start;
   std::int64_t last_reminder = start;
@@ -108,14 +108,14 @@ std::string Crew::wait_for_answers(const Poll& poll, HangDetector::Call kind) {
   }
 }
 
-void Crew::begin_training(const Orders& orders) {
+void RankGroup::begin_training(const StepRequest& orders) {
   has_relieved_ = false;
   running_.clear();
   for (auto& rank : ranks_) running_.push_back(rank.call<&Rank::train>(orders));
   running_kind_ = orders.is_final ? HangDetector::Call::other : HangDetector::Call::steps;
 }
 
-std::vector<Report> Crew::end_training(std::string& problem) {
+std::vector<Report> RankGroup::end_training(std::string& problem) {
   std::vector<Report> reports = collect(running_, running_kind_, problem);
   running_.clear();
   for (std::size_t i = 0; i < reports.size(); ++i) {

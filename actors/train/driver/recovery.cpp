@@ -43,14 +43,15 @@ bool have_equal_values(TensorSource& source, const StateTensor& tensor, const st
 
 void Recovery::roll_back(const Cursor& cursor) {
   if (!rollback_ || cursor.position > rollback_->position) rollback_ = cursor;
-  crew_.drop_copy();
+  rank_group_.drop_copy();
   peers_.discard();
 }
 
 std::optional<Cursor> Recovery::restore(std::string& problem) {
   problem_.clear();
-  SourceRule& rule = crew_.source_rule();
-  rule.min_step = std::max(saves_.saved_step().value_or(0), crew_.copy() ? crew_.copy()->cursor().step : 0);
+  SourceRule& rule = rank_group_.source_rule();
+  rule.min_step = std::max(checkpoint_manager_.saved_step().value_or(0),
+                           rank_group_.copy() ? rank_group_.copy()->cursor().step : 0);
   std::optional<Cursor> cursor;
   if (has_restored_ && !rollback_) cursor = from_ranks();
   if (!cursor && problem_.empty()) cursor = from_driver();
@@ -62,21 +63,22 @@ std::optional<Cursor> Recovery::restore(std::string& problem) {
   rule.min_step = cursor->step;
   rule.min_lineage = cursor->lineage;
   rollback_.reset();
-  crew_.drop_copy();
+  rank_group_.drop_copy();
   has_restored_ = true;
   return cursor;
 }
 
 std::vector<Report> Recovery::adopt(const Cursor& cursor, Held held) {
   if (!problem_.empty()) return {};
-  return crew_.call_all(
+  return rank_group_.call_all(
       [&](const RankHandle& rank, std::size_t) { return rank.call<&Rank::adopt>(cursor, held); }, problem_);
 }
 
 Cursor Recovery::as_new_lineage(Cursor cursor) const {
-  cursor.lineage = crew_.source_rule().min_lineage + 1;
+  cursor.lineage = rank_group_.source_rule().min_lineage + 1;
   if (!rollback_ || rollback_->position <= cursor.position) return cursor;
-  cursor.skipped_batches += batches_between(settings_, crew_.samples(), cursor.position, rollback_->position);
+  cursor.skipped_batches +=
+      batches_between(settings_, rank_group_.samples(), cursor.position, rollback_->position);
   cursor.position = rollback_->position;
   // The model from before the rollback would find the losses of an earlier step too high.
   cursor.history = {};
@@ -84,11 +86,11 @@ Cursor Recovery::as_new_lineage(Cursor cursor) const {
 }
 
 std::optional<Cursor> Recovery::from_ranks() {
-  auto holdings = crew_.call_all(
+  auto holdings = rank_group_.call_all(
       [](const RankHandle& rank, std::size_t) { return rank.call<&Rank::holding>(); }, problem_);
   if (!problem_.empty()) return std::nullopt;
-  SourceRule& rule = crew_.source_rule();
-  Sources sources = choose_sources(holdings, crew_.tensors(), rule);
+  SourceRule& rule = rank_group_.source_rule();
+  Sources sources = choose_sources(holdings, rank_group_.tensors(), rule);
   if (sources.has_tie)
     announce(rule.breaks_ties ? "the replicas disagree again, perhaps because their hardware differs; "
                                 "training continues with the first replica"
@@ -97,7 +99,7 @@ std::optional<Cursor> Recovery::from_ranks() {
   rule.breaks_ties |= sources.has_tie && settings_.uses_torch_engine;
   if (sources.ranks.empty()) return std::nullopt;
   Cursor cursor = holdings[sources.ranks.front()].cursor;
-  crew_.call_all(
+  rank_group_.call_all(
       [&](const RankHandle& rank, std::size_t index) {
         return rank.call<&Rank::adopt>(
             cursor, std::ranges::binary_search(sources.ranks, index) ? Held::all : Held::nothing);
@@ -107,18 +109,19 @@ std::optional<Cursor> Recovery::from_ranks() {
 }
 
 std::optional<Cursor> Recovery::from_driver() {
-  if (!crew_.copy()) return std::nullopt;
-  auto shares = crew_.call_all(
+  if (!rank_group_.copy()) return std::nullopt;
+  auto shares = rank_group_.call_all(
       [](const RankHandle& rank, std::size_t) { return rank.call<&Rank::allocate>(); }, problem_);
-  for (std::size_t i = 0; i < shares.size(); ++i) crew_.copy()->give(crew_.ranks()[i], shares[i], problem_);
-  Cursor cursor = as_new_lineage(crew_.copy()->cursor());
+  for (std::size_t i = 0; i < shares.size(); ++i)
+    rank_group_.copy()->give(rank_group_.ranks()[i], shares[i], problem_);
+  Cursor cursor = as_new_lineage(rank_group_.copy()->cursor());
   adopt(cursor, Held::share);
   return cursor;
 }
 
 std::optional<Cursor> Recovery::from_peers() {
   std::optional<Cursor> copied = peers_.cursor();
-  if (!copied || copied->step < saves_.saved_step().value_or(0)) return std::nullopt;
+  if (!copied || copied->step < checkpoint_manager_.saved_step().value_or(0)) return std::nullopt;
   auto start = std::chrono::steady_clock::now();
   if (!peers_.load(problem_)) return std::nullopt;
   Cursor cursor = as_new_lineage(*copied);
@@ -130,15 +133,15 @@ std::optional<Cursor> Recovery::from_peers() {
 }
 
 std::optional<Cursor> Recovery::from_checkpoints() {
-  if (!saves_.has_folder()) return std::nullopt;
-  std::vector<Checkpoints::Entry> entries = saves_.checkpoints().list();
+  if (!checkpoint_manager_.has_folder()) return std::nullopt;
+  std::vector<Checkpoints::Entry> entries = checkpoint_manager_.checkpoints().list();
   for (auto entry = entries.rbegin(); entry != entries.rend(); ++entry) {
     std::string damage;
-    std::optional<Manifest> manifest = saves_.read_manifest(entry->blob, damage);
+    std::optional<Manifest> manifest = checkpoint_manager_.read_manifest(entry->blob, damage);
     std::optional<Cursor> cursor = manifest ? from_checkpoint(entry->blob, *manifest, damage) : std::nullopt;
     if (!problem_.empty()) return std::nullopt;
     if (cursor) {
-      saves_.loaded(*manifest, crew_.samples(), !has_restored_);
+      checkpoint_manager_.loaded(*manifest, rank_group_.samples(), !has_restored_);
       return cursor;
     }
     announce(fmt::format("skipping the unreadable checkpoint of step {} in {}: {}", entry->step,
@@ -154,10 +157,10 @@ std::optional<Cursor> Recovery::from_checkpoints() {
 
 std::optional<Cursor> Recovery::from_checkpoint(const std::string& blob, const Manifest& manifest,
                                                 std::string& damage) {
-  CheckpointReader reader(manifest, saves_.checkpoints().blobs(), settings_.uses_torch_engine);
+  CheckpointReader reader(manifest, checkpoint_manager_.checkpoints().blobs(), settings_.uses_torch_engine);
   std::string mismatch = manifest.is_sharded && !settings_.uses_torch_engine
                              ? "they were written for a TorchModel with Averaging::fast"
-                             : reader.find_mismatch(crew_.tensors());
+                             : reader.find_mismatch(rank_group_.tensors());
   if (!mismatch.empty())
     throw_failure(Error(
         ErrorKind::invalid_argument,
@@ -165,7 +168,7 @@ std::optional<Cursor> Recovery::from_checkpoint(const std::string& blob, const M
             "{} contains checkpoints of a different model or optimizer: {}; use a different checkpoint_dir()",
             settings_.folder, mismatch)));
   std::vector<std::string> missing;
-  for (const StateTensor& tensor : crew_.tensors()) {
+  for (const StateTensor& tensor : rank_group_.tensors()) {
     bool is_optional = tensor.role == TensorRole::buffer || tensor.role == TensorRole::frozen;
     if (is_optional && !reader.shapes().contains(tensor.name)) missing.push_back(tensor.name);
   }
@@ -174,7 +177,7 @@ std::optional<Cursor> Recovery::from_checkpoint(const std::string& blob, const M
     initialize();
   }
   if (!problem_.empty()) return std::nullopt;
-  auto damages = crew_.call_all(
+  auto damages = rank_group_.call_all(
       [&](const RankHandle& rank, std::size_t) { return rank.call<&Rank::load_checkpoint>(blob); }, problem_);
   damage = std::ranges::max(damages);
   if (!damage.empty()) return std::nullopt;
@@ -187,11 +190,11 @@ std::optional<Cursor> Recovery::from_checkpoint(const std::string& blob, const M
 }
 
 void Recovery::initialize() {
-  crew_.call_all([](const RankHandle& rank, std::size_t) { return rank.call<&Rank::reconstruct>(); },
-                 problem_);
+  rank_group_.call_all([](const RankHandle& rank, std::size_t) { return rank.call<&Rank::reconstruct>(); },
+                       problem_);
   if (!problem_.empty()) return;
-  crew_.call_all([](const RankHandle& rank, std::size_t) { return rank.call<&Rank::initialize>(); },
-                 problem_);
+  rank_group_.call_all([](const RankHandle& rank, std::size_t) { return rank.call<&Rank::initialize>(); },
+                       problem_);
 }
 
 void Recovery::check_initial_weights() const {
@@ -200,7 +203,7 @@ void Recovery::check_initial_weights() const {
   TensorSource::Shapes unused = reader.shapes();
   std::vector<std::string> missing_parameters;
   std::vector<std::string> missing_buffers;
-  for (const StateTensor& tensor : crew_.tensors()) {
+  for (const StateTensor& tensor : rank_group_.tensors()) {
     if (tensor.role == TensorRole::optimizer) continue;
     if (tensor.role == TensorRole::constant)
       throw_failure(
@@ -251,7 +254,7 @@ Cursor Recovery::from_initial_values() {
   if (loads_weights && !has_restored_) check_initial_weights();
   initialize();
   if (loads_weights && problem_.empty())
-    crew_.call_all(
+    rank_group_.call_all(
         [](const RankHandle& rank, std::size_t) { return rank.call<&Rank::load_initial_weights>(); },
         problem_);
   Cursor cursor = as_new_lineage({});

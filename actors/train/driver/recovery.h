@@ -16,8 +16,12 @@ namespace troupe::train {
 
 class Recovery {
  public:
-  Recovery(const Settings& settings, Crew& crew, Saves& saves, PeerCheckpoints& peers)
-      : settings_(settings), crew_(crew), saves_(saves), peers_(peers) {}
+  Recovery(const Settings& settings, RankGroup& rank_group, CheckpointManager& checkpoint_manager,
+           PeerCheckpoints& peers)
+      : settings_(settings),
+        rank_group_(rank_group),
+        checkpoint_manager_(checkpoint_manager),
+        peers_(peers) {}
 
   // The next restore() discards the state, and skips the samples before the cursor's position.
   void roll_back(const Cursor& cursor);
@@ -39,8 +43,8 @@ class Recovery {
   std::vector<Report> adopt(const Cursor& cursor, Held held);
 
   const Settings& settings_;
-  Crew& crew_;
-  Saves& saves_;
+  RankGroup& rank_group_;
+  CheckpointManager& checkpoint_manager_;
   PeerCheckpoints& peers_;
   std::optional<Cursor> rollback_;
   std::string problem_;

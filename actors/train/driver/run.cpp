@@ -40,7 +40,7 @@ constexpr int kFinalSaveAttempts = 3;
 constexpr auto kSaveRetryDelay = 1s;
 constexpr std::uint64_t kMaxScheduledSteps = 1000;  // The learning rates that one call carries.
 
-Course::Time now() {
+TrainingLoop::Time now() {
   auto time = std::chrono::steady_clock::now().time_since_epoch();
   return std::chrono::duration_cast<std::chrono::milliseconds>(time).count();
 }
@@ -101,9 +101,9 @@ class Run {
   void go_back(const Report& report);
   std::vector<double> scheduled_rates(std::uint64_t until) const;
   std::uint64_t begin_checkpoint();
-  bool is_saved() const { return saves_.saved_step() == course_.step(); }
+  bool is_saved() const { return checkpoint_manager_.saved_step() == loop_.step(); }
   bool save();
-  void make_room();
+  void yield_resources();
   bool copy_to_peers();
   void replace_straggler();
   template <class Work>
@@ -119,24 +119,24 @@ class Run {
 
   Settings settings_;
   const detail::Callbacks& callbacks_;
-  Saves saves_;  // before the ranks wait for places: they may be in vain
+  CheckpointManager checkpoint_manager_;  // before the ranks wait for places: they may be in vain
   MetricsLog log_;
-  Course course_;
-  RunBoard board_;
+  TrainingLoop loop_;
+  StatusPublisher status_publisher_;
   RunAlerts alerts_;
-  Crew crew_;
+  RankGroup rank_group_;
   PeerCheckpoints peers_;
   Recovery recovery_;
   Progress progress_;
   int setbacks_ = 0;
-  std::shared_ptr<Notice> notice_ = std::make_shared<Notice>();
+  std::shared_ptr<PreemptionNotice> notice_ = std::make_shared<PreemptionNotice>();
   std::uint64_t first_step_ = 0, went_back_at_ = 0;
-  std::uint64_t last_logged_step_ = 0;  // It is ahead of the course if the last call of the ranks failed.
+  std::uint64_t last_logged_step_ = 0;  // It is ahead of the loop if the last call of the ranks failed.
   std::optional<std::uint64_t> evaluated_step_, averaged_step_;
   std::optional<SiteExchange> exchange_;
-  Slowest slowest_;
+  StragglerDetector straggler_detector_;
   std::optional<std::size_t> slow_rank_;
-  Course::Time slow_since_ = 0;
+  TrainingLoop::Time slow_since_ = 0;
   Cursor cursor_;         // Of the last complete stretch.
   bool is_sound_ = true;  // the last batch had a loss
   bool is_formed_ = false, has_begun_ = false, is_shown_ = true, must_leave_ = false,
@@ -146,15 +146,15 @@ class Run {
 Run::Run(const detail::Recipe& recipe, const Settings& settings, const detail::Callbacks& callbacks)
     : settings_(settings),
       callbacks_(callbacks),
-      saves_(settings, callbacks.lr_schedule != nullptr),
+      checkpoint_manager_(settings, callbacks.lr_schedule != nullptr),
       log_(settings),
-      course_(settings, now()),
-      board_(settings),
+      loop_(settings, now()),
+      status_publisher_(settings),
       alerts_(settings_),
-      crew_(recipe, settings),
-      peers_(crew_),
-      recovery_(settings_, crew_, saves_, peers_) {
-  if (!saves_.has_folder()) return;
+      rank_group_(recipe, settings),
+      peers_(rank_group_),
+      recovery_(settings_, rank_group_, checkpoint_manager_, peers_) {
+  if (!checkpoint_manager_.has_folder()) return;
   if (settings.local_sgd) exchange_.emplace(settings);
   on_preempt([notice = notice_](std::chrono::milliseconds left) { notice->wait(left); });
 }
@@ -162,34 +162,34 @@ Run::Run(const detail::Recipe& recipe, const Settings& settings, const detail::C
 // Runs `work`, and counts its duration as time lost to that cause.
 template <class Work>
 void Run::charge(const char* cause, Work work) {
-  Course::Time start = now();
+  TrainingLoop::Time start = now();
   work();
-  board_.add_lost_time(cause, static_cast<double>(now() - start) / 1000);
+  status_publisher_.add_lost_time(cause, static_cast<double>(now() - start) / 1000);
 }
 
 void Run::failed(const std::string& problem) {
   is_formed_ = false;
   notice_->may_go = true;
-  if (saves_.has_unfinished()) course_.abandoned_checkpoint();
-  saves_.abandon_unfinished();
-  if (!course_.failed())
+  if (checkpoint_manager_.has_unfinished()) loop_.abandoned_checkpoint();
+  checkpoint_manager_.abandon_unfinished();
+  if (!loop_.failed())
     throw_failure(Error(ErrorKind::unavailable,
                         fmt::format("training failed repeatedly without making progress: {}", problem)));
   announce("training is recovering from a failure: " + problem);
-  board_.set_state("recovering");
+  status_publisher_.set_state("recovering");
   std::this_thread::sleep_for(kAgain);
 }
 
 void Run::form() {
-  std::string problem = crew_.form();
+  std::string problem = rank_group_.form();
   std::optional<Cursor> cursor = problem.empty() ? recovery_.restore(problem) : std::nullopt;
   if (!cursor) return failed(problem);
-  log_.set_job_id(crew_.job_id());
-  board_.formed(crew_.job_id(), crew_.samples(), cursor->step);
+  log_.set_job_id(rank_group_.job_id());
+  status_publisher_.formed(rank_group_.job_id(), rank_group_.samples(), cursor->step);
   alerts_.reached(cursor->step, 0);
   cursor_ = *cursor;
   slow_rank_.reset();
-  std::uint64_t last_step = std::max(course_.step(), std::exchange(last_logged_step_, 0));
+  std::uint64_t last_step = std::max(loop_.step(), std::exchange(last_logged_step_, 0));
   if (cursor->step < last_step) {
     announce(fmt::format("training rolled back from step {} to {}", last_step, cursor->step));
     evaluated_step_.reset();
@@ -197,13 +197,13 @@ void Run::form() {
   progress_.step = notice_->step = cursor->step;
   progress_.loss = cursor->loss;
   progress_.skipped_batches = cursor->skipped_batches;
-  notice_->saved_step = saves_.saved_step().value_or(0);
-  course_.formed(cursor->step, crew_.samples(), cursor->position, cursor->skipped_batches);
-  if (!has_begun_ && exchange_) exchange_->check_is_same_run(saves_.saved_step());
+  notice_->saved_step = checkpoint_manager_.saved_step().value_or(0);
+  loop_.formed(cursor->step, rank_group_.samples(), cursor->position, cursor->skipped_batches);
+  if (!has_begun_ && exchange_) exchange_->check_is_same_run(checkpoint_manager_.saved_step());
   if (!std::exchange(has_begun_, true)) first_step_ = cursor->step;
   averaged_step_.reset();
-  if (is_saved()) course_.has_checkpoint(now());
-  if (!course_.is_over()) saves_.expect_writable();
+  if (is_saved()) loop_.has_checkpoint(now());
+  if (!loop_.is_over()) checkpoint_manager_.expect_writable();
   is_formed_ = true;
 }
 
@@ -223,7 +223,7 @@ void Run::record_steps(const std::vector<Report>& reports) {
   std::vector<StepMetrics> steps = merge_steps(reports);
   if (steps.empty()) return;
   log_.add_steps(steps, progress_.skipped_batches);
-  board_.add_steps(steps, reports.size());
+  status_publisher_.add_steps(steps, reports.size());
   alerts_.reached(steps.back().step, steps.back().seconds);
   progress_.last_step = steps.back();
   last_logged_step_ = steps.back().step;
@@ -235,37 +235,38 @@ void Run::record_steps(const std::vector<Report>& reports) {
 
 bool Run::end_stretch(bool tolerates_write_error) {
   std::string problem;
-  Course::Time start = now();
-  std::vector<Report> reports = crew_.end_training(problem);
-  if (!problem.empty()) board_.add_lost_time("failures", static_cast<double>(now() - start) / 1000);
-  alerts_.check_reports(reports, course_.step(), problem.empty());
+  TrainingLoop::Time start = now();
+  std::vector<Report> reports = rank_group_.end_training(problem);
+  if (!problem.empty())
+    status_publisher_.add_lost_time("failures", static_cast<double>(now() - start) / 1000);
+  alerts_.check_reports(reports, loop_.step(), problem.empty());
   record_steps(reports);
-  Course::Time held_up = 0;
+  TrainingLoop::Time held_up = 0;
   for (Report& report : reports) {
-    for (WrittenPart& part : report.written) saves_.add(std::move(part));
+    for (WrittenPart& part : report.written) checkpoint_manager_.add(std::move(part));
     held_up = std::max(held_up, report.checkpoint_stall_ms);
     must_leave_ |= report.must_leave;
     if (report.needs_rollback) go_back(report);
   }
   // A checkpoint was taken before the steps, so a failure among them does not spoil it.
-  if (saves_.commit(!tolerates_write_error)) course_.saved();
-  if (auto saved = saves_.saved_step()) board_.add_checkpoint(*saved);
-  if (held_up > 0) board_.add_lost_time("checkpoints", static_cast<double>(held_up) / 1000);
-  notice_->saved_step = saves_.saved_step().value_or(0);
+  if (checkpoint_manager_.commit(!tolerates_write_error)) loop_.saved();
+  if (auto saved = checkpoint_manager_.saved_step()) status_publisher_.add_checkpoint(*saved);
+  if (held_up > 0) status_publisher_.add_lost_time("checkpoints", static_cast<double>(held_up) / 1000);
+  notice_->saved_step = checkpoint_manager_.saved_step().value_or(0);
   if (!problem.empty()) {
     failed(problem);
     return false;
   }
-  crew_.drop_copy();
+  rank_group_.drop_copy();
   is_sound_ = reports.front().is_sound;
   cursor_ = reports.front().cursor;
   progress_.loss = reports.front().cursor.loss;
   progress_.step = notice_->step = reports.front().cursor.step;
-  crew_.source_rule().min_step = progress_.step;
+  rank_group_.source_rule().min_step = progress_.step;
   if (progress_.step > went_back_at_) setbacks_ = 0;
-  course_.reached(progress_.step, held_up);
-  alerts_.check_checkpoint(saves_.saved_step().value_or(0), progress_.step,
-                           course_.checkpoint_interval(now()));
+  loop_.reached(progress_.step, held_up);
+  alerts_.check_checkpoint(checkpoint_manager_.saved_step().value_or(0), progress_.step,
+                           loop_.checkpoint_interval(now()));
   return true;
 }
 
@@ -281,43 +282,44 @@ void Run::go_back(const Report& report) {
 }
 
 std::uint64_t Run::begin_checkpoint() {
-  return saves_.begin(crew_.samples(), evaluated_step_ == course_.step() ? progress_.evaluation : Metrics());
+  return checkpoint_manager_.begin(rank_group_.samples(),
+                                   evaluated_step_ == loop_.step() ? progress_.evaluation : Metrics());
 }
 
 // Waits for the checkpoint that is being written, if any. The step timeout does not apply.
 bool Run::finish_checkpoint() {
-  if (!saves_.has_unfinished()) return true;
-  crew_.begin_training({course_.step(), course_.steps(), 0, 0, true});
+  if (!checkpoint_manager_.has_unfinished()) return true;
+  rank_group_.begin_training({loop_.step(), loop_.steps(), 0, 0, true});
   return end_stretch(false);
 }
 
 // Compares the replicas, and returns when the current step has a checkpoint or the attempt has failed.
 bool Run::save() {
-  bool writes = saves_.has_folder() && !is_saved();
-  crew_.begin_training({course_.step(), course_.steps(), 0, writes ? begin_checkpoint() : 0, true});
+  bool writes = checkpoint_manager_.has_folder() && !is_saved();
+  rank_group_.begin_training({loop_.step(), loop_.steps(), 0, writes ? begin_checkpoint() : 0, true});
   if (!end_stretch(true)) return false;
-  if (is_saved()) course_.has_checkpoint(now());
+  if (is_saved()) loop_.has_checkpoint(now());
   return true;
 }
 
-std::string in_words(const Slow& slow, const RankView& rank) {
+std::string in_words(const Straggler& slow, const RankView& rank) {
   return fmt::format(
       "rank {} on {} (process {}) is a straggler: it takes {:.1f} times as long as the other ranks",
       slow.rank, rank.node, rank.pid, slow.times);
 }
 
 void Run::note() {
-  progress_.steps = course_.is_over() ? course_.step() : course_.steps();
-  progress_.ranks = crew_.views();
+  progress_.steps = loop_.is_over() ? loop_.step() : loop_.steps();
+  progress_.ranks = rank_group_.views();
   std::vector<double> seconds;
   for (const RankView& rank : progress_.ranks) seconds.push_back(rank.per_sample);
   // The ranks of a divided model wait for each other within a pass, so their times reveal no straggler.
-  auto slow = settings_.parallel.divides_model() ? std::nullopt : slowest_.look(seconds);
+  auto slow = settings_.parallel.divides_model() ? std::nullopt : straggler_detector_.look(seconds);
   progress_.slow = slow ? in_words(*slow, progress_.ranks[slow->rank]) : std::string();
   raise_alarm("slow_rank", progress_.slow);
   std::optional<std::size_t> slow_rank = slow ? std::optional(slow->rank) : std::nullopt;
   if (std::exchange(slow_rank_, slow_rank) != slow_rank) slow_since_ = now();
-  board_.update(progress_);
+  status_publisher_.update(progress_);
   is_shown_ = false;
 }
 
@@ -327,8 +329,8 @@ void Run::show() {
 
 std::vector<double> Run::scheduled_rates(std::uint64_t until) const {
   std::vector<double> rates;
-  for (std::uint64_t step = course_.step(); step < until; ++step) {
-    rates.push_back(callbacks_.lr_schedule(step, course_.steps()));
+  for (std::uint64_t step = loop_.step(); step < until; ++step) {
+    rates.push_back(callbacks_.lr_schedule(step, loop_.steps()));
     if (!std::isfinite(rates.back()) || rates.back() < 0)
       throw_failure(Error(ErrorKind::invalid_argument,
                           fmt::format("lr_schedule() must return a finite value >= 0, got {} for step {}",
@@ -339,28 +341,28 @@ std::vector<double> Run::scheduled_rates(std::uint64_t until) const {
 
 void Run::train() {
   std::uint64_t interval = settings_.checkpoint_every_steps.value_or(0);
-  if (interval > 0 && course_.step() % interval == 0 && is_sound_ && !finish_checkpoint()) return;
-  Course::Stretch stretch = course_.next(now(), is_sound_);
+  if (interval > 0 && loop_.step() % interval == 0 && is_sound_ && !finish_checkpoint()) return;
+  TrainingLoop::Stretch stretch = loop_.next(now(), is_sound_);
   notice_->may_go = false;
-  Orders orders{stretch.until, course_.steps(), kStretch, stretch.saves ? begin_checkpoint() : 0};
-  orders.dataset_size = crew_.samples();
+  StepRequest orders{stretch.until, loop_.steps(), kStretch, stretch.saves ? begin_checkpoint() : 0};
+  orders.dataset_size = rank_group_.samples();
   if (callbacks_.lr_schedule) {
-    orders.until = std::min(orders.until, course_.step() + kMaxScheduledSteps);
+    orders.until = std::min(orders.until, loop_.step() + kMaxScheduledSteps);
     orders.learning_rates = scheduled_rates(orders.until);
   }
-  crew_.begin_training(orders);
+  rank_group_.begin_training(orders);
   show();
   if (!end_stretch(false)) return;
   note();
-  if (course_.is_over() || !copy_to_peers()) return;
+  if (loop_.is_over() || !copy_to_peers()) return;
   replace_straggler();
   // The ranks that write a checkpoint may not all be in the next group.
-  if (is_formed_ && crew_.has_more() && finish_checkpoint()) is_formed_ = false;
+  if (is_formed_ && rank_group_.has_more() && finish_checkpoint()) is_formed_ = false;
 }
 
 bool Run::copy_to_peers() {
   std::uint64_t interval = settings_.peer_checkpoint_every;
-  if (interval == 0 || course_.step() % interval != 0 || !is_sound_) return true;
+  if (interval == 0 || loop_.step() % interval != 0 || !is_sound_) return true;
   std::string problem;
   charge("peer checkpoints", [&] { peers_.save(cursor_, problem); });
   if (!problem.empty()) failed(problem);
@@ -369,75 +371,76 @@ bool Run::copy_to_peers() {
 
 void Run::replace_straggler() {
   std::int64_t delay = settings_.replace_straggler_after_ms;
-  if (!slow_rank_ || delay == 0 || now() - slow_since_ < delay) return crew_.cancel_replacement();
-  if (!is_sound_ || !crew_.prepare_replacement(*slow_rank_)) return;
+  if (!slow_rank_ || delay == 0 || now() - slow_since_ < delay) return rank_group_.cancel_replacement();
+  if (!is_sound_ || !rank_group_.prepare_replacement(*slow_rank_)) return;
   charge("stragglers", [&] {
     if (!save()) return;
-    crew_.replace_straggler(is_saved());
-    slowest_ = {};
+    rank_group_.replace_straggler(is_saved());
+    straggler_detector_ = {};
     is_formed_ = false;
   });
 }
 
 bool Run::needs_average() const {
-  return exchange_ && averaged_step_ != course_.step() && exchange_->is_due(course_.step());
+  return exchange_ && averaged_step_ != loop_.step() && exchange_->is_due(loop_.step());
 }
 
 // A site that returns to this step after a failure gets the same mean, because nothing is published twice.
 void Run::average() {
   if (!finish_checkpoint()) return;
   std::string problem;
-  if (!exchange_->has_published(course_.step())) {
-    auto parts =
-        crew_.call_all([&](const Handle<Rank>& rank,
-                           std::size_t) { return rank.call<&Rank::publish>(exchange_->own_directory()); },
-                       problem);
+  if (!exchange_->has_published(loop_.step())) {
+    auto parts = rank_group_.call_all(
+        [&](const Handle<Rank>& rank, std::size_t) {
+          return rank.call<&Rank::publish>(exchange_->own_directory());
+        },
+        problem);
     if (!problem.empty()) return failed(problem);
-    exchange_->commit(course_.step(), parts);
+    exchange_->commit(loop_.step(), parts);
   }
-  auto manifests = exchange_->wait_for_sites(course_.step(), [&] { return notice_->is_given.load(); });
-  if (manifests.empty()) return make_room();
+  auto manifests = exchange_->wait_for_sites(loop_.step(), [&] { return notice_->is_given.load(); });
+  if (manifests.empty()) return yield_resources();
   // The downloads can take longer than a collective operation may wait.
-  crew_.call_all(
+  rank_group_.call_all(
       [&](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::load_mean>(manifests); }, problem);
   if (!problem.empty()) return failed(problem);
-  crew_.call_all([](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::share_mean>(); },
-                 problem);
+  rank_group_.call_all([](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::share_mean>(); },
+                       problem);
   if (!problem.empty()) return failed(problem);
-  averaged_step_ = course_.step();
-  saves_.forget_saved_step();
+  averaged_step_ = loop_.step();
+  checkpoint_manager_.forget_saved_step();
   peers_.discard();
   save();
 }
 
 bool Run::needs_evaluation() const {
-  return evaluated_step_ != course_.step() &&
-         (course_.reports() || (course_.evaluates() && (course_.step() > 0 || settings_.evaluates_at_start)));
+  return evaluated_step_ != loop_.step() &&
+         (loop_.reports() || (loop_.evaluates() && (loop_.step() > 0 || settings_.evaluates_at_start)));
 }
 
 bool Run::evaluate() {
   std::string problem;
-  auto reports = crew_.call_all(
+  auto reports = rank_group_.call_all(
       [](const Handle<Rank>& rank, std::size_t) { return rank.call<&Rank::evaluate>(); }, problem);
   if (!problem.empty()) {
     failed(problem);
     return false;
   }
   progress_.evaluation = std::move(reports.front().evaluation);
-  progress_.evaluated = course_.step();
-  evaluated_step_ = course_.step();
-  log_.add_evaluation(course_.step(), progress_.evaluation);
-  if (callbacks_.on_evaluation) callbacks_.on_evaluation(course_.step(), progress_.evaluation);
-  if (!saves_.improves(progress_.evaluation)) return true;
+  progress_.evaluated = loop_.step();
+  evaluated_step_ = loop_.step();
+  log_.add_evaluation(loop_.step(), progress_.evaluation);
+  if (callbacks_.on_evaluation) callbacks_.on_evaluation(loop_.step(), progress_.evaluation);
+  if (!checkpoint_manager_.improves(progress_.evaluation)) return true;
   if (!save()) {
     evaluated_step_.reset();
     return false;
   }
   if (is_saved())
-    saves_.keep_as_best(progress_.evaluation);
+    checkpoint_manager_.keep_as_best(progress_.evaluation);
   else
     announce(fmt::format("step {} has the best {} so far, but it is not kept, because its checkpoint failed",
-                         course_.step(), settings_.best_metric));
+                         loop_.step(), settings_.best_metric));
   return true;
 }
 
@@ -445,34 +448,34 @@ void Run::report() {
   Metrics values = progress_.evaluation;
   if (std::ranges::find(values, "loss", &Metrics::value_type::first) == values.end())
     values.emplace(values.begin(), "loss", progress_.loss);
-  course_.reported(callbacks_.on_report(static_cast<std::int64_t>(course_.step()), values));
+  loop_.reported(callbacks_.on_report(static_cast<std::int64_t>(loop_.step()), values));
 }
 
 // Whoever must go may, once the work is saved.
-void Run::make_room() {
+void Run::yield_resources() {
   if (!save()) return;
   notice_->may_go = true;
   if (notice_->is_given) {
-    board_.set_state("preempted");
+    status_publisher_.set_state("preempted");
     std::this_thread::sleep_for(kEndOfProgram);
     throw_failure(Error(ErrorKind::cancelled, "training was preempted"));
   }
   must_leave_ = is_formed_ = false;
-  crew_.release(is_saved());
+  rank_group_.release(is_saved());
 }
 
 bool Run::finish(Outcome& out) {
   for (int attempt = 1;; ++attempt) {
     if (!save()) return false;
-    if (!saves_.has_folder() || is_saved() || attempt == kFinalSaveAttempts) break;
+    if (!checkpoint_manager_.has_folder() || is_saved() || attempt == kFinalSaveAttempts) break;
     std::this_thread::sleep_for(attempt * kSaveRetryDelay);
   }
   notice_->may_go = true;
-  bool is_lost = saves_.has_folder() && !is_saved();
-  out = {course_.step(), progress_.loss, progress_.evaluation, 0, {}, progress_.skipped_batches, first_step_};
+  bool is_lost = checkpoint_manager_.has_folder() && !is_saved();
+  out = {loop_.step(), progress_.loss, progress_.evaluation, 0, {}, progress_.skipped_batches, first_step_};
   if (settings_.returns_parameters) {
     std::string problem;
-    auto copy = DriverCopy::take(crew_.ranks(), crew_.tensors(), crew_.source_rule(),
+    auto copy = DriverCopy::take(rank_group_.ranks(), rank_group_.tensors(), rank_group_.source_rule(),
                                  DriverCopy::Contents::state_dict, problem);
     if (!copy) {
       failed(problem);
@@ -480,19 +483,19 @@ bool Run::finish(Outcome& out) {
     }
     out.parameters = std::move(*copy).to_parameters();
   }
-  for (const RankView& rank : crew_.views()) out.restarts += rank.incarnation - 1;
+  for (const RankView& rank : rank_group_.views()) out.restarts += rank.incarnation - 1;
   note();
   show();
   if (out.skipped_batches > 0)
     announce(fmt::format("training skipped {} batches in {} steps", out.skipped_batches, out.step));
   if (!is_lost) {
-    board_.set_state("succeeded");
+    status_publisher_.set_state("succeeded");
     return true;
   }
   Error error(
       ErrorKind::unavailable,
       fmt::format("training finished after {} steps, but the final checkpoint could not be written to {}: {}",
-                  out.step, settings_.folder, saves_.last_error()));
+                  out.step, settings_.folder, checkpoint_manager_.last_error()));
   throw CheckpointError(error, std::move(out));
 }
 
@@ -501,15 +504,15 @@ Outcome Run::go() {
   for (bool is_done = false; !is_done;) {
     if (!is_formed_)
       charge(has_begun_ ? "recovery" : "startup", [&] { form(); });
-    else if ((must_leave_ || notice_->is_given) && !course_.is_over())
-      charge("preemption", [&] { make_room(); });
+    else if ((must_leave_ || notice_->is_given) && !loop_.is_over())
+      charge("preemption", [&] { yield_resources(); });
     else if (needs_average())
       charge("local SGD", [&] { average(); });
     else if (needs_evaluation())
       charge("evaluation", [&] { evaluate(); });
-    else if (course_.reports())
+    else if (loop_.reports())
       report();
-    else if (!course_.is_over())
+    else if (!loop_.is_over())
       train();
     else
       is_done = finish(out);

@@ -24,23 +24,23 @@ double value_named(const Metrics& values, const char* name) {
 
 }  // namespace
 
-RunBoard::RunBoard(const Settings& settings)
+StatusPublisher::StatusPublisher(const Settings& settings)
     : key_(fmt::format("{:08x}", std::random_device()())),
       name_(settings.folder.empty() ? settings.log_dir : settings.folder) {
   publish();
 }
 
-RunBoard::~RunBoard() {
+StatusPublisher::~StatusPublisher() {
   if (state_ != "succeeded" && state_ != "preempted") state_ = "failed";
   publish();
 }
 
-void RunBoard::set_state(const char* state) {
+void StatusPublisher::set_state(const char* state) {
   state_ = state;
   publish();
 }
 
-void RunBoard::formed(const std::string& job_id, std::uint64_t dataset_size, std::uint64_t step) {
+void StatusPublisher::formed(const std::string& job_id, std::uint64_t dataset_size, std::uint64_t step) {
   job_id_ = job_id;
   dataset_size_ = dataset_size;
   if (step < progress_.step)
@@ -50,7 +50,7 @@ void RunBoard::formed(const std::string& job_id, std::uint64_t dataset_size, std
   set_state("running");
 }
 
-void RunBoard::add_steps(const std::vector<StepMetrics>& steps, std::size_t ranks) {
+void StatusPublisher::add_steps(const std::vector<StepMetrics>& steps, std::size_t ranks) {
   steps_in_stretch_ = std::max<std::size_t>(steps.size(), 1);
   auto merge = [](Point& to, const Point& from) {
     to = {from.step,
@@ -76,13 +76,13 @@ void RunBoard::add_steps(const std::vector<StepMetrics>& steps, std::size_t rank
   progress_.last_step = steps.back();
 }
 
-void RunBoard::add_checkpoint(std::uint64_t step) {
+void StatusPublisher::add_checkpoint(std::uint64_t step) {
   if (!checkpoints_.empty() && std::cmp_equal(checkpoints_.back()[0], step)) return;
   checkpoints_.push_back({static_cast<std::int64_t>(step), std::time(nullptr)});
   if (checkpoints_.size() > kMaxShownCheckpoints) checkpoints_.pop_front();
 }
 
-void RunBoard::update(const Progress& progress) {
+void StatusPublisher::update(const Progress& progress) {
   bool has_worked = std::ranges::any_of(progress.ranks, [](const RankView& rank) { return rank.busy > 0; });
   std::vector<RankView> ranks = has_worked ? progress.ranks : progress_.ranks;
   for (RankView& rank : ranks) rank.busy /= has_worked ? static_cast<double>(steps_in_stretch_) : 1;
@@ -91,7 +91,7 @@ void RunBoard::update(const Progress& progress) {
   if (Clock::now() - published_ >= std::chrono::seconds(1)) publish();
 }
 
-void RunBoard::publish() {
+void StatusPublisher::publish() {
   published_ = Clock::now();
   std::vector<std::string> curve, ranks, checkpoints, lost;
   curve.reserve(curve_.size());

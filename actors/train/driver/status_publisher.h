@@ -14,12 +14,12 @@
 
 namespace troupe::train {
 
-class RunBoard {
+class StatusPublisher {
  public:
-  explicit RunBoard(const Settings& settings);
-  ~RunBoard();
-  RunBoard(const RunBoard&) = delete;
-  RunBoard& operator=(const RunBoard&) = delete;
+  explicit StatusPublisher(const Settings& settings);
+  ~StatusPublisher();
+  StatusPublisher(const StatusPublisher&) = delete;
+  StatusPublisher& operator=(const StatusPublisher&) = delete;
 
   void formed(const std::string& job_id, std::uint64_t dataset_size, std::uint64_t step);
   void add_steps(const std::vector<StepMetrics>& steps, std::size_t ranks);

@@ -18,7 +18,7 @@ using RankList = std::vector<std::uint32_t>;
 constexpr auto kChunkElements = static_cast<std::int64_t>(kChunk);
 
 // Keeps the ranks that have the most common checksum, and sets `has_tie` if there is no such checksum.
-RankList keep_majority(const std::vector<Holding>& holdings, RankList ranks,
+RankList keep_majority(const std::vector<RankShards>& holdings, RankList ranks,
                        std::uint64_t detail::Checksums::*checksum, bool breaks_ties, bool& has_tie) {
   std::vector<Vote> votes;
   for (std::uint32_t rank : ranks)
@@ -31,7 +31,7 @@ RankList keep_majority(const std::vector<Holding>& holdings, RankList ranks,
   return ranks;
 }
 
-bool covers(const std::vector<Holding>& holdings, const RankList& ranks,
+bool covers(const std::vector<RankShards>& holdings, const RankList& ranks,
             const std::vector<StateTensor>& tensors) {
   std::vector<Slice> slices;
   for (std::uint32_t rank : ranks)
@@ -73,7 +73,7 @@ std::int64_t detail::element_count(const std::vector<std::int64_t>& shape) {
   return std::accumulate(shape.begin(), shape.end(), std::int64_t{1}, std::multiplies<>());
 }
 
-Sources choose_sources(const std::vector<Holding>& holdings, const std::vector<StateTensor>& tensors,
+Sources choose_sources(const std::vector<RankShards>& holdings, const std::vector<StateTensor>& tensors,
                        const SourceRule& rule) {
   std::map<std::pair<std::uint32_t, std::uint64_t>, RankList, std::greater<>> by_step;
   for (std::uint32_t rank = 0; rank < holdings.size(); ++rank) {

@@ -25,7 +25,7 @@ struct Cursor {
 };
 
 // The part of the state that a rank has.
-struct Holding {
+struct RankShards {
   bool is_valid = false;
   Cursor cursor = {};
   std::uint32_t shard = 0, shards = 1;
@@ -46,7 +46,7 @@ struct Sources {
 
 // Returns the ranks that together have the whole state at the highest step. A rank whose checksum differs
 // from the majority of its replicas is left out.
-Sources choose_sources(const std::vector<Holding>& holdings, const std::vector<StateTensor>& tensors,
+Sources choose_sources(const std::vector<RankShards>& holdings, const std::vector<StateTensor>& tensors,
                        const SourceRule& rule);
 
 struct Transfer {

@@ -10,13 +10,13 @@ constexpr int kStretches = 5, kLongStretches = 10;
 
 }  // namespace
 
-std::optional<Slow> Slowest::look(const std::vector<double>& seconds) {
+std::optional<Straggler> StragglerDetector::look(const std::vector<double>& seconds) {
   if (seconds.size() < 2) return std::nullopt;
   streaks_.resize(seconds.size());
   std::vector<double> sorted = seconds;
   std::sort(sorted.begin(), sorted.end());
   std::size_t middle = (sorted.size() - 1) / 2;
-  std::optional<Slow> slowest;
+  std::optional<Straggler> slowest;
   for (std::size_t rank = 0; rank < seconds.size(); ++rank) {
     double median_of_others = seconds[rank] > sorted[middle] ? sorted[middle] : sorted[middle + 1];
     double ratio = median_of_others > 0 ? seconds[rank] / median_of_others : 0;
@@ -26,7 +26,7 @@ std::optional<Slow> Slowest::look(const std::vector<double>& seconds) {
     streak.slightly_slow =
         std::clamp(streak.slightly_slow + (ratio >= kSlightlySlow ? 1 : -2), 0, 2 * kLongStretches);
     bool is_straggler = streak.slow >= kStretches || streak.slightly_slow >= kLongStretches;
-    if (is_straggler && (!slowest || ratio > slowest->times)) slowest = Slow{rank, ratio};
+    if (is_straggler && (!slowest || ratio > slowest->times)) slowest = Straggler{rank, ratio};
   }
   return slowest;
 }

@@ -7,17 +7,17 @@
 
 namespace troupe::train {
 
-struct Slow {
+struct Straggler {
   std::size_t rank = 0;
   double times = 0;  // as long as the others, for the same work
-  bool operator==(const Slow&) const = default;
+  bool operator==(const Straggler&) const = default;
 };
 
-class Slowest {
+class StragglerDetector {
  public:
   // After each stretch, with the seconds that each rank has computed for a sample. A rank is slow after
   // five consecutive stretches at 1.5 times the median of the others, or after about ten at 1.2 times.
-  std::optional<Slow> look(const std::vector<double>& seconds);
+  std::optional<Straggler> look(const std::vector<double>& seconds);
 
  private:
   struct Streak {

@@ -8,9 +8,10 @@
 namespace troupe::train {
 namespace {
 
-constexpr int kMostInARow = 10;                     // failures without a step between them
-constexpr Course::Time kUntilOneFails = 3'600'000;  // what is expected of machines that nothing is known of
-constexpr Course::Time kLeastInterval = 1'000;
+constexpr int kMostInARow = 10;  // failures without a step between them
+constexpr TrainingLoop::Time kUntilOneFails =
+    3'600'000;  // what is expected of machines that nothing is known of
+constexpr TrainingLoop::Time kLeastInterval = 1'000;
 
 }  // namespace
 
@@ -18,20 +19,20 @@ double best_checkpoint_interval(double cost, double time_between_failures) {
   return std::sqrt(2 * cost * time_between_failures);
 }
 
-void Course::formed(std::uint64_t step, std::uint64_t samples, std::uint64_t position,
-                    std::uint64_t skipped_batches) {
+void TrainingLoop::formed(std::uint64_t step, std::uint64_t samples, std::uint64_t position,
+                          std::uint64_t skipped_batches) {
   step_ = step;
   saved_step_ = std::min(saved_step_, step);
   steps_ = total_steps(settings_, samples, step, position, skipped_batches);
 }
 
-void Course::has_checkpoint(Time now) {
+void TrainingLoop::has_checkpoint(Time now) {
   has_saved_ = true;
   saved_at_ = now;
   saved_step_ = step_;
 }
 
-Course::Stretch Course::next(Time now, bool may_save) {
+TrainingLoop::Stretch TrainingLoop::next(Time now, bool may_save) {
   Stretch out{steps_, false};
   for (std::uint64_t each :
        {settings_.evaluate_every, settings_.report_every, settings_.checkpoint_every_steps.value_or(0),
@@ -45,7 +46,7 @@ Course::Stretch Course::next(Time now, bool may_save) {
   return out;
 }
 
-bool Course::is_checkpoint_due(Time now) const {
+bool TrainingLoop::is_checkpoint_due(Time now) const {
   if (!has_saved_) return true;  // The first checkpoint shows whether the directory is writable.
   if (auto steps = settings_.checkpoint_every_steps; steps && step_ / *steps > saved_step_ / *steps)
     return true;
@@ -56,13 +57,13 @@ bool Course::is_checkpoint_due(Time now) const {
 
 // Half of what is lost when somebody fails is the way since the last checkpoint: the sum of that and of what
 // the checkpoints cost is least here (Young 1974).
-Course::Time Course::interval(Time now) const {
+TrainingLoop::Time TrainingLoop::interval(Time now) const {
   double between = static_cast<double>(now - began_ + kUntilOneFails) / (failures_ + 1);
   double best = best_checkpoint_interval(static_cast<double>(std::max<Time>(cost_, 1)), between);
   return std::max(kLeastInterval, static_cast<Time>(best));
 }
 
-void Course::reached(std::uint64_t step, Time cost) {
+void TrainingLoop::reached(std::uint64_t step, Time cost) {
   if (cost > 0) cost_ = cost;
   step_ = step;
   if (step <= furthest_) return;
@@ -70,21 +71,21 @@ void Course::reached(std::uint64_t step, Time cost) {
   in_a_row_ = 0;
 }
 
-bool Course::evaluates() const {
+bool TrainingLoop::evaluates() const {
   return settings_.evaluate_every > 0 && (is_over() || step_ % settings_.evaluate_every == 0);
 }
 
-bool Course::reports() const {
+bool TrainingLoop::reports() const {
   return settings_.report_every > 0 && step_ > reported_ &&
          (is_over() || step_ % settings_.report_every == 0);
 }
 
-void Course::reported(bool goes_on) {
+void TrainingLoop::reported(bool goes_on) {
   reported_ = step_;
   if (!goes_on) stop_ = step_;
 }
 
-bool Course::failed() {
+bool TrainingLoop::failed() {
   ++failures_;
   is_saving_ = false;
   return ++in_a_row_ < kMostInARow;

@@ -16,7 +16,7 @@ namespace troupe::train {
 // Young, 1974. All three values have the same unit.
 double best_checkpoint_interval(double cost, double time_between_failures);
 
-class Course {
+class TrainingLoop {
  public:
   using Time = std::int64_t;
 
@@ -25,7 +25,7 @@ class Course {
     bool saves = false;       // a checkpoint of where it begins
   };
 
-  Course(const Settings& settings, Time now) : settings_(settings), began_(now) {}
+  TrainingLoop(const Settings& settings, Time now) : settings_(settings), began_(now) {}
 
   // All ranks stand at that step; the model has so many samples.
   void formed(std::uint64_t step, std::uint64_t samples) { formed(step, samples, step * settings_.batch); }

@@ -11,8 +11,8 @@
 namespace troupe::train {
 
 // Of a rank that was made again since it was prepared.
-struct BegunAnew : std::runtime_error {
-  BegunAnew() : std::runtime_error("the rank was restarted") {}
+struct RankRestarted : std::runtime_error {
+  RankRestarted() : std::runtime_error("the rank was restarted") {}
 };
 
 // None: it was lost. What a method throws goes on.
@@ -25,7 +25,7 @@ std::optional<R> result_of(Future<R>& future, std::string& problem) {
   } catch (const Unavailable& lost) {
     problem = lost.what();
   } catch (const ActorError& thrown) {
-    if (!thrown.error().type.ends_with("train::BegunAnew")) throw;
+    if (!thrown.error().type.ends_with("train::RankRestarted")) throw;
     problem = thrown.what();
   }
   return std::nullopt;

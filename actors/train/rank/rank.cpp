@@ -103,7 +103,7 @@ Prepared Rank::prepare() {
 }
 
 detail::Engine& Rank::engine() const {
-  if (!engine_) throw BegunAnew();
+  if (!engine_) throw RankRestarted();
   return *engine_;
 }
 
@@ -156,7 +156,7 @@ Report Rank::join(const Formation& formation) {
 }
 
 Report Rank::together(const std::function<void(Report&)>& work) {
-  if (!engine_ || !is_connected_) throw BegunAnew();
+  if (!engine_ || !is_connected_) throw RankRestarted();
   Report report;
   try {
     work(report);

@@ -1,8 +1,8 @@
 // The actor that holds a model and its engine, and computes its share of each batch.
 //
-// Owner: the crew. After a restart it has no state, and its methods throw BegunAnew until prepare() is
-// called. A failed collective operation is an ordinary result, because it means that another rank has failed.
-// An exception from the model fails the call.
+// Owner: the RankGroup. After a restart it has no state, and its methods throw RankRestarted until prepare()
+// is called. A failed collective operation is an ordinary result, because it means that another rank has
+// failed. An exception from the model fails the call.
 #pragma once
 
 #include <atomic>
@@ -41,7 +41,7 @@ struct Formation {
 // The slices with which a rank enters adopt().
 enum class Held : std::uint8_t { nothing, share, all };
 
-struct Orders {
+struct StepRequest {
   std::uint64_t until = 0,
                 steps = 0;  // The step after which the call returns, and the last step of the training.
   std::int64_t max_ms = 0;  // All ranks return earlier after about this time.
@@ -83,7 +83,7 @@ class Rank {
 
   Prepared prepare();  // Constructs the model unless it exists.
   std::vector<StateTensor> tensors() const;
-  Holding holding();
+  RankShards holding();
   // Allows a preemption to proceed, until the rank is given more work.
   void release();
 
@@ -110,7 +110,7 @@ class Rank {
   Report load_mean(const std::vector<std::string>& manifest_blobs);
   Report share_mean();
 
-  Report train(const Orders& orders);
+  Report train(const StepRequest& orders);
   Report evaluate();
   Tensor read(const std::vector<Slice>& slices);  // Returns their bytes, concatenated.
 
@@ -131,7 +131,7 @@ class Rank {
   std::vector<Slice> share_of_parameters() const;
   void load_share(TensorSource& source);
   void begin_checkpoint(std::uint64_t checkpoint_id, Report& report);
-  bool step(const Orders& orders, bool wants_to_stop, Report& report);
+  bool step(const StepRequest& orders, bool wants_to_stop, Report& report);
   void skip_batch(const detail::StepPlan& plan, Report& report);
   void compare_replicas();
 

@@ -14,7 +14,7 @@ CallOptions peer_call() { return CallOptions().timeout(std::chrono::seconds(60))
 }  // namespace
 
 std::string Rank::copy_to_peers(std::uint64_t copy_id, const std::vector<Handle<PeerStore>>& stores) {
-  if (!has_state_ || !is_connected_) throw BegunAnew();
+  if (!has_state_ || !is_connected_) throw RankRestarted();
   std::deque<Future<std::size_t>> calls;
   auto wait_until = [&](std::size_t max_pending) {
     try {

@@ -37,7 +37,7 @@ std::vector<Slice> Rank::share_of_parameters() const {
 }
 
 WrittenPart Rank::publish(const std::string& directory) {
-  if (!has_state_ || !is_connected_) throw BegunAnew();
+  if (!has_state_ || !is_connected_) throw RankRestarted();
   Saver saver(directory);
   saver.begin({}, engine_->tensors(), share_of_parameters(),
               [&](const Slice& chunk, void* memory) { engine_->read(chunk, memory); });

@@ -10,9 +10,9 @@
 
 namespace troupe::train {
 
-Holding Rank::holding() {
+RankShards Rank::holding() {
   if (!engine_ || !has_state_) return {};
-  Holding holding{true, cursor_, shard_, shards_, engine_->checksums(), engine_->slices()};
+  RankShards holding{true, cursor_, shard_, shards_, engine_->checksums(), engine_->slices()};
   const std::vector<StateTensor>& all = engine_->tensors();
   for (std::uint32_t i = 0; i < all.size(); ++i) {
     if (all[i].role == TensorRole::constant)
@@ -22,7 +22,7 @@ Holding Rank::holding() {
 }
 
 Tensor Rank::read(const std::vector<Slice>& slices) {
-  if (!has_state_) throw BegunAnew();
+  if (!has_state_) throw RankRestarted();
   Tensor bytes =
       Tensor::empty(DType::u8, {static_cast<std::int64_t>(byte_count(engine().tensors(), slices))});
   auto* next = static_cast<std::byte*>(bytes.data());
@@ -34,7 +34,7 @@ Tensor Rank::read(const std::vector<Slice>& slices) {
 }
 
 std::size_t Rank::write(const std::vector<Slice>& slices, const Tensor& bytes) {
-  if (!is_connected_) throw BegunAnew();
+  if (!is_connected_) throw RankRestarted();
   const auto* next = static_cast<const std::byte*>(bytes.data());
   for (const Slice& slice : slices) {
     engine_->write(slice, next);
@@ -67,7 +67,7 @@ Report Rank::initialize() {
 }
 
 std::vector<Slice> Rank::allocate() {
-  if (!is_connected_) throw BegunAnew();
+  if (!is_connected_) throw RankRestarted();
   has_state_ = false;
   is_unused_ = false;
   engine_->allocate();

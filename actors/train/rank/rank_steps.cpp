@@ -29,7 +29,7 @@ void count_epochs(double epochs) {
 
 }  // namespace
 
-Report Rank::train(const Orders& orders) {
+Report Rank::train(const StepRequest& orders) {
   leaving_->is_needed = true;
   return together([&](Report& report) {
     auto start = Clock::now();
@@ -71,7 +71,7 @@ void Rank::begin_checkpoint(std::uint64_t checkpoint_id, Report& report) {
 }
 
 // Returns whether all ranks stop after this step. All ranks see the same totals, so they decide alike.
-bool Rank::step(const Orders& orders, bool wants_to_stop, Report& report) {
+bool Rank::step(const StepRequest& orders, bool wants_to_stop, Report& report) {
   telemetry::Span span("step", "train");
   auto start = Clock::now();
   std::uint64_t dataset_size = model_->samples();

@@ -124,9 +124,9 @@ TEST(DataTokens, RefusesWhatItDoesNotKnowByName) {
 
 TEST(DataTokens, AnAddedTokenIdIsNotTruncatedTo32Bits) {
   std::string json = learnt().json();
-  ASSERT_NO_THROW(read_form(json));
+  ASSERT_NO_THROW(read_config(json));
   json.replace(json.find("\"id\": 0"), 7, "\"id\": 4294967296");
-  EXPECT_THROW(read_form(json), InvalidArgument);
+  EXPECT_THROW(read_config(json), InvalidArgument);
 }
 
 TEST(DataTokens, AnExpressionCannotMatchPartOfACharacter) { EXPECT_THROW(Pattern("\\C"), InvalidArgument); }

@@ -4,8 +4,8 @@
 
 namespace troupe::serve {
 
-TEST(Room, RefusesLargeRequestsUntilOthersAreAnswered) {
-  Room room(100'000);
+TEST(ByteBudget, RefusesLargeRequestsUntilOthersAreAnswered) {
+  ByteBudget room(100'000);
   auto first = room.take(100'000);
   EXPECT_THROW(room.take(50'000), BadRequest);
   EXPECT_NO_THROW(room.take(100));

@@ -8,9 +8,9 @@
 namespace troupe::serve {
 namespace {
 
-ServePlan plan_with(const std::string& lines) { return read_plan("model: m\n" + lines, "m.yaml"); }
+DeploymentConfig plan_with(const std::string& lines) { return read_config("model: m\n" + lines, "m.yaml"); }
 
-TEST(ServePlan, ReadsTheEnvironmentAndTheLimits) {
+TEST(DeploymentConfig, ReadsTheEnvironmentAndTheLimits) {
   Deployment read =
       plan_with("env: {A: 007, B: ''}\nload_timeout: 1h\ntimeout: 20m\nrollback: {min_errors: 9}").deployment;
   EXPECT_EQ(read.env, (std::map<std::string, std::string>{{"A", "007"}, {"B", ""}}));
@@ -23,7 +23,7 @@ TEST(ServePlan, ReadsTheEnvironmentAndTheLimits) {
   EXPECT_FALSE(read.warms_up || read.rollback.is_enabled);
 }
 
-TEST(ServePlan, NamesTheKeyThatIsWrong) {
+TEST(DeploymentConfig, NamesTheKeyThatIsWrong) {
   const std::pair<const char*, const char*> cases[] = {
       {"env: {A: [1]}", "A must be a string or a number"},
       {"env: {A=1}", "env must have the form {NAME: value}"},

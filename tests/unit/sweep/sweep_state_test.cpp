@@ -55,7 +55,7 @@ class Play {
     running_.clear();
     for (std::size_t i = 0; i < state_->trials().size(); ++i) {
       const TrialState& trial = state_->trials()[i];
-      if (trial.standing == Standing::running) end(trial.number, trial.attempt, Ending::interrupted);
+      if (trial.status == TrialStatus::running) end(trial.number, trial.attempt, Ending::interrupted);
     }
   }
   void write(const Record& record) {
@@ -156,7 +156,7 @@ TEST(SweepState, AFailedTrialIsTriedAgainAsAsked) {
   EXPECT_FALSE(state.next());
   EXPECT_TRUE(state.over());
   EXPECT_EQ(state.trials()[0].attempt, 3U);
-  EXPECT_EQ(state.trials()[0].standing, Standing::failed);
+  EXPECT_EQ(state.trials()[0].status, TrialStatus::failed);
 }
 
 TEST(SweepState, IsOverWhenItsLastTrialHasEndedThoughNobodyAsksForMore) {

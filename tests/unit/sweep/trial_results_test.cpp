@@ -88,8 +88,8 @@ TEST(TrialResults, TheLeadingTrialIsNotStopped) {
     sweep.report(number, 1, first);
     sweep.report(number, 2, 0.9);
   }
-  EXPECT_EQ(sweep.trial(2).standing, Standing::running);
-  EXPECT_EQ(sweep.trial(3).standing, Standing::stopped);
+  EXPECT_EQ(sweep.trial(2).status, TrialStatus::running);
+  EXPECT_EQ(sweep.trial(3).status, TrialStatus::stopped);
 }
 
 TEST(TrialResults, TheUsualSourceIsThatOfMostResults) {
@@ -180,7 +180,7 @@ TEST(Proposals, HyperbandFinishesItsLastPartialBracket) {
     sweep.end(number);
   }
   ASSERT_EQ(sweep.state.trials().size(), 21U);
-  EXPECT_EQ(sweep.trial(18).standing, Standing::complete);  // The first round has 17 trials.
+  EXPECT_EQ(sweep.trial(18).status, TrialStatus::complete);  // The first round has 17 trials.
   EXPECT_EQ(sweep.state.end_reason(), kDone);
 }
 
@@ -192,7 +192,7 @@ TEST(Proposals, FailedAndDivergedMembersOfAPopulationAreReplaced) {
     sweep.report(number, 1, loss);
     sweep.end(number);
   }
-  EXPECT_EQ(sweep.trial(2).standing, Standing::diverged);
+  EXPECT_EQ(sweep.trial(2).status, TrialStatus::diverged);
   EXPECT_EQ(sweep.trial(sweep.start()).parent, 3U);
   EXPECT_EQ(sweep.trial(sweep.start()).parent, 3U);
   EXPECT_EQ(sweep.start(), 3U);

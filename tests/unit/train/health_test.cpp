@@ -22,20 +22,20 @@ TEST(TrainStragglers, ARankThatIsThirtyPercentSlowerIsNamed) {
     std::mt19937 random(seed);
     std::size_t ranks = 2 + random() % 15;
     std::size_t culprit = random() % ranks;
-    Slowest slowest;
-    std::optional<Slow> slow;
+    StragglerDetector slowest;
+    std::optional<Straggler> slow;
     for (int stretch = 0; stretch < 120 && !slow; ++stretch) {
       std::vector<double> seconds = noisy_times(random, ranks);
       seconds[culprit] *= 1.3;
       slow = slowest.look(seconds);
     }
-    EXPECT_EQ(slow.value_or(Slow{ranks}).rank, culprit) << "seed " << seed;
+    EXPECT_EQ(slow.value_or(Straggler{ranks}).rank, culprit) << "seed " << seed;
   }
 }
 
 TEST(TrainStragglers, HealthyRanksRaiseNoAlert) {
   std::mt19937 random(1);
-  Slowest slowest;
+  StragglerDetector slowest;
   for (int step = 0; step < 10'000; ++step) ASSERT_FALSE(slowest.look(noisy_times(random, 8))) << step;
 }
 

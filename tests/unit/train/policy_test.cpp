@@ -80,13 +80,13 @@ TEST(TrainVote, TheFurthestThatMostAgreeOn) {
   EXPECT_EQ(choose({{9, 1, false}}), std::nullopt);
 }
 
-TEST(TrainSlowest, IsWhoIsSlowAgainAndAgain) {
-  Slowest slowest;
+TEST(TrainStragglers, IsWhoIsSlowAgainAndAgain) {
+  StragglerDetector slowest;
   EXPECT_FALSE(slowest.look({9}));
   for (int i = 0; i < 4; ++i) EXPECT_FALSE(slowest.look({1, 2, 1.1}));
   EXPECT_FALSE(slowest.look({1, 1.2, 1.1}));  // once not: from the beginning
   for (int i = 0; i < 4; ++i) EXPECT_FALSE(slowest.look({1, 2.2, 1.1}));
-  EXPECT_EQ(slowest.look({1, 2.2, 1.1}), (Slow{1, 2.2 / 1.1}));
+  EXPECT_EQ(slowest.look({1, 2.2, 1.1}), (Straggler{1, 2.2 / 1.1}));
   EXPECT_FALSE(slowest.look({3, 1, 1}));  // another one
 }
 
@@ -112,38 +112,38 @@ Settings with_folder() {
   return settings;
 }
 
-TEST(TrainCourse, StretchesEndWhereItIsEvaluated) {
+TEST(TrainingLoop, StretchesEndWhereItIsEvaluated) {
   Settings settings;
   settings.epochs = 2;
   settings.batch = 10;
   settings.evaluate_every = 8;
-  Course course(settings, 0);
-  course.formed(0, 99);  // samples: 198 in two epochs
-  EXPECT_EQ(course.steps(), 20U);
-  EXPECT_EQ(course.next(0).until, 8U);
-  course.reached(5, 0);
-  EXPECT_FALSE(course.evaluates());
-  EXPECT_EQ(course.next(0).until, 8U);
-  course.reached(8, 0);
-  EXPECT_TRUE(course.evaluates());
-  EXPECT_EQ(course.next(0).until, 16U);
-  course.reached(16, 0);
-  EXPECT_EQ(course.next(0).until, 20U);
-  course.reached(20, 0);
-  EXPECT_TRUE(course.is_over());
+  TrainingLoop loop(settings, 0);
+  loop.formed(0, 99);  // samples: 198 in two epochs
+  EXPECT_EQ(loop.steps(), 20U);
+  EXPECT_EQ(loop.next(0).until, 8U);
+  loop.reached(5, 0);
+  EXPECT_FALSE(loop.evaluates());
+  EXPECT_EQ(loop.next(0).until, 8U);
+  loop.reached(8, 0);
+  EXPECT_TRUE(loop.evaluates());
+  EXPECT_EQ(loop.next(0).until, 16U);
+  loop.reached(16, 0);
+  EXPECT_EQ(loop.next(0).until, 20U);
+  loop.reached(20, 0);
+  EXPECT_TRUE(loop.is_over());
 }
 
-TEST(TrainCourse, CheckpointsAreRarerTheMoreTheyCost) {
-  auto interval = [](Course::Time cost, int failures) {
-    Course course(with_folder(), 0);
-    course.formed(0, 1000);
-    EXPECT_TRUE(course.next(0).saves);  // the first at once
-    EXPECT_FALSE(course.next(1'000'000).saves) << "it is still being written";
-    course.reached(1, cost);
-    course.saved();
-    for (int i = 0; i < failures; ++i) EXPECT_TRUE(course.failed());
-    Course::Time now = 0;
-    while (!course.next(now).saves) now += 1000;
+TEST(TrainingLoop, CheckpointsAreRarerTheMoreTheyCost) {
+  auto interval = [](TrainingLoop::Time cost, int failures) {
+    TrainingLoop loop(with_folder(), 0);
+    loop.formed(0, 1000);
+    EXPECT_TRUE(loop.next(0).saves);  // the first at once
+    EXPECT_FALSE(loop.next(1'000'000).saves) << "it is still being written";
+    loop.reached(1, cost);
+    loop.saved();
+    for (int i = 0; i < failures; ++i) EXPECT_TRUE(loop.failed());
+    TrainingLoop::Time now = 0;
+    while (!loop.next(now).saves) now += 1000;
     return now;
   };
   EXPECT_LT(interval(100, 0), interval(10'000, 0));
@@ -151,15 +151,15 @@ TEST(TrainCourse, CheckpointsAreRarerTheMoreTheyCost) {
   EXPECT_NEAR(static_cast<double>(interval(1'000, 0)), 84'000, 2'000);  // √(2 · 1 s · 1 h)
 }
 
-TEST(TrainCourse, FailuresInARowEndItAndStepsBetweenThemDoNot) {
-  Course course(with_folder(), 0);
-  course.formed(0, 1000);
+TEST(TrainingLoop, FailuresInARowEndItAndStepsBetweenThemDoNot) {
+  TrainingLoop loop(with_folder(), 0);
+  loop.formed(0, 1000);
   for (int round = 0; round < 5; ++round) {
-    for (int i = 0; i < 9; ++i) EXPECT_TRUE(course.failed());
-    course.reached(course.step() + 1, 0);
+    for (int i = 0; i < 9; ++i) EXPECT_TRUE(loop.failed());
+    loop.reached(loop.step() + 1, 0);
   }
-  for (int i = 0; i < 9; ++i) EXPECT_TRUE(course.failed());
-  EXPECT_FALSE(course.failed());
+  for (int i = 0; i < 9; ++i) EXPECT_TRUE(loop.failed());
+  EXPECT_FALSE(loop.failed());
 }
 
 }  // namespace

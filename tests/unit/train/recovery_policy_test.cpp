@@ -106,13 +106,13 @@ TEST(TrainBatches, MicroBatchesCoverEveryBatchWithinTheirSize) {
 
 const std::vector<StateTensor> kTensors = {{"weight", {3, 4}, DType::f32, TensorRole::parameter, true}};
 
-Holding shard_holding(std::uint64_t step, std::uint32_t shard, std::uint32_t shards,
-                      std::uint64_t checksum = 0) {
+RankShards shard_holding(std::uint64_t step, std::uint32_t shard, std::uint32_t shards,
+                         std::uint64_t checksum = 0) {
   return {true, {step}, shard, shards, {0, checksum}, {{0, std::int64_t{12} * shard / shards, 12 / shards}}};
 }
 
-TEST(TrainHoldings, TheHighestStepWithAllShardsWins) {
-  std::vector<Holding> holdings = {
+TEST(TrainShards, TheHighestStepWithAllShardsWins) {
+  std::vector<RankShards> holdings = {
       shard_holding(8, 0, 2), {}, shard_holding(7, 0, 2), shard_holding(7, 1, 2)};
   EXPECT_THAT(choose_sources(holdings, kTensors, {}).ranks, ElementsAre(2, 3));
   EXPECT_THAT(choose_sources(holdings, kTensors, {.min_step = 8}).ranks, IsEmpty());
@@ -121,9 +121,9 @@ TEST(TrainHoldings, TheHighestStepWithAllShardsWins) {
   EXPECT_THAT(choose_sources(holdings, kTensors, {}).ranks, ElementsAre(0, 3));
 }
 
-TEST(TrainHoldings, ReplicasOfAShardVote) {
-  std::vector<Holding> holdings = {shard_holding(5, 0, 2, 1), shard_holding(5, 1, 2, 7),
-                                   shard_holding(5, 0, 2, 2), shard_holding(5, 1, 2, 7)};
+TEST(TrainShards, ReplicasOfAShardVote) {
+  std::vector<RankShards> holdings = {shard_holding(5, 0, 2, 1), shard_holding(5, 1, 2, 7),
+                                      shard_holding(5, 0, 2, 2), shard_holding(5, 1, 2, 7)};
   EXPECT_THAT(choose_sources(holdings, kTensors, {}).ranks, IsEmpty());
   EXPECT_TRUE(choose_sources(holdings, kTensors, {}).has_tie);
   EXPECT_THAT(choose_sources(holdings, kTensors, {.breaks_ties = true}).ranks, ElementsAre(0, 1, 3));
@@ -131,14 +131,14 @@ TEST(TrainHoldings, ReplicasOfAShardVote) {
   EXPECT_THAT(choose_sources(holdings, kTensors, {}).ranks, ElementsAre(1, 2, 3, 4));
 }
 
-TEST(TrainHoldings, TransfersReshard) {
+TEST(TrainShards, TransfersReshard) {
   auto transfers = plan_transfers({{{0, 0, 6}}, {{0, 6, 6}}}, {{{0, 0, 4}}, {{0, 4, 4}}, {{0, 8, 4}}});
   EXPECT_THAT(transfers, ElementsAre(Transfer{0, 0, {0, 0, 4}}, Transfer{1, 1, {0, 6, 2}},
                                      Transfer{0, 1, {0, 4, 2}}, Transfer{1, 2, {0, 8, 4}}));
   EXPECT_THROW(plan_transfers({{{0, 0, 6}}}, {{{0, 0, 7}}}), Failure);
 }
 
-TEST(TrainHoldings, ShardGroupsAreEqualOrAbsent) {
+TEST(TrainShards, ShardGroupsAreEqualOrAbsent) {
   EXPECT_THAT(assign_shard_groups({"a", "b", "a", "b"}, 0), ElementsAre(0, 1, 0, 1));
   EXPECT_THAT(assign_shard_groups({"a", "a", "a", "a"}, 2), ElementsAre(0, 0, 1, 1));
   EXPECT_THAT(assign_shard_groups({"a", "a", "b"}, 0), IsEmpty());
@@ -178,17 +178,17 @@ TEST(TrainSpikes, ALossAroundZeroHasNone) {
   EXPECT_TRUE(positive.is_spike(10.1, 5));
 }
 
-TEST(TrainCourse, CheckpointsComeAtTheirSteps) {
+TEST(TrainingLoop, CheckpointsComeAtTheirSteps) {
   Settings settings;
   settings.steps = 10;
   settings.folder = "run";
   settings.checkpoint_every_steps = 4;
-  Course course(settings, 0);
-  course.formed(0, 100);
+  TrainingLoop loop(settings, 0);
+  loop.formed(0, 100);
   std::vector<std::uint64_t> saved;
-  for (Course::Time now = 0; !course.is_over(); now += 1'000'000) {
-    if (course.next(now).saves) saved.push_back(course.step());
-    course.reached(course.step() + 1, 0);
+  for (TrainingLoop::Time now = 0; !loop.is_over(); now += 1'000'000) {
+    if (loop.next(now).saves) saved.push_back(loop.step());
+    loop.reached(loop.step() + 1, 0);
   }
   EXPECT_THAT(saved, ElementsAre(0, 4, 8));
 }

@@ -139,8 +139,8 @@ bool is_deployment_file(const std::string& source, Blobs& blobs) {
 serve::Deployment deployment_of(const DeployOptions& options) {
   Blobs blobs;
   auto plan = is_deployment_file(options.what, blobs)
-                  ? serve::read_plan(read_file(options.what), options.what)
-                  : serve::read_plan("model: " + ordered_json(options.what).dump(), "the command");
+                  ? serve::read_config(read_file(options.what), options.what)
+                  : serve::read_config("model: " + ordered_json(options.what).dump(), "the command");
   if (!options.name.empty()) plan.deployment.name = options.name;
   if (!options.file.empty()) plan.file = options.file;
   return serve::resolve(plan, blobs);

@@ -62,9 +62,9 @@ int tell(const AskOptions& options) {
   if (options.number == 0 || options.number > trials.size())
     throw Failed(fmt::format("trial {} not found; the sweep has {} trials", options.number, trials.size()));
   const sweep::TrialState& trial = trials[options.number - 1];
-  if (trial.standing != sweep::Standing::running)
+  if (trial.status != sweep::TrialStatus::running)
     throw Failed(
-        fmt::format("trial {} is not running: its state is {}", options.number, to_string(trial.standing)));
+        fmt::format("trial {} is not running: its state is {}", options.number, to_string(trial.status)));
   if (options.values.empty() && options.state == "complete")
     throw Failed("VALUE is required unless --state is pruned or fail");
   sweep::Message message;

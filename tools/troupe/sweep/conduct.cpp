@@ -41,7 +41,7 @@ int conduct_programs(const std::string& folder, const std::optional<std::string>
     display.show(view);
     if (view.over) {
       display.end();
-      return print_summary(sweep::Onlooker(folder), folder);
+      return print_summary(sweep::JournalReader(folder), folder);
     }
     int number = sweep::is_asked_to_stop(folder) ? SIGTERM : interruption.load();
     if (number != 0) {
@@ -66,7 +66,7 @@ int watch_program(const std::string& folder, const sweep::Plan& plan,
                         .folder = plan.folder,
                         .ends_with_thread = true});
   for (int number : {SIGINT, SIGTERM}) ::signal(number, [](int which) { interruption = which; });
-  sweep::Onlooker all(folder);
+  sweep::JournalReader all(folder);
   SweepDisplay display(plan, folder);
   std::string said;
   std::string line;

@@ -31,7 +31,7 @@ std::string find_node_with_access(const std::string& directory, const std::optio
 }
 
 void submit_sweep(const std::string& directory, const std::optional<std::string>& head) {
-  sweep::Plan plan = sweep::Onlooker(directory).plan();
+  sweep::Plan plan = sweep::JournalReader(directory).plan();
   JobSpec spec;
   spec.name = "sweep-" + std::filesystem::path(directory).filename().string();
   spec.command = {own_executable(), "sweep", "resume", directory};
@@ -79,7 +79,7 @@ void wait_for_start(const std::string& directory, std::filesystem::file_time_typ
 int detach(const std::string& folder, const std::optional<std::string>& head) {
   std::string directory = std::filesystem::canonical(folder).string();
   (void)sweep::lock_sweep(directory);  // It throws if the sweep is running.
-  if (sweep::Onlooker(directory).view().over) return conduct(folder, head);
+  if (sweep::JournalReader(directory).view().over) return conduct(folder, head);
   auto before = std::filesystem::last_write_time(sweep::journal_of(directory));
   if (!head && OwnCluster::is_needed()) {
     start_in_background(directory);

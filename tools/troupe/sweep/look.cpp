@@ -24,10 +24,10 @@ namespace {
 
 namespace fs = std::filesystem;
 
-std::string json_of(const sweep::Onlooker& all, const sweep::TrialState& trial) {
+std::string json_of(const sweep::JournalReader& all, const sweep::TrialState& trial) {
   std::string out =
       fmt::format(R"({{"trial":{},"state":"{}","best":{},"value":{},"step":{},"parameters":{})", trial.number,
-                  to_string(trial.standing), sweep::json_number(trial.best), sweep::json_number(trial.value),
+                  to_string(trial.status), sweep::json_number(trial.best), sweep::json_number(trial.value),
                   trial.step, to_json(all.plan().parameters(trial.number, trial.at)));
   if (all.plan().other_metrics.empty()) return out + "}";
   std::string values;
@@ -53,7 +53,7 @@ std::shared_ptr<InspectOptions> options_of(App& app, bool has_json = true) {
 
 int status(const InspectOptions& options) {
   std::string folder = sweep_folder(options.folder);
-  sweep::Onlooker all(folder);
+  sweep::JournalReader all(folder);
   sweep::View view = all.view();
   if (options.json) {
     std::string best = view.best.trial == 0 ? "null" : json_of(all, *all.state().best());
@@ -83,7 +83,7 @@ int status(const InspectOptions& options) {
 }
 
 // What it has saved becomes a model's next version, with where it comes from.
-void push(const InspectOptions& options, const sweep::Onlooker& all, const sweep::TrialState& trial,
+void push(const InspectOptions& options, const sweep::JournalReader& all, const sweep::TrialState& trial,
           const std::string& folder) {
   fs::path files = fs::path(sweep::folder_of(folder, trial.number)) / "files";
   std::error_code none;
@@ -108,7 +108,7 @@ void push(const InspectOptions& options, const sweep::Onlooker& all, const sweep
 
 int best(const InspectOptions& options) {
   std::string folder = sweep_folder(options.folder);
-  sweep::Onlooker all(folder);
+  sweep::JournalReader all(folder);
   const sweep::TrialState* found = all.state().best();
   if (all.plan().metric.name.empty())
     throw Failed("the sweep has no metric, so no trial is the best; see `troupe sweep trials`");
@@ -137,7 +137,7 @@ int best(const InspectOptions& options) {
 }
 
 int trials(const InspectOptions& options) {
-  sweep::Onlooker all(sweep_folder(options.folder));
+  sweep::JournalReader all(sweep_folder(options.folder));
   Table table({"TRIAL", "STATE", all.plan().ranks_by_last ? "LAST" : "BEST", "STEP", "TIME", "PARAMETERS"});
   for (const auto& trial : all.state().trials()) {
     if (options.json) {
@@ -145,7 +145,7 @@ int trials(const InspectOptions& options) {
       continue;
     }
     double value = all.state().objectives(trial).front();
-    table.add({std::to_string(trial.number), to_string(trial.standing),
+    table.add({std::to_string(trial.number), to_string(trial.status),
                std::isnan(value) ? "-" : sweep::show_number(value), std::to_string(trial.step),
                text::format_duration(trial.took),
                sweep::show(all.plan().parameters(trial.number, trial.at))});
@@ -158,7 +158,7 @@ int stop(const InspectOptions& options) {
   std::string folder = sweep_folder(options.folder);
   if (!sweep::ask_to_stop(folder)) throw Failed(fmt::format("the sweep in {} is not running", folder));
   // Its trials have their time to end, so that it can be gone on with at once.
-  std::int64_t timeout = sweep::Onlooker(folder).plan().grace_period.count() + 25;
+  std::int64_t timeout = sweep::JournalReader(folder).plan().grace_period.count() + 25;
   for (int tries = 0; sweep::is_driven(folder); ++tries) {
     if (tries == 10 * timeout)
       throw Failed(fmt::format(

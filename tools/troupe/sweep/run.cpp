@@ -122,7 +122,7 @@ void warn_if_repeated(const std::string& earlier, const sweep::PlanSource& sourc
 int resume(const ResumeOptions& options) {
   std::string folder = sweep_folder(options.directory);
   if (options.trials || options.retries_failed) {
-    sweep::Onlooker all(folder);
+    sweep::JournalReader all(folder);
     sweep::View view = all.view();
     if (all.plan().pbt) throw Failed("--trials and --retry-failed do not apply to population-based training");
     if (options.trials && *options.trials < view.begun)

@@ -12,14 +12,14 @@
 namespace troupe::tools {
 namespace {
 
-void print_best(const sweep::Onlooker& all, const std::string& directory) {
+void print_best(const sweep::JournalReader& all, const std::string& directory) {
   const sweep::Plan& plan = all.plan();
   const sweep::TrialState* best = all.state().best();
   if (best == nullptr) return;
   if (!all.state().pareto_front().empty()) return fmt::print("Pareto front:\n{}", pareto_table(all));
   std::string state;
-  if (best->standing != sweep::Standing::complete)
-    state = fmt::format(" ({} at step {})", to_string(best->standing), best->step);
+  if (best->status != sweep::TrialStatus::complete)
+    state = fmt::format(" ({} at step {})", to_string(best->status), best->step);
   fmt::print("best {}: {} in trial {}{}\n  {}\n", plan.metric.name, sweep::show_number(best->value),
              best->number, state, sweep::show(plan.parameters(best->number, best->at)));
   std::string files = sweep::folder_of(directory, best->number) + "/files";
@@ -31,7 +31,7 @@ void print_best(const sweep::Onlooker& all, const std::string& directory) {
   }
 }
 
-void warn_if_never_compared(const sweep::Onlooker& all) {
+void warn_if_never_compared(const sweep::JournalReader& all) {
   std::int64_t longest = 0;
   for (const sweep::TrialState& trial : all.state().trials()) longest = std::max(longest, trial.step);
   if (longest == 0 || longest >= all.plan().stopping.min) return;
@@ -44,7 +44,7 @@ void warn_if_never_compared(const sweep::Onlooker& all) {
 
 }  // namespace
 
-std::string pareto_table(const sweep::Onlooker& all) {
+std::string pareto_table(const sweep::JournalReader& all) {
   std::vector<std::string> titles = {"TRIAL", all.plan().metric.name};
   for (const sweep::Metric& metric : all.plan().other_metrics) titles.push_back(metric.name);
   titles.emplace_back("PARAMETERS");
@@ -59,7 +59,7 @@ std::string pareto_table(const sweep::Onlooker& all) {
   return table.text();
 }
 
-int print_summary(const sweep::Onlooker& all, const std::string& directory) {
+int print_summary(const sweep::JournalReader& all, const std::string& directory) {
   sweep::View view = all.view();
   if (view.closed != sweep::kDone) fmt::print("sweep ended: {}\n", view.closed);
   print_best(all, directory);

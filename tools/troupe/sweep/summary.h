@@ -8,8 +8,8 @@
 namespace troupe::tools {
 
 // Returns a table of the trials on the Pareto front.
-std::string pareto_table(const sweep::Onlooker& all);
+std::string pareto_table(const sweep::JournalReader& all);
 // Prints the best trial and the number of trials in each state. Returns the command's exit status.
-int print_summary(const sweep::Onlooker& all, const std::string& directory);
+int print_summary(const sweep::JournalReader& all, const std::string& directory);
 
 }  // namespace troupe::tools
