@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "actors/support/named_values.h"
 #include "actors/sweep/driver.h"
 #include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/drain.h"
@@ -101,8 +102,7 @@ std::int64_t Trial::resumed_step() const { return assignment_.progress.checkpoin
 
 bool Trial::has(const std::string& name) const {
   Parameters parameters = plan_.parameters(assignment_.trial, assignment_.at);
-  return std::any_of(parameters.begin(), parameters.end(),
-                     [&](const auto& one) { return one.first == name; });
+  return find_named(parameters, name) != nullptr;
 }
 
 std::string Trial::folder() const {

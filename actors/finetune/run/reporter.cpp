@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <fstream>
 
+#include "actors/support/named_values.h"
 #include "troupe/errors.h"
 
 namespace troupe::finetune {
@@ -23,11 +24,6 @@ std::uint64_t append_line(const std::filesystem::path& path, const Json& values)
 
 void report_to_sweep(const Json& values) {
   if (const char* path = std::getenv("TROUPE_RESULTS_PATH")) append_line(path, values);
-}
-
-double logged_value(const train::Metrics& values, const std::string& name) {
-  auto found = std::ranges::find(values, name, &train::Metrics::value_type::first);
-  return found == values.end() ? 0 : found->second;
 }
 
 }  // namespace
@@ -77,9 +73,9 @@ Json Reporter::read_line(std::uint64_t step) const {
 }
 
 void Reporter::add_step(const train::StepMetrics& step) {
-  double tokens = logged_value(step.sums, "tokens");
-  double peak = ranks_ * (peak_flops_ > 0 ? peak_flops_ : logged_value(step.values, "peak_flops"));
-  double mfu = logged_value(step.sums, "flops") / step.seconds / peak;
+  double tokens = named_or(step.sums, "tokens", 0);
+  double peak = ranks_ * (peak_flops_ > 0 ? peak_flops_ : named_or(step.values, "peak_flops", 0));
+  double mfu = named_or(step.sums, "flops", 0) / step.seconds / peak;
   Json values = {{"step", step.step},
                  {"loss", step.loss},
                  {"lr", step.lr},

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "actors/support/named_values.h"
 #include "actors/sweep/storage/directory.h"
 #include "troupe/errors.h"
 
@@ -26,11 +27,10 @@ View::Row row_of(const Plan& plan, const TrialState& trial, const Curves& curves
 }  // namespace
 
 void Curves::add(const Plan& plan, const Record& report) {
-  auto value = std::find_if(report.metrics.begin(), report.metrics.end(),
-                            [&](const auto& one) { return one.first == plan.metric.name; });
-  if (value == report.metrics.end()) return;
+  const double* value = find_named(report.metrics, plan.metric.name);
+  if (value == nullptr) return;
   auto& curve = values_[report.trial];
-  curve.push_back(value->second);
+  curve.push_back(*value);
   if (curve.size() > 2 * kCurve) curve.erase(curve.begin(), curve.end() - kCurve);
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "actors/support/named_values.h"
 #include "actors/sweep/controller/view.h"
 #include "troupe/errors.h"
 
@@ -25,13 +26,11 @@ std::string locate_trial(const Space& space, const Parameters& earlier, Point& a
   std::map<std::string, std::string> obstacles;
   for (std::size_t i = 0; i < space.size(); ++i) {
     const std::string& name = space.name(i);
-    auto given =
-        std::find_if(earlier.begin(), earlier.end(), [&](const auto& one) { return one.first == name; });
-    if (given == earlier.end()) {
+    const Value* given = find_named(earlier, name);
+    if (given == nullptr) {
       obstacles[name] = "it has no value for " + name;
-    } else if (!space.move_to(at, i, given->second)) {
-      obstacles[name] =
-          fmt::format("{}={} is outside the new search space", name, format_value(given->second));
+    } else if (!space.move_to(at, i, *given)) {
+      obstacles[name] = fmt::format("{}={} is outside the new search space", name, format_value(*given));
     }
   }
   for (const auto& active : space.values(at))

@@ -6,6 +6,8 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
+#include "actors/support/named_values.h"
+
 namespace troupe::sweep {
 namespace {
 
@@ -206,12 +208,10 @@ int logged_counter_priority(std::string_view name) {
 }  // namespace
 
 void set_metric(Metrics& metrics, const std::string& name, double value) {
-  auto known =
-      std::find_if(metrics.begin(), metrics.end(), [&](const auto& one) { return one.first == name; });
-  if (known == metrics.end()) {
-    metrics.emplace_back(name, value);
+  if (double* known = find_named(metrics, name)) {
+    *known = value;
   } else {
-    known->second = value;
+    metrics.emplace_back(name, value);
   }
 }
 

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "actors/support/named_values.h"
+
 namespace troupe::sweep {
 namespace {
 
@@ -25,12 +27,6 @@ std::string excerpt(std::string_view line) {
 
 void append_bounded(std::string& line, std::string_view text) {
   line += text.substr(0, kMaxLine - line.size());
-}
-
-double value_in(const Metrics& metrics, const std::string& name) {
-  auto found =
-      std::find_if(metrics.begin(), metrics.end(), [&](const auto& one) { return one.first == name; });
-  return found == metrics.end() ? NAN : found->second;
 }
 
 // In "Epochs: 30%|###   | 3/10", the bar's own position counts epochs. A full bar only repeats the last
@@ -102,7 +98,7 @@ Readings ReportReader::read_output(const std::string& line) {
   Readings readings = json ? std::move(*json) : read_text(plan_, line);
   for (const auto& [name, given] : attempt_.parameters) {
     if (name == plan_.metric.name && readings.source != Source::logged &&
-        as_number(given) == value_in(readings.metrics, name))
+        as_number(given) == named_or(readings.metrics, name, NAN))
       readings.source = Source::echo;
   }
   if (auto match = pattern_ ? pattern_->find(line) : std::nullopt) {
@@ -243,7 +239,7 @@ bool ReportReader::holds_back(Source source) const {
 
 void ReportReader::offer(const Readings& readings, Source source, const std::string& origin) {
   if (source < active_) return;
-  double value = value_in(readings.metrics, plan_.metric.name);
+  double value = named_or(readings.metrics, plan_.metric.name, NAN);
   Report report{.metrics = other_metrics(source), .source = source, .origin = origin};
   set_metric(report.metrics, plan_.metric.name, value);
   has_counter_ = has_counter_ || readings.counter || header_;

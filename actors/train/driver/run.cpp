@@ -12,6 +12,7 @@
 #include <thread>
 #include <utility>
 
+#include "actors/support/named_values.h"
 #include "actors/train/driver/checkpoint_manager.h"
 #include "actors/train/driver/preemption_notice.h"
 #include "actors/train/driver/rank_group.h"
@@ -446,8 +447,7 @@ bool Run::evaluate() {
 
 void Run::report() {
   Metrics values = progress_.evaluation;
-  if (std::ranges::find(values, "loss", &Metrics::value_type::first) == values.end())
-    values.emplace(values.begin(), "loss", progress_.loss);
+  if (find_named(values, "loss") == nullptr) values.emplace(values.begin(), "loss", progress_.loss);
   loop_.reported(callbacks_.on_report(static_cast<std::int64_t>(loop_.step()), values));
 }
 

@@ -8,6 +8,7 @@
 #include <ctime>
 #include <random>
 
+#include "actors/support/named_values.h"
 #include "troupe/metrics.h"
 
 namespace troupe::train {
@@ -16,11 +17,6 @@ namespace {
 constexpr std::size_t kMaxCurvePoints = 120, kMaxShownCheckpoints = 10, kMaxShownRanks = 256;
 
 std::string json_number(double value) { return std::isfinite(value) ? fmt::format("{:.5g}", value) : "null"; }
-
-double value_named(const Metrics& values, const char* name) {
-  auto found = std::ranges::find(values, name, &Metrics::value_type::first);
-  return found == values.end() ? 0 : found->second;
-}
 
 }  // namespace
 
@@ -62,9 +58,9 @@ void StatusPublisher::add_steps(const std::vector<StepMetrics>& steps, std::size
   };
   for (const StepMetrics& step : steps) {
     if (curve_.empty() || curve_.back().steps >= static_cast<double>(steps_per_point_)) curve_.emplace_back();
-    double peak = static_cast<double>(ranks) * value_named(step.values, "peak_flops");
+    double peak = static_cast<double>(ranks) * named_or(step.values, "peak_flops", 0);
     merge(curve_.back(), {step.step, 1, step.loss, static_cast<double>(step.samples), step.seconds,
-                          peak > 0 ? value_named(step.sums, "flops") / peak : NAN});
+                          peak > 0 ? named_or(step.sums, "flops", 0) / peak : NAN});
     if (curve_.size() <= kMaxCurvePoints) continue;
     std::vector<Point> halved((curve_.size() + 1) / 2);
     for (std::size_t i = 0; i < curve_.size(); ++i) merge(halved[i / 2], curve_[i]);

@@ -3,12 +3,12 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <chrono>
 #include <cmath>
 #include <cstring>
 #include <filesystem>
 
+#include "actors/support/named_values.h"
 #include "actors/support/tensorboard/events.h"
 #include "actors/train/report/announce.h"
 #include "troupe/metrics.h"
@@ -30,7 +30,7 @@ Metrics values_of(const StepMetrics& step) {
     values.emplace_back("weight_per_second", step.loss_weight / step.seconds);
   for (const Metrics* logged : {&step.values, &step.sums}) {
     for (const auto& [name, value] : *logged) {
-      bool is_taken = std::ranges::find(values, name, &Metrics::value_type::first) != values.end();
+      bool is_taken = find_named(values, name) != nullptr;
       values.emplace_back(is_taken ? "model/" + name : name, value);
     }
   }
