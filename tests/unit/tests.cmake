@@ -4,6 +4,7 @@ foreach(component core gcs runtime actors sweep serve train data finetune)
   troupe_gtests(test_unit_${component} ${component})
 endforeach()
 target_include_directories(test_unit_core SYSTEM PRIVATE ${DLPACK_INCLUDE})
+target_include_directories(test_unit_train SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 target_include_directories(test_unit_finetune SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 set_source_files_properties(unit/sweep/pruners_test.cpp PROPERTIES COMPILE_DEFINITIONS
                             TROUPE_PRUNERS="${CMAKE_CURRENT_SOURCE_DIR}/unit/sweep/optuna_pruners.py")

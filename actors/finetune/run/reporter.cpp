@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <algorithm>
 #include <cmath>
 #include <cstdlib>
 #include <fstream>
@@ -15,15 +14,10 @@ namespace {
 
 constexpr std::chrono::seconds kTimeBetweenLines{10};
 
-std::uint64_t append_line(const std::filesystem::path& path, const Json& values) {
-  std::string line = values.dump() + "\n";
-  std::ofstream out(path, std::ios::app | std::ios::binary);
-  if (!(out << line << std::flush)) throw_failure(system_error(errno, "cannot write " + path.string()));
-  return line.size();
-}
-
 void report_to_sweep(const Json& values) {
-  if (const char* path = std::getenv("TROUPE_RESULTS_PATH")) append_line(path, values);
+  const char* path = std::getenv("TROUPE_RESULTS_PATH");
+  if (path != nullptr && !(std::ofstream(path, std::ios::app) << values.dump() + "\n" << std::flush))
+    throw_failure(system_error(errno, std::string("cannot write ") + path));
 }
 
 }  // namespace
@@ -37,39 +31,12 @@ Json describe_validation(std::optional<double> loss, std::optional<double> base_
 }
 
 Reporter::Reporter(const Config& config, std::uint64_t steps)
-    : path_(std::filesystem::path(config.output) / "metrics.jsonl"),
+    : file_(config.output),
       steps_(steps),
       ranks_(config.parallel.ranks),
       peak_flops_(config.peak_tflops * 1e12) {
   const char* metric = std::getenv("TROUPE_METRIC");
   reports_steps_to_sweep_ = metric != nullptr && !std::string_view(metric).starts_with("val_");
-  std::ifstream in(path_, std::ios::binary);
-  std::uint64_t end = 0;
-  for (std::string line; std::getline(in, line) && !in.eof();) {
-    Json values = Json::parse(line, nullptr, false);
-    if (!values.is_object() || !values["step"].is_number_unsigned()) break;
-    end += line.size() + 1;
-    lines_.push_back({values["step"], end});
-  }
-}
-
-void Reporter::write_line(const Json& values) {
-  std::uint64_t step = values.at("step");
-  while (!lines_.empty() && lines_.back().step >= step) lines_.pop_back();
-  std::uint64_t begin = lines_.empty() ? 0 : lines_.back().end;
-  if (std::filesystem::exists(path_)) std::filesystem::resize_file(path_, begin);
-  lines_.push_back({step, begin + append_line(path_, values)});
-}
-
-Json Reporter::read_line(std::uint64_t step) const {
-  auto line = std::ranges::find(lines_, step, &Line::step);
-  if (line == lines_.end()) return {{"step", step}};
-  std::ifstream in(path_, std::ios::binary);
-  in.seekg(static_cast<std::streamoff>(line == lines_.begin() ? 0 : std::prev(line)->end));
-  std::string text;
-  std::getline(in, text);
-  Json values = Json::parse(text, nullptr, false);
-  return values.is_object() ? values : Json{{"step", step}};
 }
 
 void Reporter::add_step(const train::StepMetrics& step) {
@@ -89,7 +56,9 @@ void Reporter::add_step(const train::StepMetrics& step) {
   for (const auto& [name, value] : step.sums) {
     if (name.starts_with("bytes_sent/") && value > 0) values[name] = std::llround(value);
   }
-  write_line(values);
+  file_.truncate(step.step);
+  file_.append(values);
+  file_.flush();
   if (reports_steps_to_sweep_) report_to_sweep(values);
 
   mean_seconds_ = mean_seconds_ == 0 ? step.seconds : 0.9 * mean_seconds_ + 0.1 * step.seconds;
@@ -111,9 +80,11 @@ void Reporter::add_evaluation(std::uint64_t step, double loss, std::optional<dou
   if (step == 0) return status_.print("base model: " + describe(loss));
   status_.print(fmt::format("step {}: {}{}", step, describe(loss),
                             base_loss ? " (base model: " + describe(*base_loss) + ")" : ""));
-  Json values = read_line(step);
+  std::vector<Json> logged = file_.truncate(step);
+  Json values = logged.empty() ? Json{{"step", step}} : logged.back();
   values.update(describe_validation(loss, base_loss));
-  write_line(values);
+  file_.append(values);
+  file_.flush();
   // JSON has no NaN, but a sweep must learn that the trial has diverged.
   if (!std::isfinite(loss)) values["val_loss"] = values["val_perplexity"] = "NaN";
   if (!reports_steps_to_sweep_) report_to_sweep(values);

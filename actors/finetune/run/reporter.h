@@ -6,9 +6,9 @@
 
 #include <chrono>
 #include <optional>
-#include <vector>
 
 #include "actors/finetune/files.h"
+#include "actors/train/report/metrics_file.h"
 #include "troupe/finetune.h"
 #include "troupe/text.h"
 
@@ -27,17 +27,10 @@ class Reporter {
   void print(const std::string& line) { status_.print(line); }
 
  private:
-  struct Line {
-    std::uint64_t step = 0, end = 0;  // `end` is an offset in the file.
-  };
-  void write_line(const Json& values);
-  Json read_line(std::uint64_t step) const;
-
-  std::filesystem::path path_;
+  train::MetricsFile file_;
   std::uint64_t steps_;
   double ranks_, peak_flops_;
   bool reports_steps_to_sweep_;
-  std::vector<Line> lines_;
   double mean_seconds_ = 0;
   std::string straggler_;
   text::StatusLine status_{stdout};

@@ -186,6 +186,8 @@ void Run::form() {
   std::optional<Cursor> cursor = problem.empty() ? recovery_.restore(problem) : std::nullopt;
   if (!cursor) return failed(problem);
   log_.set_job_id(rank_group_.job_id());
+  if (!has_begun_ && !checkpoint_manager_.saved_step()) log_.start_new_run();
+  log_.continue_after(cursor->step);
   status_publisher_.formed(rank_group_.job_id(), rank_group_.samples(), cursor->step);
   alerts_.reached(cursor->step, 0);
   cursor_ = *cursor;

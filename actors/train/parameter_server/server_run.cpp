@@ -50,6 +50,7 @@ class ServerRun {
   Result run() {
     dataset_size_ = call_first_worker<std::uint64_t, &ServerWorker::initialize_servers>();
     progress_.steps = total_steps(settings_, dataset_size_, 0, 0);
+    log_.start_new_run();
     if (settings_.evaluates_at_start) evaluate();
     step_start_ = Clock::now();
     while (progress_.step < progress_.steps) {

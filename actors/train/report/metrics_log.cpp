@@ -5,14 +5,13 @@
 
 #include <chrono>
 #include <cmath>
-#include <cstring>
 #include <filesystem>
 
 #include "actors/support/named_values.h"
 #include "actors/support/tensorboard/events.h"
 #include "actors/train/report/announce.h"
+#include "troupe/errors.h"
 #include "troupe/metrics.h"
-#include "troupe/text.h"
 
 namespace troupe::train {
 namespace {
@@ -44,24 +43,29 @@ MetricsLog::MetricsLog(const Settings& settings)
   if (directory_.empty()) return;
   std::error_code ignored;
   std::filesystem::create_directories(directory_, ignored);
-  lines_.open(directory_ + "/metrics.jsonl", std::ios::app);
-  if (lines_)
-    events_.open(fmt::format("{}/events.out.tfevents.{:.6f}.troupe.{}", directory_, unix_time(), ::getpid()),
-                 std::ios::binary);
-  if (!lines_ || !events_) throw_failure(system_error(errno, "log_dir(): cannot write to " + directory_));
+  events_.open(fmt::format("{}/events.out.tfevents.{:.6f}.troupe.{}", directory_, unix_time(), ::getpid()),
+               std::ios::binary);
+  if (!events_) throw_failure(system_error(errno, "log_dir(): cannot write to " + directory_));
   events_ << tensorboard::version_event();
+  file_.emplace(directory_);
+}
+
+void MetricsLog::start_new_run() {
+  update_files([&] { file_->keep_existing_lines(); });
+}
+
+void MetricsLog::continue_after(std::uint64_t step) {
+  update_files([&] { file_->truncate(step + 1); });
 }
 
 void MetricsLog::write(std::uint64_t step, double time, const std::string& prefix, const Metrics& values) {
-  if (directory_.empty()) return;
-  lines_ << fmt::format(R"({{"step": {}, "time": {:.3f})", step, time);
+  MetricsFile::Line line = {{"step", step}, {"time", std::round(time * 1000) / 1000}};
   for (const auto& [name, value] : values) {
-    lines_ << ", " << text::quote_json(prefix + name) << ": "
-           << (std::isfinite(value) ? fmt::format("{}", value) : "null");
+    line[prefix + name] = value;
     events_ << tensorboard::scalar_event(time, static_cast<std::int64_t>(step), prefix + name,
                                          static_cast<float>(value));
   }
-  lines_ << "}\n";
+  file_->append(line);
 }
 
 void MetricsLog::print(std::uint64_t step, const Metrics& values) const {
@@ -69,6 +73,7 @@ void MetricsLog::print(std::uint64_t step, const Metrics& values) const {
   std::string line = fmt::format("step {}", step);
   for (const auto& [name, value] : values) line += fmt::format("  {} {:.5g}", name, value);
   std::puts(line.c_str());
+  std::fflush(stdout);
 }
 
 void MetricsLog::set_gauges(const std::string& prefix, const Metrics& values) const {
@@ -78,36 +83,40 @@ void MetricsLog::set_gauges(const std::string& prefix, const Metrics& values) co
         .set(value);
 }
 
-void MetricsLog::flush() {
-  if (print_every_ > 0) std::fflush(stdout);
-  if (directory_.empty()) return;
-  bool is_written = lines_.flush() && events_.flush();
-  if (!is_written && !std::exchange(has_failed_, true))
-    announce(fmt::format("cannot write to {}: {}; later metrics are missing there", directory_,
-                         std::strerror(errno)));
+void MetricsLog::update_files(const std::function<void()>& change) try {
+  if (!file_) return;
+  change();
+  file_->flush();
+  if (!events_.flush()) throw_failure(system_error(errno, "cannot write to " + directory_));
+} catch (const Failure& failure) {
+  if (!std::exchange(has_failed_, true))
+    announce(failure.error().message + "; later metrics are missing there");
 }
 
 void MetricsLog::add_steps(const std::vector<StepMetrics>& steps, std::uint64_t skipped_batches) {
   if (steps.empty()) return;
   double time = unix_time();
   for (const StepMetrics& step : steps) time -= step.seconds;
-  for (const StepMetrics& step : steps) {
-    time += step.seconds;
-    if (!directory_.empty()) write(step.step, time, "train/", values_of(step));
+  update_files([&] {
+    for (const StepMetrics& step : steps) write(step.step, time += step.seconds, "train/", values_of(step));
+  });
+  for (const StepMetrics& step : steps)
     if (print_every_ > 0 && step.step % print_every_ == 0) print(step.step, values_of(step));
-  }
   set_gauges("train/", values_of(steps.back()));
   set_gauges("", {{"step", static_cast<double>(steps.back().step)},
                   {"skipped_batches", static_cast<double>(skipped_batches)}});
-  flush();
 }
 
 void MetricsLog::add_evaluation(std::uint64_t step, const Metrics& evaluation) {
   if (evaluation.empty()) return;
-  write(step, unix_time(), "eval/", evaluation);
+  update_files([&] {
+    // An evaluation that is repeated after a rollback or a resume replaces the earlier one.
+    for (const MetricsFile::Line& line : file_->truncate(step))
+      if (line.contains("train/loss")) file_->append(line);
+    write(step, unix_time(), "eval/", evaluation);
+  });
   print(step, evaluation);
   set_gauges("eval/", evaluation);
-  flush();
 }
 
 }  // namespace troupe::train

@@ -36,6 +36,13 @@ class Checkpoints(TorchCase):
         size = sum(len(values) for values in trained["state"].values()) * 4
         self.assertEqual(*((self.directory / name).read_bytes()[-size:] for name in ("start.safetensors", "last.safetensors")))
 
+    def test_a_resume_from_an_earlier_checkpoint_logs_each_step_once(self):
+        self.train("mlp dir=run steps=4 log=logs")
+        log = self.directory / "logs/metrics.jsonl"
+        log.write_text(log.read_text() + '{"step": 5, "train/loss": 1}\n{"step": 6, "tr')
+        self.train("mlp dir=run steps=6 log=logs", "mlp dir=other steps=2 log=logs")
+        self.assertEqual([json.loads(line)["step"] for line in log.read_text().splitlines()], [1, 2, 3, 4, 5, 6, 1, 2])
+
     def test_a_resume_with_other_settings_trains_the_remaining_epochs(self):
         _, resumed = self.train("mlp dir=run steps=4 batch=40", "mlp dir=run epochs=3 batch=40 evaluate=9 best=val_loss")
         self.assertEqual((resumed["resumed_from"], resumed["step"]), (4, 8))
