@@ -6,7 +6,8 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
-#include <numbers>
+
+#include "actors/train/policy/schedule.h"
 
 namespace troupe::finetune {
 namespace {
@@ -171,11 +172,8 @@ double learning_rate_at(const Config& config, std::uint64_t step, std::uint64_t 
   double peak = peak_learning_rate(config);
   std::uint64_t warmup = config.optimizer.warmup_steps;
   if (step < warmup) return peak * static_cast<double>(step) / static_cast<double>(warmup);
-  if (config.optimizer.schedule == train::Schedule::constant) return peak;
-  if (step >= steps) return 0;
-  double done = static_cast<double>(step - warmup) / static_cast<double>(steps - warmup);
-  if (config.optimizer.schedule == train::Schedule::linear) return peak * (1 - done);
-  return peak * (1 + std::cos(std::numbers::pi * done)) / 2;
+  double done = step >= steps ? 1 : static_cast<double>(step - warmup) / static_cast<double>(steps - warmup);
+  return train::decayed_rate(config.optimizer.schedule, peak, 0, done);
 }
 
 Json describe_config(const Config& config) {

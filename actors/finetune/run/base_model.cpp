@@ -119,19 +119,11 @@ std::string weights_path(const std::string& directory) {
 }
 
 void check_weights(const std::string& directory, bool ties_embeddings) {
-  constexpr std::int64_t kStride = 1 << 20;
   const std::string head = "lm_head.weight";
   const std::string embedding = "model.embed_tokens.weight";
   train::SafetensorsReader reader(weights_path(directory));
   if (!ties_embeddings || !reader.shapes().contains(head) || !reader.shapes().contains(embedding)) return;
-  bool are_equal = reader.shapes().at(head) == reader.shapes().at(embedding);
-  std::int64_t size = train::detail::element_count(reader.shapes().at(head));
-  for (std::int64_t offset = 0; are_equal && offset < size; offset += kStride) {
-    Tensor left = reader.read(head, offset, std::min(kStride, size - offset)).to(DType::f32);
-    Tensor right = reader.read(embedding, offset, left.numel()).to(DType::f32);
-    are_equal = std::ranges::equal(left.span<const float>(), right.span<const float>());
-  }
-  if (!are_equal)
+  if (!reader.are_equal(head, embedding, DType::f32))
     reject_input(
         fmt::format("{}: tie_word_embeddings is true, but {} differs from {}; set it to false in config.json",
                     directory, head, embedding));

@@ -14,6 +14,7 @@
 #include "actors/finetune/run/rank_resources.h"
 #include "actors/finetune/run/reporter.h"
 #include "actors/finetune/run/run_directory.h"
+#include "actors/train/policy/batches.h"
 #include "troupe/nodes.h"
 #include "troupe/version.h"
 
@@ -22,9 +23,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-std::uint64_t ceiling_of(std::uint64_t dividend, std::uint64_t divisor) {
-  return (dividend + divisor - 1) / divisor;
-}
+using train::divide_up;
 
 ParallelConfig resources_on_cluster(const ParallelConfig& wanted, const detail::Backend& backend) {
   std::vector<NodeCapacity> capacities;
@@ -126,9 +125,9 @@ std::int64_t tokens_per_rank(const Config& config, const Dataset& rows) {
   if (!parallel.layout.flexible_context) return 0;
   std::uint32_t ranks = parallel.layout.context_size(parallel.ranks);
   auto longest = static_cast<std::uint64_t>(rows.longest_row);
-  std::uint64_t least = ceiling_of(longest, std::bit_floor(ranks));
+  std::uint64_t least = divide_up(longest, std::bit_floor(ranks));
   if (parallel.tokens_per_rank == 0)
-    return static_cast<std::int64_t>(std::max(least, ceiling_of(longest * micro_batch_size(config), ranks)));
+    return static_cast<std::int64_t>(std::max(least, divide_up(longest * micro_batch_size(config), ranks)));
   if (std::cmp_less(parallel.tokens_per_rank, least))
     reject_input(fmt::format(
         "parallel.tokens_per_rank must be at least {}, because the longest row has {} tokens and the "
@@ -202,7 +201,7 @@ Result detail::run(const Config& given, const Backend& backend) {
   config.parallel = resources_on_cluster(config.parallel, backend);
   ModelSpec spec = make_spec(config, base, datasets);
   std::uint64_t rows = datasets.train.rows.rows();
-  std::uint64_t steps = config.steps + config.epochs * ceiling_of(rows, config.batch_size);
+  std::uint64_t steps = config.steps + config.epochs * divide_up(rows, config.batch_size);
   Json stage = describe_stage(config, backend);
   data::PythonWorker::shared().stop();
   std::uint64_t last_step = std::min(step_to_pause_at().value_or(steps), steps);
@@ -228,7 +227,7 @@ Result detail::run(const Config& given, const Backend& backend) {
   trainer.on_step([&](const train::StepMetrics& step) { reporter.add_step(step); });
   trainer.on_progress([&](const train::Progress& progress) { reporter.add_straggler(progress.slow); });
   if (datasets.validation) {
-    trainer.evaluate_every(config.evaluate_every > 0 ? config.evaluate_every : ceiling_of(steps, 4))
+    trainer.evaluate_every(config.evaluate_every > 0 ? config.evaluate_every : divide_up(steps, 4))
         .evaluate_at_start();
     trainer.on_evaluation([&](std::uint64_t step, const train::Metrics& values) {
       if (step == 0) directory.set_base_val_loss(values.at(0).second);

@@ -3,12 +3,16 @@
 // Thread: one at a time. Errors: Failure if the storage is unreadable or corrupt.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <cstring>
 #include <map>
 #include <string>
 #include <vector>
 
+#include "actors/train/checkpoint/chunk.h"
 #include "actors/train/checkpoint/column_blocks.h"
+#include "troupe/detail/train_engine.h"
 #include "troupe/tensor.h"
 
 namespace troupe::train {
@@ -31,6 +35,19 @@ class TensorSource {
     if (column_bounds.empty()) return read(name, offset, count);
     auto row_major = [&](std::int64_t first, std::int64_t size) { return read(name, first, size); };
     return ColumnBlocks{shapes().at(name).front(), column_bounds}.read_blocked(row_major, offset, count);
+  }
+
+  // Returns whether two tensors have the same shape, and the same bits when both are converted to `dtype`.
+  bool are_equal(const std::string& first, const std::string& second, DType dtype) {
+    constexpr auto kStride = static_cast<std::int64_t>(kChunk);
+    if (shapes().at(first) != shapes().at(second)) return false;
+    std::int64_t size = detail::element_count(shapes().at(first));
+    for (std::int64_t offset = 0; offset < size; offset += kStride) {
+      Tensor left = read(first, offset, std::min(kStride, size - offset)).to(dtype);
+      Tensor right = read(second, offset, left.numel()).to(dtype);
+      if (std::memcmp(left.data(), right.data(), left.nbytes()) != 0) return false;
+    }
+    return true;
   }
 };
 

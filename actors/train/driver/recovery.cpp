@@ -8,7 +8,6 @@
 #include <cstring>
 
 #include "actors/train/checkpoint/checkpoint_reader.h"
-#include "actors/train/checkpoint/chunk.h"
 #include "actors/train/checkpoint/safetensors.h"
 #include "actors/train/policy/batches.h"
 #include "actors/train/report/announce.h"
@@ -24,19 +23,6 @@ std::string list_some(std::vector<std::string> names) {
   names.resize(std::min(count, kMaxListed));
   return fmt::format("{}{}", fmt::join(names, ", "),
                      count > kMaxListed ? fmt::format(" and {} more", count - kMaxListed) : "");
-}
-
-bool have_equal_values(TensorSource& source, const StateTensor& tensor, const std::string& first,
-                       const std::string& second) {
-  constexpr auto kStride = static_cast<std::int64_t>(kChunk);
-  std::int64_t size = detail::element_count(tensor.shape);
-  for (std::int64_t offset = 0; offset < size; offset += kStride) {
-    std::int64_t count = std::min(kStride, size - offset);
-    Tensor left = source.read(first, offset, count).to(tensor.dtype);
-    Tensor right = source.read(second, offset, count).to(tensor.dtype);
-    if (std::memcmp(left.data(), right.data(), left.nbytes()) != 0) return false;
-  }
-  return true;
 }
 
 }  // namespace
@@ -221,7 +207,7 @@ void Recovery::check_initial_weights() const {
                   fmt::format("initial_weights(): {} has the shape [{}] in {}, but [{}] in the model", name,
                               fmt::join(stored.mapped(), ", "), path, fmt::join(tensor.shape, ", "))));
       if (!stored) continue;
-      if (!found.empty() && !have_equal_values(reader, tensor, found, name))
+      if (!found.empty() && !reader.are_equal(found, name, tensor.dtype))
         throw_failure(
             Error(ErrorKind::invalid_argument,
                   fmt::format("initial_weights(): {} and {} are tied in the model, but differ in {}; "

@@ -20,6 +20,7 @@
 #include "actors/train/driver/run_alerts.h"
 #include "actors/train/driver/site_exchange.h"
 #include "actors/train/driver/status_publisher.h"
+#include "actors/train/policy/schedule.h"
 #include "actors/train/policy/straggler_detector.h"
 #include "actors/train/policy/training_loop.h"
 #include "actors/train/report/announce.h"
@@ -332,13 +333,8 @@ void Run::show() {
 
 std::vector<double> Run::scheduled_rates(std::uint64_t until) const {
   std::vector<double> rates;
-  for (std::uint64_t step = loop_.step(); step < until; ++step) {
-    rates.push_back(callbacks_.lr_schedule(step, loop_.steps()));
-    if (!std::isfinite(rates.back()) || rates.back() < 0)
-      throw_failure(Error(ErrorKind::invalid_argument,
-                          fmt::format("lr_schedule() must return a finite value >= 0, got {} for step {}",
-                                      rates.back(), step)));
-  }
+  for (std::uint64_t step = loop_.step(); step < until; ++step)
+    rates.push_back(checked_rate(callbacks_.lr_schedule(step, loop_.steps()), step));
   return rates;
 }
 

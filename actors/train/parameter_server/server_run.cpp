@@ -93,13 +93,8 @@ class ServerRun {
   }
 
   double learning_rate(std::uint64_t step) const {
-    double lr = callbacks_.lr_schedule ? callbacks_.lr_schedule(step, progress_.steps)
-                                       : rate_at(settings_, step, progress_.steps);
-    if (!std::isfinite(lr) || lr < 0)
-      throw_failure(
-          Error(ErrorKind::invalid_argument,
-                fmt::format("lr_schedule() must return a finite value >= 0, got {} for step {}", lr, step)));
-    return lr;
+    return callbacks_.lr_schedule ? checked_rate(callbacks_.lr_schedule(step, progress_.steps), step)
+                                  : rate_at(settings_, step, progress_.steps);
   }
 
   void advance(std::size_t index) {

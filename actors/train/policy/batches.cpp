@@ -7,10 +7,6 @@
 namespace troupe::train {
 namespace {
 
-std::uint64_t divide_up(std::uint64_t dividend, std::uint64_t divisor) {
-  return (dividend + divisor - 1) / divisor;
-}
-
 // Counts the batches of the torch engine with epochs(). The rest of the current epoch decides the rounding,
 // because `position` may have been reached with another batch size.
 std::uint64_t batches_before(const Settings& settings, std::uint64_t dataset_size, std::uint64_t position) {

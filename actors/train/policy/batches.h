@@ -7,6 +7,10 @@
 
 namespace troupe::train {
 
+inline std::uint64_t divide_up(std::uint64_t dividend, std::uint64_t divisor) {
+  return (dividend + divisor - 1) / divisor;
+}
+
 // True if the program has asked for a fixed order of summation, and so for unchanging results.
 bool has_fixed_shards(const Settings& settings);
 

@@ -130,6 +130,12 @@ inline bool is_recurrent(const std::string& name) {
                              [&](const char* part) { return name.find(part) != std::string::npos; });
 }
 
+// Biases and the weights of norms stay in f32. cuDNN requires one type for all weights of an RNN.
+inline bool has_autocast_type(const Weight& weight, const Settings& settings) {
+  return settings.mixed_precision != MixedPrecision::unchanged && weight.is_trainable &&
+         weight.shape.size() >= 2 && !is_recurrent(weight.name());
+}
+
 // Assigns the weights to buckets, in the order of their registration.
 inline std::vector<Bucket> plan_buckets(std::vector<Weight>& weights, const Settings& settings,
                                         Channels& channels) {
@@ -153,10 +159,7 @@ inline std::vector<Bucket> plan_buckets(std::vector<Weight>& weights, const Sett
     weight.is_sharded = bucket.is_sharded;
     weight.master_type = bucket.master_type;
     if (!weight.is_local) continue;
-    // Biases and the weights of norms stay in f32. cuDNN requires one type for all weights of an RNN.
-    if (settings.mixed_precision != MixedPrecision::unchanged && weight.is_trainable && tensor.dim() >= 2 &&
-        !is_recurrent(weight.name()))
-      type = autocast_type(settings);
+    if (has_autocast_type(weight, settings)) type = autocast_type(settings);
     bucket.options = at::TensorOptions(type).device(tensor.device());
     bucket.gradient_type =
         settings.pieces > 1 || settings.parallel.flexible_context ? bucket.master_type : type;

@@ -32,8 +32,7 @@ class TorchEngine : public Engine {
     scales_loss_ = settings.mixed_precision == MixedPrecision::fp16 ||
                    std::ranges::any_of(state_.weights, [&](const Weight& weight) {
                      return weight.is_trainable && weight.tensors.front().scalar_type() == at::kHalf &&
-                            (settings.mixed_precision == MixedPrecision::unchanged ||
-                             weight.shape.size() < 2 || is_recurrent(weight.name()));
+                            !has_autocast_type(weight, settings);
                    });
     check_setup();
   }
