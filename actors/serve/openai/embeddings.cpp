@@ -1,9 +1,9 @@
 #include "actors/serve/openai/embeddings.h"
 
 #include <fmt/format.h>
+#include <openssl/evp.h>
 
 #include <algorithm>
-#include <boost/beast/core/detail/base64.hpp>
 #include <cmath>
 #include <nlohmann/json.hpp>
 #include <span>
@@ -37,10 +37,11 @@ std::vector<std::string> read_embedding_texts(const nlohmann::json& input) {
 }
 
 std::string encode_embedding(std::span<const float> row, bool is_base64) {
-  namespace base64 = boost::beast::detail::base64;
   if (!is_base64) return fmt::format("[{}]", fmt::join(row, ","));
-  std::string text(base64::encoded_size(row.size_bytes()), '\0');
-  base64::encode(text.data(), row.data(), row.size_bytes());
+  std::string text((row.size_bytes() + 2) / 3 * 4, '\0');
+  // It also writes the terminating zero, for which a std::string has space.
+  ::EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()),
+                    reinterpret_cast<const unsigned char*>(row.data()), static_cast<int>(row.size_bytes()));
   return '"' + text + '"';
 }
 
