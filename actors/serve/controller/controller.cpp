@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 
 #include "troupe/context.h"
 #include "troupe/errors.h"
@@ -184,8 +185,7 @@ ControllerView Controller::view() const {
     auto found = known_.find(node);
     if (found == known_.end() || found->second.number != opened.number ||
         found->second.view.generation == 0) {
-      bool has_failed = found != known_.end() && !found->second.failure.empty();
-      out.gateways.push_back({node, name_of(node), "", has_failed ? found->second.failure : kNotReached, "",
+      out.gateways.push_back({node, name_of(node), "", found != known_.end() ? found->second.failure : "", "",
                               !opened.options.keys.text.empty()});
       views.push_back(nullptr);
       continue;
@@ -198,16 +198,17 @@ ControllerView Controller::view() const {
   bool is_any_reached = std::any_of(views.begin(), views.end(), [](auto* view) { return view != nullptr; });
   for (const auto& [name, entry] : state_.entries()) {
     DeploymentStatus status{entry.now, entry.generation, is_any_reached, entry.note, {}};
+    std::set<std::string> notes;
     for (std::size_t i = 0; i < views.size(); ++i) {
       const GatewayView* view = views[i];
       // One that is lost holds up nobody: it changes over when it is back.
-      bool is_live = view == nullptr && out.gateways[i].failure != kNotReached;
+      bool is_live = view == nullptr && !out.gateways[i].failure.empty();
       if (view != nullptr) {
         for (const DeploymentState& one : view->deployments) {
           if (one.name != name || view->generation < entry.generation) continue;
           is_live = one.is_live;
           status.is_unavailable |= one.is_unavailable;
-          if (!one.note.empty() && status.gateway_note.find(one.note) == std::string::npos) {
+          if (!one.note.empty() && notes.insert(one.note).second) {
             status.gateway_note += status.gateway_note.empty() ? "" : "; ";
             status.gateway_note += (views.size() > 1 ? "node " + out.gateways[i].node + ": " : "") + one.note;
           }

@@ -19,15 +19,17 @@
 namespace troupe::serve {
 
 inline constexpr const char* kControllerName = "troupe.serve";
-inline constexpr const char* kNotReached = "it has not been reached yet";
 
 struct GatewayStatus {
   std::string node;
-  std::string actor;             // its name
-  std::string address, failure;  // where it listens, or why it does not
+  std::string actor;  // its name
+  // Where it listens, or why it does not. Both are empty until the controller has reached it.
+  std::string address, failure;
   std::string grpc_address{};
   bool has_keys = false;
   bool has_current_keys = true;
+
+  std::string describe_failure() const { return failure.empty() ? "it has not been reached yet" : failure; }
 };
 struct DeploymentStatus {
   Deployment deployment;

@@ -11,9 +11,15 @@
 #include <string>
 
 #include "actors/serve/engine/engine.h"
+#include "troupe/errors.h"
 #include "troupe/serve.h"
 
 namespace troupe::serve {
+
+// An error in the code of a model that does not depend on the request, such as Python's NameError.
+struct ProgrammingError : ActorError {
+  explicit ProgrammingError(const std::string& why) : ActorError(Error(ErrorKind::actor_error, why)) {}
+};
 
 class Worker {
  public:

@@ -94,6 +94,7 @@ struct ModelProcess::State {
     if (!out.contains("error")) return out;
     std::string why = out["error"];
     if (out.value("is_input", false)) throw BadRequest(why);
+    if (out.value("is_bug", false)) throw ProgrammingError(why);
     fail(why);
   }
   ordered_json ask(Route route, const ordered_json& question) {

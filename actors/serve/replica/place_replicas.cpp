@@ -125,6 +125,7 @@ class PlacedReplica final : public Worker {
       const Error& error = failure.error();
       auto is = [&](const char* type) { return error.type.find(type) != std::string::npos; };
       if (is("BadRequest")) throw BadRequest(error.message);
+      if (is("ProgrammingError")) throw ProgrammingError(error.message);
       if (is("ActorDied")) throw_failure(Error(ErrorKind::actor_died, error.message));
       if (!is("Unavailable")) throw;
       has_died_ = true;  // The pool then loads a replica itself, and learns why that fails.

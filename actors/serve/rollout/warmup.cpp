@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/protocol/plain.h"
@@ -20,13 +19,6 @@ Outcome try_probe(Host& host, const Probe& probe) {
   } catch (const std::exception& failure) {
     return outcome_of(failure);
   }
-}
-
-// These Python exceptions are not caused by the values in a request.
-bool is_programming_error(const std::string& why) {
-  return std::ranges::any_of(
-      std::array{"NameError: ", "ImportError: ", "ModuleNotFoundError: ", "SyntaxError: "},
-      [&](const char* name) { return why.find(name) != std::string::npos; });
 }
 
 [[noreturn]] void reject(const Host& host, const std::string& why) {
@@ -46,7 +38,7 @@ std::string send_zeros(Host& host) {
     return "";
   }
   bool is_broken = outcome.status == 200 || outcome.is_lost ||
-                   (host.deployment().revision > 1 && is_programming_error(outcome.why));
+                   (host.deployment().revision > 1 && outcome.is_programming_error);
   if (is_broken) reject(host, "failed its warmup request: " + outcome.why);
   std::string warning = fmt::format(
       "{} is untested because it rejected the default warmup request (all zeros); set `warmup` to a valid "
@@ -65,8 +57,8 @@ void try_default_prompt(Host& host) {
   try {
     host.model().generate(R"({"text_input":"Hello"})", [](const std::string&) { return false; });
   } catch (const std::exception& failure) {
-    if (std::string why = outcome_of(failure).why; is_programming_error(why))
-      reject(host, "fails to generate text: " + why);
+    if (Outcome outcome = outcome_of(failure); outcome.is_programming_error)
+      reject(host, "fails to generate text: " + outcome.why);
   }
 }
 
@@ -123,8 +115,7 @@ class Replay {
     Outcome outcome = try_probe(host_, get);
     if (outcome.status < 500) return std::nullopt;
     Host& old = *previous_.versions.front().host;
-    bool is_new_fault =
-        old.replicas() > 0 ? try_probe(old, get).status < 500 : is_programming_error(outcome.why);
+    bool is_new_fault = old.replicas() > 0 ? try_probe(old, get).status < 500 : outcome.is_programming_error;
     return is_new_fault ? std::optional(outcome) : std::nullopt;
   }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "actors/serve/model/worker.h"
 #include "actors/serve/protocol/bad_request.h"
 #include "actors/serve/protocol/values.h"
 #include "troupe/errors.h"
@@ -20,7 +21,8 @@ Outcome outcome_of(const std::exception& failure) {
   const Error& error = ours->error();
   if (error.kind == ErrorKind::unavailable) return {{}, 503, error.message, true};
   bool is_lost = error.kind == ErrorKind::actor_died || error.kind == ErrorKind::deadline_exceeded;
-  return {{}, 500, "the model failed: " + error.message, is_lost};
+  return {{},      500,   "the model failed: " + error.message,
+          is_lost, false, dynamic_cast<const ProgrammingError*>(ours) != nullptr};
 }
 
 std::string check_outputs(const Values& outputs, const Signature& signature) {

@@ -16,6 +16,7 @@ struct Outcome {
   bool is_lost = false;  // The replica exited or hung during the request.
   // The version has given its replicas to another one, and has not started the request. Route it again.
   bool is_rerouted = false;
+  bool is_programming_error = false;
 };
 using OnOutcome = std::function<void(Outcome)>;
 

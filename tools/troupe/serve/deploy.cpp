@@ -180,8 +180,7 @@ void wait_for_gateway(const Handle<Controller>& all, const std::string& node, bo
     auto now = all.call<&Controller::view>().get();
     const auto* gateway = gateway_on(now, node);
     if (gateway == nullptr || (!gateway->address.empty() && gateway->has_current_keys)) return;
-    bool has_failed = !gateway->failure.empty() && gateway->failure != serve::kNotReached;
-    if (!has_failed) failed_at = Clock::now();
+    if (gateway->failure.empty()) failed_at = Clock::now();
     // The last owner of its port may be about to exit.
     if (!is_new || Clock::now() - failed_at < 3s) continue;
     all.call<&Controller::close_gateway>(node).get();

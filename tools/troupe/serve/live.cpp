@@ -88,7 +88,7 @@ serve::ControllerView wait_until_live(const Handle<serve::Controller>& controlle
     if (lost != view.gateways.begin()) heard = Clock::now();
     if (Clock::now() - heard > kGatewayTimeout)
       throw Failed(fmt::format("node {} is not responding and will be updated when it reconnects: {}",
-                               lost->node, lost->failure));
+                               lost->node, lost->describe_failure()));
     auto status =
         std::ranges::find_if(view.deployments, [&](const auto& one) { return one.deployment.name == name; });
     if (status == view.deployments.end())

@@ -179,9 +179,10 @@ int status(const ServeOptions& options) {
     table.add({name, "failed", "-", "-", "-", "-", summary_of(why)});
   std::fputs(table.text().c_str(), stdout);
   for (const auto& gateway : view.gateways)
-    std::printf("node %s: %s%s\n", one_line(gateway.node).c_str(),
-                one_line(gateway.address.empty() ? gateway.failure : gateway.address, 1000).c_str(),
-                gateway.grpc_address.empty() ? "" : (", gRPC at " + gateway.grpc_address).c_str());
+    std::printf(
+        "node %s: %s%s\n", one_line(gateway.node).c_str(),
+        one_line(gateway.address.empty() ? gateway.describe_failure() : gateway.address, 1000).c_str(),
+        gateway.grpc_address.empty() ? "" : (", gRPC at " + gateway.grpc_address).c_str());
   return kOk;
 }
 

@@ -32,7 +32,9 @@ def report(error: Exception) -> Message:
     """Prints the traceback, and returns the message for the client."""
     traceback.print_exception(type(error), error, error.__traceback__)
     message = str(error).partition("\nStack trace:")[0]  # XGBoost appends that of its C++ code.
-    return {"error": f"{type(error).__name__}: {message}", "is_input": isinstance(error, ValueError)}
+    # No value in a request causes these exceptions. That is not true of their subclass UnboundLocalError.
+    is_bug = type(error) in (NameError, ImportError, ModuleNotFoundError, SyntaxError)
+    return {"error": f"{type(error).__name__}: {message}", "is_input": isinstance(error, ValueError), "is_bug": is_bug}
 
 
 def as_iterable(result: Any) -> Any:
