@@ -1,6 +1,7 @@
 // The steps of a pipeline file.
 #include <fmt/core.h>
 
+#include <functional>
 #include <limits>
 
 #include "actors/data/read/record_json.h"
@@ -12,6 +13,9 @@ namespace {
 
 using settings::Section;
 using NodeKind = settings::YamlNode::Kind;
+
+// Appends one step to a pipeline. Its errors, unlike those of a Section, do not name the file.
+using AddStep = std::function<data::Records(const data::Records&)>;
 
 constexpr std::int64_t kMaxCount = std::numeric_limits<std::int64_t>::max();
 
@@ -70,51 +74,59 @@ data::BatchOptions batch_options_of(const Section& step) {
   return options;
 }
 
-data::Records apply_deduplicate(const data::Records& records, const Section& step) {
-  if (step.node("deduplicate").kind != NodeKind::map) return records.deduplicate(step.text("deduplicate"));
+AddStep read_deduplicate(const Section& step) {
+  auto exact = [](const std::string& field) { return [field](auto& in) { return in.deduplicate(field); }; };
+  if (step.node("deduplicate").kind != NodeKind::map) return exact(step.text("deduplicate"));
   Section options = step.section("deduplicate", "deduplicate");
   options.expect({"field", "similarity", "words"});
-  if (!options.has("similarity") && !options.has("words")) return records.deduplicate(options.text("field"));
-  return records.deduplicate(options.text("field"), options.number("similarity", 0.8),
-                             static_cast<std::uint32_t>(options.integer("words", 3, 1, 1000)));
+  std::string field = options.text("field");
+  if (!options.has("similarity") && !options.has("words")) return exact(field);
+  double similarity = options.number("similarity", 0.8);
+  auto words = static_cast<std::uint32_t>(options.integer("words", 3, 1, 1000));
+  return [=](auto& in) { return in.deduplicate(field, similarity, words); };
 }
 
-data::Records apply_to_pairs(data::Records records, const Section& pairs, bool is_cast) {
-  for (const auto& [key, value] : pairs.all().pairs) {
+AddStep read_pairs(const Section& section, bool is_cast) {
+  std::vector<std::pair<std::string, std::string>> pairs;
+  for (const auto& [key, value] : section.all().pairs) {
     const char* field = key.text.c_str();
-    if (!is_cast) {
-      records = records.rename(field, required_text(pairs, field));
-      continue;
-    }
-    std::string type = pairs.choice(field, {"int", "float", "bool", "string"});
-    auto numeric = type == "int" ? data::FieldType::integer : data::FieldType::number;
-    records = records.cast(field, type == "bool"     ? data::FieldType::boolean
-                                  : type == "string" ? data::FieldType::string
-                                                     : numeric);
+    pairs.emplace_back(field, is_cast ? section.choice(field, {"int", "float", "bool", "string"})
+                                      : required_text(section, field));
   }
-  return records;
+  return [=](data::Records records) {
+    for (const auto& [field, value] : pairs) {
+      auto numeric = value == "int" ? data::FieldType::integer : data::FieldType::number;
+      auto type = value == "bool"     ? data::FieldType::boolean
+                  : value == "string" ? data::FieldType::string
+                                      : numeric;
+      records = is_cast ? records.cast(field, type) : records.rename(field, value);
+    }
+    return records;
+  };
 }
 
-data::Records apply_step(const data::Records& records, const Section& step) {
+AddStep read_step(const Section& step) {
   step.expect({"select", "drop", "rename", "cast", "filter", "map", "flat_map", "map_batches", "normalize",
                "deduplicate", "take"});
   if (step.all().pairs.size() != 1)
     step.fail("each step must have exactly one key; start each step with a hyphen");
   const std::string& verb = step.all().pairs[0].first.text;
-  if (verb == "select") return records.select(strings_of(step, "select"));
-  if (verb == "drop") return records.drop(strings_of(step, "drop"));
-  if (verb == "rename" || verb == "cast")
-    return apply_to_pairs(records, step.section(verb, verb), verb == "cast");
-  if (verb == "normalize") return records.normalize(required_text(step, "normalize"));
-  if (verb == "deduplicate") return apply_deduplicate(records, step);
-  if (verb == "take") return records.take(static_cast<std::uint64_t>(step.integer("take", 0, 1, kMaxCount)));
-  if (verb == "map") return records.python_map(function_of(step, verb));
-  if (verb == "flat_map") return records.python_flat_map(function_of(step, verb));
-  if (verb == "map_batches")
-    return records.python_map_batches(function_of(step, verb), batch_options_of(step));
-  if (step.node(verb).kind == NodeKind::scalar || step.node(verb).find("python") != nullptr)
-    return records.python_filter(function_of(step, verb));
-  return records.filter(condition_of(step.section(verb, verb)));
+  if (verb == "select") return [fields = strings_of(step, "select")](auto& in) { return in.select(fields); };
+  if (verb == "drop") return [fields = strings_of(step, "drop")](auto& in) { return in.drop(fields); };
+  if (verb == "rename" || verb == "cast") return read_pairs(step.section(verb, verb), verb == "cast");
+  if (verb == "normalize")
+    return [field = required_text(step, "normalize")](auto& in) { return in.normalize(field); };
+  if (verb == "deduplicate") return read_deduplicate(step);
+  if (verb == "take")
+    return [count = step.integer("take", 0, 1, kMaxCount)](auto& in) { return in.take(count); };
+  if (verb == "filter" && step.node(verb).kind != NodeKind::scalar &&
+      step.node(verb).find("python") == nullptr)
+    return [condition = condition_of(step.section(verb, verb))](auto& in) { return in.filter(condition); };
+  data::PythonFunction function = function_of(step, verb);
+  if (verb == "map") return [=](auto& in) { return in.python_map(function); };
+  if (verb == "flat_map") return [=](auto& in) { return in.python_flat_map(function); };
+  if (verb == "filter") return [=](auto& in) { return in.python_filter(function); };
+  return [=, options = batch_options_of(step)](auto& in) { return in.python_map_batches(function, options); };
 }
 
 }  // namespace
@@ -140,12 +152,12 @@ data::Records apply_steps(data::Records records, const Section& section) {
   if (steps.kind != NodeKind::list && steps.kind != NodeKind::null)
     section.fail("steps must be a list; start each step with a hyphen", steps);
   for (const settings::YamlNode& node : steps.items) {
+    AddStep add = [](auto& in) { return in.deduplicate(); };
+    if (node.kind != NodeKind::scalar || node.text != "deduplicate")
+      add = read_step(Section(node, section.file(), "a step"));
     try {
-      bool is_bare = node.kind == NodeKind::scalar && node.text == "deduplicate";
-      records =
-          is_bare ? records.deduplicate() : apply_step(records, Section(node, section.file(), "a step"));
+      records = add(records);
     } catch (const InvalidArgument& error) {
-      if (error.error().message.starts_with(section.file() + ":")) throw;
       section.fail(error.error().message, node);
     }
   }
