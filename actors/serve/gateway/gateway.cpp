@@ -27,16 +27,6 @@ constexpr auto kLastWords = std::chrono::seconds(5);
 // How long a gateway on a drained node keeps serving while its readiness check fails.
 constexpr std::chrono::milliseconds kMaxUnreadyPeriod = std::chrono::seconds(15);
 
-// The benchmarks run a gateway as a plain object.
-bool is_in_actor() {
-  try {
-    (void)context().id();
-    return true;
-  } catch (const InvalidArgument&) {
-    return false;
-  }
-}
-
 // Adds the health of the replicas to the state of a live deployment.
 void describe_replicas(const Served& served, DeploymentState& state) {
   for (const Served::Version& version : served.versions) {
@@ -68,12 +58,10 @@ struct Gateway::Eviction {
 Gateway::Gateway(const GatewayOptions& options)
     : options_(options), eviction_(std::make_shared<Eviction>()), listeners_(options, router_) {
   eviction_->gateway = this;
-  if (is_in_actor()) {
-    on_preempt([eviction = eviction_](std::chrono::milliseconds left) {
-      std::lock_guard lock(eviction->mutex);
-      if (eviction->gateway != nullptr) eviction->gateway->leave_node(left);
-    });
-  }
+  on_preempt([eviction = eviction_](std::chrono::milliseconds left) {
+    std::lock_guard lock(eviction->mutex);
+    if (eviction->gateway != nullptr) eviction->gateway->leave_node(left);
+  });
   for (int i = 0; i < kLoaders; ++i) loaders_.emplace_back([this] { load_all(); });
 }
 

@@ -52,8 +52,9 @@ void KeyRing::update(const ApiKeys& keys) {
   deployed_ = keys;
   keys_ = parse_keys(keys.text);
   // A restarted gateway is constructed with its first keys. The file may be newer than this update too.
-  last_read_ = is_restart ? std::nullopt : read_file();
-  take_file();
+  std::optional<std::string> text = read_file(keys);
+  last_read_ = is_restart ? std::nullopt : text;
+  take_file(text);
 }
 
 ApiKeys KeyRing::deployed() const {
@@ -62,14 +63,13 @@ ApiKeys KeyRing::deployed() const {
 }
 
 // Another user could create a file at this path, for example in /tmp.
-std::optional<std::string> KeyRing::read_file() const {
+std::optional<std::string> KeyRing::read_file(const ApiKeys& keys) {
   constexpr off_t kMaxBytes = off_t{1} << 20;
   struct stat status {};
-  if (::stat(deployed_.file.c_str(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > kMaxBytes)
+  if (::stat(keys.file.c_str(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > kMaxBytes)
     return std::nullopt;
-  if (status.st_uid != deployed_.owner && status.st_uid != ::geteuid() && status.st_uid != 0)
-    return std::nullopt;
-  std::ifstream in(deployed_.file, std::ios::binary);
+  if (status.st_uid != keys.owner && status.st_uid != ::geteuid() && status.st_uid != 0) return std::nullopt;
+  std::ifstream in(keys.file, std::ios::binary);
   std::ostringstream text;
   if (!in) return std::nullopt;
   text << in.rdbuf();
@@ -78,12 +78,13 @@ std::optional<std::string> KeyRing::read_file() const {
 
 void KeyRing::reload() {
   if (!is_required_) return;
+  ApiKeys keys = deployed();
+  std::optional<std::string> text = read_file(keys);  // Without the lock, which every request takes.
   std::lock_guard lock(mutex_);
-  take_file();
+  if (keys == deployed_) take_file(text);
 }
 
-void KeyRing::take_file() {
-  std::optional<std::string> text = read_file();
+void KeyRing::take_file(const std::optional<std::string>& text) {
   if (!text || text == last_read_) return;
   last_read_ = text;
   if (std::vector<std::string> keys = parse_keys(*text); !keys.empty() && !keys[0].starts_with('#'))

@@ -30,8 +30,8 @@ class KeyRing {
   void reload();
 
  private:
-  std::optional<std::string> read_file() const;
-  void take_file();  // Requires the lock.
+  static std::optional<std::string> read_file(const ApiKeys& keys);
+  void take_file(const std::optional<std::string>& text);  // Requires the lock.
 
   const bool is_required_;
   mutable std::mutex mutex_;

@@ -27,6 +27,10 @@ struct ProcessLimits {
 struct WarmupOptions {
   bool sends_zeros = true;            // It applies only if there are no requests.
   std::vector<std::string> requests;  // As JSON; see probe.h.
+
+  bool needs_zeros(const Signature& model) const {
+    return sends_zeros && requests.empty() && !model.inputs.empty();
+  }
 };
 
 struct ModelOptions {

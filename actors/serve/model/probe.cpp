@@ -100,7 +100,7 @@ Values send_probe(Model& model, const Probe& probe, std::chrono::milliseconds ma
 void warm_up_worker(Worker& worker, const WarmupOptions& options, std::chrono::milliseconds max_generation) {
   for (const std::string& request : options.requests)
     send_to(worker, read_probe(request, worker.signature()), max_generation);
-  if (!options.requests.empty() || !options.sends_zeros || worker.signature().inputs.empty()) return;
+  if (!options.needs_zeros(worker.signature())) return;
   try {
     worker.predict(zeros_for(worker.signature()));
   } catch (const std::exception&) {

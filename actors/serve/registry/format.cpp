@@ -72,7 +72,6 @@ FileKind classify_file(const ModelFile& file, Blobs& blobs) {
   if (extension == ".onnx") return {"onnx"};
   if (extension == ".pt2") return {"pt2"};
   if (extension == ".gguf") return {gguf_kind(file, blobs) == GgufKind::model ? "gguf" : ""};
-  if (extension == ".py") return {};
   if (is_one_of(extension, {".pt", ".pth", ".ts"})) {
     std::string format = pytorch_format(file, blobs);
     return format.empty() ? FileKind{"torchscript", false} : FileKind{format};

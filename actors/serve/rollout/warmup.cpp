@@ -138,8 +138,7 @@ std::string warm_up(Host& host) {
     }
     if (!why.empty()) reject(host, fmt::format("failed warmup request {}: {}", i + 1, why));
   }
-  bool needs_zeros = options.requests.empty() && options.sends_zeros && !host.signature().inputs.empty();
-  return needs_zeros ? send_zeros(host) : "";
+  return options.needs_zeros(host.signature()) ? send_zeros(host) : "";
 }
 
 std::string replay(Host& host, const Served& previous, const std::string& mode) {
