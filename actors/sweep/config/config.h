@@ -87,6 +87,10 @@ struct Plan {
   Parameters parameters(std::uint32_t trial, const Point& at) const;
   // Returns the step at which every trial is complete, or 0 if trials decide that themselves.
   std::int64_t max_steps() const;
+  // Returns the note of a trial that has run out of time.
+  std::string timeout_note() const {
+    return "the trial exceeded trial_time (" + std::to_string(trial_time.count()) + "s)";
+  }
   bool is_objective(std::string_view metric_name) const;
   // Converts one value for each objective into losses, which are lower for better trials.
   std::vector<double> losses(std::vector<double> values) const;

@@ -89,19 +89,13 @@ void Conductor::end(std::uint32_t trial, std::uint32_t attempt, Ending ending, c
   record.time = now();
   const TrialState& state = state_->trials().at(trial - 1);
   bool was_running = state.status == TrialStatus::running && state.attempt == attempt;
-  std::uint32_t paused = state_->count(TrialStatus::paused);
   write(record);
   state_->apply(record);
   curves_.end(trial);
   unreviewed_.push_back(trial);
-  // The end of a generation stops other trials too.
-  for (std::size_t i = 0;
-       plan_->pbt && paused >= state_->count(TrialStatus::paused) && i < state_->trials().size(); ++i) {
-    const TrialState& other = state_->trials()[i];
-    if (other.status != TrialStatus::stopped || other.step + plan_->pbt->perturbation_interval < state.until)
-      continue;
-    unreviewed_.push_back(other.number);
-    status_publisher_->refresh(other.number);
+  for (std::uint32_t replaced : state_->last_replaced()) {
+    unreviewed_.push_back(replaced);
+    status_publisher_->refresh(replaced);
   }
   bool is_routine = state.status == TrialStatus::stopped && note.empty();
   // The state of a paused trial does not change when its process crashes or has to be terminated.
@@ -166,10 +160,6 @@ Assignment Conductor::assign(std::uint32_t worker) {
           state_->usual_source()};
 }
 
-std::string Conductor::timeout_note() const {
-  return fmt::format("the trial exceeded trial_time ({}s)", plan_->trial_time.count());
-}
-
 Answer Conductor::hear(const Message& message) {
   Answer answer;
   take_reports(message);
@@ -179,7 +169,7 @@ Answer Conductor::hear(const Message& message) {
     bool was_cut = has_timed_out && active->second.was_told_to_end && message.ending == Ending::complete;
     active_.erase(message.worker);
     end(message.trial, message.attempt, was_cut ? Ending::timed_out : message.ending,
-        was_cut ? timeout_note() : message.note);
+        was_cut ? plan_->timeout_note() : message.note);
   } else if (message.trial != 0) {
     answer.directive = state_->directive(message.trial, message.attempt);
     if (answer.directive.kind == Directive::Kind::proceed) {
@@ -214,7 +204,7 @@ std::vector<std::uint32_t> Conductor::end_overdue_functions() {
   for (std::uint32_t worker : overdue) {
     Active active = active_.extract(worker).mapped();
     end(active.trial, active.attempt, active.has_timed_out ? Ending::timed_out : Ending::stopped,
-        active.has_timed_out ? timeout_note()
+        active.has_timed_out ? plan_->timeout_note()
                              : "the trial was terminated because its function did not return");
   }
   if (!overdue.empty()) commit();

@@ -74,7 +74,6 @@ class Conductor {
   void take_reports(const Message& message);
   Assignment assign(std::uint32_t worker);
   std::vector<std::uint32_t> end_overdue_functions();
-  std::string timeout_note() const;
 
   std::string folder_;
   std::string program_;  // its parcel, once somebody has needed it

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <cmath>
 
+#include "actors/support/named_values.h"
 #include "troupe/metrics.h"
 
 namespace troupe::sweep {
@@ -30,18 +31,9 @@ StatusPublisher::StatusPublisher(const std::string& folder, const Plan& plan, co
 void StatusPublisher::take(const Record& record) {
   if (record.trial < first_ || record.trial > state_.trials().size() + 1) return;
   changed_.insert(record.trial);
-  for (const auto& [name, value] : record.metrics) {
-    if (name != plan_.metric.name) continue;
-    auto& [points, seen, nth] = curves_[record.trial];
-    if (seen > 0 && (seen - 1) % nth != 0) points.pop_back();  // it was there as the last
-    if (points.size() == kPoints) {
-      for (std::size_t i = 0; i < kPoints / 2; ++i) points[i] = points[2 * i];
-      points.resize(kPoints / 2);
-      nth *= 2;
-    }
-    points.emplace_back(record.step, value);
-    ++seen;
-  }
+  if (const double* value = find_named(record.metrics, plan_.metric.name))
+    curves_.try_emplace(record.trial, kPoints)
+        .first->second.add(record.step, *value, plan_.metric.loss(*value));
   // Many go at once: after each removal the page fetches all.
   if (record.trial < first_ + kShown + kShown / 5) return;
   for (; first_ + kShown <= record.trial; ++first_) {
@@ -57,8 +49,8 @@ void StatusPublisher::refresh(std::uint32_t trial) {
 
 std::string StatusPublisher::json_of(const TrialState& trial) {
   std::string curve;
-  for (const auto& [step, value] : curves_[trial.number].points)
-    curve += (curve.empty() ? "[" : ",[") + few_digits(step) + "," + few_digits(value) + "]";
+  for (const auto& [step, value] : curves_.try_emplace(trial.number, kPoints).first->second.points())
+    curve += (curve.empty() ? "[" : ",[") + std::to_string(step) + "," + few_digits(value) + "]";
   return "{\"state\":" + quote_json(to_string(trial.status)) + ",\"best\":" + few_digits(trial.value) +
          ",\"step\":" + std::to_string(trial.step) +
          ",\"parameters\":" + to_json(plan_.parameters(trial.number, trial.at)) +

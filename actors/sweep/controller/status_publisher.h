@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/sweep/controller/curve.h"
 #include "actors/sweep/controller/view.h"
 
 namespace troupe::sweep {
@@ -24,10 +25,6 @@ class StatusPublisher {
   void show(const View& view);            // what has changed
 
  private:
-  struct Curve {
-    std::vector<std::pair<float, float>> points;  // step, value: every nth, and the last
-    std::uint32_t seen = 0, nth = 1;
-  };
   std::string json_of(const TrialState& trial);
 
   std::string folder_;

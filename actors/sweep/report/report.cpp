@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "actors/sweep/controller/curve.h"
 #include "actors/sweep/controller/view.h"
 #include "actors/sweep/storage/directory.h"
 
@@ -19,53 +20,17 @@ constexpr std::size_t kMaxCurves = 300, kMaxPoints = 240, kMaxTrials = 5000, kMi
                       kMaxCategories = 1000;
 constexpr std::size_t kMaxNote = 500;
 
-// A learning curve of bounded size, with evenly spaced points, the best point and the last one.
-class Curve {
- public:
-  void add(const Record& report, double value, double loss) {
-    // A later attempt or a more trusted source replaces the points from this step on.
-    if (count_ > 0 && report.step <= last_.first) {
-      std::erase_if(points_, [&](const auto& point) { return point.first >= report.step; });
-      if (best_.first >= report.step) best_loss_ = HUGE_VAL;
-    }
-    last_ = {report.step, value};
-    if (loss < best_loss_) {
-      best_ = last_;
-      best_loss_ = loss;
-    }
-    if (count_++ % stride_ == 0) points_.push_back(last_);
-    if (points_.size() < kMaxPoints) return;
-    for (std::size_t i = 0; i < kMaxPoints / 2; ++i) points_[i] = points_[2 * i];
-    points_.resize(kMaxPoints / 2);
-    stride_ *= 2;
-  }
-
-  Json json() const {
-    std::map<std::int64_t, double> points(points_.begin(), points_.end());
-    if (count_ > 0) points.insert(last_);
-    if (std::isfinite(best_loss_)) points.insert(best_);
-    Json out = Json::array();
-    for (const auto& [step, value] : points) out.push_back({step, value});
-    return out;
-  }
-
- private:
-  std::vector<std::pair<std::int64_t, double>> points_;
-  std::pair<std::int64_t, double> best_, last_;
-  double best_loss_ = HUGE_VAL;
-  std::size_t count_ = 0, stride_ = 1;
-};
-
 std::map<std::uint32_t, Curve> curves_of(const std::string& folder, const Plan& plan, const Trials& ranked) {
   std::map<std::uint32_t, Curve> out;
-  for (std::size_t i = 0; i < ranked.size() && i < kMaxCurves; ++i) out[ranked[i]->number];
+  for (std::size_t i = 0; i < ranked.size() && i < kMaxCurves; ++i)
+    out.emplace(ranked[i]->number, kMaxPoints);
   RecordFollower(journal_of(folder), kJournalKind).poll([&](std::string_view text) {
     if (text.find("\"report\"") == text.npos) return;
     Record record = decode_record(text);
     auto curve = out.find(record.trial);
     for (const auto& [name, value] : record.metrics)
       if (curve != out.end() && name == plan.metric.name && std::isfinite(value))
-        curve->second.add(record, value, plan.metric.loss(value));
+        curve->second.add(record.step, value, plan.metric.loss(value));
   });
   return out;
 }
@@ -183,7 +148,7 @@ Json trials_of(const std::string& folder, const Plan& plan, const SweepState& st
     trial["improved"] = improved.contains(number);
     if (!plan.other_metrics.empty())
       trial["pareto"] = std::find(front.begin(), front.end(), number) != front.end();
-    if (auto curve = curves.find(number); curve != curves.end()) trial["curve"] = curve->second.json();
+    if (auto curve = curves.find(number); curve != curves.end()) trial["curve"] = curve->second.points();
     out.push_back(std::move(trial));
   }
   return out;

@@ -51,6 +51,8 @@ class SweepState {
   bool repeats_combinations() const { return proposer_.is_exhausted(); }
 
   const std::vector<TrialState>& trials() const { return trials_; }
+  // Returns the trials that population-based training has stopped because of the last end record.
+  const std::vector<std::uint32_t>& last_replaced() const { return last_replaced_; }
   Progress progress(std::uint32_t trial) const;
   // Returns the source of the metric that most trials with a result used.
   Source usual_source() const { return usual_source_; }
@@ -97,6 +99,7 @@ class SweepState {
   Proposer proposer_;
   std::unique_ptr<Rule> rule_;
   std::optional<Population> population_;
+  std::vector<std::uint32_t> last_replaced_;
   ParetoRanks pareto_;
   std::vector<TrialState> trials_;
   std::unordered_map<std::uint32_t, TrialHistory> histories_;  // Of the trials that may run again.

@@ -31,6 +31,7 @@ std::string SweepState::missing_objective(const TrialState& trial) const {
 }
 
 void SweepState::end(const Record& record) {
+  last_replaced_.clear();
   if (record.trial == 0 || record.trial > trials_.size()) return;
   TrialState& trial = trials_[record.trial - 1];
   if (trial.attempt != record.attempt) return;
@@ -146,13 +147,12 @@ void SweepState::tell_searcher(const TrialState& trial) {
 
 void SweepState::tell_population(TrialState& trial) {
   if (!population_) return;
-  std::vector<std::uint32_t> replaced;
   if (trial.status == TrialStatus::paused) {
-    replaced = population_->paused(trial.number, plan_.metric.loss(trial.last), trial.at);
+    last_replaced_ = population_->paused(trial.number, plan_.metric.loss(trial.last), trial.at);
   } else {
-    replaced = trial.status == TrialStatus::complete ? population_->completed() : population_->failed();
+    last_replaced_ = trial.status == TrialStatus::complete ? population_->completed() : population_->failed();
   }
-  for (std::uint32_t number : replaced) {
+  for (std::uint32_t number : last_replaced_) {
     trials_[number - 1].note = "replaced by a copy of a better trial";
     conclude(trials_[number - 1], TrialStatus::stopped);
   }

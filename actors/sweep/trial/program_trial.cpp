@@ -54,8 +54,7 @@ class Supervision {
                                      directive.timeout_seconds)};
     }
     if (plan_.trial_time.count() == 0 || elapsed <= plan_.trial_time) return {};
-    return Termination{Ending::timed_out,
-                       fmt::format("the trial exceeded trial_time ({}s)", plan_.trial_time.count())};
+    return Termination{Ending::timed_out, plan_.timeout_note()};
   }
 
  private:
