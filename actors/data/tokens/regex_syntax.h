@@ -1,4 +1,5 @@
-// Hugging Face tokenizers are written for the Oniguruma engine, but Troupe matches with PCRE2.
+// Hugging Face tokenizers are written for the Oniguruma engine, but Troupe matches with PCRE2, whose JIT
+// compiler is much faster.
 #pragma once
 
 #include <string>
