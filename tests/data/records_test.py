@@ -96,6 +96,12 @@ class Steps(PipelineCase):
                 self.assertIn(message, self.error(input="in.jsonl", steps=[step]))
                 self.assertFalse((self.directory / "rejected").exists())
 
+    def test_an_invalid_step_names_the_pipeline_file_once(self):
+        self.write("in.jsonl", json_lines([{"text": "a"}]))
+        for step in ({"take": 0}, {"deduplicate": {"field": "text", "similarity": 2}}):
+            with self.subTest(step):
+                self.assertEqual(self.error(input="in.jsonl", steps=[step]).count(".yaml:"), 1)
+
     def test_duplicates(self):
         text = " ".join(f"w{i}" for i in range(300))
         records = [{"id": 1, "text": text}, {"text": text, "id": 1}, {"id": 2, "text": text}, {"id": 3, "text": text + " more"}, {"id": 4, "text": "b"}]
