@@ -1,13 +1,12 @@
 // <troupe/data.h>: chains, and what they do with texts.
-#include <fmt/core.h>
 
 #include <utility>
 #include <vector>
 
 #include "actors/data/curate/near.h"
 #include "actors/data/run/flow.h"
+#include "actors/support/invalid_argument.h"
 #include "troupe/data.h"
-#include "troupe/errors.h"
 
 namespace troupe::data {
 namespace detail {
@@ -26,16 +25,14 @@ Function::Function(Implementation implementation) : number_(static_cast<std::uin
 
 Implementation Function::find(std::uint16_t number) {
   if (number >= functions().size())
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("pipeline function {} is not registered in this program", number)));
+    throw_invalid("pipeline function {} is not registered in this program", number);
   return functions()[number];
 }
 
 std::string argument_bytes(const troupe::Writer& encoded) {
   if (encoded.has_attachments())
-    throw_failure(Error(
-        ErrorKind::invalid_argument,
-        "the arguments of map() and filter() must be plain values, got an object reference or a GPU tensor"));
+    throw_invalid(
+        "the arguments of map() and filter() must be plain values, got an object reference or a GPU tensor");
   return {reinterpret_cast<const char*>(encoded.bytes().data()), encoded.bytes().size()};
 }
 
@@ -52,10 +49,8 @@ Texts Texts::with(detail::Step step) const {
 
 Texts Texts::deduplicate(double similarity, std::uint32_t words) const {
   if (!(similarity > 0 && similarity <= 1))
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("deduplicate(): similarity must be > 0 and <= 1, got {}", similarity)));
-  if (words == 0)
-    throw_failure(Error(ErrorKind::invalid_argument, "deduplicate(): words must be >= 1, got 0"));
+    throw_invalid("deduplicate(): similarity must be > 0 and <= 1, got {}", similarity);
+  if (words == 0) throw_invalid("deduplicate(): words must be >= 1, got 0");
   Bands bands = bands_for(similarity);
   return with({detail::StepKind::near, 0, bands.count, bands.rows, words, bands.equal});
 }

@@ -7,6 +7,7 @@
 #include <array>
 #include <cmath>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/train/policy/schedule.h"
 
 namespace troupe::finetune {
@@ -128,8 +129,8 @@ void resolve_targets(LoraConfig& lora, const DecoderConfig& decoder) {
   std::vector<std::string> known = lora_targets(decoder);
   for (const std::string& target : lora.targets) {
     if (std::ranges::count(known, target) == 0)
-      reject_input(fmt::format("lora.targets must be among {} for a {} model, got \"{}\"",
-                               fmt::join(known, ", "), decoder.model_type, target));
+      throw_invalid(fmt::format("lora.targets must be among {} for a {} model, got \"{}\"",
+                                fmt::join(known, ", "), decoder.model_type, target));
   }
   if (!lora.targets.empty())
     std::erase_if(known,

@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "actors/finetune/config.h"
+#include "actors/support/invalid_argument.h"
 #include "actors/support/settings/section.h"
 
 namespace troupe::finetune {
@@ -32,16 +33,14 @@ void apply_override(YamlNode& tree, const std::string& word) {
   std::size_t begin = word.starts_with("--") ? 2 : 0;
   std::size_t equals = word.find('=');
   if (equals == std::string::npos || equals == begin)
-    reject_input(
-        fmt::format("an override must have the form KEY=VALUE, as in optimizer.lr=1e-4, got \"{}\"", word));
+    throw_invalid("an override must have the form KEY=VALUE, as in optimizer.lr=1e-4, got \"{}\"", word);
   std::string key = word.substr(begin, equals - begin);
   std::string value = word.substr(equals + 1);
   YamlNode* node = &tree;
   std::istringstream names(key);
   for (std::string name; std::getline(names, name, '.');) {
     if (node->kind != YamlNode::Kind::map && node->kind != YamlNode::Kind::null)
-      reject_input(
-          fmt::format("cannot override {}, because the setting above {} is not a mapping", key, name));
+      throw_invalid("cannot override {}, because the setting above {} is not a mapping", key, name);
     node->kind = YamlNode::Kind::map;
     node->line = kOverrideLine;
     node = &node->at(name);
@@ -351,7 +350,7 @@ Config read_config_for_planning(const std::string& file, const std::vector<std::
 }
 
 Config read_recorded_settings(const Json& recorded, const std::string& file) {
-  if (!recorded.is_object()) reject_input(file + " has no settings");
+  if (!recorded.is_object()) throw_invalid(file + " has no settings");
   return read_without_inputs(settings::parse_yaml(recorded.dump(), file), file);
 }
 

@@ -7,6 +7,7 @@
 #include <numbers>
 
 #include "actors/finetune/files.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::finetune {
 namespace {
@@ -18,8 +19,8 @@ struct ConfigKeys {
 
   bool has(const char* key) const { return object.contains(key) && !object[key].is_null(); }
   [[noreturn]] void fail(const char* key, const std::string& allowed) const {
-    reject_input(fmt::format("{}: {} must be {}, got {}", file, key, allowed,
-                             has(key) ? object[key].dump().substr(0, 200) : "nothing"));
+    throw_invalid("{}: {} must be {}, got {}", file, key, allowed,
+                  has(key) ? object[key].dump().substr(0, 200) : "nothing");
   }
   std::int64_t size(const char* key, std::int64_t otherwise = 0) const {
     constexpr std::int64_t kMax = 1 << 30;

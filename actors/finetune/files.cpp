@@ -6,7 +6,7 @@
 #include <array>
 #include <fstream>
 
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 #include "troupe/text.h"
 
 namespace troupe::finetune {
@@ -23,13 +23,12 @@ void for_each_block(const std::filesystem::path& path, const Use& use) {
 
 }  // namespace
 
-void reject_input(const std::string& message) { throw_failure(Error(ErrorKind::invalid_argument, message)); }
-
 std::string read_text_file(const std::filesystem::path& path) {
   constexpr std::size_t kMaxSize = 16 << 20;
   std::string bytes;
   for_each_block(path, [&](std::string_view block) {
-    if (bytes.append(block).size() > kMaxSize) reject_input(path.string() + " is too large (maximum: 16MiB)");
+    if (bytes.append(block).size() > kMaxSize)
+      throw_invalid(path.string() + " is too large (maximum: 16MiB)");
   });
   return text::to_utf8(bytes);
 }
@@ -38,10 +37,10 @@ Json read_json_object(const std::filesystem::path& path) {
   try {
     Json value = Json::parse(read_text_file(path));
     if (!value.is_object())
-      reject_input(fmt::format("{} must contain a JSON object, got {}", path.string(), value.type_name()));
+      throw_invalid("{} must contain a JSON object, got {}", path.string(), value.type_name());
     return value;
   } catch (const Json::exception& error) {
-    reject_input(fmt::format("{} is not valid JSON: {}", path.string(), error.what()));
+    throw_invalid("{} is not valid JSON: {}", path.string(), error.what());
   }
 }
 

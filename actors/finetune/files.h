@@ -13,8 +13,6 @@ namespace troupe::finetune {
 
 using Json = nlohmann::ordered_json;
 
-[[noreturn]] void reject_input(const std::string& message);  // Throws InvalidArgument.
-
 // Accepts a byte order mark and UTF-16, and at most 16 MiB.
 std::string read_text_file(const std::filesystem::path& path);
 Json read_json_object(const std::filesystem::path& path);

@@ -9,13 +9,13 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/support/named_values.h"
 #include "actors/sweep/driver.h"
 #include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/drain.h"
 #include "actors/sweep/trial/worker.h"
 #include "troupe/context.h"
-#include "troupe/errors.h"
 
 namespace troupe::sweep {
 namespace {
@@ -34,8 +34,7 @@ Value value_of(const Plan& plan, const Assignment& trial, const std::string& nam
 }
 
 [[noreturn]] void wrong_type(const std::string& name, const Value& value, const char* wanted) {
-  throw_failure(Error(ErrorKind::invalid_argument,
-                      fmt::format("the parameter {} must be {}, got {}", name, wanted, to_json(value))));
+  throw_invalid("the parameter {} must be {}, got {}", name, wanted, to_json(value));
 }
 
 std::string usual_folder() {
@@ -91,9 +90,7 @@ bool Trial::truth(const std::string& name) const {
 std::string Trial::text(const std::string& name) const { return show(value_of(plan_, assignment_, name)); }
 
 bool Trial::report(std::int64_t step, const Numbers& values) {
-  if (step < 0)
-    throw_failure(
-        Error(ErrorKind::invalid_argument, fmt::format("the step of a report must be >= 0, got {}", step)));
+  if (step < 0) throw_invalid("the step of a report must be >= 0, got {}", step);
   link_.report({step, values});
   return link_.directive().kind == Directive::Kind::proceed && !must_end();
 }

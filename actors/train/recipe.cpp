@@ -1,10 +1,8 @@
 #include "troupe/detail/recipe.h"
 
-#include <fmt/core.h>
-
 #include <vector>
 
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::train::detail {
 namespace {
@@ -25,8 +23,7 @@ Recipe::Kind::Kind(const char* its_name, Make (*its_read)(Reader&), MakeEngine e
 const Recipe::Kind& Recipe::find(const std::string& name) {
   for (const Kind* kind : kinds())
     if (name == kind->name) return *kind;
-  throw_failure(Error(ErrorKind::invalid_argument,
-                      fmt::format("the model class {} is not registered in this program", name)));
+  throw_invalid("the model class {} is not registered in this program", name);
 }
 
 }  // namespace troupe::train::detail

@@ -7,10 +7,10 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/train/driver/run.h"
 #include "actors/train/parameter_server/server_run.h"
 #include "actors/train/policy/batches.h"
-#include "troupe/errors.h"
 #include "troupe/train.h"
 
 namespace troupe::train {
@@ -19,9 +19,7 @@ namespace {
 constexpr std::uint32_t kMostRanks = 65'536;  // what they say to each other adds up exactly so far
 constexpr std::int64_t kMaxStepTimeoutMs = std::int64_t{365} * 24 * 3600 * 1000;
 
-[[noreturn]] void refuse(const std::string& why) {
-  throw_failure(Error(ErrorKind::invalid_argument, "training: " + why));
-}
+[[noreturn]] void refuse(const std::string& why) { throw_invalid("training: " + why); }
 
 void check_non_negative(const char* name, double value) {
   if (!std::isfinite(value) || value < 0)

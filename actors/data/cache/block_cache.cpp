@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "actors/data/fingerprint/hash.h"
+#include "actors/support/invalid_argument.h"
 #include "troupe/blob.h"
-#include "troupe/errors.h"
 #include "troupe/text.h"
 
 namespace troupe::data {
@@ -33,7 +33,7 @@ BlockCache::BlockCache(Mode mode) : mode_(mode) {
     try {
       max_other_bytes_ = static_cast<std::uint64_t>(text::parse_size(size));
     } catch (const InvalidArgument& error) {
-      throw_failure(Error(ErrorKind::invalid_argument, "TROUPE_DATA_CACHE_SIZE: " + error.error().message));
+      throw_invalid("TROUPE_DATA_CACHE_SIZE: " + error.error().message);
     }
   }
   (void)Blobs();  // Creates the blob directory, or throws.

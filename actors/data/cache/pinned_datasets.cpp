@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <cctype>
 
+#include "actors/support/invalid_argument.h"
 #include "troupe/blob.h"
-#include "troupe/errors.h"
 
 namespace troupe::data {
 namespace {
@@ -35,11 +35,10 @@ void check_dataset_name(const std::string& name) {
   std::string full = with_split(name);
   std::size_t slash = full.find('/');
   if (is_valid_part(full.substr(0, slash)) && is_valid_part(full.substr(slash + 1))) return;
-  throw_failure(
-      Error(ErrorKind::invalid_argument,
-            fmt::format("a dataset name must be NAME or NAME/SPLIT, each with 1 to 63 letters, digits, "
-                        "hyphens, underscores and dots that start with a letter or digit, got \"{}\"",
-                        name)));
+  throw_invalid(
+      "a dataset name must be NAME or NAME/SPLIT, each with 1 to 63 letters, digits, "
+      "hyphens, underscores and dots that start with a letter or digit, got \"{}\"",
+      name);
 }
 
 void pin_dataset(const std::string& name, const std::string& blob) {

@@ -5,7 +5,7 @@
 #include <cstdio>
 
 #include "actors/data/read/s3_inputs.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -56,8 +56,6 @@ std::unique_ptr<Bytes> open_stored(const File& file) {
   return is_s3_url(file.path) ? open_s3_object(file) : std::make_unique<LocalBytes>(file.path);
 }
 
-void reject_file(const std::string& path, const std::string& problem) {
-  throw_failure(Error(ErrorKind::invalid_argument, path + " " + problem));
-}
+void reject_file(const std::string& path, const std::string& problem) { throw_invalid(path + " " + problem); }
 
 }  // namespace troupe::data

@@ -6,7 +6,7 @@
 #include <map>
 
 #include "actors/data/read/records.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -134,13 +134,11 @@ std::size_t read_header(std::string_view begin, Layout& layout) {
   }
   if (names.empty()) names = trimmed(begin.substr(0, std::min(begin.find('\n'), kMostNames)));
   if (best.end == 0)
-    throw_failure(Error(
-        ErrorKind::invalid_argument,
-        fmt::format("has no column \"{}\" in its {}: {}; select a column with "
-                    "ReadOptions().column(){}",
-                    layout.column,
-                    is_in_table ? "header" : fmt::format("first {} rows, which start with", kMaxHeaderRow),
-                    names, is_in_table ? ", or add an empty row after that row if it is a title" : "")));
+    throw_invalid(
+        "has no column \"{}\" in its {}: {}; select a column with "
+        "ReadOptions().column(){}",
+        layout.column, is_in_table ? "header" : fmt::format("first {} rows, which start with", kMaxHeaderRow),
+        names, is_in_table ? ", or add an empty row after that row if it is a title" : "");
   layout = best.layout;
   return best.end;
 }
@@ -165,9 +163,7 @@ std::size_t read_any_header(std::string_view begin, Layout& layout) {
     layout.names = unique_names(cells);
     return at;
   }
-  throw_failure(Error(
-      ErrorKind::invalid_argument,
-      fmt::format("has no header in its first {} rows; if it has none, set column_names", kMaxHeaderRow)));
+  throw_invalid("has no header in its first {} rows; if it has none, set column_names", kMaxHeaderRow);
 }
 
 void apply_column_names(std::string_view begin, Layout& layout) {
@@ -176,9 +172,8 @@ void apply_column_names(std::string_view begin, Layout& layout) {
   if (layout.has_fields) return;
   auto column = find_column(layout.names, layout.column);
   if (column == layout.names.cend())
-    throw_failure(
-        Error(ErrorKind::invalid_argument, fmt::format("has no column \"{}\": column_names() is {}",
-                                                       layout.column, fmt::join(layout.names, ", "))));
+    throw_invalid(fmt::format("has no column \"{}\": column_names() is {}", layout.column,
+                              fmt::join(layout.names, ", ")));
   layout.cell = static_cast<std::uint32_t>(column - layout.names.cbegin());
 }
 

@@ -13,7 +13,7 @@
 
 #include "actors/data/read/dataset_names.h"
 #include "actors/data/read/s3_inputs.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -28,10 +28,10 @@ File described(const std::string& path) {
   struct stat found {};
   if (::stat(path.c_str(), &found) != 0) throw_failure(system_error(errno, "cannot read " + path));
   if (!S_ISREG(found.st_mode))
-    throw_failure(
-        Error(ErrorKind::invalid_argument, fmt::format("{} is a pipe or a device, which worker processes "
-                                                       "cannot reread; write the data to a regular file",
-                                                       path)));
+    throw_invalid(
+        "{} is a pipe or a device, which worker processes "
+        "cannot reread; write the data to a regular file",
+        path);
   return {fs::absolute(path).string(), static_cast<std::uint64_t>(found.st_size),
           nanoseconds_of(found.st_mtim), nanoseconds_of(found.st_ctim)};
 }
@@ -103,10 +103,7 @@ std::vector<std::string> expand(const std::string& place) {
   if (fs::is_directory(place)) return files_below(place);
   if (fs::exists(place)) return {place};
   if (place.find("://") != std::string::npos)
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              fmt::format("the input must be a path or an s3:// URL, got the URL {}; download the data first",
-                          place)));
+    throw_invalid("the input must be a path or an s3:// URL, got the URL {}; download the data first", place);
   std::set<std::string> matches;
   add_matches(place, matches);
   std::vector<std::string> found;
@@ -126,8 +123,7 @@ std::vector<File> expand_to_files(const std::string& place, const std::string& o
       if (output.empty() || !fs::equivalent(path, output, missing))
         files.push_back(described(path));
       else if (path == place)
-        throw_failure(Error(ErrorKind::invalid_argument,
-                            fmt::format("bad_records_path() must not be an input file, got {}", place)));
+        throw_invalid("bad_records_path() must not be an input file, got {}", place);
     }
   } catch (const fs::filesystem_error& error) {
     throw_failure(Error(ErrorKind::not_found, error.what()));
@@ -192,24 +188,21 @@ class DatasetDirectory {
                                         fmt::join(found, ", "), found.empty() ? "none" : "")));
       keep([&](std::size_t i) { return split_of(names_[i]) == split; });
     } else if (RelativePaths first = first_file_of_each_split(names_); first.size() > 1) {
-      throw_failure(
-          Error(ErrorKind::invalid_argument,
-                fmt::format("{} has several splits ({}); set the option split, or list each split to read "
-                            "them together",
-                            path_, fmt::join(std::vector<std::string>(first.begin(), first.end()), ", "))));
+      throw_invalid(
+          fmt::format("{} has several splits ({}); set the option split, or list each split to read "
+                      "them together",
+                      path_, fmt::join(std::vector<std::string>(first.begin(), first.end()), ", ")));
     }
     if (auto configurations = configurations_of(names_); configurations.size() > 1)
-      throw_failure(
-          Error(ErrorKind::invalid_argument,
-                fmt::format("{} has several configurations ({}); select the directory of one, or list each "
-                            "directory to read them together",
-                            path_, fmt::join(configurations, ", "))));
+      throw_invalid(
+          fmt::format("{} has several configurations ({}); select the directory of one, or list each "
+                      "directory to read them together",
+                      path_, fmt::join(configurations, ", ")));
     if (RelativePaths shards = conflicting_shards(names_); !shards.empty())
-      throw_failure(
-          Error(ErrorKind::invalid_argument,
-                fmt::format("{} has shards of two versions of the dataset, {} and {}; delete the old shards, "
-                            "or select the current ones with a pattern",
-                            path_, shards[0].string(), shards[1].string())));
+      throw_invalid(
+          "{} has shards of two versions of the dataset, {} and {}; delete the old shards, "
+          "or select the current ones with a pattern",
+          path_, shards[0].string(), shards[1].string());
     return std::move(*this).with_partitions();
   }
 
@@ -251,8 +244,7 @@ Inputs find_inputs(const std::vector<std::string>& places, const detail::Setting
       dataset.remove_companions(inputs.skipped);
       files = std::move(dataset).select(settings.split, inputs.skipped);
     } else if (!settings.split.empty()) {
-      throw_failure(Error(ErrorKind::invalid_argument,
-                          fmt::format("the option split requires a directory as the input, got {}", place)));
+      throw_invalid("the option split requires a directory as the input, got {}", place);
     } else {
       DatasetDirectory matches(fixed_directory_of(place), std::move(files));
       if (std::vector<std::string> splits = matches.splits(); splits.size() > 1)

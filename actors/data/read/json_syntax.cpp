@@ -6,7 +6,7 @@
 #include <charconv>
 
 #include "actors/data/read/records.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 #include "troupe/text.h"
 
 namespace troupe::data {
@@ -143,7 +143,7 @@ std::string with_tagged_extensions(std::string_view line, std::string_view tag) 
 }
 
 void JsonFlattener::fail(std::string_view problem) const {
-  throw_failure(Error(ErrorKind::invalid_argument, fmt::format("{}:{}: {}", path_, input_line_, problem)));
+  throw_invalid("{}:{}: {}", path_, input_line_, problem);
 }
 
 void JsonFlattener::end_line(std::string& out) {

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "actors/data/read/formats.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 #include "troupe/text.h"
 
 namespace troupe::data {
@@ -34,7 +34,7 @@ std::size_t Parts::parse_header(std::string_view text, Layout& layout) const {
     apply_column_names(text, layout);
     return 0;
   } catch (const InvalidArgument& error) {
-    throw_failure(Error(ErrorKind::invalid_argument, path_ + " " + error.error().message));
+    throw_invalid(path_ + " " + error.error().message);
   }
 }
 
@@ -113,10 +113,10 @@ std::string read_lines(const std::string& path, std::uint64_t begin, std::uint64
   in.read(text.data(), static_cast<std::streamsize>(text.size()));
   if (in.bad() || !in.is_open()) throw_failure(system_error(errno, "cannot read " + path));
   if (static_cast<std::size_t>(in.gcount()) < text.size())
-    throw_failure(
-        Error(ErrorKind::invalid_argument, fmt::format("{} shrank while it was being read; all nodes must "
-                                                       "see the same file, and it must not be modified",
-                                                       path)));
+    throw_invalid(
+        "{} shrank while it was being read; all nodes must "
+        "see the same file, and it must not be modified",
+        path);
   if (begin == 0) {
     text.erase(0, text::detect_encoding(text).bom_size);
   } else {

@@ -14,7 +14,7 @@
 #include "actors/data/report/progress.h"
 #include "actors/data/rows/rows_file.h"
 #include "actors/data/write/shard_writer.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 #include "troupe/records.h"
 
 namespace troupe::data {
@@ -23,9 +23,8 @@ namespace {
 void require_output(const Report& report) {
   auto empty = std::ranges::find(report.steps, 0U, &StepReport::output);
   if (report.steps.back().output == 0)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        "no record remains after the step " + describe_step(*empty) +
-                            (empty->name == "split validation" ? "; increase the fraction" : "")));
+    throw_invalid("no record remains after the step " + describe_step(*empty) +
+                  (empty->name == "split validation" ? "; increase the fraction" : ""));
 }
 
 void check_not_an_input(const ShardWriter& writer, const detail::RecordPipeline& pipeline) {

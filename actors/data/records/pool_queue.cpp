@@ -1,5 +1,4 @@
 // map_batches: a pool of actors that keep the user's object between batches.
-#include <fmt/core.h>
 
 #include <chrono>
 #include <deque>
@@ -10,6 +9,7 @@
 #include "actors/data/read/record_json.h"
 #include "actors/data/run/block_queue.h"
 #include "actors/data/run/outcome.h"
+#include "actors/support/invalid_argument.h"
 #include "troupe/pool.h"
 #include "troupe/runtime.h"
 
@@ -49,9 +49,7 @@ class BatchWorker {
     std::string out;
     for (const Record& result : results) {
       if (!result.is_object())
-        throw_failure(
-            Error(ErrorKind::invalid_argument,
-                  fmt::format("map_batches: each result must be a JSON object, got {}", result.type_name())));
+        throw_invalid("map_batches: each result must be a JSON object, got {}", result.type_name());
       append_json(result, out);
       out += '\n';
     }
@@ -100,8 +98,7 @@ class PoolQueue final : public BlockQueue {
     try {
       return outcome_of(result, place);
     } catch (const InvalidArgument& error) {
-      throw_failure(Error(ErrorKind::invalid_argument,
-                          fmt::format("in the batch of {}: {}", place, error.error().message)));
+      throw_invalid("in the batch of {}: {}", place, error.error().message);
     }
   }
 

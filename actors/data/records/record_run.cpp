@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "actors/data/read/record_json.h"
+#include "actors/support/invalid_argument.h"
 #include "troupe/runtime.h"
 
 namespace troupe::data {
@@ -48,12 +49,10 @@ void check_that_pools_fit(const RecordPipeline& pipeline) {
     double total = 0;
     for (const NodeDescription& node : nodes()) total += node.alive ? node.total.amount(resource) : 0;
     if (total > 0 && requested > total + 1e-6)
-      throw_failure(
-          Error(ErrorKind::invalid_argument,
-                fmt::format(
-                    "the {} map_batches steps run at the same time and need {} {}s, but the cluster has {}; "
-                    "lower their concurrency, or set {}s to a fraction",
-                    users, requested, resource, total, resource)));
+      throw_invalid(
+          "the {} map_batches steps run at the same time and need {} {}s, but the cluster has {}; "
+          "lower their concurrency, or set {}s to a fraction",
+          users, requested, resource, total, resource);
   }
 }
 

@@ -8,7 +8,7 @@
 #include "actors/data/curate/deduplicator.h"
 #include "actors/data/read/record_json.h"
 #include "actors/data/steps/record_work.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -137,9 +137,7 @@ class Mixture final : public RecordStream {
         remember(input);
         continue;
       }
-      if (input.taken == 0)
-        throw_failure(
-            Error(ErrorKind::invalid_argument, fmt::format("mix: input {} has no records", index + 1)));
+      if (input.taken == 0) throw_invalid("mix: input {} has no records", index + 1);
       input.has_run_out = true;
       if (!repeats_ || std::ranges::all_of(inputs_, &Input::has_run_out)) return false;
       bool is_small = input.all.text.size() <= kMaxRepeatedBytes;

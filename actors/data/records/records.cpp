@@ -10,7 +10,7 @@
 #include "actors/data/curate/near.h"
 #include "actors/data/read/record_json.h"
 #include "actors/data/records/pipeline.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -25,7 +25,7 @@ std::vector<detail::BindRecordFunction>& record_functions() {
 }
 
 void require_argument(bool condition, const std::string& message) {
-  if (!condition) throw_failure(Error(ErrorKind::invalid_argument, message));
+  if (!condition) throw_invalid(message);
 }
 
 RecordStep field_step(RecordStepKind kind, const char* verb, const std::string& field,

@@ -8,7 +8,7 @@
 #include "actors/data/fingerprint/hash.h"
 #include "actors/data/read/record_json.h"
 #include "actors/data/tokens/byte_level_bpe.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -19,9 +19,7 @@ constexpr std::uint32_t kMaxRowLength = 1 << 24;
 // A tokenizer class can change the text before its tokenizer.json sees it. This text would show that.
 constexpr const char* kSampleText = "Hello  World's 12345 caf\u00e9\t\u6f22\u5b57\n\n    x=1; ";
 
-[[noreturn]] void reject_options(const std::string& problem) {
-  throw_failure(Error(ErrorKind::invalid_argument, "tokenize: " + problem));
-}
+[[noreturn]] void reject_options(const std::string& problem) { throw_invalid("tokenize: " + problem); }
 
 Record named_fields(const TokenizeOptions& options) {
   Record fields = Record::object();

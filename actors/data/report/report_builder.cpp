@@ -7,7 +7,7 @@
 
 #include "actors/data/base/interruption.h"
 #include "actors/data/report/progress.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -40,9 +40,7 @@ void ReportBuilder::add_malformed(Origin origin, BrokenRecord& record) {
   record.file = files_.at(origin.file);
   record.line = origin.line + 1;
   ++report_.broken;
-  if (is_strict_)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("{}:{}: {}", record.file, record.line, record.problem)));
+  if (is_strict_) throw_invalid("{}:{}: {}", record.file, record.line, record.problem);
   if (bad_records_.is_open()) {
     nlohmann::ordered_json json = {
         {"file", record.file}, {"line", record.line}, {"problem", record.problem}, {"text", record.text}};
@@ -81,14 +79,11 @@ void ReportBuilder::finish() {
                      report_.cached_blocks));
   if (std::string summary = describe_result(report_); !summary.empty()) announce(summary);
   if (report_.records == 0 && !report_.damaged_files.empty())
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        "no record could be read; the first error is: " + report_.damaged_files.front()));
+    throw_invalid("no record could be read; the first error is: " + report_.damaged_files.front());
 }
 
 void fail_all_malformed(const BrokenRecord& first) {
-  throw_failure(
-      Error(ErrorKind::invalid_argument, fmt::format("all records are malformed; the first is {}:{}: {}",
-                                                     first.file, first.line, first.problem)));
+  throw_invalid("all records are malformed; the first is {}:{}: {}", first.file, first.line, first.problem);
 }
 
 }  // namespace troupe::data

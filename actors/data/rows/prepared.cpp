@@ -4,9 +4,9 @@
 #include "actors/data/cache/pinned_datasets.h"
 #include "actors/data/rows/batch_tensors.h"
 #include "actors/data/rows/rows_file.h"
+#include "actors/support/invalid_argument.h"
 #include "troupe/blob.h"
 #include "troupe/data.h"
-#include "troupe/errors.h"
 #include "troupe/order.h"
 
 namespace troupe::data {
@@ -14,8 +14,7 @@ namespace {
 
 std::vector<std::uint64_t> rows_of_batch(std::uint64_t seed, std::uint64_t number, std::uint32_t size,
                                          std::uint64_t rows) {
-  if (rows == 0)
-    throw_failure(Error(ErrorKind::invalid_argument, "cannot create a batch: the dataset has no rows"));
+  if (rows == 0) throw_invalid("cannot create a batch: the dataset has no rows");
   return order::samples_between(seed, number * size, (number + 1) * size, rows);
 }
 

@@ -10,8 +10,8 @@
 #include "actors/data/rows/batch_tensors.h"
 #include "actors/data/rows/rows_file.h"
 #include "actors/data/run/flow.h"
+#include "actors/support/invalid_argument.h"
 #include "troupe/data.h"
-#include "troupe/errors.h"
 #include "troupe/order.h"
 
 namespace troupe::data {
@@ -68,8 +68,7 @@ class RowFlow {
 
 Rows::Rows(detail::Chain chain, Tokeniser tokeniser, std::uint32_t length, bool pads)
     : chain_(std::move(chain)), tokeniser_(std::move(tokeniser)), length_(length), pads_(pads) {
-  if (length == 0)
-    throw_failure(Error(ErrorKind::invalid_argument, "the row length must be >= 1 token, got 0"));
+  if (length == 0) throw_invalid("the row length must be >= 1 token, got 0");
 }
 
 Rows Rows::shuffle(std::uint64_t seed) const {
@@ -80,7 +79,7 @@ Rows Rows::shuffle(std::uint64_t seed) const {
 }
 
 Batches Rows::batch(std::uint32_t rows) const {
-  if (rows == 0) throw_failure(Error(ErrorKind::invalid_argument, "the batch size must be >= 1, got 0"));
+  if (rows == 0) throw_invalid("the batch size must be >= 1, got 0");
   return {*this, rows};
 }
 

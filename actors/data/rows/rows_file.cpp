@@ -1,7 +1,6 @@
 #include "actors/data/rows/rows_file.h"
 
 #include <fcntl.h>
-#include <fmt/core.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,7 +9,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -129,9 +128,7 @@ RowsFile::RowsFile(const std::string& path) {
     if (has_valid_layout()) return;
     ::munmap(bytes, size_);
   }
-  throw_failure(
-      Error(ErrorKind::invalid_argument,
-            fmt::format("{} is not a prepared dataset that this version of Troupe can read", path)));
+  throw_invalid("{} is not a prepared dataset that this version of Troupe can read", path);
 }
 
 RowsFile::~RowsFile() { ::munmap(const_cast<char*>(bytes_), size_); }
@@ -151,9 +148,7 @@ bool RowsFile::has_valid_layout() {
 }
 
 const char* RowsFile::row_start(std::uint64_t row) const {
-  if (row >= rows())
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("row {} is out of range: the dataset has {} rows", row, rows())));
+  if (row >= rows()) throw_invalid("row {} is out of range: the dataset has {} rows", row, rows());
   return bytes_ + sizeof header_ + row * stride_;
 }
 

@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "actors/data/run/outcome.h"
+#include "actors/support/invalid_argument.h"
 #include "troupe/runtime.h"
 
 namespace troupe::data {
@@ -26,9 +27,7 @@ Sources::Sources(const std::vector<File>& files, detail::Settings settings,
       skip_damaged(error);
     }
   }
-  if (inputs_.empty())
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        "no input file can be read; the first error is: " + damaged_.at(0)));
+  if (inputs_.empty()) throw_invalid("no input file can be read; the first error is: " + damaged_.at(0));
 }
 
 void Sources::skip_damaged(const InvalidArgument& error) {

@@ -1,6 +1,5 @@
 #include "actors/data/text/normalise.h"
 
-#include <fmt/core.h>
 #include <utf8proc.h>
 
 #include <algorithm>
@@ -8,7 +7,7 @@
 #include <memory>
 #include <utility>
 
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -59,9 +58,7 @@ std::string normal_form(std::string_view text, std::string_view name) {
       utf8proc_map(reinterpret_cast<const utf8proc_uint8_t*>(text.data()),
                    static_cast<utf8proc_ssize_t>(text.size()), &made, static_cast<utf8proc_option_t>(how));
   std::unique_ptr<utf8proc_uint8_t, void (*)(void*)> owner(made, std::free);
-  if (size < 0)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("cannot normalize the text: {}", utf8proc_errmsg(size))));
+  if (size < 0) throw_invalid("cannot normalize the text: {}", utf8proc_errmsg(size));
   return {reinterpret_cast<const char*>(made), static_cast<std::size_t>(size)};
 }
 

@@ -1,6 +1,5 @@
 // What pairs of tokens are worth one of their own: those that come most often, one after the other (Sennrich,
 // Haddow, Birch 2016).
-#include <fmt/core.h>
 
 #include <algorithm>
 #include <queue>
@@ -10,7 +9,7 @@
 #include "actors/data/tokens/alphabet.h"
 #include "actors/data/tokens/pattern.h"
 #include "actors/data/tokens/tokenizer_config.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -143,9 +142,7 @@ void TokeniserLearner::add(std::string_view text) {
 
 Tokeniser TokeniserLearner::learn(std::uint32_t size) const {
   if (size <= kBytes)
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              fmt::format("the vocabulary size must be > 256 because it includes all bytes, got {}", size)));
+    throw_invalid("the vocabulary size must be > 256 because it includes all bytes, got {}", size);
   return Tokeniser::parse(Learning(words_).learn(size));
 }
 

@@ -1,11 +1,10 @@
 #include "actors/data/tokens/pattern.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
-#include <fmt/core.h>
 #include <pcre2.h>
 
 #include "actors/data/tokens/regex_syntax.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -44,9 +43,7 @@ Pattern::Pattern(const std::string& expression) : is_of_words_(expression == kWo
       reinterpret_cast<const unsigned char*>(translated.data()), translated.size(),
       PCRE2_UTF | PCRE2_UCP | PCRE2_MULTILINE | PCRE2_NEVER_BACKSLASH_C, &error, &where, nullptr);
   if (code == nullptr)
-    throw_failure(Error(
-        ErrorKind::invalid_argument,
-        fmt::format("invalid regular expression {} at offset {}: {}", translated, where, explain(error))));
+    throw_invalid("invalid regular expression {} at offset {}: {}", translated, where, explain(error));
   code_ = std::make_shared<const Code>(code);
   pcre2_jit_compile(code, PCRE2_JIT_COMPLETE);  // where it cannot, matching takes longer
 }
@@ -57,13 +54,11 @@ Pattern::Match Pattern::next(std::string_view text, std::size_t from) const {
                           PCRE2_NO_UTF_CHECK, match, nullptr);
   if (found == PCRE2_ERROR_NOMATCH) return {text.size(), text.size()};
   if (found < 0)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("the tokenizer's regular expression failed at byte {} of the text: {}",
-                                    from, explain(found))));
+    throw_invalid("the tokenizer's regular expression failed at byte {} of the text: {}", from,
+                  explain(found));
   const std::size_t* at = pcre2_get_ovector_pointer(match);
   if (at[1] <= at[0])  // it would come again for ever
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        "the tokenizer's regular expression must not match an empty string"));
+    throw_invalid("the tokenizer's regular expression must not match an empty string");
   return {at[0], at[1]};
 }
 

@@ -8,7 +8,7 @@
 #include "actors/data/tokens/alphabet.h"
 #include "actors/data/tokens/pattern.h"
 #include "actors/data/tokens/tokenizer_config.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -19,9 +19,7 @@ using simdjson::dom::object;
 
 constexpr std::uint64_t kMostTokens = 1 << 24;
 
-[[noreturn]] void refuse(const std::string& why) {
-  throw_failure(Error(ErrorKind::invalid_argument, fmt::format("cannot load tokenizer.json: {}", why)));
-}
+[[noreturn]] void refuse(const std::string& why) { throw_invalid("cannot load tokenizer.json: {}", why); }
 
 std::string text_of(element of, const char* key) {
   std::string_view text;

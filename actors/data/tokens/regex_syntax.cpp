@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "actors/data/tokens/newer_characters.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -43,10 +43,10 @@ class RegexTranslator {
 
  private:
   [[noreturn]] void reject(std::string_view construct) const {
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("cannot load tokenizer.json: the regular expression {} uses {}, which is "
-                                    "not supported",
-                                    expression_, construct)));
+    throw_invalid(
+        "cannot load tokenizer.json: the regular expression {} uses {}, which is "
+        "not supported",
+        expression_, construct);
   }
 
   std::string_view take(std::size_t size) {

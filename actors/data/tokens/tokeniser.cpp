@@ -10,15 +10,13 @@
 #include "actors/data/text/utf8.h"
 #include "actors/data/tokens/byte_level_bpe.h"
 #include "actors/data/tokens/package_tokenizer.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
 
 void check_token(Token token, std::uint32_t size) {
-  if (token >= size)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("token ID {} is out of range: the vocabulary size is {}", token, size)));
+  if (token >= size) throw_invalid("token ID {} is out of range: the vocabulary size is {}", token, size);
 }
 
 }  // namespace
@@ -37,8 +35,7 @@ struct Tokeniser::State {
     try {
       package.emplace(json);
     } catch (const Failure& failure) {
-      throw_failure(
-          Error(ErrorKind::invalid_argument, fmt::format("{}; {}", reason, failure.error().message)));
+      throw_invalid("{}; {}", reason, failure.error().message);
     }
   }
   const std::vector<AddedToken>& added() const { return native ? native->form().added : package->added(); }
@@ -87,9 +84,7 @@ void Tokeniser::encode(std::string_view text, std::vector<Token>& to) const {
 
 void Tokeniser::encode(std::string_view texts, std::span<std::uint64_t> ends, std::vector<Token>& to) const {
   if (!std::is_sorted(ends.begin(), ends.end()) || (!ends.empty() && ends.back() > texts.size()))
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              fmt::format("encode(): ends must be sorted and at most the size of texts ({})", texts.size())));
+    throw_invalid("encode(): ends must be sorted and at most the size of texts ({})", texts.size());
   state_->native ? state_->native->encode(texts, ends, to) : state_->package->encode(texts, ends, to);
 }
 
@@ -98,9 +93,7 @@ const std::string& Tokeniser::bytes(Token token) const {
   if (state_->native) return state_->native->form().tokens[token];
   auto added = std::ranges::find(state_->added(), token, &AddedToken::token);
   if (added != state_->added().end()) return added->text;
-  throw_failure(
-      Error(ErrorKind::invalid_argument,
-            "only the tokens of byte-level BPE stand for fixed bytes; use decode() with this tokenizer"));
+  throw_invalid("only the tokens of byte-level BPE stand for fixed bytes; use decode() with this tokenizer");
 }
 
 std::string Tokeniser::decode(std::span<const Token> tokens) const {
@@ -123,8 +116,7 @@ Token Tokeniser::end() const {
       if (one.text == name) return one.token;
   for (const AddedToken& one : state_->added())
     if (one.is_special) return one.token;
-  throw_failure(Error(ErrorKind::invalid_argument,
-                      "the tokenizer has no special token to use as the end-of-sequence token"));
+  throw_invalid("the tokenizer has no special token to use as the end-of-sequence token");
 }
 
 std::string TokenReader::add_in_context(Token token) {

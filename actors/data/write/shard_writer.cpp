@@ -11,7 +11,7 @@
 
 #include "actors/data/bridge/python_worker.h"
 #include "actors/data/read/formats.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -35,9 +35,7 @@ void sync_file(const fs::path& path) {
 
 ShardWriter::ShardWriter(const std::string& directory, const WriteOptions& options)
     : options_(options), shard_(nullptr, ::gzclose) {
-  auto reject = [](const std::string& message) {
-    throw_failure(Error(ErrorKind::invalid_argument, message));
-  };
+  auto reject = [](const std::string& message) { throw_invalid(message); };
   if (directory.empty() || directory.find("://") != std::string::npos)
     reject(fmt::format("the output must be a local directory, got \"{}\"", directory));
   if (options.format != Format::parquet && options.format != Format::json_lines)
@@ -64,18 +62,16 @@ ShardWriter::~ShardWriter() {
 void ShardWriter::check_not_inside(const std::string& input) const {
   std::error_code not_local;
   if (fs::equivalent(fs::canonical(input, not_local).parent_path(), directory_, not_local))
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("the output directory {} must not contain an input file, but has {}",
-                                    directory_.string(), input)));
+    throw_invalid("the output directory {} must not contain an input file, but has {}", directory_.string(),
+                  input);
 }
 
 void ShardWriter::check_not_below(const std::string& input) const {
   std::error_code other;
   if (fs::is_directory(input, other) &&
       (directory_ / "").string().starts_with((fs::canonical(input) / "").string()))
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("the output directory {} must be outside the input directory {}",
-                                    directory_.string(), input)));
+    throw_invalid("the output directory {} must be outside the input directory {}", directory_.string(),
+                  input);
 }
 
 void ShardWriter::remove_old_shards() const {
@@ -136,9 +132,7 @@ void ShardWriter::add(std::string_view line) {
   if (shard_bytes_ >= options_.shard_size) close_shard();
   if (!shard_) {
     if (shards_ == kMaxShards)
-      throw_failure(
-          Error(ErrorKind::invalid_argument,
-                fmt::format("the output needs more than {} shards; increase shard_size", kMaxShards)));
+      throw_invalid("the output needs more than {} shards; increase shard_size", kMaxShards);
     shard_.reset(::gzopen(staged(shards_++, false).c_str(), options_.gzip ? "wbe3" : "wbeT"));
     if (shard_) ::gzbuffer(shard_.get(), 1 << 18);
   }

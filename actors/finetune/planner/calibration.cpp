@@ -1,12 +1,11 @@
 #include "actors/finetune/planner/calibration.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <cmath>
 #include <fstream>
 
 #include "actors/finetune/config.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::finetune {
 namespace {
@@ -46,7 +45,7 @@ MeasuredRun read_measured_run(const std::string& directory) {
   std::filesystem::path path = directory;
   Json history = read_json_object(path / "run.json")["history"];
   if (!history.is_array() || history.empty() || !std::filesystem::exists(path / "model/config.json"))
-    reject_input(directory + " must be the output of a finished `troupe train`");
+    throw_invalid(directory + " must be the output of a finished `troupe train`");
   Config config = read_recorded_settings(history.back()["settings"], path / "run.json");
   std::vector<double> seconds;
   double tokens = 0;
@@ -62,8 +61,7 @@ MeasuredRun read_measured_run(const std::string& directory) {
     memory = std::max(memory, step["peak_host_memory"].get<double>());
   }
   if (seconds.size() < 2)
-    reject_input(fmt::format("{} must have the time and memory of at least 3 steps with its last settings",
-                             directory));
+    throw_invalid("{} must have the time and memory of at least 3 steps with its last settings", directory);
   std::ranges::sort(seconds);
   std::int64_t row_tokens = std::llround(tokens / static_cast<double>(seconds.size()) / config.batch_size);
   return {workload_of(config, DecoderConfig::load(path / "model"), row_tokens), strategy_of(config),

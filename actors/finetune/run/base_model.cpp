@@ -8,8 +8,8 @@
 #include "actors/data/bridge/python_worker.h"
 #include "actors/serve/registry/registry.h"
 #include "actors/support/folders/temporary.h"
+#include "actors/support/invalid_argument.h"
 #include "actors/train/checkpoint/safetensors.h"
-#include "troupe/errors.h"
 
 namespace troupe::finetune {
 namespace {
@@ -18,8 +18,8 @@ namespace fs = std::filesystem;
 
 DecoderConfig load_architecture(const fs::path& directory) {
   if (fs::exists(directory / "adapter_config.json") && !fs::exists(directory / "config.json"))
-    reject_input(fmt::format("model must be a whole model, but {} is a LoRA adapter; use the merged model",
-                             directory.string()));
+    throw_invalid("model must be a whole model, but {} is a LoRA adapter; use the merged model",
+                  directory.string());
   return DecoderConfig::load(directory);
 }
 
@@ -92,8 +92,7 @@ BaseModel locate_base_model(const Config& config) {
   bool is_path = fs::is_directory(config.model) || config.model.find_first_of("./") == 0;
   bool is_on_hub = !is_path && config.model.find('/') != std::string::npos;
   if (!is_on_hub && !config.revision.empty())
-    reject_input(
-        fmt::format("revision requires a model on the Hugging Face Hub, got the model {}", config.model));
+    throw_invalid("revision requires a model on the Hugging Face Hub, got the model {}", config.model);
   BaseModel base = is_on_hub ? from_hub(config) : is_path ? from_directory(config) : from_registry(config);
   if (fs::path earlier = fs::path(base.directory) / "lineage.json"; fs::exists(earlier))
     base.lineage["lineage"] = read_json_object(earlier);
@@ -124,9 +123,8 @@ void check_weights(const std::string& directory, bool ties_embeddings) {
   train::SafetensorsReader reader(weights_path(directory));
   if (!ties_embeddings || !reader.shapes().contains(head) || !reader.shapes().contains(embedding)) return;
   if (!reader.are_equal(head, embedding, DType::f32))
-    reject_input(
-        fmt::format("{}: tie_word_embeddings is true, but {} differs from {}; set it to false in config.json",
-                    directory, head, embedding));
+    throw_invalid("{}: tie_word_embeddings is true, but {} differs from {}; set it to false in config.json",
+                  directory, head, embedding);
 }
 
 void read_weights(const std::string& directory, const std::vector<std::string>& names,
@@ -135,7 +133,7 @@ void read_weights(const std::string& directory, const std::vector<std::string>& 
   train::SafetensorsReader reader(weights_path(directory));
   for (const std::string& name : names) {
     auto found = reader.shapes().find(name);
-    if (found == reader.shapes().end()) reject_input(fmt::format("{} lacks the tensor {}", directory, name));
+    if (found == reader.shapes().end()) throw_invalid("{} lacks the tensor {}", directory, name);
     const std::vector<std::int64_t>& shape = found->second;
     use(name, reader.read(name, 0, train::detail::element_count(shape)).reshape(Dims(std::span(shape))));
   }

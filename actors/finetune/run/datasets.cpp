@@ -7,8 +7,8 @@
 
 #include "actors/data/bridge/python_worker.h"
 #include "actors/data/cache/pinned_datasets.h"
+#include "actors/support/invalid_argument.h"
 #include "actors/train/report/announce.h"
-#include "troupe/errors.h"
 #include "troupe/records.h"
 
 namespace troupe::finetune {
@@ -28,15 +28,14 @@ void check_and_digest(Dataset& dataset, const DecoderConfig& decoder) {
     if (used == 0) continue;
     if (auto token = std::ranges::max(batch.tokens.span<const std::int32_t>().first(used));
         token >= decoder.vocab_size)
-      reject_input(fmt::format(
-          "the data has the token {}, but the model's vocab_size is {}; use the model's tokenizer", token,
-          decoder.vocab_size));
+      throw_invalid("the data has the token {}, but the model's vocab_size is {}; use the model's tokenizer",
+                    token, decoder.vocab_size);
     if (auto last = std::ranges::max(batch.positions.span<const std::int32_t>().first(used));
         last >= decoder.max_positions)
-      reject_input(
-          fmt::format("the data has a sequence of {} tokens; set max_length to at most the model's "
-                      "max_position_embeddings ({})",
-                      last + 1, decoder.max_positions));
+      throw_invalid(
+          "the data has a sequence of {} tokens; set max_length to at most the model's "
+          "max_position_embeddings ({})",
+          last + 1, decoder.max_positions);
     dataset.tokens += static_cast<std::int64_t>(used);
     dataset.longest_row = std::max(dataset.longest_row, static_cast<std::int64_t>(used));
     hash.add(std::to_string(used));
@@ -87,10 +86,10 @@ void check_tokenizer(const std::string& name, const Json& metadata, const BaseMo
     train::announce(failure.error().message);
   }
   if (!tokens.is_null() && tokens != own.at("sample_ids"))
-    reject_input(
-        fmt::format("data.prepared must be tokenized for the model, but {} has the tokenizer {}, which gives "
-                    "other tokens",
-                    name, metadata["tokenizer"].dump()));
+    throw_invalid(
+        "data.prepared must be tokenized for the model, but {} has the tokenizer {}, which gives "
+        "other tokens",
+        name, metadata["tokenizer"].dump());
   train::announce(fmt::format(
       "warning: cannot confirm that {} was prepared with the tokenizer and the chat template of this model",
       name));
@@ -127,10 +126,10 @@ void check_dropped_records(const Json& steps, double max_fraction) {
     return step.at("output").get<double>() / std::max(step.at("input").get<double>(), 1.0);
   };
   if (double dropped = 1 - kept_by(steps.front()) * kept_by(steps.back()); dropped > max_fraction)
-    reject_input(fmt::format(
+    throw_invalid(
         "{:.0f}% of the records were dropped for the reasons above, but data.max_dropped_fraction is {}; "
         "fix the records, raise data.max_length, or raise that limit",
-        100 * dropped, max_fraction));
+        100 * dropped, max_fraction);
 }
 
 bool has_records(const data::Records& records, std::uint64_t min) {
@@ -176,8 +175,7 @@ Datasets prepare_datasets(const DataConfig& config, const BaseModel& base) {
     source["validation_fraction"] = fraction;
     Dataset train = tokenize(splits.train, source);
     if (!has_records(splits.validation, 1))
-      reject_input(
-          fmt::format("data.validation_fraction must hold out at least one record, got {}", fraction));
+      throw_invalid("data.validation_fraction must hold out at least one record, got {}", fraction);
     return {train, tokenize(config.validation_fraction ? splits.validation
                                                        : splits.validation.take(kMaxRecordsByDefault),
                             source)};

@@ -1,10 +1,9 @@
 #include "actors/finetune/run/export.h"
 
-#include <fmt/core.h>
-
 #include <Eigen/Core>
 #include <algorithm>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
 #include "actors/train/checkpoint/checkpoints.h"
 #include "actors/train/checkpoint/safetensors.h"
@@ -122,8 +121,7 @@ void export_model(const Config& config, const BaseModel& base, std::uint64_t ste
   train::Checkpoints checkpoints(output / "checkpoints");
   std::vector<train::Checkpoints::Entry> entries = checkpoints.list();
   auto entry = std::ranges::find(entries, step, &train::Checkpoints::Entry::step);
-  if (entry == entries.end())
-    reject_input(fmt::format("{} has no checkpoint of step {}", config.output, step));
+  if (entry == entries.end()) throw_invalid("{} has no checkpoint of step {}", config.output, step);
   auto manifest = train::Manifest::parse(checkpoints.blobs().read(entry->blob));
   train::CheckpointReader stored(manifest, checkpoints.blobs(), false);
 

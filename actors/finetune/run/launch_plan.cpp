@@ -7,6 +7,7 @@
 
 #include "actors/finetune/config.h"
 #include "actors/finetune/planner/search.h"
+#include "actors/support/invalid_argument.h"
 #include "actors/train/report/announce.h"
 #include "runtime/agent/gpu_use.h"
 #include "troupe/nodes.h"
@@ -77,7 +78,7 @@ Config plan_launch(Config config, const DecoderConfig& decoder, const Dataset& r
     return config;
   }
   if (!hardware)
-    reject_input(
+    throw_invalid(
         "\"parallel: auto\" cannot find the memory of the devices from this machine; set parallel.cluster to "
         "a cluster file");
   std::uint32_t ranks = parallel.ranks > 0 ? parallel.ranks : hardware->gpus();
@@ -87,8 +88,8 @@ Config plan_launch(Config config, const DecoderConfig& decoder, const Dataset& r
   }
   Candidate best = search_layouts(workload_of(config, decoder, rows.longest_row), ranks, *hardware).front();
   if (!best.problem.empty())
-    reject_input(fmt::format("\"parallel: auto\" found no layout for {} ranks; the closest is {}: {}", ranks,
-                             describe_strategy(best.strategy), best.problem));
+    throw_invalid("\"parallel: auto\" found no layout for {} ranks; the closest is {}: {}", ranks,
+                  describe_strategy(best.strategy), best.problem);
   train::announce(fmt::format(
       "the planner chose {}, which needs about {:.3g} GB of {:.3g} GB per rank{}",
       describe_strategy(best.strategy), best.estimate.value().memory() / 1e9, hardware->gpu_memory / 1e9,

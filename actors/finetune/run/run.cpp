@@ -14,6 +14,7 @@
 #include "actors/finetune/run/rank_resources.h"
 #include "actors/finetune/run/reporter.h"
 #include "actors/finetune/run/run_directory.h"
+#include "actors/support/invalid_argument.h"
 #include "actors/train/policy/batches.h"
 #include "troupe/nodes.h"
 #include "troupe/version.h"
@@ -31,10 +32,10 @@ ParallelConfig resources_on_cluster(const ParallelConfig& wanted, const detail::
     capacities.push_back({node.total.amount("cpu"), node.free.amount("cpu"), node.total.amount("gpu")});
   ParallelConfig chosen = choose_rank_resources(wanted, capacities);
   if (chosen.gpus > 0 && !backend.has_cuda)
-    reject_input(
-        fmt::format("the ranks would use GPUs, but libtorch {} was built without CUDA; install a build with "
-                    "CUDA, or set parallel.gpus to 0",
-                    backend.version));
+    throw_invalid(
+        "the ranks would use GPUs, but libtorch {} was built without CUDA; install a build with "
+        "CUDA, or set parallel.gpus to 0",
+        backend.version);
   return chosen;
 }
 
@@ -129,10 +130,10 @@ std::int64_t tokens_per_rank(const Config& config, const Dataset& rows) {
   if (parallel.tokens_per_rank == 0)
     return static_cast<std::int64_t>(std::max(least, divide_up(longest * micro_batch_size(config), ranks)));
   if (std::cmp_less(parallel.tokens_per_rank, least))
-    reject_input(fmt::format(
+    throw_invalid(
         "parallel.tokens_per_rank must be at least {}, because the longest row has {} tokens and the "
         "largest group has {} ranks, got {}",
-        least, longest, std::bit_floor(ranks), parallel.tokens_per_rank));
+        least, longest, std::bit_floor(ranks), parallel.tokens_per_rank);
   return parallel.tokens_per_rank;
 }
 
@@ -186,13 +187,13 @@ Result to_result(const Config& config, const Json& results) {
 
 Result detail::run(const Config& given, const Backend& backend) {
   Config config = given;
-  if (auto problem = find_problem(config)) reject_input(problem->message);
+  if (auto problem = find_problem(config)) throw_invalid(problem->message);
   config.output = fs::absolute(config.output).lexically_normal();
   RunDirectory directory(config);
   BaseModel base = locate_base_model(config);
   if (auto problem = find_layout_problem(base.decoder, config.parallel.layout, decoder_plan_of(config));
       !problem.empty())
-    reject_input(problem);
+    throw_invalid(problem);
   if (!config.starts_from_random_weights) check_weights(base.directory, base.decoder.ties_embeddings);
   if (config.lora) resolve_targets(*config.lora, base.decoder);
   if (!config.parallel.is_automatic) config.parallel = resources_on_cluster(config.parallel, backend);

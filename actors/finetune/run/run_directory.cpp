@@ -1,11 +1,9 @@
 #include "actors/finetune/run/run_directory.h"
 
-#include <fmt/core.h>
-
 #include <array>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/train/checkpoint/checkpoints.h"
-#include "troupe/errors.h"
 
 namespace troupe::finetune {
 namespace {
@@ -22,11 +20,10 @@ RunDirectory::RunDirectory(const Config& config) : path_(config.output), overwri
   for (const char* name : kProducts) {
     std::string product = fs::weakly_canonical(path_ / name).string() + "/";
     if (fs::exists(config.model) && (fs::canonical(config.model).string() + "/").starts_with(product))
-      reject_input(
-          fmt::format("the run would replace its base model {}; choose another output", config.model));
+      throw_invalid("the run would replace its base model {}; choose another output", config.model);
     if (fs::exists(path_ / name) && !fs::exists(path_ / "run.json"))
-      reject_input(fmt::format("{} exists, but is not from `troupe train`; choose another output",
-                               (path_ / name).string()));
+      throw_invalid("{} exists, but is not from `troupe train`; choose another output",
+                    (path_ / name).string());
   }
   fs::create_directories(path_);
   try {
@@ -37,8 +34,8 @@ RunDirectory::RunDirectory(const Config& config) : path_(config.output), overwri
   if (overwrites_ || !fs::exists(path_ / "run.json")) return;
   state_ = read_json_object(path_ / "run.json");
   if (state_["version"] != kStateVersion)
-    reject_input(fmt::format("{}/run.json has the version {}, but this release reads version {}",
-                             path_.string(), state_["version"].dump(), kStateVersion));
+    throw_invalid("{}/run.json has the version {}, but this release reads version {}", path_.string(),
+                  state_["version"].dump(), kStateVersion);
 }
 
 void RunDirectory::remove_earlier_run() const {
@@ -49,25 +46,23 @@ void RunDirectory::check_resumable(const Json& fixed, const Json& settings, std:
   for (const auto& [name, value] : fixed.items()) {
     const Json& before = state_.at("fixed").at(name);
     if (before != value)
-      reject_input(fmt::format("{} has a run at step {} whose {} differs: it was {}, and is now {}; {}",
-                               path_.string(), first_step_, name, before.dump(), value.dump(),
-                               kHowToStartOver));
+      throw_invalid("{} has a run at step {} whose {} differs: it was {}, and is now {}; {}", path_.string(),
+                    first_step_, name, before.dump(), value.dump(), kHowToStartOver);
   }
   if (first_step_ > steps)
-    reject_input(fmt::format("{} has a run at step {}, which is beyond the {} steps requested; {}",
-                             path_.string(), first_step_, steps, kHowToStartOver));
+    throw_invalid("{} has a run at step {}, which is beyond the {} steps requested; {}", path_.string(),
+                  first_step_, steps, kHowToStartOver);
   const Json& last = state_.at("history").back().at("settings");
   if (settings.contains("epochs") && last.at("batch_size") != settings.at("batch_size"))
-    reject_input(fmt::format(
+    throw_invalid(
         "{} has a run with the batch_size {}, which cannot change with epochs; set steps instead, {}",
-        path_.string(), last.at("batch_size").dump(), kHowToStartOver));
+        path_.string(), last.at("batch_size").dump(), kHowToStartOver);
   if (first_step_ < steps) return;
   for (const char* name : {"optimizer", "batch_size"}) {
     const Json& before = last.at(name);
     if (before != settings.at(name))
-      reject_input(fmt::format("{} has a finished run whose {} differs: it was {}, and is now {}; {}",
-                               path_.string(), name, before.dump(), settings.at(name).dump(),
-                               kHowToStartOver));
+      throw_invalid("{} has a finished run whose {} differs: it was {}, and is now {}; {}", path_.string(),
+                    name, before.dump(), settings.at(name).dump(), kHowToStartOver);
   }
 }
 
@@ -79,8 +74,8 @@ void RunDirectory::begin(const Json& fixed, const Json& stage, std::uint64_t ste
     check_resumable(fixed, stage.at("settings"), steps);
   } else {
     if (!overwrites_ && fs::exists(path_ / "model"))
-      reject_input(fmt::format("{} has a trained model, but no checkpoint to resume from; {}", path_.string(),
-                               kHowToStartOver));
+      throw_invalid("{} has a trained model, but no checkpoint to resume from; {}", path_.string(),
+                    kHowToStartOver);
     remove_earlier_run();
     state_ = {{"version", kStateVersion}, {"fixed", fixed}, {"history", Json::array()}};
   }

@@ -6,8 +6,8 @@
 #include <iterator>
 #include <set>
 
+#include "actors/support/invalid_argument.h"
 #include "troupe/context.h"
-#include "troupe/errors.h"
 #include "troupe/runtime.h"
 
 namespace troupe::serve {
@@ -40,12 +40,11 @@ void Controller::open_gateway(const std::string& node, const std::optional<Gatew
     GatewayOptions usual = gateways_.empty() ? GatewayOptions() : gateways_.begin()->second.options;
     gateways_[node] = {options.value_or(usual), ++openings_};
   } else if (options && !differ_only_in_keys(found->second.options, *options)) {
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              fmt::format("node {} is already serving on {}:{} with different options; omit --host, --port, "
-                          "--grpc-port, --cors-origin, --key-file, --certificate and --access-log, or run "
-                          "`troupe serve stop` first",
-                          node, found->second.options.host, found->second.options.port)));
+    throw_invalid(
+        "node {} is already serving on {}:{} with different options; omit --host, --port, "
+        "--grpc-port, --cors-origin, --key-file, --certificate and --access-log, or run "
+        "`troupe serve stop` first",
+        node, found->second.options.host, found->second.options.port);
   }
 }
 

@@ -13,8 +13,8 @@
 #include "actors/serve/model/probe.h"
 #include "actors/serve/protocol/bad_request.h"
 #include "actors/serve/registry/companions.h"
+#include "actors/support/invalid_argument.h"
 #include "actors/support/settings/section.h"
-#include "troupe/errors.h"
 
 namespace troupe::serve {
 namespace {
@@ -171,9 +171,8 @@ void check_backend(const DeploymentConfig& plan, const ModelVersion& version, co
       choice.format != "dense" && choice.format != "program" && choice.format != kEngineFormat;
   if (plan.backend.empty() || plan.backend == choice.format || (plan.backend == "python" && python_reads_it))
     return;
-  throw_failure(Error(ErrorKind::invalid_argument,
-                      fmt::format("{} has the format {}, which the {} backend cannot serve; omit `backend`",
-                                  version.name(), choice.format, plan.backend)));
+  throw_invalid("{} has the format {}, which the {} backend cannot serve; omit `backend`", version.name(),
+                choice.format, plan.backend);
 }
 
 }  // namespace
@@ -187,8 +186,7 @@ std::string program_path(const std::string& name, const std::string& file) {
 
 DeploymentConfig read_config(const std::string& text, const std::string& file) {
   if (text.size() > kLongestFile)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("{} is too large for a deployment file (maximum: 1MiB)", file)));
+    throw_invalid("{} is too large for a deployment file (maximum: 1MiB)", file);
   YamlNode tree = settings::parse_yaml(text::to_utf8(text), file);
   Section all(tree, file, "a deployment");
   all.expect({"name",        "model",        "traffic",        "shadow",       "replicas",
@@ -265,9 +263,7 @@ Deployment resolve(const DeploymentConfig& plan, Blobs& blobs) {
     ModelChoice choice = choose_for_config(plan, version, blobs);
     check_backend(plan, version, choice);
     if (plan.requires_requirements && find_file(version.files, ".", out.requirements) == nullptr) {
-      throw_failure(Error(
-          ErrorKind::invalid_argument,
-          fmt::format("requirements must name a file of {}, got \"{}\"", version.name(), out.requirements)));
+      throw_invalid("requirements must name a file of {}, got \"{}\"", version.name(), out.requirements);
     }
     return {version.record, version.number, percent, choice.format, choice.file};
   };

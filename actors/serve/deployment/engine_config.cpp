@@ -7,7 +7,7 @@
 #include "actors/serve/engine/presets.h"
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/language_model.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::serve {
 namespace {
@@ -16,10 +16,6 @@ using settings::Section;
 using settings::YamlNode;
 
 constexpr std::int64_t kEngineTimeoutMs = 600'000;  // The default of the OpenAI client.
-
-[[noreturn]] void refuse_plan(const std::string& why) {
-  throw_failure(Error(ErrorKind::invalid_argument, why));
-}
 
 std::vector<std::string> read_words(const Section& from, const char* key) {
   if (!from.has(key)) return {};
@@ -139,7 +135,7 @@ std::string file_for_command(const DeploymentConfig& plan, const ModelVersion& v
 LoraAdapter resolve_adapter(const std::string& name, const ModelVersion& version, Blobs& blobs) {
   std::vector<std::string> found = adapters_in(version.files, blobs);
   if (found.size() != 1) {
-    refuse_plan(
+    throw_invalid(
         fmt::format("adapters: {} must have one LoRA adapter (a directory with adapter_config.json, or a "
                     ".gguf adapter), got {}",
                     version.name(), found.empty() ? "none" : fmt::format("{}", fmt::join(found, ", "))));
@@ -173,9 +169,9 @@ ModelChoice choose_for_config(const DeploymentConfig& plan, const ModelVersion& 
       (is_directory && (plan.names_engine || generates_text(version.files, choice.file, blobs))))
     return {engine, choice.file};
   if (plan.names_engine || !plan.adapters.empty()) {
-    refuse_plan(fmt::format(
+    throw_invalid(
         "`{}` needs a .gguf file or a language model in a Hugging Face directory, but {} has the format {}",
-        plan.names_engine ? "engine" : "adapters", version.name(), choice.format));
+        plan.names_engine ? "engine" : "adapters", version.name(), choice.format);
   }
   return choice;
 }
@@ -184,15 +180,14 @@ void resolve_engine(const DeploymentConfig& plan, Deployment& deployment, Blobs&
   for (const auto& [name, model] : plan.adapters)
     deployment.engine.adapters.push_back(resolve_adapter(name, Registry(blobs).find(model), blobs));
   if (deployment.engine.has_adapter(deployment.name))
-    refuse_plan(fmt::format("the adapters and the deployment must have different names, got {} twice",
-                            deployment.name));
+    throw_invalid("the adapters and the deployment must have different names, got {} twice", deployment.name);
   for (const VersionShare& share : deployment.versions) {
     if (share.format != kEngineFormat) continue;
     check_engine(deployment.engine, share.file.ends_with(".gguf"));
     if (deployment.batch_rows > 0)
-      refuse_plan("an engine batches requests itself; remove `batching`, or use `max_concurrency`");
+      throw_invalid("an engine batches requests itself; remove `batching`, or use `max_concurrency`");
     if (!deployment.shadows.empty())
-      refuse_plan(
+      throw_invalid(
           "requests to an engine are not mirrored; use `traffic` instead of `shadow` to try a version");
     if (plan.has_timeout) continue;
     std::int64_t hang = deployment.hang_timeout_ms;
@@ -203,11 +198,10 @@ void resolve_engine(const DeploymentConfig& plan, Deployment& deployment, Blobs&
 void check_distinct_names(const Deployment& deployment, const Deployment& other) {
   if (deployment.name == other.name) return;
   if (other.engine.has_adapter(deployment.name))
-    refuse_plan(
-        fmt::format("the name {} is used by an adapter of the deployment {}", deployment.name, other.name));
+    throw_invalid("the name {} is used by an adapter of the deployment {}", deployment.name, other.name);
   for (const LoraAdapter& adapter : deployment.engine.adapters) {
     if (adapter.name == other.name || other.engine.has_adapter(adapter.name))
-      refuse_plan(fmt::format("the adapter name {} is used by the deployment {}", adapter.name, other.name));
+      throw_invalid("the adapter name {} is used by the deployment {}", adapter.name, other.name);
   }
 }
 

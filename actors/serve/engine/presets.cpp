@@ -7,7 +7,7 @@
 #include <cstdlib>
 #include <optional>
 
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::serve {
 namespace {
@@ -21,10 +21,6 @@ constexpr std::uint32_t kGpuEngineConcurrency = 256;                // The defau
 constexpr std::uint32_t kTransformersConcurrency = 8;
 constexpr std::uint32_t kCommandConcurrency = 2048;
 constexpr double kUsableGpuMemory = 0.9;  // The default of vLLM's --gpu-memory-utilization.
-
-[[noreturn]] void refuse_engine(const std::string& why) {
-  throw_failure(Error(ErrorKind::invalid_argument, why));
-}
 
 void append(Words& to, const Words& more) { to.insert(to.end(), more.begin(), more.end()); }
 
@@ -196,7 +192,7 @@ std::string choose_preset(const EngineOptions& options, const EngineModel& model
                             ? fmt::format("no engine for {}{} is installed", model.name,
                                           model.adapters.empty() ? "" : " and its LoRA adapters")
                             : fmt::format("the engine {} is not installed", options.name);
-  refuse_engine(
+  throw_invalid(
       fmt::format("{}; install {} on the node, or give its location in the deployment file with {}`engine: "
                   "{{name: NAME, executable: PATH}}`",
                   problem, fmt::join(advice, " or "), model.is_gguf ? "" : "`python: PATH` or "));
@@ -204,29 +200,29 @@ std::string choose_preset(const EngineOptions& options, const EngineModel& model
 
 void check_engine(const EngineOptions& options, bool is_gguf) {
   if (options.name == "llama-server" && !is_gguf) {
-    refuse_engine(
+    throw_invalid(
         "the engine llama-server needs a .gguf file; convert the model with convert_hf_to_gguf.py of "
         "llama.cpp, or use vllm, sglang or transformers");
   }
   if (options.name == "transformers" && is_gguf)
-    refuse_engine(
+    throw_invalid(
         "the engine transformers needs a Hugging Face directory; use llama-server for a .gguf file");
   if (options.adapters.empty()) return;
   if (options.name == "transformers")
-    refuse_engine("the engine transformers does not serve LoRA adapters; use vllm, sglang or llama-server");
+    throw_invalid("the engine transformers does not serve LoRA adapters; use vllm, sglang or llama-server");
   if (!options.command.empty()) {
     if (std::ranges::count(options.command, "${adapters}") + std::ranges::count(options.args, "${adapters}") >
         0)
       return;
-    refuse_engine("the engine's command must have the argument ${adapters} if `adapters` is set");
+    throw_invalid("the engine's command must have the argument ${adapters} if `adapters` is set");
   }
   bool needs_gguf = is_gguf && (options.name.empty() || options.name == "llama-server");
   for (const LoraAdapter& adapter : options.adapters) {
     if (adapter.file.ends_with(".gguf") == needs_gguf) continue;
-    refuse_engine(fmt::format("the adapter {} must be {}", adapter.name,
-                              needs_gguf ? "a .gguf file, as the model is; convert it with "
-                                           "convert_lora_to_gguf.py of llama.cpp"
-                                         : "a PEFT directory with adapter_config.json for this engine"));
+    throw_invalid("the adapter {} must be {}", adapter.name,
+                  needs_gguf ? "a .gguf file, as the model is; convert it with "
+                               "convert_lora_to_gguf.py of llama.cpp"
+                             : "a PEFT directory with adapter_config.json for this engine");
   }
 }
 

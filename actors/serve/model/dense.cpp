@@ -1,7 +1,5 @@
 #include "actors/serve/model/dense.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <bit>
 #include <cmath>
@@ -9,7 +7,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::serve {
 namespace {
@@ -24,26 +22,22 @@ constexpr std::size_t kLongestHeader = std::size_t{1} << 20;
 
 constexpr const char* kActivations[] = {"none", "relu", "tanh", "sigmoid", "softmax"};
 
-[[noreturn]] void refuse(const std::string& why) { throw_failure(Error(ErrorKind::invalid_argument, why)); }
-
 Activation activation_of(const std::string& name, const std::string& path) {
   const auto* found = std::find(std::begin(kActivations), std::end(kActivations), name);
   if (found == std::end(kActivations))
-    refuse(
-        fmt::format("{}: activation must be none, relu, tanh, sigmoid or softmax, got \"{}\"", path, name));
+    throw_invalid("{}: activation must be none, relu, tanh, sigmoid or softmax, got \"{}\"", path, name);
   return static_cast<Activation>(found - std::begin(kActivations));
 }
 
 void check(const DenseNetwork& network, const std::string& path) {
-  if (network.layers.empty()) refuse(path + " has no layers");
+  if (network.layers.empty()) throw_invalid(path + " has no layers");
   for (std::size_t i = 0; i < network.layers.size(); ++i) {
     const DenseLayer& layer = network.layers[i];
     bool fits = layer.inputs > 0 && layer.outputs > 0 &&
                 layer.weights.size() == layer.inputs * layer.outputs && layer.biases.size() == layer.outputs;
     if (!fits || (i > 0 && layer.inputs != network.layers[i - 1].outputs))
-      refuse(
-          fmt::format("{}: the sizes of layer {} do not match its weights, its biases or the previous layer",
-                      path, i + 1));
+      throw_invalid("{}: the sizes of layer {} do not match its weights, its biases or the previous layer",
+                    path, i + 1);
   }
 }
 
@@ -70,11 +64,11 @@ DenseNetwork DenseNetwork::load(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
   std::string mark(kDenseMagic.size(), 0), line;
   in.read(mark.data(), static_cast<std::streamsize>(mark.size()));
-  if (!in) refuse("cannot read " + path);
+  if (!in) throw_invalid("cannot read " + path);
   if (mark != kDenseMagic)
-    refuse(fmt::format("{} is not a supported dense network: it must start with \"troupe dense 1\"", path));
+    throw_invalid("{} is not a supported dense network: it must start with \"troupe dense 1\"", path);
   if (!std::getline(in, line) || line.size() > kLongestHeader)
-    refuse(fmt::format("{} has no valid layer header", path));
+    throw_invalid("{} has no valid layer header", path);
   DenseNetwork out;
   try {
     auto header = ordered_json::parse(line);
@@ -86,18 +80,18 @@ DenseNetwork DenseNetwork::load(const std::string& path) {
           from.at("inputs"), from.at("outputs"), activation_of(from.at("activation"), path), {}, {}};
       if (layer.inputs > kMostWidth || layer.outputs > kMostWidth ||
           (all += layer.inputs * layer.outputs) > kMostWeights)
-        refuse(fmt::format("{} is too large: the limits are {} units per layer and {} weights in total", path,
-                           kMostWidth, kMostWeights));
+        throw_invalid("{} is too large: the limits are {} units per layer and {} weights in total", path,
+                      kMostWidth, kMostWeights);
       layer.weights.resize(layer.inputs * layer.outputs);
       layer.biases.resize(layer.outputs);
       for (auto* numbers : {&layer.weights, &layer.biases})
         in.read(reinterpret_cast<char*>(numbers->data()),
                 static_cast<std::streamsize>(numbers->size() * sizeof(float)));
-      if (!in) refuse(fmt::format("{} is truncated: it has fewer weights than its layers require", path));
+      if (!in) throw_invalid("{} is truncated: it has fewer weights than its layers require", path);
       out.layers.push_back(std::move(layer));
     }
   } catch (const nlohmann::json::exception& error) {
-    refuse(fmt::format("{} has an invalid layer header: {}", path, error.what()));
+    throw_invalid("{} has an invalid layer header: {}", path, error.what());
   }
   check(out, path);
   return out;

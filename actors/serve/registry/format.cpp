@@ -7,7 +7,7 @@
 
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/language_model.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::serve {
 namespace {
@@ -125,8 +125,7 @@ std::string hint_for(const ModelFile& file, const FileKind& kind) {
 }
 
 [[noreturn]] void refuse_version(const ModelVersion& version, const std::string& why) {
-  throw_failure(
-      Error(ErrorKind::invalid_argument, fmt::format("{} cannot be served: {}", version.name(), why)));
+  throw_invalid("{} cannot be served: {}", version.name(), why);
 }
 
 ModelChoice choose_named(const ModelVersion& version, const std::string& file, Recognition found) {

@@ -51,8 +51,8 @@ std::string_view shard_suffix(std::string_view name) {
   return std::ranges::equal(suffix, kShardSuffix, matches) ? suffix : std::string_view();
 }
 
-nlohmann::json read_config(const std::vector<ModelFile>& files, const std::string& directory,
-                           const char* name, Blobs& blobs) {
+nlohmann::json read_model_config(const std::vector<ModelFile>& files, const std::string& directory,
+                                 const char* name, Blobs& blobs) {
   const ModelFile* file = find_file(files, directory, name);
   if (file == nullptr) return nlohmann::json::object();
   auto config = nlohmann::json::parse(text::to_utf8(blobs.read(file->blob)), nullptr, false);
@@ -97,7 +97,7 @@ std::string projector_of(const std::vector<ModelFile>& files, const std::string&
 
 bool generates_text(const std::vector<ModelFile>& files, const std::string& directory, Blobs& blobs) {
   if (find_file(files, directory, "modules.json") != nullptr) return false;  // It is an embedding model.
-  nlohmann::json config = read_config(files, directory, "config.json", blobs);
+  nlohmann::json config = read_model_config(files, directory, "config.json", blobs);
   const nlohmann::json& architectures = config["architectures"];
   if (!architectures.is_array() || architectures.empty() || !architectures[0].is_string()) return false;
   std::string name = architectures[0];
@@ -126,7 +126,7 @@ std::vector<std::string> adapters_in(const std::vector<ModelFile>& files, Blobs&
 }
 
 int adapter_rank(const std::vector<ModelFile>& files, const std::string& file, Blobs& blobs) {
-  nlohmann::json config = read_config(files, file, "adapter_config.json", blobs);
+  nlohmann::json config = read_model_config(files, file, "adapter_config.json", blobs);
   int rank = config["r"].is_number_integer() ? config["r"].get<int>() : 0;
   for (const nlohmann::json& layer : config["rank_pattern"])
     if (layer.is_number_integer()) rank = std::max(rank, layer.get<int>());

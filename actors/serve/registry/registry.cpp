@@ -12,8 +12,8 @@
 
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/format.h"
+#include "actors/support/invalid_argument.h"
 #include "actors/support/settings/section.h"
-#include "troupe/errors.h"
 #include "troupe/program.h"
 #include "troupe/serve.h"
 
@@ -87,8 +87,6 @@ bool names(Blobs& blobs, const std::string& name, const std::string& blob) {
   }
 }
 
-[[noreturn]] void refuse(const std::string& why) { throw_failure(Error(ErrorKind::invalid_argument, why)); }
-
 [[noreturn]] void fail_without(const std::string& record, const std::string& model) {
   throw_failure(
       Error(ErrorKind::mismatch, fmt::format("the registry record {} of {} is missing", record, model)));
@@ -101,16 +99,15 @@ void check_name(const std::string& name, const char* what) {
       !name.empty() && name.size() <= 100 && name.find_first_of("/@%?#:") == name.npos &&
       std::none_of(name.begin(), name.end(), [](char c) { return static_cast<unsigned char>(c) < 0x20; });
   if (!is_plain)
-    refuse(fmt::format(
+    throw_invalid(
         "{} must be 1 to 100 bytes long, without control characters or any of \"/@%?#:\", got \"{}\"", what,
-        name));
+        name);
 }
 
 std::string place_in(const std::string& folder, const ModelFile& file) {
   fs::path path(file.path);
   if (path.empty() || path.is_absolute() || std::find(path.begin(), path.end(), "..") != path.end())
-    refuse(fmt::format("the model file \"{}\" is outside the model's directory; push the model again",
-                       file.path));
+    throw_invalid("the model file \"{}\" is outside the model's directory; push the model again", file.path);
   return (folder / path).string();
 }
 
@@ -119,7 +116,8 @@ namespace {
 std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path) {
   std::vector<ModelFile> out;
   auto add = [&](const fs::path& file, const std::string& name) {
-    if (out.size() == kMostFiles) refuse(path + " has more than " + std::to_string(kMostFiles) + " files");
+    if (out.size() == kMostFiles)
+      throw_invalid(path + " has more than " + std::to_string(kMostFiles) + " files");
     out.push_back({name, blobs.add_file(file.string()), fs::file_size(file)});
   };
   std::error_code none;
@@ -144,7 +142,7 @@ std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path) {
       if (!is_aside && at->is_regular_file())
         add(at->path(), at->path().lexically_relative(path).generic_string());
     }
-    if (out.empty()) refuse(path + " has no files");
+    if (out.empty()) throw_invalid(path + " has no files");
   }
   std::sort(out.begin(), out.end(), [](const ModelFile& a, const ModelFile& b) { return a.path < b.path; });
   if (format_of(out, blobs) != "program") return out;
@@ -300,7 +298,7 @@ ModelVersion Registry::find(const std::string& which) const {
 void Registry::label(const ModelVersion& version, const std::string& label) {
   check_name(label, "a label");
   if (label.find_first_not_of("0123456789") == label.npos)
-    refuse(fmt::format("a label must not be a number, because numbers identify versions, got \"{}\"", label));
+    throw_invalid("a label must not be a number, because numbers identify versions, got \"{}\"", label);
   blobs_.bind(label_name(version.model, label), version.record);
 }
 

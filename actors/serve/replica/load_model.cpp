@@ -1,13 +1,11 @@
 #include "actors/serve/replica/load_model.h"
 
-#include <fmt/core.h>
-
 #include "actors/serve/model/dense.h"
 #include "actors/serve/process/make_engines.h"
 #include "actors/serve/process/make_processes.h"
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/registry.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::serve {
 
@@ -21,9 +19,8 @@ std::unique_ptr<Model> load_model(const ModelVersion& version, Blobs& blobs, con
   for (const char* format : {"python", "program", "onnx", "torchscript", "pt2", "huggingface", "xgboost"})
     if (options.choice.format == format)
       return std::make_unique<WorkerPool>(make_processes(version, blobs, options), unwanted, options);
-  throw_failure(Error(ErrorKind::invalid_argument,
-                      fmt::format("{} has the format \"{}\", which this version of Troupe cannot serve",
-                                  version.name(), options.choice.format)));
+  throw_invalid("{} has the format \"{}\", which this version of Troupe cannot serve", version.name(),
+                options.choice.format);
 }
 
 }  // namespace troupe::serve

@@ -6,7 +6,7 @@
 
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/protocol/plain.h"
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::serve {
 namespace {
@@ -22,7 +22,7 @@ Outcome try_probe(Host& host, const Probe& probe) {
 }
 
 [[noreturn]] void reject(const Host& host, const std::string& why) {
-  throw_failure(Error(ErrorKind::invalid_argument, fmt::format("{} {}", host.version().name(), why)));
+  throw_invalid("{} {}", host.version().name(), why);
 }
 
 std::string send_zeros(Host& host) {

@@ -4,11 +4,11 @@
 #include <algorithm>
 #include <cmath>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/support/settings/section.h"
 #include "actors/sweep/config/config.h"
 #include "actors/sweep/config/read_parameters.h"
 #include "actors/sweep/config/read_schedule.h"
-#include "troupe/errors.h"
 
 namespace troupe::sweep {
 namespace {
@@ -22,8 +22,7 @@ constexpr std::size_t kLongestFile = 64U << 20;
 void change(YamlNode& all, const std::string& text) {
   auto equals = text.find('=');
   if (equals == text.npos || equals == 0)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("an override must have the form key=value, got \"{}\"", text)));
+    throw_invalid("an override must have the form key=value, got \"{}\"", text);
   std::string key = text.substr(0, equals);
   YamlNode* at = &all;
   std::size_t from = 0;
@@ -41,15 +40,12 @@ void quote_underscores(YamlNode& node) {
 
 YamlNode load(const PlanSource& source) {
   if (source.text.size() > kLongestFile)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("{} is too large for a sweep file (maximum: 64MiB)", source.file)));
+    throw_invalid("{} is too large for a sweep file (maximum: 64MiB)", source.file);
   YamlNode all = parse_yaml(to_utf8(source.text), source.file);
   if (all.kind != YamlNode::Kind::map)
-    throw_failure(Error(
-        ErrorKind::invalid_argument,
-        fmt::format(
-            "{} is not a sweep file: expected a mapping with keys such as program, method and parameters",
-            source.file)));
+    throw_invalid(
+        "{} is not a sweep file: expected a mapping with keys such as program, method and parameters",
+        source.file);
   for (const std::string& one : source.changes) change(all, one);
   if (source.version < 2) quote_underscores(all);
   return all;

@@ -4,9 +4,9 @@
 
 #include <cmath>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/support/settings/section.h"
 #include "actors/sweep/space/value.h"
-#include "troupe/errors.h"
 
 namespace troupe::sweep {
 
@@ -16,7 +16,7 @@ using settings::to_value;
 namespace {
 
 [[noreturn]] void fail(const std::string& parameter, const std::string& what) {
-  throw_failure(Error(ErrorKind::invalid_argument, parameter + ": " + what));
+  throw_invalid(parameter + ": " + what);
 }
 
 // At the commas that stand in no brackets or quotes.
@@ -138,8 +138,7 @@ std::string sweep_file_of(const TypedSweep& typed) {
   for (const std::string& one : typed.parameters) {
     auto equals = one.find('=');
     if (equals == one.npos || equals == 0)
-      throw_failure(Error(ErrorKind::invalid_argument,
-                          fmt::format("a parameter must have the form name=values, got \"{}\"", one)));
+      throw_invalid("a parameter must have the form name=values, got \"{}\"", one);
     std::string name = one.substr(one.find_first_not_of('-'), equals - one.find_first_not_of('-'));
     std::string values = distribution(one.substr(equals + 1), name);
     is_grid = is_grid && values.find("\"distribution\"") == values.npos;

@@ -8,10 +8,10 @@
 #include <filesystem>
 #include <iterator>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/sweep/storage/directory.h"
 #include "actors/sweep/storage/directory_transfer.h"
 #include "troupe/detail/time_slice.h"
-#include "troupe/errors.h"
 #include "troupe/runtime.h"
 
 namespace troupe::sweep {
@@ -44,9 +44,7 @@ Conductor::Conductor(const std::string& folder, bool goes_on) : folder_(folder) 
     state_->apply(record);
     status_publisher_->take(record);
   });
-  if (!state_)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("{} contains no sweep configuration; the sweep never started", folder)));
+  if (!state_) throw_invalid("{} contains no sweep configuration; the sweep never started", folder);
   troupe::detail::shorten_time_slice();  // Workers wait for its answers while trials occupy all CPUs.
   results_ = std::make_unique<Results>(folder, *plan_);
   files_ = std::make_unique<TrialFiles>(folder, *plan_, *state_);

@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <charconv>
 #include <cmath>
 
 #include "actors/support/named_values.h"
@@ -15,12 +14,7 @@ namespace {
 constexpr std::chrono::milliseconds kUpdateInterval{500};
 
 std::string few_digits(double number) {
-  char digits[32];
-  return std::isfinite(number)
-             ? std::string(
-                   digits,
-                   std::to_chars(digits, digits + sizeof digits, number, std::chars_format::general, 6).ptr)
-             : "null";
+  return std::isfinite(number) ? fmt::format("{:.6g}", number) : "null";
 }
 
 }  // namespace

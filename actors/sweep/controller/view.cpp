@@ -1,13 +1,11 @@
 #include "actors/sweep/controller/view.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <cstdio>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/support/named_values.h"
 #include "actors/sweep/storage/directory.h"
-#include "troupe/errors.h"
 
 namespace troupe::sweep {
 namespace {
@@ -87,9 +85,7 @@ View view_of(const Plan& plan, const SweepState& state, const Curves& curves) {
 
 JournalReader::JournalReader(const std::string& folder) : journal_(journal_of(folder), kJournalKind) {
   look();
-  if (!state_)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("{} contains no sweep configuration; the sweep never started", folder)));
+  if (!state_) throw_invalid("{} contains no sweep configuration; the sweep never started", folder);
 }
 
 void JournalReader::look() {

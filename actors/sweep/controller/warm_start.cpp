@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <cmath>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/support/named_values.h"
 #include "actors/sweep/controller/view.h"
-#include "troupe/errors.h"
 
 namespace troupe::sweep {
 namespace {
@@ -76,8 +76,7 @@ std::vector<EarlierResult> results_of(const JournalReader& earlier) {
 
 WarmStart read_warm_start(const std::string& earlier_directory, const Plan& plan) {
   auto refuse = [&](const std::string& reason) {
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("cannot warm-start from {}: {}", earlier_directory, reason)));
+    throw_invalid("cannot warm-start from {}: {}", earlier_directory, reason);
   };
   JournalReader earlier(earlier_directory);
   if (plan.pbt || earlier.plan().pbt)

@@ -6,8 +6,8 @@
 
 #include <algorithm>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/sweep/metrics/readings.h"
-#include "troupe/errors.h"
 
 namespace troupe::sweep {
 namespace {
@@ -15,8 +15,7 @@ namespace {
 const unsigned char* as_bytes(const char* text) { return reinterpret_cast<const unsigned char*>(text); }
 
 [[noreturn]] void refuse_pattern(const std::string& expression, const std::string& reason) {
-  throw_failure(Error(ErrorKind::invalid_argument,
-                      fmt::format("invalid metric_pattern \"{}\": {}", expression, reason)));
+  throw_invalid("invalid metric_pattern \"{}\": {}", expression, reason);
 }
 
 }  // namespace

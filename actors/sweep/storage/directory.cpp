@@ -13,8 +13,8 @@
 #include <fstream>
 #include <thread>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/sweep/state/record.h"
-#include "troupe/errors.h"
 
 namespace troupe::sweep {
 namespace {
@@ -73,9 +73,7 @@ std::string plan_record(const std::string& folder) {
   RecordFollower(journal_of(folder), kJournalKind).poll([&](std::string_view text) {
     if (out.empty()) out = text;
   });
-  if (out.empty())
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("{} contains no sweep configuration; the sweep never started", folder)));
+  if (out.empty()) throw_invalid("{} contains no sweep configuration; the sweep never started", folder);
   return out;
 }
 

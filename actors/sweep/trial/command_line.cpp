@@ -1,6 +1,5 @@
 #include "actors/sweep/trial/command_line.h"
 
-#include <fmt/core.h>
 #include <unistd.h>
 
 #include <cstdlib>
@@ -8,8 +7,8 @@
 #include <map>
 #include <sstream>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/support/settings/section.h"
-#include "troupe/errors.h"
 
 namespace troupe::sweep {
 namespace {
@@ -41,10 +40,6 @@ void add_arguments(const std::string& macro, const Parameters& parameters, std::
   }
 }
 
-[[noreturn]] void refuse_macro(const std::string& message) {
-  throw_failure(Error(ErrorKind::invalid_argument, message));
-}
-
 std::string text_of(const std::string& name, bool is_whole_item, const Plan& plan,
                     const MacroValues& values) {
   if (name == "env") return "/usr/bin/env";
@@ -57,12 +52,10 @@ std::string text_of(const std::string& name, bool is_whole_item, const Plan& pla
   if (name == "port") return values.port;
   if (name.starts_with("envvar:") && values.expands_variables) {
     if (const char* value = std::getenv(name.c_str() + 7)) return value;
-    refuse_macro(
-        fmt::format("command uses ${{{}}}, but that environment variable is not set on this node", name));
+    throw_invalid("command uses ${{{}}}, but that environment variable is not set on this node", name);
   }
   if (kArgumentPrefixes.contains(name))
-    refuse_macro(fmt::format(
-        "${{{}}} expands to several arguments, so it must be an item of command by itself", name));
+    throw_invalid("${{{}}} expands to several arguments, so it must be an item of command by itself", name);
   std::vector<std::string> macros = {"env",       "interpreter",    "program",
                                      "args_json", "args_json_file", "trial_dir"};
   for (const auto& one : kArgumentPrefixes) macros.push_back(one.first);
@@ -74,7 +67,7 @@ std::string text_of(const std::string& name, bool is_whole_item, const Plan& pla
     for (const std::string& macro : macros) hint += " " + macro + ",";
     hint += " trial, port and envvar:NAME";
   }
-  refuse_macro(fmt::format("unknown macro ${{{}}} in command{}", name, hint));
+  throw_invalid("unknown macro ${{{}}} in command{}", name, hint);
 }
 
 }  // namespace

@@ -1,15 +1,14 @@
 #include "actors/sweep/trial/program_copy.h"
 
-#include <fmt/core.h>
 #include <unistd.h>
 
 #include <filesystem>
 
 #include "actors/support/folders/tree.h"
+#include "actors/support/invalid_argument.h"
 #include "actors/sweep/storage/directory.h"
 #include "troupe/context.h"
 #include "troupe/detail/keep_resources.h"
-#include "troupe/errors.h"
 
 namespace troupe::sweep {
 
@@ -29,9 +28,8 @@ ProgramCopy::ProgramCopy(const Handle<Conductor>& conductor, Plan& plan) {
     troupe::detail::KeepResources keep;
     folders::unpack(blobs, conductor.call<&Conductor::lend_program>().get(), copy);
   } catch (const ActorError& refusal) {
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("node {} cannot access the sweep's directories and cannot get a copy: {}",
-                                    context().node_name(), refusal.error().message)));
+    throw_invalid("node {} cannot access the sweep's directories and cannot get a copy: {}",
+                  context().node_name(), refusal.error().message);
   }
   if (plan.program.starts_with(plan.folder + "/")) plan.program.replace(0, plan.folder.size(), copy);
   plan.folder = copy;

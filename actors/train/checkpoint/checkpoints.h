@@ -39,7 +39,6 @@ class Checkpoints {
   // Tries them from the newest on, until `load` accepts one; what it throws, and what cannot be read, is
   // logged. False: none. OtherVersion; Unavailable: the store does not answer.
   bool load_newest(const std::function<void(const Manifest&)>& load);
-  bool has_seen_any() const { return !known_.empty(); }
 
   struct Entry {
     std::uint64_t step = 0;

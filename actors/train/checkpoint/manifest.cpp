@@ -7,8 +7,8 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/train/checkpoint/chunk.h"
-#include "troupe/errors.h"
 
 namespace troupe::train {
 namespace {
@@ -22,7 +22,7 @@ constexpr const char* kBlockedFormat = "troupe sharded checkpoint 2";
 constexpr std::array kRoleNames = {"parameter", "buffer", "frozen", "optimizer"};
 
 [[noreturn]] void throw_invalid_manifest(const std::string& reason) {
-  throw_failure(Error(ErrorKind::invalid_argument, "invalid checkpoint manifest: " + reason));
+  throw_invalid("invalid checkpoint manifest: " + reason);
 }
 
 DType parse_dtype(const std::string& name) {

@@ -12,6 +12,7 @@
 #include <set>
 #include <span>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
 #include "actors/train/checkpoint/chunk.h"
 #include "actors/train/report/announce.h"
@@ -25,8 +26,7 @@ constexpr std::array<const char*, kDTypes> kSafetensorsTypes = {
 constexpr std::uint64_t kMaxHeaderBytes = 100'000'000;  // The format's limit.
 
 [[noreturn]] void throw_invalid_file(const std::string& file, const std::string& reason) {
-  throw_failure(Error(ErrorKind::invalid_argument,
-                      fmt::format("{} is not a valid safetensors file: {}", file, reason)));
+  throw_invalid("{} is not a valid safetensors file: {}", file, reason);
 }
 
 // Reads a shape or the offsets of a tensor.
@@ -127,8 +127,7 @@ void SafetensorsReader::add_indexed_files(const std::string& index) {
     auto content = nlohmann::json::parse(std::ifstream(index));
     for (const auto& file : content.at("weight_map")) files.insert(file.get<std::string>());
   } catch (const nlohmann::json::exception& error) {
-    throw_failure(
-        Error(ErrorKind::invalid_argument, fmt::format("{} is not a valid index: {}", index, error.what())));
+    throw_invalid("{} is not a valid index: {}", index, error.what());
   }
   for (const std::string& file : files) add_file(std::filesystem::path(index).parent_path() / file);
 }
@@ -170,9 +169,8 @@ void SafetensorsReader::add_file(const std::string& file) {
       auto [location, is_new] =
           locations_.emplace(name, Location{file, static_cast<std::int64_t>(data_start + begin), dtype});
       if (!is_new)
-        throw_failure(Error(ErrorKind::invalid_argument,
-                            fmt::format("tensor {} is in both {} and {}; pass one of the files", name,
-                                        location->second.file, file)));
+        throw_invalid("tensor {} is in both {} and {}; pass one of the files", name, location->second.file,
+                      file);
       shapes_[name] = std::move(shape);
     }
   } catch (const nlohmann::json::exception& error) {

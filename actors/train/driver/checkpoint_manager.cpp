@@ -7,9 +7,9 @@
 #include <cmath>
 #include <utility>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/train/policy/setting_list.h"
 #include "actors/train/report/announce.h"
-#include "troupe/errors.h"
 #include "troupe/metrics.h"
 
 namespace troupe::train {
@@ -25,15 +25,15 @@ std::optional<double> find_metric(const Metrics& metrics, const std::string& nam
 
 void check_resumable(const Settings& settings, const Manifest& newest) {
   if (newest.seed != settings.seed)
-    throw_failure(
-        Error(ErrorKind::invalid_argument, fmt::format("seed() is {}, but the checkpoints in {} use seed {}; "
-                                                       "use that seed or a different checkpoint_dir()",
-                                                       settings.seed, settings.folder, newest.seed)));
+    throw_invalid(
+        "seed() is {}, but the checkpoints in {} use seed {}; "
+        "use that seed or a different checkpoint_dir()",
+        settings.seed, settings.folder, newest.seed);
   if (settings.epochs > 0 && newest.step > 0 && newest.batch > 0 && newest.batch != settings.batch)
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("batch_size() is {}, but the checkpoints in {} count epochs with batch "
-                                    "size {}; keep that batch size, or use steps() instead of epochs()",
-                                    settings.batch, settings.folder, newest.batch)));
+    throw_invalid(
+        "batch_size() is {}, but the checkpoints in {} count epochs with batch "
+        "size {}; keep that batch size, or use steps() instead of epochs()",
+        settings.batch, settings.folder, newest.batch);
 }
 
 }  // namespace
@@ -185,10 +185,8 @@ bool CheckpointManager::improves(const Metrics& evaluation) const {
   if (!value) {
     std::string names;
     for (const auto& metric : evaluation) names += (names.empty() ? "" : ", ") + metric.first;
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              fmt::format("keep_best_checkpoint() must name a metric of evaluate() ({}), got \"{}\"",
-                          names.empty() ? "which returns none" : names, settings_.best_metric)));
+    throw_invalid("keep_best_checkpoint() must name a metric of evaluate() ({}), got \"{}\"",
+                  names.empty() ? "which returns none" : names, settings_.best_metric);
   }
   if (!std::isfinite(*value) || !best_value_) return std::isfinite(*value);
   return settings_.best_goal == MetricGoal::minimize ? *value < *best_value_ : *value > *best_value_;

@@ -8,6 +8,7 @@
 #include <numeric>
 #include <utility>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/train/policy/gang_options.h"
 #include "actors/train/report/announce.h"
 #include "troupe/nodes.h"
@@ -38,10 +39,10 @@ void check_job_has_topology(const std::string& level) {
   if (level.empty() || bundles == nullptr || std::strtoul(bundles, nullptr, 10) < 2 ||
       (job_level != nullptr && level == job_level))
     return;
-  throw_failure(
-      Error(ErrorKind::invalid_argument, fmt::format("training requires the topology level {0}, but its job "
-                                                     "does not; submit the job with --require-topology {0}",
-                                                     level)));
+  throw_invalid(
+      "training requires the topology level {0}, but its job "
+      "does not; submit the job with --require-topology {0}",
+      level);
 }
 
 bool has_room_beside(const std::string& node, const Bundle& bundle) {
@@ -204,15 +205,11 @@ void RankGroup::release(bool is_saved) {
 
 void RankGroup::add_rank(const Handle<Rank>& rank, const Prepared& prepared) {
   if (samples_ != 0 && prepared.samples != samples_ && !ranks_.empty())
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              fmt::format("Model::samples() must be the same on all ranks, got {} on {} and {} on {}",
-                          samples_, views_[0].node, prepared.samples, prepared.view.node)));
+    throw_invalid("Model::samples() must be the same on all ranks, got {} on {} and {} on {}", samples_,
+                  views_[0].node, prepared.samples, prepared.view.node);
   if (settings_.drop_last && prepared.samples < settings_.batch)
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              fmt::format("with drop_last(), batch_size() must be at most the number of samples ({}), got {}",
-                          prepared.samples, settings_.batch)));
+    throw_invalid("with drop_last(), batch_size() must be at most the number of samples ({}), got {}",
+                  prepared.samples, settings_.batch);
   ranks_.push_back(rank);
   views_.push_back(prepared.view);
   samples_ = prepared.samples;

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
 #include "actors/train/checkpoint/safetensors.h"
 #include "actors/train/policy/batches.h"
@@ -148,11 +149,9 @@ std::optional<Cursor> Recovery::from_checkpoint(const std::string& blob, const M
                              ? "they were written for a TorchModel with Averaging::fast"
                              : reader.find_mismatch(rank_group_.tensors());
   if (!mismatch.empty())
-    throw_failure(Error(
-        ErrorKind::invalid_argument,
-        fmt::format(
-            "{} contains checkpoints of a different model or optimizer: {}; use a different checkpoint_dir()",
-            settings_.folder, mismatch)));
+    throw_invalid(
+        "{} contains checkpoints of a different model or optimizer: {}; use a different checkpoint_dir()",
+        settings_.folder, mismatch);
   std::vector<std::string> missing;
   for (const StateTensor& tensor : rank_group_.tensors()) {
     bool is_optional = tensor.role == TensorRole::buffer || tensor.role == TensorRole::frozen;
@@ -192,27 +191,23 @@ void Recovery::check_initial_weights() const {
   for (const StateTensor& tensor : rank_group_.tensors()) {
     if (tensor.role == TensorRole::optimizer) continue;
     if (tensor.role == TensorRole::constant)
-      throw_failure(
-          Error(ErrorKind::invalid_argument,
-                fmt::format("initial_weights() can load the frozen parameter {} only with Averaging::fast",
-                            tensor.name)));
+      throw_invalid("initial_weights() can load the frozen parameter {} only with Averaging::fast",
+                    tensor.name);
     std::vector<std::string> names = tensor.aliases;
     names.push_back(tensor.name);
     std::string found;
     for (const std::string& name : names) {
       auto stored = unused.extract(name);
       if (stored && stored.mapped() != tensor.shape)
-        throw_failure(
-            Error(ErrorKind::invalid_argument,
-                  fmt::format("initial_weights(): {} has the shape [{}] in {}, but [{}] in the model", name,
-                              fmt::join(stored.mapped(), ", "), path, fmt::join(tensor.shape, ", "))));
+        throw_invalid(fmt::format("initial_weights(): {} has the shape [{}] in {}, but [{}] in the model",
+                                  name, fmt::join(stored.mapped(), ", "), path,
+                                  fmt::join(tensor.shape, ", ")));
       if (!stored) continue;
       if (!found.empty() && !reader.are_equal(found, name, tensor.dtype))
-        throw_failure(
-            Error(ErrorKind::invalid_argument,
-                  fmt::format("initial_weights(): {} and {} are tied in the model, but differ in {}; "
-                              "untie them, or remove one of them from the file",
-                              found, name, path)));
+        throw_invalid(
+            "initial_weights(): {} and {} are tied in the model, but differ in {}; "
+            "untie them, or remove one of them from the file",
+            found, name, path);
       found = name;
     }
     bool is_new = std::ranges::any_of(settings_.new_parameters, [&](const std::string& pattern) {
@@ -224,10 +219,8 @@ void Recovery::check_initial_weights() const {
   std::vector<std::string> unknown;
   for (const auto& tensor : unused) unknown.push_back(tensor.first);
   if (!missing_parameters.empty())
-    throw_failure(Error(
-        ErrorKind::invalid_argument,
-        fmt::format("initial_weights(): {} lacks the parameters {}{}", path, list_some(missing_parameters),
-                    unknown.empty() ? "" : "; it has the unknown tensors " + list_some(unknown))));
+    throw_invalid("initial_weights(): {} lacks the parameters {}{}", path, list_some(missing_parameters),
+                  unknown.empty() ? "" : "; it has the unknown tensors " + list_some(unknown));
   if (!missing_buffers.empty())
     announce(fmt::format("{} lacks these buffers, which keep their initial values: {}", path,
                          list_some(missing_buffers)));

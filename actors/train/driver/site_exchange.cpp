@@ -7,6 +7,7 @@
 #include <chrono>
 #include <thread>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/train/policy/setting_list.h"
 #include "actors/train/report/announce.h"
 #include "troupe/text.h"
@@ -33,11 +34,10 @@ void SiteExchange::check_is_same_run(std::optional<std::uint64_t> step) {
   std::vector<Checkpoints::Entry> rounds = sites_[options_.site].list();
   // Only a run that has a checkpoint can have published anything.
   if (rounds.empty() || (step && rounds.back().step <= (*step / options_.every + 1) * options_.every)) return;
-  throw_failure(
-      Error(ErrorKind::invalid_argument,
-            fmt::format("{} has parameters of step {} from another run, but this run is at step {}; use a "
-                        "new exchange directory on all sites",
-                        own_directory(), rounds.back().step, step.value_or(0))));
+  throw_invalid(
+      "{} has parameters of step {} from another run, but this run is at step {}; use a "
+      "new exchange directory on all sites",
+      own_directory(), rounds.back().step, step.value_or(0));
 }
 
 bool SiteExchange::has_published(std::uint64_t step) { return !find_manifest(options_.site, step).empty(); }
@@ -64,10 +64,10 @@ std::string SiteExchange::find_manifest(std::uint32_t site, std::uint64_t step) 
   std::vector<Checkpoints::Entry> rounds = sites_[site].list();
   if (rounds.empty()) return {};
   auto reject = [&](const std::string& reason) {
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("{} does not belong to this training: {}; all sites need the same model, "
-                                    "seed, steps and interval, and a new run needs a new exchange directory",
-                                    site_directory(options_.exchange_dir, site), reason)));
+    throw_invalid(
+        "{} does not belong to this training: {}; all sites need the same model, "
+        "seed, steps and interval, and a new run needs a new exchange directory",
+        site_directory(options_.exchange_dir, site), reason);
   };
   SettingList theirs = Manifest::parse(sites_[site].blobs().read(rounds.back().blob)).settings;
   for (const auto& [name, value] : shared_settings()) {

@@ -1,14 +1,12 @@
 #include "troupe/flexsp.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <bit>
 #include <limits>
 #include <numeric>
 #include <span>
 
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::train {
 namespace {
@@ -36,11 +34,10 @@ std::vector<Sequence> longest_first(const std::vector<std::int64_t>& lengths, st
   for (std::uint32_t i = 0; i < lengths.size(); ++i) sequences.push_back({lengths[i], i});
   std::ranges::stable_sort(sequences, std::greater<>(), &Sequence::length);
   if (!sequences.empty() && sequences.front().length > largest_group * costs.tokens_per_rank)
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              fmt::format("a sequence of {} tokens does not fit into the largest group, whose {} ranks "
-                          "hold {} tokens each",
-                          sequences.front().length, largest_group, costs.tokens_per_rank)));
+    throw_invalid(
+        "a sequence of {} tokens does not fit into the largest group, whose {} ranks "
+        "hold {} tokens each",
+        sequences.front().length, largest_group, costs.tokens_per_rank);
   return sequences;
 }
 
@@ -63,11 +60,10 @@ std::vector<Partition> list_partitions(std::uint32_t ranks, const SequenceCostMo
   }
   if (sizes.empty() || ranks % sizes.back() != 0 ||
       !std::ranges::all_of(sizes, std::has_single_bit<std::uint32_t>))
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              fmt::format("the group sizes must be powers of two, and the smallest must divide the {} "
-                          "ranks",
-                          ranks)));
+    throw_invalid(
+        "the group sizes must be powers of two, and the smallest must divide the {} "
+        "ranks",
+        ranks);
   std::vector<std::uint32_t> small_sizes;
   while (sizes.size() > 1 && ranks / sizes.back() > 32) {
     small_sizes.push_back(sizes.back());
@@ -218,9 +214,7 @@ SequencePlan plan_flexible_groups(const std::vector<std::int64_t>& lengths, std:
   constexpr int kCountsTried = 5;
   double sum = costs.quadratic_ms + costs.linear_ms + costs.constant_ms;
   for (const auto& [size, ms] : costs.communication_ms) sum += ms;
-  if (!(sum < kMaxCost))
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("the costs must add up to less than {} ms, got {}", kMaxCost, sum)));
+  if (!(sum < kMaxCost)) throw_invalid("the costs must add up to less than {} ms, got {}", kMaxCost, sum);
   std::vector<Partition> partitions = list_partitions(ranks, costs);
   std::vector<Sequence> sequences = longest_first(lengths, partitions.front().front(), costs);
   std::int64_t tokens = std::reduce(lengths.begin(), lengths.end());
@@ -248,9 +242,7 @@ SequencePlan plan_flexible_groups(const std::vector<std::int64_t>& lengths, std:
 SequencePlan plan_static_groups(const std::vector<std::int64_t>& lengths, std::uint32_t ranks,
                                 const SequenceCostModel& costs) {
   if (!costs.communication_ms.contains(ranks))
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              fmt::format("the cost model must have the bandwidth of a group of all {} ranks", ranks)));
+    throw_invalid("the cost model must have the bandwidth of a group of all {} ranks", ranks);
   auto capacity = static_cast<std::int64_t>(0.9 * static_cast<double>(ranks * costs.tokens_per_rank));
   SequencePlan plan;
   for (const Sequence& sequence : longest_first(lengths, ranks, costs)) {

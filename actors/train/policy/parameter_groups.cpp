@@ -1,9 +1,9 @@
 // Assigns parameters to the groups of Trainer::parameter_group().
-#include <fmt/core.h>
 #include <fnmatch.h>
 
 #include <algorithm>
 
+#include "actors/support/invalid_argument.h"
 #include "troupe/detail/train_engine.h"
 
 namespace troupe::train::detail {
@@ -25,11 +25,10 @@ std::vector<ParameterOptions> options_of_parameters(const Settings& settings,
         is_assigned[i] = true;
       }
       if (!has_match)
-        throw_failure(
-            Error(ErrorKind::invalid_argument,
-                  fmt::format("the pattern \"{}\" of parameter_group() must match a trainable parameter, "
-                              "such as \"{}\"",
-                              pattern, names.empty() ? "" : names[0][0])));
+        throw_invalid(
+            "the pattern \"{}\" of parameter_group() must match a trainable parameter, "
+            "such as \"{}\"",
+            pattern, names.empty() ? "" : names[0][0]);
     }
   }
   return options;

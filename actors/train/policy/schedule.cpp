@@ -1,11 +1,9 @@
 #include "actors/train/policy/schedule.h"
 
-#include <fmt/core.h>
-
 #include <cmath>
 #include <numbers>
 
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::train {
 
@@ -25,9 +23,7 @@ double rate_at(const Settings& settings, std::uint64_t step, std::uint64_t steps
 
 double checked_rate(double rate, std::uint64_t step) {
   if (std::isfinite(rate) && rate >= 0) return rate;
-  throw_failure(
-      Error(ErrorKind::invalid_argument,
-            fmt::format("lr_schedule() must return a finite value >= 0, got {} for step {}", rate, step)));
+  throw_invalid("lr_schedule() must return a finite value >= 0, got {} for step {}", rate, step);
 }
 
 }  // namespace troupe::train

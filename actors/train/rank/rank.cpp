@@ -6,11 +6,11 @@
 #include <algorithm>
 #include <thread>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/train/rank/call_result.h"
 #include "actors/train/rank/host_engine.h"
 #include "actors/train/report/job_label.h"
 #include "troupe/context.h"
-#include "troupe/errors.h"
 #include "troupe/gang.h"
 #include "troupe/runtime.h"
 
@@ -93,8 +93,7 @@ Prepared Rank::prepare() {
     std::this_thread::sleep_for(10ms);
   leaving_->is_needed = true;
   if (!engine_) construct();
-  if (model_->samples() == 0)
-    throw_failure(Error(ErrorKind::invalid_argument, "the model has no samples to train on"));
+  if (model_->samples() == 0) throw_invalid("the model has no samples to train on");
   return {model_->samples(),
           engine_->is_on_gpu(),
           {context().node_name(), ::getpid(), context().incarnation()},

@@ -1,9 +1,9 @@
 // The methods of a rank that average its parameters with other sites.
-#include <fmt/core.h>
 
 #include <algorithm>
 #include <deque>
 
+#include "actors/support/invalid_argument.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
 #include "actors/train/checkpoint/checkpoints.h"
 #include "actors/train/rank/call_result.h"
@@ -20,10 +20,8 @@ void check_same_parameters(const std::vector<StateTensor>& tensors, const Tensor
     if (tensor.role == TensorRole::parameter) own[tensor.name] = tensor.shape;
   }
   if (own != site.shapes())
-    throw_failure(
-        Error(ErrorKind::invalid_argument,
-              fmt::format("{} has the parameters of a different model; all sites must train the same model",
-                          directory)));
+    throw_invalid("{} has the parameters of a different model; all sites must train the same model",
+                  directory);
 }
 
 }  // namespace

@@ -9,7 +9,7 @@
 #include <cstring>
 #include <set>
 
-#include "troupe/errors.h"
+#include "actors/support/invalid_argument.h"
 
 namespace troupe::train {
 namespace {
@@ -17,9 +17,7 @@ namespace {
 Tensor zeros(std::size_t size) { return Tensor::zeros(DType::f32, {static_cast<std::int64_t>(size)}); }
 
 void expect_trainable(const Parameter& one, std::set<const void*>& seen) {
-  auto refuse = [&](const std::string& why) {
-    throw_failure(Error(ErrorKind::invalid_argument, fmt::format("parameter {} {}", one.name, why)));
-  };
+  auto refuse = [&](const std::string& why) { throw_invalid("parameter {} {}", one.name, why); };
   const Tensor& value = one.value;
   if (!value.defined()) refuse("is undefined; create it in the model's constructor");
   if (value.dtype() != DType::f32 || !value.device().is_cpu() || !value.is_contiguous())
@@ -50,7 +48,7 @@ State::State(std::vector<Parameter> parameters, const Settings& settings)
     names.push_back({one.name});
     size_ += static_cast<std::size_t>(one.value.numel());
   }
-  if (size_ == 0) throw_failure(Error(ErrorKind::invalid_argument, "the model has no parameters"));
+  if (size_ == 0) throw_invalid("the model has no parameters");
   options_ = detail::options_of_parameters(settings_, names);
   everything_ = parameters_;
   if (settings_.has_second || settings_.momentum > 0) {
