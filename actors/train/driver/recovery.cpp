@@ -5,7 +5,6 @@
 #include <fnmatch.h>
 
 #include <algorithm>
-#include <cstring>
 
 #include "actors/support/invalid_argument.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
