@@ -37,7 +37,7 @@ ServeFolder::~ServeFolder() {
   std::filesystem::remove_all(folder_, none);
 }
 
-Served::Served(const serve::Deployment& deployment) : gateway_(any_port()) {
+Served::Served(const serve::Deployment& deployment) : gateway_(any_port(), false) {
   if (std::string failure = change(deployment); !failure.empty()) throw std::runtime_error(failure);
 }
 

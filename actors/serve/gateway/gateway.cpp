@@ -55,14 +55,15 @@ struct Gateway::Eviction {
   Gateway* gateway = nullptr;
 };
 
-Gateway::Gateway(const GatewayOptions& options)
+Gateway::Gateway(const GatewayOptions& options, bool handles_preemption)
     : options_(options), eviction_(std::make_shared<Eviction>()), listeners_(options, router_) {
+  for (int i = 0; i < kLoaders; ++i) loaders_.emplace_back([this] { load_all(); });
+  if (!handles_preemption) return;
   eviction_->gateway = this;
   on_preempt([eviction = eviction_](std::chrono::milliseconds left) {
     std::lock_guard lock(eviction->mutex);
     if (eviction->gateway != nullptr) eviction->gateway->leave_node(left);
   });
-  for (int i = 0; i < kLoaders; ++i) loaders_.emplace_back([this] { load_all(); });
 }
 
 Gateway::~Gateway() {

@@ -27,7 +27,8 @@ namespace troupe::serve {
 
 class Gateway {
  public:
-  explicit Gateway(const GatewayOptions& options);
+  // Handling preemption requires a Runtime.
+  explicit Gateway(const GatewayOptions& options, bool handles_preemption = true);
   ~Gateway();
   Gateway(const Gateway&) = delete;
   Gateway& operator=(const Gateway&) = delete;

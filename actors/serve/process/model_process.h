@@ -4,8 +4,7 @@
 //   ← {"inputs":{…},"outputs":{…},"parameters":bool,"informational":bool,"generates":bool,"concurrent":bool}
 //     when the model is loaded. A concurrent model also takes generations on a second socket (chunk_reader.h).
 //   → {"inputs":[{"name","datatype","shape","at"}],"end":N}   at: in the memory; N: where outputs may begin
-//   ← {"outputs":[{"name","datatype","shape","at","size"}]} or {"error":"…","is_input":bool,
-//     "is_bug":bool}
+//   ← {"outputs":[{"name","datatype","shape","at","size"}]} or {"error":"…","is_input","is_bug"}
 //   → {"plain":[…],"end":N}, answered likewise (protocol/plain.h)
 //   → {"generate":{…}}, ← {"piece":{…}}, → more or stop, …, ← {"end":true}
 //
