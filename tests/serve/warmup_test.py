@@ -62,6 +62,14 @@ class Warmup(unittest.TestCase):
         self.assertIn("ZeroDivisionError", troupe("serve", "deploy", serving.python_config("zero"), "--port", "0").stderr)
         self.assertIn("ZeroDivisionError", serving.status_of("zero")["note"])
 
+    def test_a_programming_error_is_recognized_by_its_type(self):
+        for index, placement in enumerate(("", "cpus: 0.5")):
+            name = f"typed{index}"
+            self.assertIn("NameError", refuse(name, DECLARED + "def predict(model, inputs): return missing", placement))
+            serve(name, DECLARED + "def predict(model, inputs): raise KeyError('NameError: only a text')", placement)
+            self.assertIn("is untested", serving.status_of(name)["note"])
+            troupe("serve", "delete", name)
+
     def test_each_replica_gets_the_warmup_requests(self):
         file = serving.temporary_directory() / "request.json"
         file.write_text(json.dumps(number(7)), "utf-8-sig")
