@@ -15,17 +15,7 @@ S3Objects::S3Objects(const std::string& bucket) {
 }
 
 std::vector<S3Objects::Object> S3Objects::list(const std::string& prefix) const {
-  auto found = s3::list_all_pages([&](const std::string& token) -> Result<std::string> {
-    s3::Request request;
-    request.fields = {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", prefix}};
-    if (!token.empty()) request.fields.emplace_back("continuation-token", token);
-    auto answer = client_->ask(request);
-    if (!answer) return answer.error();
-    if (answer->status == 404)
-      return Error(ErrorKind::not_found,
-                   fmt::format("the bucket {} does not exist", client_->address().bucket));
-    return std::move(answer->body);
-  });
+  auto found = s3::list_objects(*client_, prefix);
   if (!found) throw_failure(found.error());
   std::vector<Object> objects;
   for (s3::Object& object : *found) objects.push_back({std::move(object.key), object.size, object.modified});

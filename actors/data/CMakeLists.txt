@@ -3,14 +3,11 @@ file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
 # The library embeds the Python worker and the PyTorch reader.
 troupe_embed_python(PYTHON_FILES)
 configure_file(bridge/python_files.cpp.in python_files.cpp @ONLY)
-add_library(troupe_data STATIC ${sources} ${CMAKE_CURRENT_BINARY_DIR}/python_files.cpp)
-troupe_includes(troupe_data ${CMAKE_CURRENT_SOURCE_DIR}/..)
+troupe_public_library(data ${sources} ${CMAKE_CURRENT_BINARY_DIR}/python_files.cpp)
 target_include_directories(troupe_data SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${SIMDJSON_INCLUDE} ${ZSTD_INCLUDE} ${XXHASH_INCLUDE}
                            ${PCRE2_INCLUDE} ${UTF8PROC_INCLUDE} ${ARCHIVE_INCLUDE})
 target_link_libraries(troupe_data PUBLIC troupe_actors PRIVATE ${SIMDJSON_LIBRARY} ${ZSTD_LIBRARY} ${PCRE2_LIBRARY}
                       ${UTF8PROC_LIBRARY} TBB::tbb ZLIB::ZLIB OpenSSL::Crypto ${CMAKE_DL_LIBS})
-set_target_properties(troupe_data PROPERTIES EXPORT_NAME data)
-add_library(troupe::data ALIAS troupe_data)
 set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/python_files.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
 troupe_use_precompiled(troupe_precompiled_json troupe_data)
 troupe_batch(troupe_data read FILES base/* bridge/* read/* write/*)

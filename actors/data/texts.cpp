@@ -5,7 +5,7 @@
 
 #include "actors/data/curate/near.h"
 #include "actors/data/run/flow.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "troupe/data.h"
 
 namespace troupe::data {

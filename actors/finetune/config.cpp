@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/policy/schedule.h"
 
 namespace troupe::finetune {

@@ -6,7 +6,7 @@
 #include <sstream>
 
 #include "actors/finetune/config.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
 
 namespace troupe::finetune {
@@ -59,14 +59,9 @@ fs::path resolve_path(const Section& section, const YamlNode& node) {
 }
 
 std::vector<YamlNode> list_of(const Section& section, const char* key) {
-  if (!section.has(key)) return {};
-  const YamlNode& node = section.node(key);
-  std::vector<YamlNode> items = node.kind == YamlNode::Kind::list ? node.items : std::vector{node};
-  auto is_text = [](const YamlNode& item) {
-    return item.kind == YamlNode::Kind::scalar && !item.text.empty();
-  };
-  if (items.empty() || !std::ranges::all_of(items, is_text))
-    section.fail(fmt::format("{} must be a name or a non-empty list of names", key), node);
+  std::vector<YamlNode> items = section.items(key);
+  if ((section.has(key) && items.empty()) || std::ranges::count(items, "", &YamlNode::text) > 0)
+    section.fail(fmt::format("{} must be a name or a non-empty list of names", key), section.node(key));
   return items;
 }
 

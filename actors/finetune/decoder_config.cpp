@@ -1,4 +1,5 @@
 #include "troupe/decoder_config.h"
+#include "actors/support/checked.h"
 
 #include <fmt/core.h>
 
@@ -7,7 +8,6 @@
 #include <numbers>
 
 #include "actors/finetune/files.h"
-#include "actors/support/invalid_argument.h"
 
 namespace troupe::finetune {
 namespace {

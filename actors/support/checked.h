@@ -1,5 +1,7 @@
-// Turns the results of internal functions into the exceptions of the public API. Any thread.
+// Throws the exceptions of the public API. Any thread.
 #pragma once
+
+#include <fmt/core.h>
 
 #include <string>
 #include <type_traits>
@@ -18,6 +20,16 @@ T checked(Result<T> result) {
 
 [[noreturn]] inline void throw_failure(ErrorKind kind, std::string message) {
   throw_failure(Error(kind, std::move(message)));
+}
+
+[[noreturn]] inline void throw_invalid(const std::string& message) {
+  throw_failure(ErrorKind::invalid_argument, message);
+}
+
+template <class First, class... Rest>
+[[noreturn]] void throw_invalid(fmt::format_string<const First&, const Rest&...> format, const First& first,
+                                const Rest&... rest) {
+  throw_invalid(fmt::vformat(format, fmt::make_format_args(first, rest...)));
 }
 
 }  // namespace troupe

@@ -1,6 +1,7 @@
 #include "actors/sweep/driver.h"
 
 #include <fmt/core.h>
+#include <sys/wait.h>
 
 #include <algorithm>
 #include <cmath>
@@ -31,10 +32,11 @@ double fits(const Resources& total, const Needs& needs) {
 
 // A function that takes its process along is at fault itself, unless something outside has killed that.
 bool is_at_fault(const Plan& plan, const Error& death) {
-  std::string text = death.describe();
-  bool was_killed = text.find("SIGKILL") != text.npos || text.find("SIGTERM") != text.npos;
-  bool has_ended = text.find("by signal") != text.npos || text.find("exited with status") != text.npos;
-  return plan.command.empty() && has_ended && !was_killed;
+  const Error* cause = &death;
+  while (cause->wait_status < 0 && cause->cause) cause = cause->cause.get();
+  int status = cause->wait_status;
+  bool was_killed = WIFSIGNALED(status) && (WTERMSIG(status) == SIGKILL || WTERMSIG(status) == SIGTERM);
+  return plan.command.empty() && status >= 0 && !was_killed;
 }
 
 }  // namespace
@@ -224,7 +226,7 @@ void Driver::interrupt() {
     conductor_.call<&Conductor::publish>().get();
   } catch (const Failure& failure) {
     // The journal has everything, and the caller has yet to report why the sweep stopped.
-    fmt::print(stderr, "warning: the result tables are out of date: {}\n", failure.error().message);
+    fmt::print(stderr, "{}the result tables are out of date: {}\n", kWarningPrefix, failure.error().message);
   }
 }
 

@@ -15,6 +15,9 @@
 
 namespace troupe::sweep {
 
+// `troupe sweep run` shows only those lines of a sweep's program that start with this.
+inline constexpr const char* kWarningPrefix = "warning: ";
+
 class Driver {
  public:
   // `folder` has a journal (storage/directory.h); it is absolute, as nodes have other working folders.

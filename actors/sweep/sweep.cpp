@@ -1,5 +1,7 @@
 // <troupe/sweep.h>: sweeps of a program's own functions.
 #include "troupe/sweep.h"
+#include "actors/support/checked.h"
+#include "core/os/process.h"
 
 #include <fmt/core.h>
 
@@ -9,7 +11,6 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "actors/support/invalid_argument.h"
 #include "actors/support/named_values.h"
 #include "actors/sweep/driver.h"
 #include "actors/sweep/storage/directory.h"
@@ -37,10 +38,7 @@ Value value_of(const Plan& plan, const Assignment& trial, const std::string& nam
   throw_invalid("the parameter {} must be {}, got {}", name, wanted, to_json(value));
 }
 
-std::string usual_folder() {
-  std::error_code none;
-  return "sweeps/" + fs::read_symlink("/proc/self/exe", none).filename().string();
-}
+std::string usual_folder() { return "sweeps/" + fs::path(own_executable()).filename().string(); }
 
 // `is_watched`: by `troupe sweep run`, which ends this program when it is to stop.
 Outcome drive(const std::string& folder, const detail::Launch& launch, bool is_watched) {
@@ -48,7 +46,7 @@ Outcome drive(const std::string& folder, const detail::Launch& launch, bool is_w
   std::vector<std::string> warnings = driver.plan().warnings;
   warnings.push_back(driver.gpu_warning());
   for (const std::string& warning : warnings)
-    if (!warning.empty()) std::fprintf(stderr, "warning: %s\n", warning.c_str());
+    if (!warning.empty()) std::fprintf(stderr, "%s%s\n", kWarningPrefix, warning.c_str());
   while (!driver.turn().over) {
     if (!is_watched && is_asked_to_stop(folder)) {
       driver.interrupt();

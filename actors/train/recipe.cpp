@@ -1,8 +1,7 @@
 #include "troupe/detail/recipe.h"
+#include "actors/support/checked.h"
 
 #include <vector>
-
-#include "actors/support/invalid_argument.h"
 
 namespace troupe::train::detail {
 namespace {

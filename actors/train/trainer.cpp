@@ -7,7 +7,7 @@
 #include <cstdio>
 #include <filesystem>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/driver/run.h"
 #include "actors/train/parameter_server/server_run.h"
 #include "actors/train/policy/batches.h"

@@ -1,10 +1,7 @@
 # Workflows: the public API, the file, the journal, the decisions and the controller.
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
-add_library(troupe_workflow STATIC ${sources})
-troupe_includes(troupe_workflow ${CMAKE_CURRENT_SOURCE_DIR}/..)
+troupe_public_library(workflow ${sources})
 target_include_directories(troupe_workflow SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${XXHASH_INCLUDE})
 target_link_libraries(troupe_workflow PUBLIC troupe_jobs troupe_actors troupe_settings)
-set_target_properties(troupe_workflow PROPERTIES EXPORT_NAME workflow)
-add_library(troupe::workflow ALIAS troupe_workflow)
 troupe_use_precompiled(troupe_precompiled_json troupe_workflow)
 troupe_batch(troupe_workflow all LIGHT FILES *)

@@ -1,8 +1,11 @@
 #include "core/blobs/hash.h"
 
+#include <fcntl.h>
 #include <openssl/evp.h>
 
 #include <algorithm>
+
+#include "core/os/fd.h"
 
 namespace troupe {
 
@@ -35,6 +38,24 @@ std::string hash_of(std::string_view bytes) {
   Hash hash;
   hash.add(bytes);
   return hash.digits();
+}
+
+Result<std::string> hash_of_file(int descriptor) {
+  Hash hash;
+  std::string buffer(std::size_t{1} << 20, 0);
+  for (off_t at = 0;;) {
+    ssize_t count = ::pread(descriptor, buffer.data(), buffer.size(), at);
+    if (count == 0) return hash.digits();
+    if (count < 0) return system_error(errno, "cannot read a file");
+    hash.add({buffer.data(), static_cast<std::size_t>(count)});
+    at += count;
+  }
+}
+
+Result<std::string> hash_of_file(const std::string& path) {
+  UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  auto digits = file ? hash_of_file(file.get()) : system_error(errno, "");
+  return digits ? digits : system_error(digits.error().error_number, "cannot read " + path);
 }
 
 bool is_hash(std::string_view text) {

@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "core/base/error.h"
+
 namespace troupe {
 
 class Hash {
@@ -22,6 +24,8 @@ class Hash {
 };
 
 std::string hash_of(std::string_view bytes);
-bool is_hash(std::string_view text);  // 64 digits, in small letters
+Result<std::string> hash_of_file(const std::string& path);
+Result<std::string> hash_of_file(int descriptor);  // It does not use the file position.
+bool is_hash(std::string_view text);               // 64 digits, in small letters
 
 }  // namespace troupe

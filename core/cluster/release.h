@@ -3,7 +3,6 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
 
 #include "core/base/error.h"
 
@@ -20,9 +19,15 @@ struct Release {
   static Release v0_2() { return {"0.2", 2, 2}; }
 };
 
-// Fails with `mismatch` if the two cannot work together. The error names both versions and the remedy. A role
-// is a phrase such as "the head".
-Result<void> check_compatible(std::string_view first_role, const Release& first, std::string_view second_role,
+// One side of a connection, as an error names it.
+struct PeerRole {
+  std::string name;                // For example, "the head".
+  const char* remedy = "restart";  // How it gets a later release.
+  static PeerRole program(std::string name) { return {std::move(name), "rebuild"}; }
+};
+
+// Fails with `mismatch` if the two cannot work together. The error names both versions and the remedy.
+Result<void> check_compatible(const PeerRole& first_role, const Release& first, const PeerRole& second_role,
                               const Release& second);
 
 }  // namespace troupe

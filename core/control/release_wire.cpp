@@ -16,13 +16,13 @@ Release read_release(wire::Release::Reader from) {
   return {from.getVersion().cStr(), from.getProtocol(), from.getOldestProtocol()};
 }
 
-kj::Promise<void> check_head_release(wire::Head::Client head, bool states_release, std::string role) {
+kj::Promise<void> check_head_release(wire::Head::Client head, bool states_release, PeerRole role) {
   if (states_release) return kj::READY_NOW;
   // Only the head of release 0.1 has no blob store.
   auto probe = head.castAs<wire::Door>().blobsRequest().send().ignoreResult();
   return probe.catch_([role = std::move(role)](kj::Exception&& failure) -> kj::Promise<void> {
     if (failure.getType() != kj::Exception::Type::UNIMPLEMENTED) return kj::mv(failure);
-    return kj_exception(check_compatible("the head", Release::v0_1(), role, Release::current()).error());
+    return kj_exception(check_compatible({"the head"}, Release::v0_1(), role, Release::current()).error());
   });
 }
 

@@ -15,6 +15,6 @@ Release read_release(wire::Release::Reader from);
 
 // A head that states its release has already compared it with ours. This rejects with `mismatch` if a head
 // that states none is too old for `role`.
-kj::Promise<void> check_head_release(wire::Head::Client head, bool states_release, std::string role);
+kj::Promise<void> check_head_release(wire::Head::Client head, bool states_release, PeerRole role);
 
 }  // namespace troupe

@@ -17,17 +17,6 @@
 #include "core/os/fd.h"
 
 namespace troupe {
-namespace {
-
-std::string hash_of_content(int fd) {
-  Hash hash;
-  std::string buffer(std::size_t{1} << 20, 0);
-  for (off_t at = 0, count = 0; (count = ::pread(fd, buffer.data(), buffer.size(), at)) > 0; at += count)
-    hash.add({buffer.data(), static_cast<std::size_t>(count)});
-  return hash.digits();
-}
-
-}  // namespace
 
 Result<ElfFile> read_elf_file(int fd) {
   Error invalid(ErrorKind::invalid_argument, "the file is not a complete 64-bit ELF file");
@@ -53,7 +42,9 @@ Result<ElfFile> read_elf_file(int fd) {
   const void* id = nullptr;
   ssize_t size = ::dwelf_elf_gnu_build_id(elf.get(), &id);
   const auto* bytes = static_cast<const unsigned char*>(id);
-  file.build = size > 0 ? fmt::format("{:02x}", fmt::join(bytes, bytes + size, "")) : hash_of_content(fd);
+  auto build = size > 0 ? fmt::format("{:02x}", fmt::join(bytes, bytes + size, "")) : hash_of_file(fd);
+  if (!build) return build.error();
+  file.build = *build;
   return file;
 }
 

@@ -108,14 +108,7 @@ Result<void> Bucket::expect(const std::vector<std::string>& blobs) const {
 Result<std::vector<Object>> Bucket::objects(const std::string& folder) const {
   const Address& address = client_->address();
   std::string before = address.prefix.empty() ? "" : address.prefix + "/";
-  auto all = list_all_pages([&](const std::string& token) -> Result<std::string> {
-    Request request;
-    request.fields = {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", before + folder}};
-    if (!token.empty()) request.fields.emplace_back("continuation-token", token);
-    auto answer = client_->ask(request);
-    if (!answer) return answer.error();
-    return std::move(answer->body);
-  });
+  auto all = list_objects(*client_, before + folder);
   if (!all) return all;
   for (Object& one : *all) one.key.erase(0, before.size());
   return all;

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "core/blobs/names.h"
+#include "core/s3/client.h"
 #include "core/s3/values.h"
 #include "core/text/strings.h"
 
@@ -67,6 +68,19 @@ Result<std::vector<Object>> list_all_pages(const FetchPage& fetch) {
       return incomplete_listing("the server repeated a NextContinuationToken");
   }
   return incomplete_listing("the server sent " + std::to_string(kMaxEmptyPages) + " empty pages in a row");
+}
+
+Result<std::vector<Object>> list_objects(const Client& client, const std::string& prefix) {
+  return list_all_pages([&](const std::string& token) -> Result<std::string> {
+    Request request;
+    request.fields = {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", prefix}};
+    if (!token.empty()) request.fields.emplace_back("continuation-token", token);
+    auto answer = client.ask(request);
+    if (!answer) return answer.error();
+    if (answer->status == 404)
+      return Error(ErrorKind::not_found, "the bucket " + client.address().bucket + " does not exist");
+    return std::move(answer->body);
+  });
 }
 
 }  // namespace troupe::s3

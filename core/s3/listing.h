@@ -33,4 +33,8 @@ using FetchPage = std::function<Result<std::string>(const std::string& token)>;
 // or with unavailable if the server does not lead to a last page.
 Result<std::vector<Object>> list_all_pages(const FetchPage& fetch);
 
+class Client;
+// Returns all objects whose keys start with the prefix. It blocks on the network.
+Result<std::vector<Object>> list_objects(const Client& client, const std::string& prefix);
+
 }  // namespace troupe::s3

@@ -57,8 +57,8 @@ Release release_of_driver(wire::JobInfo::Reader info) {
   return Release::v0_1();
 }
 
-void require_compatible(const char* role, const Release& release) {
-  auto compatible = check_compatible(role, release, "the head", Release::current());
+void require_compatible(const PeerRole& role, const Release& release) {
+  auto compatible = check_compatible(role, release, {"the head"}, Release::current());
   if (!compatible) kj::throwFatalException(kj_exception(compatible.error()));
 }
 
@@ -79,7 +79,7 @@ kj::Promise<void> HeadServant::join(JoinContext context) {
   NodeInfo info = read(params.getInfo());
   // Nodes of f7f83ad and ff7d47d look alike here. A program detects the former when it starts there.
   if (params.getInfo().hasRelease())
-    require_compatible("this node", read_release(params.getInfo().getRelease()));
+    require_compatible({"this node"}, read_release(params.getInfo().getRelease()));
   admit_node(info);
   std::vector<JobId> jobs;
   for (auto job : params.getJobs()) jobs.push_back({job});
@@ -111,7 +111,7 @@ kj::Promise<void> HeadServant::openJob(OpenJobContext context) {
   head().refuse_if_overloaded();
   auto params = context.getParams();
   JobInfo info = read(params.getInfo());
-  if (!info.job) require_compatible("this program", release_of_driver(params.getInfo()));
+  if (!info.job) require_compatible(PeerRole::program("this program"), release_of_driver(params.getInfo()));
   info.owner = caller().user;
   if (const JobRecord* known = head().core().job(info.job);
       known != nullptr && known->info.owner != info.owner)

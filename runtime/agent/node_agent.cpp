@@ -210,7 +210,7 @@ kj::Promise<void> NodeAgent::enter(kj::Own<RpcConnection> connection) {
     return true;
   };
   auto checked = request.send().then([bootstrap](capnp::Response<wire::Head::JoinResults>&& result) mutable {
-    auto accepted = check_head_release(bootstrap, result.hasRelease(), "this node");
+    auto accepted = check_head_release(bootstrap, result.hasRelease(), {"this node"});
     return accepted.then([result = kj::mv(result)]() mutable { return kj::mv(result); });
   });
   return checked.then(

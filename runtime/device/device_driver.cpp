@@ -12,8 +12,6 @@
 namespace troupe {
 namespace {
 
-std::atomic<DeviceDriver*> installed{nullptr};
-
 struct LoadedCuda {
   std::string why;
   DeviceDriver* driver = cuda_device_driver(why);
@@ -26,14 +24,9 @@ const LoadedCuda& loaded_cuda() {
 
 }  // namespace
 
-DeviceDriver* device_driver() {
-  if (auto* driver = installed.load(std::memory_order_acquire)) return driver;
-  return loaded_cuda().driver;
-}
+DeviceDriver* device_driver() { return loaded_cuda().driver; }
 
 const std::string& why_no_device_driver() { return loaded_cuda().why; }
-
-void install_device_driver(DeviceDriver* driver) { installed.store(driver, std::memory_order_release); }
 
 Result<void> wait_for_event(DeviceDriver& driver, int device, DeviceDriver::Event event,
                             std::int64_t deadline) {

@@ -75,8 +75,6 @@ class DeviceDriver {
 DeviceDriver* device_driver();
 // The reason why device_driver() returns null.
 const std::string& why_no_device_driver();
-// Before the first use of a device; it lives for ever. For tests.
-void install_device_driver(DeviceDriver* driver);
 
 // Waits until the event is done; deadline_exceeded when steady_ns() has reached `deadline` before.
 Result<void> wait_for_event(DeviceDriver& driver, int device, DeviceDriver::Event event,

@@ -249,7 +249,6 @@ class Communicator {
   Error explain_lost_connection(Error error);
   Error late(const Item& item, const MeshFailure& failure);
   static Outcome outcome_of_exception(const Item& item);  // in a handler
-  void fail_queued();
 
   const CommunicatorOptions options_;
   const std::shared_ptr<Exchange> exchange_;

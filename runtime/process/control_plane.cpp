@@ -330,15 +330,16 @@ void ControlPlane::nodes(Answer<std::vector<NodeSummary>> answer) {
             [answer](capnp::Response<wire::Session::NodesResults> response) {
               std::vector<NodeSummary> out;
               for (auto node : response.getNodes()) {
-                out.push_back({{node.getNode()},
-                               node.getName().cStr(),
-                               node.getHostId().cStr(),
-                               node.getAlive(),
-                               node.getLost(),
-                               node.getPid(),
-                               read_resources(node.getTotal()),
-                               read_resources(node.getFree()),
-                               node.getClosed() || node.getReason() == "draining"});
+                out.push_back(
+                    {{node.getNode()},
+                     node.getName().cStr(),
+                     node.getHostId().cStr(),
+                     node.getAlive(),
+                     node.getLost(),
+                     node.getPid(),
+                     read_resources(node.getTotal()),
+                     read_resources(node.getFree()),
+                     node.getClosed() || node.getReason() == "draining"});  // Release 0.2 has only the text.
               }
               answer(std::move(out));
             });

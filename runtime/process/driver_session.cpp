@@ -51,7 +51,7 @@ kj::Promise<void> DriverSession::open(kj::Own<RpcConnection> head) {
   std::uint64_t number = ++connection_;
   std::weak_ptr<int> alive = alive_;
   auto checked = request.send().then([bootstrap](capnp::Response<wire::Head::OpenJobResults> answer) mutable {
-    auto accepted = check_head_release(bootstrap, answer.hasRelease(), "this program");
+    auto accepted = check_head_release(bootstrap, answer.hasRelease(), PeerRole::program("this program"));
     return accepted.then([answer = kj::mv(answer)]() mutable { return kj::mv(answer); });
   });
   return checked.then([this, alive, number](capnp::Response<wire::Head::OpenJobResults> answer) {

@@ -81,7 +81,8 @@ Result<void> WorkerStart::check_format(std::string_view text) {
   std::string_view format = Fields{text}.next();
   if (format == kVersion) return {};
   if (format == kVersionOfF7f83ad)
-    return check_compatible("the node", Release::v0_1(), "this program", Release::current());
+    return check_compatible({"the node"}, Release::v0_1(), PeerRole::program("this program"),
+                            Release::current());
   return Error(
       ErrorKind::mismatch,
       fmt::format("the node starts workers with parameter format '{}', but this program uses Troupe {} "

@@ -19,6 +19,4 @@ foreach(script jobs jobs_cases.py jobs_slurm.py script_main.py serve_llm llm_cli
                finetune finetune_peer.py parallel)
   configure_file(${script} ${troupe_BINARY_DIR}/bin/${script} COPYONLY)
 endforeach()
-add_executable(link_bench link_bench.cpp)
-target_link_libraries(link_bench PRIVATE troupe_core)
 add_subdirectory(sweeps)

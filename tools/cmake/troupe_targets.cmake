@@ -20,6 +20,14 @@ function(troupe_library name)
   troupe_use_precompiled(troupe_precompiled ${name})
 endfunction()
 
+# troupe_public_library(NAME SOURCE…): the static library troupe_NAME, which users link as troupe::NAME.
+function(troupe_public_library name)
+  add_library(troupe_${name} STATIC ${ARGN})
+  troupe_includes(troupe_${name} ${troupe_SOURCE_DIR}/actors)
+  set_target_properties(troupe_${name} PROPERTIES EXPORT_NAME ${name})
+  add_library(troupe::${name} ALIAS troupe_${name})
+endfunction()
+
 # troupe_paths(TARGET NAME=PATH…): defines `extern "C" const char NAME[]` in a file of its own. As a macro, a path of this
 # clone would keep the whole target out of ccache for every other clone.
 function(troupe_paths name)

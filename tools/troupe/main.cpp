@@ -13,8 +13,8 @@
 #include <tuple>
 
 #include <filesystem>
-#include "actors/workflow/controller.h"
 #include "actors/serve/process/make_processes.h"
+#include "actors/workflow/controller.h"
 #include "core/base/version.h"
 #include "core/os/open_files.h"
 #include "runtime/agent/stage_process.h"

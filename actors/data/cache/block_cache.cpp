@@ -10,7 +10,8 @@
 #include <vector>
 
 #include "actors/data/fingerprint/hash.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
+#include "core/os/files.h"
 #include "troupe/blob.h"
 #include "troupe/text.h"
 
@@ -64,7 +65,7 @@ std::optional<Block> BlockCache::find(const std::string& key) {
   return block;
 }
 
-// The rename protects concurrent readers. After a power loss, the checksum rejects an incomplete file.
+// After a power loss, the checksum rejects an incomplete file.
 void BlockCache::store(const std::string& key, const Block& block) {
   if (!is_on() || is_full_) return;
   troupe::Writer encoded;
@@ -74,16 +75,12 @@ void BlockCache::store(const std::string& key, const Block& block) {
   fs::create_directories(path_of(key).parent_path(), error);
   // The result of the run needs about as much space as its blocks.
   bool has_space = !error && fs::space(directory_, error).available > kMinFreeBytes + stored_bytes_;
-  fs::path staged = fmt::format("{}.{}", path_of(key).string(), ::gettid());
-  bool is_written =
-      has_space && (std::ofstream(staged, std::ios::binary) << block_header(key, content) << content).flush();
-  if (is_written) fs::rename(staged, path_of(key), error);
-  if (is_written && !error) {
+  if (has_space && replace_file(path_of(key), block_header(key, content).append(content),
+                                {.mode = kSharedFileMode, .syncs = false})) {
     stored_bytes_ += content.size();
     used_keys_.insert(key);
     return;
   }
-  fs::remove(staged, error);
   is_full_ = true;
   fmt::print(stderr,
              "data: {} is short of space or not writable, so this run cannot be resumed beyond this point\n",

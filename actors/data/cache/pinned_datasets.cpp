@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cctype>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "troupe/blob.h"
 
 namespace troupe::data {

@@ -10,30 +10,10 @@
 #include <span>
 
 #include "actors/data/fingerprint/hash.h"
+#include "core/programs/elf_file.h"
 
 namespace troupe::data {
 namespace {
-
-// Returns the GNU build ID of a loaded executable or library, or an empty string.
-std::string build_id_of(const dl_phdr_info& object) {
-  for (const auto& segment : std::span(object.dlpi_phdr, object.dlpi_phnum)) {
-    if (segment.p_type != PT_NOTE) continue;
-    std::size_t alignment = std::max<std::size_t>(segment.p_align, 4);
-    auto aligned = [&](std::size_t size) { return (size + alignment - 1) / alignment * alignment; };
-    // NOLINTNEXTLINE(performance-no-int-to-ptr): the loader reports addresses as integers.
-    std::string_view notes(reinterpret_cast<const char*>(object.dlpi_addr + segment.p_vaddr),
-                           segment.p_memsz);
-    for (ElfW(Nhdr) note{}; notes.size() >= sizeof note;) {
-      std::memcpy(&note, notes.data(), sizeof note);
-      std::size_t content = aligned(sizeof note + note.n_namesz);
-      if (content + note.n_descsz > notes.size()) break;
-      if (note.n_type == NT_GNU_BUILD_ID && notes.substr(sizeof note).starts_with("GNU"))
-        return std::string(notes.substr(content, note.n_descsz));
-      notes.remove_prefix(std::min(content + aligned(note.n_descsz), notes.size()));
-    }
-  }
-  return {};
-}
 
 std::string hash_of_content(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
@@ -68,7 +48,7 @@ const std::string& program_identity() {
         [](dl_phdr_info* object, std::size_t, void* all) {
           // The executable and the kernel's vDSO have no path.
           if (std::strchr(object->dlpi_name, '/') == nullptr) return 0;
-          std::string id = build_id_of(*object);
+          std::string id = std::string(loaded_build_id(*object));
           static_cast<std::set<std::string>*>(all)->insert(id.empty() ? hash_of_content(object->dlpi_name)
                                                                       : id);
           return 0;

@@ -5,7 +5,7 @@
 #include <cstdio>
 
 #include "actors/data/read/s3_inputs.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::data {
 namespace {

@@ -6,23 +6,17 @@
 #include <map>
 
 #include "actors/data/read/records.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
+#include "core/text/strings.h"
 
 namespace troupe::data {
 namespace {
 
 constexpr std::size_t kMostNames = 300;
 
-std::string trimmed(std::string_view cell) {
-  std::size_t begin = cell.find_first_not_of(" \t\r"), end = cell.find_last_not_of(" \t\r");
-  return begin == cell.npos ? std::string() : std::string(cell.substr(begin, end + 1 - begin));
-}
-
 // Headers are written in capitals here and there.
 bool is_named(std::string_view cell, const std::string& column) {
-  std::string name = trimmed(cell);
-  return std::equal(name.begin(), name.end(), column.begin(), column.end(),
-                    [](unsigned char a, unsigned char b) { return std::tolower(a) == std::tolower(b); });
+  return text::lowercase(text::trim(cell)) == text::lowercase(column);
 }
 
 bool is_integer(const std::string& cell) {
@@ -54,9 +48,10 @@ CsvHeader find_header(std::string_view text, Layout layout, char separator, std:
   for (std::size_t row = 0; row < max_rows && at < text.size(); ++row) {
     at = read_row(text, at, header.layout, cells);
     if (at == text.npos) break;
-    while (!cells.empty() && trimmed(cells.back()).empty()) cells.pop_back();
+    while (!cells.empty() && std::string(text::trim(cells.back())).empty()) cells.pop_back();
     if (cells.size() > 1 && header.first_row.empty())
-      for (auto& cell : cells) (header.first_row += header.first_row.empty() ? "" : ", ") += trimmed(cell);
+      for (auto& cell : cells)
+        (header.first_row += header.first_row.empty() ? "" : ", ") += std::string(text::trim(cell));
     auto column = find_column(cells, header.layout.column);
     if (column == cells.end()) {
       width_above = cells.empty() ? 0 : std::max(width_above, cells.size());
@@ -104,7 +99,8 @@ std::vector<std::string> unique_names(const std::vector<std::string>& cells) {
   std::vector<std::string> names;
   std::map<std::string, std::size_t> uses;
   for (const std::string& cell : cells) {
-    std::string name = is_blank(cell) ? fmt::format("Unnamed: {}", names.size()) : trimmed(cell);
+    std::string name =
+        is_blank(cell) ? fmt::format("Unnamed: {}", names.size()) : std::string(text::trim(cell));
     while (std::size_t earlier = uses[name]++) name += fmt::format(".{}", earlier);
     names.push_back(std::move(name));
   }

@@ -13,7 +13,7 @@
 
 #include "actors/data/read/dataset_names.h"
 #include "actors/data/read/s3_inputs.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::data {
 namespace {

@@ -7,6 +7,7 @@
 
 #include "actors/data/read/json_syntax.h"
 #include "actors/data/text/utf8.h"
+#include "core/text/strings.h"
 
 namespace troupe::data {
 namespace {
@@ -72,8 +73,7 @@ const char* format_name(Format format) {
 }
 
 std::string uncompressed_name(const std::string& path) {
-  std::string name = std::filesystem::path(path).filename();
-  std::ranges::transform(name, name.begin(), [](unsigned char one) { return std::tolower(one); });
+  std::string name = text::lowercase(std::filesystem::path(path).filename().string());
   if (has_extension(name, {".gz", ".gzip", ".zst", ".zstd", ".dz", ".xz", ".bz2", ".lz4"}))
     name.erase(name.rfind('.'));
   return name;

@@ -6,7 +6,7 @@
 #include <charconv>
 
 #include "actors/data/read/records.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "troupe/text.h"
 
 namespace troupe::data {

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "actors/data/read/formats.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "troupe/text.h"
 
 namespace troupe::data {

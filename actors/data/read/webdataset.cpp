@@ -11,6 +11,7 @@
 #include "actors/data/read/record_json.h"
 #include "actors/data/read/records.h"
 #include "actors/data/text/utf8.h"
+#include "core/text/strings.h"
 #include "troupe/text.h"
 
 namespace troupe::data {
@@ -63,9 +64,7 @@ class WebDataset final : public Container {
         reject_file(path_, fmt::format("is a tar archive but not a WebDataset shard, because it contains {}; "
                                        "extract it and read the directory",
                                        found->name));
-      std::string extension = base.substr(dot + 1);
-      std::ranges::transform(extension, extension.begin(),
-                             [](unsigned char one) { return std::tolower(one); });
+      std::string extension = text::lowercase(base.substr(dot + 1));
       member_ = {name.parent_path() / base.substr(0, dot), extension, found->size};
       return;
     }

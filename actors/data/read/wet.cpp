@@ -10,6 +10,7 @@
 #include "actors/data/read/containers.h"
 #include "actors/data/read/records.h"
 #include "actors/data/text/utf8.h"
+#include "core/text/strings.h"
 #include "troupe/text.h"
 
 namespace troupe::data {
@@ -64,8 +65,7 @@ class Wet final : public Container {
     Headers headers;
     for (line = read_line(); line && !line->empty(); line = read_line()) {
       std::size_t colon = std::min(line->find(':'), line->size());
-      std::string name = line->substr(0, colon);
-      std::ranges::transform(name, name.begin(), [](unsigned char one) { return std::tolower(one); });
+      std::string name = text::lowercase(line->substr(0, colon));
       headers[name] = line->substr(std::min(line->find_first_not_of(": \t", colon), line->size()));
     }
     if (!line) truncated();

@@ -14,7 +14,7 @@
 #include "actors/data/report/progress.h"
 #include "actors/data/rows/rows_file.h"
 #include "actors/data/write/shard_writer.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "troupe/records.h"
 
 namespace troupe::data {

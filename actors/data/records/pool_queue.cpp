@@ -9,7 +9,7 @@
 #include "actors/data/read/record_json.h"
 #include "actors/data/run/block_queue.h"
 #include "actors/data/run/outcome.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "troupe/pool.h"
 #include "troupe/runtime.h"
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "actors/data/read/record_json.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "troupe/runtime.h"
 
 namespace troupe::data {

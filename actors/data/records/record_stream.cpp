@@ -8,7 +8,7 @@
 #include "actors/data/curate/deduplicator.h"
 #include "actors/data/read/record_json.h"
 #include "actors/data/steps/record_work.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::data {
 namespace {

@@ -1,5 +1,6 @@
 // <troupe/records.h>: builds pipelines.
 #include "troupe/records.h"
+#include "actors/support/checked.h"
 
 #include <fmt/format.h>
 
@@ -10,7 +11,6 @@
 #include "actors/data/curate/near.h"
 #include "actors/data/read/record_json.h"
 #include "actors/data/records/pipeline.h"
-#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {

@@ -8,7 +8,7 @@
 #include "actors/data/fingerprint/hash.h"
 #include "actors/data/read/record_json.h"
 #include "actors/data/tokens/byte_level_bpe.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::data {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "actors/data/base/interruption.h"
 #include "actors/data/report/progress.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::data {
 namespace {

@@ -4,7 +4,7 @@
 #include "actors/data/cache/pinned_datasets.h"
 #include "actors/data/rows/batch_tensors.h"
 #include "actors/data/rows/rows_file.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "troupe/blob.h"
 #include "troupe/data.h"
 #include "troupe/order.h"

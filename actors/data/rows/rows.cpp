@@ -10,7 +10,7 @@
 #include "actors/data/rows/batch_tensors.h"
 #include "actors/data/rows/rows_file.h"
 #include "actors/data/run/flow.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "troupe/data.h"
 #include "troupe/order.h"
 

@@ -9,7 +9,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::data {
 namespace {

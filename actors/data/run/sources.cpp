@@ -4,7 +4,7 @@
 #include <numeric>
 
 #include "actors/data/run/outcome.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "troupe/runtime.h"
 
 namespace troupe::data {

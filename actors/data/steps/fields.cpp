@@ -11,6 +11,7 @@
 #include "actors/data/read/record_json.h"
 #include "actors/data/text/normalise.h"
 #include "actors/data/text/utf8.h"
+#include "core/text/strings.h"
 #include "troupe/records.h"
 
 namespace troupe::data {
@@ -71,7 +72,7 @@ std::size_t length_of(const Record& value, std::string_view path) {
 }
 
 std::optional<bool> parse_boolean(std::string text) {
-  std::ranges::transform(text, text.begin(), [](unsigned char one) { return std::tolower(one); });
+  text = text::lowercase(text);
   if (text == "true" || text == "1") return true;
   if (text == "false" || text == "0") return false;
   return std::nullopt;

@@ -7,7 +7,7 @@
 #include <memory>
 #include <utility>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::data {
 namespace {

@@ -4,7 +4,7 @@
 #include <pcre2.h>
 
 #include "actors/data/tokens/regex_syntax.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::data {
 namespace {

@@ -8,7 +8,7 @@
 #include "actors/data/tokens/alphabet.h"
 #include "actors/data/tokens/pattern.h"
 #include "actors/data/tokens/tokenizer_config.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::data {
 namespace {

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "actors/data/tokens/newer_characters.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::data {
 namespace {

@@ -1,4 +1,6 @@
 #include "troupe/tokeniser.h"
+#include "actors/support/checked.h"
+#include "core/os/files.h"
 
 #include <fmt/core.h>
 
@@ -10,7 +12,6 @@
 #include "actors/data/text/utf8.h"
 #include "actors/data/tokens/byte_level_bpe.h"
 #include "actors/data/tokens/package_tokenizer.h"
-#include "actors/support/invalid_argument.h"
 
 namespace troupe::data {
 namespace {
@@ -51,11 +52,10 @@ Tokeniser Tokeniser::parse(std::string json) {
 }
 
 Tokeniser Tokeniser::load(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  std::ostringstream text;
-  if (!in || !(text << in.rdbuf()))
+  auto text = read_file(path);
+  if (!text || text->empty())
     throw_failure(Error(ErrorKind::not_found, fmt::format("cannot read a tokenizer from {}", path)));
-  return parse(text.str());
+  return parse(*text);
 }
 
 void Tokeniser::save(const std::string& path) const {

@@ -1,6 +1,5 @@
 #include "actors/data/write/shard_writer.h"
 
-#include <fcntl.h>
 #include <fmt/core.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -11,7 +10,8 @@
 
 #include "actors/data/bridge/python_worker.h"
 #include "actors/data/read/formats.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
+#include "core/os/files.h"
 
 namespace troupe::data {
 namespace {
@@ -23,13 +23,6 @@ constexpr std::string_view kSuccessMark = "troupe shards 1";
 constexpr std::size_t kMaxShards = 100'000;  // Their names must sort in order.
 
 bool is_shard(const fs::path& path) { return path.filename().string().starts_with("part-"); }
-
-void sync_file(const fs::path& path) {
-  int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  int error = file < 0 || ::fsync(file) != 0 ? errno : 0;
-  if (file >= 0) ::close(file);
-  if (error != 0) throw_failure(system_error(error, "cannot write " + path.string()));
-}
 
 }  // namespace
 
@@ -170,7 +163,7 @@ void ShardWriter::convert_to_parquet(const InputTypes& types) const {
 void ShardWriter::finish(const InputTypes& types) {
   close_shard();
   if (options_.format == Format::parquet) convert_to_parquet(types);
-  for (std::size_t shard = 0; shard < shards_; ++shard) sync_file(staged(shard, true));
+  for (std::size_t shard = 0; shard < shards_; ++shard) checked(sync_path(staged(shard, true)));
 }
 
 void ShardWriter::commit() {
@@ -183,7 +176,7 @@ void ShardWriter::commit() {
       fs::rename(staged(shard, true), directory_ / staged(shard, true).filename());
     fs::rename(staging_ / kSuccessFile, directory_ / kSuccessFile);
     is_committing_ = false;
-    sync_file(directory_);
+    checked(sync_path(directory_));
   } catch (const fs::filesystem_error& error) {
     throw_failure(system_error(error.code().value(), "cannot write " + error.path1().string()));
   }

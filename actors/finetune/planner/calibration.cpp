@@ -5,7 +5,7 @@
 #include <fstream>
 
 #include "actors/finetune/config.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::finetune {
 namespace {

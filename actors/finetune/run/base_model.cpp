@@ -7,9 +7,10 @@
 
 #include "actors/data/bridge/python_worker.h"
 #include "actors/serve/registry/registry.h"
+#include "actors/support/checked.h"
 #include "actors/support/folders/temporary.h"
-#include "actors/support/invalid_argument.h"
 #include "actors/train/checkpoint/safetensors.h"
+#include "core/blobs/hash.h"
 
 namespace troupe::finetune {
 namespace {
@@ -81,7 +82,7 @@ BaseModel from_directory(const Config& config) {
     if (entry.path().extension() == ".safetensors" && !config.starts_from_random_weights)
       files.insert(entry.path());
   }
-  for (const fs::path& file : files) base.version[file.filename().string()] = sha256_of_file(file);
+  for (const fs::path& file : files) base.version[file.filename().string()] = checked(hash_of_file(file));
   base.lineage = {{"source", "directory"}, {"name", base.directory}, {"sha256", base.version}};
   return base;
 }

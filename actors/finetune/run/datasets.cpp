@@ -7,8 +7,9 @@
 
 #include "actors/data/bridge/python_worker.h"
 #include "actors/data/cache/pinned_datasets.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/report/announce.h"
+#include "core/blobs/hash.h"
 #include "troupe/records.h"
 
 namespace troupe::finetune {
@@ -21,7 +22,7 @@ constexpr double kDefaultValidationFraction = 0.05;
 // Reads all rows once, so that a row that the model cannot take fails before the training.
 void check_and_digest(Dataset& dataset, const DecoderConfig& decoder) {
   const data::Prepared& rows = dataset.rows;
-  Sha256 hash;
+  troupe::Hash hash;
   for (std::uint64_t row = 0; row < rows.rows(); ++row) {
     data::TrainingBatch batch = rows.take_for_training({&row, 1});
     auto used = static_cast<std::size_t>(std::ranges::count(batch.mask.span<const bool>(), true));
@@ -42,7 +43,7 @@ void check_and_digest(Dataset& dataset, const DecoderConfig& decoder) {
     for (const Tensor& tensor : {batch.tokens, batch.loss_mask, batch.positions})
       hash.add({static_cast<const char*>(tensor.data()), used * size_of(tensor.dtype())});
   }
-  dataset.digest = hash.finish();
+  dataset.digest = hash.digits();
 }
 
 Dataset describe_rows(const data::Prepared& rows, Json source, const BaseModel& base) {
@@ -60,7 +61,7 @@ Dataset describe_rows(const data::Prepared& rows, Json source, const BaseModel& 
 Json describe_files(const std::vector<std::string>& paths) {
   Json files = Json::object();
   for (const std::string& path : paths)
-    files[path] = std::filesystem::is_regular_file(path) ? "sha256:" + sha256_of_file(path)
+    files[path] = std::filesystem::is_regular_file(path) ? "sha256:" + checked(hash_of_file(path))
                                                          : "a directory, pattern or URL";
   return {{"files", files}};
 }

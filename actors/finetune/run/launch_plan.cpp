@@ -7,7 +7,7 @@
 
 #include "actors/finetune/config.h"
 #include "actors/finetune/planner/search.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/report/announce.h"
 #include "runtime/agent/gpu_use.h"
 #include "troupe/nodes.h"

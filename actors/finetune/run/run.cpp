@@ -14,8 +14,10 @@
 #include "actors/finetune/run/rank_resources.h"
 #include "actors/finetune/run/reporter.h"
 #include "actors/finetune/run/run_directory.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/policy/batches.h"
+#include "core/blobs/hash.h"
+#include "core/os/process.h"
 #include "troupe/nodes.h"
 #include "troupe/version.h"
 
@@ -87,8 +89,7 @@ Json describe_stage(const Config& config, const detail::Backend& backend) {
   Json request = {{"directory", fs::absolute(config.code_directory).string()}};
   Json environment = data::PythonWorker::shared().call("describe_environment", request).fields;
   Json stage = {{"settings", describe_config(config)}};
-  stage["code"] = {{"program", fs::read_symlink("/proc/self/exe").string()},
-                   {"sha256", sha256_of_file("/proc/self/exe")}};
+  stage["code"] = {{"program", own_executable()}, {"sha256", checked(hash_of_file("/proc/self/exe"))}};
   if (!environment["git"].is_null()) stage["code"]["git"] = environment["git"];
   stage["device"] = config.parallel.gpus > 0 ? "gpu" : "cpu";
   stage["libraries"] = {{"troupe", version()}, {"libtorch", backend.version}};

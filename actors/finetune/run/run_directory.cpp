@@ -2,7 +2,7 @@
 
 #include <array>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/checkpoint/checkpoints.h"
 
 namespace troupe::finetune {

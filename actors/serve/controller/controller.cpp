@@ -6,7 +6,7 @@
 #include <iterator>
 #include <set>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "troupe/context.h"
 #include "troupe/runtime.h"
 

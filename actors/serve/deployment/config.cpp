@@ -13,8 +13,9 @@
 #include "actors/serve/model/probe.h"
 #include "actors/serve/protocol/bad_request.h"
 #include "actors/serve/registry/companions.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
+#include "core/os/files.h"
 
 namespace troupe::serve {
 namespace {
@@ -135,9 +136,7 @@ std::string read_warmup_file(const Section& all, const YamlNode& item) {
                          error ? " (" + error.message() + ")" : ""),
              item);
   }
-  std::ostringstream text;
-  text << std::ifstream(path, std::ios::binary).rdbuf();
-  return text::to_utf8(text.str());
+  return text::to_utf8(checked(read_file(path)));
 }
 
 // Each request is the name of a JSON file, or the request itself.

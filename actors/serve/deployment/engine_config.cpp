@@ -7,7 +7,7 @@
 #include "actors/serve/engine/presets.h"
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/language_model.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::serve {
 namespace {

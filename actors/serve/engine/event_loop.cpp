@@ -10,15 +10,14 @@
 #include <memory>
 #include <thread>
 
+#include "core/os/signals.h"
+
 namespace troupe::serve {
 namespace {
 
 asio::io_context* start_engine_loop() {
   auto* loop = new asio::io_context(1);
-  std::thread([loop] {
-    sigset_t all;
-    sigfillset(&all);
-    ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
+  thread_without_signals([loop] {
     auto keep_running = asio::make_work_guard(*loop);
     for (;;) {
       try {

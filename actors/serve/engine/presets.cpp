@@ -7,7 +7,7 @@
 #include <cstdlib>
 #include <optional>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::serve {
 namespace {

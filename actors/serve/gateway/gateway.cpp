@@ -22,7 +22,6 @@ const LibraryClasses<Gateway> known;
 constexpr int kLoaders = 4;  // a model that takes minutes holds up no other
 constexpr auto kBurials = std::chrono::milliseconds(100);
 constexpr std::size_t kMostKept = 10;  // changes whose files stay, for a way back
-constexpr auto kLongestPause = std::chrono::seconds(30);
 constexpr auto kLastWords = std::chrono::seconds(5);
 // How long a gateway on a drained node keeps serving while its readiness check fails.
 constexpr std::chrono::milliseconds kMaxUnreadyPeriod = std::chrono::seconds(15);
@@ -222,9 +221,9 @@ void Gateway::change(const Loading& next, std::unique_lock<std::mutex>& lock) {
     publish(std::move(table));
   }
   // Until the controller wants something else: what is missing here may come back.
-  loading_.push_back({next.deployment, next.generation, next.unwanted,
-                      std::min(2 * next.pause, kLongestPause),
-                      std::chrono::steady_clock::now() + next.pause});
+  Backoff backoff = next.backoff;
+  auto due = std::chrono::steady_clock::now() + backoff.next();
+  loading_.push_back({next.deployment, next.generation, next.unwanted, backoff, due});
 }
 
 // Requires the lock. Returns false if the deployment has changed again.

@@ -21,6 +21,7 @@
 #include "actors/serve/gateway/listeners.h"
 #include "actors/serve/gateway/status_publisher.h"
 #include "actors/serve/scheduler/table.h"
+#include "core/base/backoff.h"
 #include "troupe/actor.h"
 
 namespace troupe::serve {
@@ -41,8 +42,8 @@ class Gateway {
   struct Loading {
     Deployment deployment;
     std::uint64_t generation;
-    std::stop_source unwanted;      // there is a later one
-    std::chrono::seconds pause{1};  // before the next try, should this one fail
+    std::stop_source unwanted;  // there is a later one
+    Backoff<std::chrono::seconds> backoff{std::chrono::seconds(1), std::chrono::seconds(30)};
     std::chrono::steady_clock::time_point not_before{};
   };
   struct Watch {

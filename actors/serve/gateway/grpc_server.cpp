@@ -5,13 +5,15 @@
 
 #include <filesystem>
 
+#include "core/os/process.h"
+
 namespace troupe::serve {
 namespace {
 
 // The module is beside the command in a build directory, and in lib/troupe in an installation.
 std::string find_grpc_module() {
   std::error_code none;
-  auto programs = std::filesystem::read_symlink("/proc/self/exe", none).parent_path();
+  auto programs = std::filesystem::path(own_executable()).parent_path();
   for (const auto& directory : {programs, programs.parent_path() / "lib" / "troupe"})
     if (auto path = directory / "troupe-grpc.so"; std::filesystem::exists(path, none)) return path;
   return "";

@@ -9,6 +9,7 @@
 #include <sstream>
 #include <utility>
 
+#include "core/os/files.h"
 #include "troupe/http.h"
 #include "troupe/text.h"
 
@@ -69,11 +70,8 @@ std::optional<std::string> KeyRing::read_file(const ApiKeys& keys) {
   if (::stat(keys.file.c_str(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > kMaxBytes)
     return std::nullopt;
   if (status.st_uid != keys.owner && status.st_uid != ::geteuid() && status.st_uid != 0) return std::nullopt;
-  std::ifstream in(keys.file, std::ios::binary);
-  std::ostringstream text;
-  if (!in) return std::nullopt;
-  text << in.rdbuf();
-  return std::move(text).str();
+  auto text = read_file(keys.file);
+  return text ? std::optional(std::move(*text)) : std::nullopt;
 }
 
 void KeyRing::reload() {

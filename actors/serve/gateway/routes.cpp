@@ -12,6 +12,7 @@
 #include "actors/serve/openai/errors.h"
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/protocol/text.h"
+#include "core/text/strings.h"
 #include "troupe/http.h"
 
 namespace troupe::serve {
@@ -170,10 +171,7 @@ void generate(const Router& router, const std::shared_ptr<Exchange>& exchange, c
 Request plain_request(const Exchange& exchange, std::string_view path) {
   Request out{std::string(exchange.method()), path.empty() ? "/" : decode_url(path),
               std::string(exchange.query()), std::string(exchange.header("content-type")), exchange.body()};
-  for (const auto& [name, value] : exchange.headers()) {
-    std::string& lowercase = out.headers.emplace_back(name, value).first;
-    for (char& c : lowercase) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  }
+  for (const auto& [name, value] : exchange.headers()) out.headers.emplace_back(text::lowercase(name), value);
   return out;
 }
 

@@ -7,6 +7,7 @@
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/protocol/plain.h"
 #include "actors/serve/protocol/text.h"
+#include "core/text/strings.h"
 #include "troupe/http.h"
 
 namespace troupe::serve {
@@ -28,9 +29,7 @@ Request read_plain_request(const nlohmann::json& fields) {
       out.body = text;
     } else if (name == "headers" && value.is_object()) {
       for (const auto& [header, content] : value.items()) {
-        std::string lowercase = header;
-        for (char& c : lowercase) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-        out.headers.emplace_back(lowercase,
+        out.headers.emplace_back(text::lowercase(header),
                                  content.is_string() ? content.get<std::string>() : content.dump());
       }
     } else {

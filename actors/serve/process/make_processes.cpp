@@ -11,6 +11,7 @@
 #include "actors/serve/process/model_directory.h"
 #include "actors/serve/process/model_process.h"
 #include "actors/serve/registry/registry.h"
+#include "core/os/process.h"
 #include "troupe/errors.h"
 #include "troupe/program.h"
 
@@ -33,7 +34,7 @@ bool has_its_libraries(const std::string& backend) {
 // Returns the program with this name beside the running one, or an empty string.
 std::string sibling_program(const std::string& name) {
   std::error_code none;
-  fs::path program = fs::read_symlink("/proc/self/exe", none).parent_path() / name;
+  fs::path program = fs::path(own_executable()).parent_path() / name;
   return fs::exists(program, none) ? program.string() : "";
 }
 

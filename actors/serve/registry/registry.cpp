@@ -12,7 +12,7 @@
 
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/format.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
 #include "troupe/program.h"
 #include "troupe/serve.h"

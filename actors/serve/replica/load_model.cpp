@@ -5,7 +5,7 @@
 #include "actors/serve/process/make_processes.h"
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/registry.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::serve {
 

@@ -6,7 +6,7 @@
 
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/protocol/plain.h"
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::serve {
 namespace {

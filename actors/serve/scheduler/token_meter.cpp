@@ -1,11 +1,12 @@
 #include "actors/serve/scheduler/token_meter.h"
 
 #include <fmt/format.h>
-#include <openssl/sha.h>
 
 #include <array>
 #include <mutex>
 #include <utility>
+
+#include "core/blobs/hash.h"
 
 namespace troupe::serve {
 namespace {
@@ -94,9 +95,7 @@ std::string TokenMeter::describe() {
 
 std::string key_fingerprint(std::string_view key) {
   if (key.empty()) return "none";
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  ::SHA256(reinterpret_cast<const unsigned char*>(key.data()), key.size(), digest.data());
-  return fmt::format("{:02x}", fmt::join(digest.begin(), digest.begin() + 4, ""));
+  return hash_of(key).substr(0, 8);
 }
 
 void count_key_usage(const std::string& model, const std::string& fingerprint, const TokenUsage& usage) {

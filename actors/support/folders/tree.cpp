@@ -1,7 +1,6 @@
 #include "actors/support/folders/tree.h"
 
 #include <fmt/core.h>
-#include <stdlib.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -11,6 +10,7 @@
 #include <sstream>
 
 #include "actors/support/checked.h"
+#include "actors/support/folders/temporary.h"
 #include "core/blobs/directory_listing.h"
 #include "troupe/http.h"
 #include "troupe/program.h"
@@ -20,8 +20,6 @@ namespace {
 
 namespace fs = std::filesystem;
 using namespace std::chrono_literals;
-
-[[noreturn]] void refuse(const std::string& why) { throw_failure(Error(ErrorKind::invalid_argument, why)); }
 
 std::string to_word(const std::string& path) {
   std::string out;
@@ -55,16 +53,13 @@ std::set<std::string> ignored_in(const std::string& folder) {
                                              "--exclude-standard", "--directory", "-z"};
   auto said = ask_git(folder, question);
   if (!said) {
-    std::string empty = (fs::temp_directory_path() / "troupe-git-XXXXXX").string();
-    if (::mkdtemp(empty.data()) == nullptr)
-      throw_failure(system_error(errno, fmt::format("cannot create the directory {}", empty)));
+    TemporaryFolder repository;
+    const std::string& empty = repository.path();
     if (ask_git(empty, {"init", "-q", "--bare"})) {
       std::vector<std::string> words = {"--git-dir=" + empty, "--work-tree=."};
       words.insert(words.end(), question.begin(), question.end());
       said = ask_git(folder, words);
     }
-    std::error_code none;
-    fs::remove_all(empty, none);
   }
   std::set<std::string> out;
   std::istringstream in(said.value_or(""));
@@ -85,8 +80,9 @@ std::vector<std::string> files_of(const std::string& folder, const std::set<std:
     }
     if (at->is_symlink() || at->is_regular_file() || at->is_directory()) out.push_back(path);
     if (out.size() > kMostFiles)
-      refuse(fmt::format("{} has more than {} files; use a smaller directory or exclude files in .gitignore",
-                         folder, kMostFiles));
+      throw_invalid(
+          fmt::format("{} has more than {} files; use a smaller directory or exclude files in .gitignore",
+                      folder, kMostFiles));
   }
   return out;
 }
@@ -111,8 +107,8 @@ Tree pack_files(Blobs& blobs, const std::string& folder, const std::vector<std::
     }
     out.bytes += fs::file_size(file);
     if (out.bytes > most_bytes)
-      refuse(fmt::format("{} is larger than 2GiB; use a smaller directory or exclude files in .gitignore",
-                         folder));
+      throw_invalid(fmt::format(
+          "{} is larger than 2GiB; use a smaller directory or exclude files in .gitignore", folder));
     bool runs = (fs::status(file).permissions() & fs::perms::owner_exec) != fs::perms::none;
     out.blobs.push_back(blobs.add_file(file.string()));
     list += std::string(runs ? "x " : "- ") + out.blobs.back() + " " + to_word(path) + "\n";
@@ -136,8 +132,8 @@ Tree pack_whole(Blobs& blobs, const std::string& folder) {
     if (entry.is_symlink() || entry.is_regular_file() || entry.is_directory())
       files.push_back(entry.path().lexically_relative(folder));
     if (files.size() > 10 * kMostFiles)
-      refuse(fmt::format("{} has more than {} files; store them in an archive instead", folder,
-                         10 * kMostFiles));
+      throw_invalid(fmt::format("{} has more than {} files; store them in an archive instead", folder,
+                                10 * kMostFiles));
   }
   return pack_files(blobs, folder, files, UINT64_MAX);
 }

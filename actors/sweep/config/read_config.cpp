@@ -4,11 +4,12 @@
 #include <algorithm>
 #include <cmath>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
 #include "actors/sweep/config/config.h"
 #include "actors/sweep/config/read_parameters.h"
 #include "actors/sweep/config/read_schedule.h"
+#include "core/text/strings.h"
 
 namespace troupe::sweep {
 namespace {
@@ -58,7 +59,7 @@ void ignore_keys(const Section& from, std::initializer_list<const char*> keys, P
 }
 
 bool sounds_like_a_score(std::string name) {
-  for (char& letter : name) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+  name = text::lowercase(name);
   auto has = [&](const char* part) { return name.find(part) != name.npos; };
   const char* scores[] = {"acc", "auc", "f1", "precision", "recall", "reward", "bleu", "iou", "dice"};
   return std::any_of(std::begin(scores), std::end(scores), has) && !has("loss") && !has("err");

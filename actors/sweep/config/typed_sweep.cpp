@@ -4,7 +4,7 @@
 
 #include <cmath>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
 #include "actors/sweep/space/value.h"
 

@@ -8,7 +8,7 @@
 #include <filesystem>
 #include <iterator>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/sweep/storage/directory.h"
 #include "actors/sweep/storage/directory_transfer.h"
 #include "troupe/detail/time_slice.h"

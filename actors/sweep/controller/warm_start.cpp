@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/support/named_values.h"
 #include "actors/sweep/controller/view.h"
 

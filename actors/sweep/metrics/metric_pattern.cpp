@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/sweep/metrics/readings.h"
 
 namespace troupe::sweep {

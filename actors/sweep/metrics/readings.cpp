@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/support/named_values.h"
+#include "core/text/strings.h"
 
 namespace troupe::sweep {
 namespace {
@@ -29,12 +30,6 @@ bool is_one_of(std::string_view word, std::initializer_list<std::string_view> wo
   return std::find(words.begin(), words.end(), word) != words.end();
 }
 
-std::string lowercase(std::string_view text) {
-  std::string out(text);
-  for (char& letter : out) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
-  return out;
-}
-
 std::string_view after_blanks(std::string_view text) {
   return text.substr(std::min(text.find_first_not_of(" \t"), text.size()));
 }
@@ -55,9 +50,9 @@ bool remove_thousands_separators(std::string& number) {
 
 // Returns 0 for a name that is not a counter. A swept parameter is never one.
 int counter_priority(const Plan& plan, std::string_view name) {
-  std::string word = lowercase(name);
+  std::string word = text::lowercase(name);
   if (name == plan.metric.name) return 0;
-  if (!plan.step_key.empty()) return word == lowercase(plan.step_key) ? 1 : 0;
+  if (!plan.step_key.empty()) return word == text::lowercase(plan.step_key) ? 1 : 0;
   int priority = word == "epoch" ? 2 : is_one_of(word, {"step", "_step", "iteration", "iter"}) ? 1 : 0;
   return priority > 0 && plan.space.has(name) ? 0 : priority;
 }
@@ -91,8 +86,8 @@ struct Field {
 
 // "val loss: 0.1" is another metric than "loss: 0.1", but "average loss: 0.1" is the same.
 Source match(const Field& field, const std::string& metric) {
-  std::string name = lowercase(field.name);
-  std::string wanted = lowercase(metric);
+  std::string name = text::lowercase(field.name);
+  std::string wanted = text::lowercase(metric);
   Source plain = field.separator == ' ' ? Source::loose : Source::printed;
   if (field.qualifier + " " + name == wanted) return plain;
   if (name != wanted) return Source::none;
@@ -128,7 +123,7 @@ void read_field(const Plan& plan, const Field& field, bool lists_settings, Readi
   }
   for (const Metric& objective : plan.other_metrics)
     if (match(field, objective.name) != Source::none) return add_other(plan, to, objective.name, *value);
-  if (lowercase(field.name) == lowercase(plan.metric.name)) {
+  if (text::lowercase(field.name) == text::lowercase(plan.metric.name)) {
     if (field.qualifier.starts_with("val") || is_one_of(field.qualifier, {"test", "eval"}))
       to.similar_metric = field.qualifier + " " + plan.metric.name;
     return;
@@ -279,7 +274,7 @@ Readings read_text(const Plan& plan, std::string_view line) {
     field.name = line.substr(begin, at - begin);
     bool is_flag = field.name.starts_with("--") && field.name.size() > 2 && is_identifier(field.name[2]);
     field.name.remove_prefix(std::min(field.name.find_first_not_of("-."), field.name.size()));
-    field.qualifier = std::exchange(previous, lowercase(field.name));
+    field.qualifier = std::exchange(previous, text::lowercase(field.name));
     field.is_about_training = is_about_training;
     if (is_one_of(previous, {"train", "training"})) is_about_training = true;
     if (is_about_validation(previous)) is_about_training = false;

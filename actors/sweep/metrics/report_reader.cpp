@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "actors/support/named_values.h"
+#include "core/text/strings.h"
 
 namespace troupe::sweep {
 namespace {
@@ -14,11 +15,6 @@ constexpr int kMaxObjectLines = 500;
 constexpr std::string_view kTuneMetric = "[tune-metric]:";
 
 bool contains(std::string_view text, std::string_view part) { return text.find(part) != text.npos; }
-
-std::string_view trimmed(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
-  return text.substr(0, text.find_last_not_of(" \t") + 1);
-}
 
 std::string excerpt(std::string_view line) {
   constexpr std::size_t kMaxLength = 200;
@@ -63,7 +59,7 @@ void ReportReader::output(std::string_view text) {
 }
 
 void ReportReader::segment(std::string_view text, bool ends_line) {
-  std::string line(trimmed(without_escape_codes(text)));
+  std::string line(text::trim(without_escape_codes(text)));
   // A line that is printed while a bar is visible continues the bar's line.
   std::size_t bar_end = line.find(']', std::min({line.find("%|"), line.find("it/s"), line.find("s/it")}));
   if (ends_line && bar_end != line.npos && bar_end + 1 < line.size() && line[bar_end + 1] != ',') {

@@ -13,8 +13,9 @@
 #include <fstream>
 #include <thread>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/sweep/state/record.h"
+#include "core/os/files.h"
 
 namespace troupe::sweep {
 namespace {
@@ -38,10 +39,7 @@ std::string create_trial_directory(const std::string& folder, std::uint32_t tria
 }
 
 void write_file(const std::string& path, std::string_view text) {
-  std::ofstream out(path, std::ios::binary);
-  out << text;
-  out.close();
-  if (!out) throw_failure(system_error(errno, "cannot write " + path));
+  checked(replace_file(path, text, {.mode = kSharedFileMode, .syncs = false}));
 }
 
 void amend_sweep(const std::string& folder, const Record& record) {

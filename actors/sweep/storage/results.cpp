@@ -13,13 +13,6 @@ namespace {
 
 constexpr std::chrono::seconds kSoonest{1};
 
-void replace(const std::string& path, const std::string& text) {
-  std::string aside = path + ".new";
-  write_file(aside, text);
-  if (std::rename(aside.c_str(), path.c_str()) != 0)
-    throw_failure(system_error(errno, "cannot write " + path));
-}
-
 std::string number_or_none(double number) { return std::isnan(number) ? "" : show_number(number); }
 
 // A spreadsheet would run text that starts like a formula. The apostrophe marks it as text.
@@ -119,8 +112,8 @@ std::string Results::json_lines(const SweepState& state) const {
 void Results::write(const SweepState& state, bool at_once) {
   auto begun = std::chrono::steady_clock::now();
   if (final_ || (begun < due_ && !at_once)) return;
-  replace(folder_ + "/trials.csv", csv(state));
-  replace(folder_ + "/trials.jsonl", json_lines(state));
+  write_file(folder_ + "/trials.csv", csv(state));
+  write_file(folder_ + "/trials.jsonl", json_lines(state));
   final_ = at_once;
   auto now = std::chrono::steady_clock::now();
   due_ = now + std::max<std::chrono::steady_clock::duration>(kSoonest, 20 * (now - begun));

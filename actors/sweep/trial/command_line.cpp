@@ -7,7 +7,7 @@
 #include <map>
 #include <sstream>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
 
 namespace troupe::sweep {

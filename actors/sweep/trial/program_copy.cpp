@@ -4,8 +4,8 @@
 
 #include <filesystem>
 
+#include "actors/support/checked.h"
 #include "actors/support/folders/tree.h"
-#include "actors/support/invalid_argument.h"
 #include "actors/sweep/storage/directory.h"
 #include "troupe/context.h"
 #include "troupe/detail/keep_resources.h"

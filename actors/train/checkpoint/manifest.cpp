@@ -7,7 +7,7 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/checkpoint/chunk.h"
 
 namespace troupe::train {

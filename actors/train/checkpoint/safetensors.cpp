@@ -1,7 +1,6 @@
 #include "actors/train/checkpoint/safetensors.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -12,10 +11,11 @@
 #include <set>
 #include <span>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
 #include "actors/train/checkpoint/chunk.h"
 #include "actors/train/report/announce.h"
+#include "core/os/files.h"
 
 namespace troupe::train {
 namespace {
@@ -78,28 +78,6 @@ bool overflows_f16(const Tensor& elements) {
   return std::ranges::any_of(floats.span<float>(), [](float value) {
     return std::isfinite(value) && std::abs(value) >= kFirstOverflow;
   });
-}
-
-void write_file(TensorSource& source, const std::vector<ExportedTensor>& tensors, std::uint64_t step,
-                const std::string& path) {
-  std::ofstream file(path, std::ios::binary);
-  file << header_of(source, tensors, step);
-  for (const ExportedTensor& tensor : tensors) {
-    std::int64_t size = detail::element_count(source.shapes().at(tensor.source_name));
-    constexpr auto kStride = static_cast<std::int64_t>(kChunk);
-    bool overflows = false;
-    for (std::int64_t offset = 0; file && offset < size; offset += kStride) {
-      Tensor stored = source.read(tensor.source_name, offset, std::min(kStride, size - offset));
-      overflows = overflows || (tensor.dtype == DType::f16 && overflows_f16(stored));
-      Tensor elements = stored.to(tensor.dtype);
-      file.write(static_cast<const char*>(elements.data()), static_cast<std::streamsize>(elements.nbytes()));
-    }
-    if (overflows)
-      announce(tensor.name +
-               " has values beyond the range of f16, which became infinite; bf16 can hold them");
-  }
-  if (file) file.close();
-  if (!file) throw_failure(system_error(errno, "cannot write " + path));
 }
 
 }  // namespace
@@ -194,32 +172,23 @@ Tensor SafetensorsReader::read(const std::string& name, std::int64_t offset, std
 
 void write_safetensors(TensorSource& source, const std::vector<ExportedTensor>& tensors, std::uint64_t step,
                        const std::string& path) {
-  std::string partial = fmt::format("{}.partial-{}", path, ::getpid());
-  try {
-    write_file(source, tensors, step, partial);
-    if (::rename(partial.c_str(), path.c_str()) != 0)
-      throw_failure(system_error(errno, "cannot write " + path));
-  } catch (...) {
-    ::unlink(partial.c_str());
-    throw;
+  FileReplacement file = checked(FileReplacement::begin(path, {.mode = kSharedFileMode}));
+  checked(file.append(header_of(source, tensors, step)));
+  for (const ExportedTensor& tensor : tensors) {
+    std::int64_t size = detail::element_count(source.shapes().at(tensor.source_name));
+    constexpr auto kStride = static_cast<std::int64_t>(kChunk);
+    bool overflows = false;
+    for (std::int64_t offset = 0; offset < size; offset += kStride) {
+      Tensor stored = source.read(tensor.source_name, offset, std::min(kStride, size - offset));
+      overflows = overflows || (tensor.dtype == DType::f16 && overflows_f16(stored));
+      Tensor elements = stored.to(tensor.dtype);
+      checked(file.append({static_cast<const char*>(elements.data()), elements.nbytes()}));
+    }
+    if (overflows)
+      announce(tensor.name +
+               " has values beyond the range of f16, which became infinite; bf16 can hold them");
   }
-}
-
-std::size_t export_safetensors(const Manifest& manifest, Blobs& blobs, const std::string& path,
-                               std::optional<DType> floating_type) {
-  std::vector<ExportedTensor> tensors;
-  for (const StoredTensor& stored : manifest.tensors) {
-    if (stored.role == detail::TensorRole::optimizer) continue;
-    DType dtype = is_floating(stored.dtype) ? floating_type.value_or(stored.dtype) : stored.dtype;
-    tensors.push_back({stored.name, stored.name, dtype});
-    for (const std::string& alias : stored.aliases) tensors.push_back({alias, stored.name, dtype});
-  }
-  // With the widest types first, every tensor is aligned.
-  std::ranges::stable_sort(tensors, std::greater<>(),
-                           [](const ExportedTensor& tensor) { return size_of(tensor.dtype); });
-  CheckpointReader reader(manifest, blobs, false);
-  write_safetensors(reader, tensors, manifest.step, path);
-  return tensors.size();
+  checked(file.commit(path));
 }
 
 }  // namespace troupe::train

@@ -7,7 +7,7 @@
 #include <cmath>
 #include <utility>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/policy/setting_list.h"
 #include "actors/train/report/announce.h"
 #include "troupe/metrics.h"

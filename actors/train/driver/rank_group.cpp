@@ -8,7 +8,7 @@
 #include <numeric>
 #include <utility>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/policy/gang_options.h"
 #include "actors/train/report/announce.h"
 #include "troupe/nodes.h"

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
 #include "actors/train/checkpoint/safetensors.h"
 #include "actors/train/policy/batches.h"

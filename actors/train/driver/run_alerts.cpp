@@ -7,6 +7,7 @@
 
 #include "actors/train/policy/invariants.h"
 #include "actors/train/report/announce.h"
+#include "core/os/signals.h"
 #include "troupe/metrics.h"
 
 namespace troupe::train {
@@ -20,12 +21,7 @@ std::int64_t milliseconds_since(std::chrono::steady_clock::time_point start) {
 }  // namespace
 
 RunAlerts::RunAlerts(const Settings& settings) : settings_(settings) {
-  // The thread inherits this mask, so it does not take the signals that the program waits for.
-  sigset_t all{}, before{};
-  sigfillset(&all);
-  ::pthread_sigmask(SIG_BLOCK, &all, &before);
-  watcher_ = std::thread([this] { watch_progress(); });
-  ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  watcher_ = thread_without_signals([this] { watch_progress(); });
 }
 
 RunAlerts::~RunAlerts() {

@@ -7,7 +7,7 @@
 #include <chrono>
 #include <thread>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/policy/setting_list.h"
 #include "actors/train/report/announce.h"
 #include "troupe/text.h"

@@ -1,12 +1,11 @@
 #include "troupe/flexsp.h"
+#include "actors/support/checked.h"
 
 #include <algorithm>
 #include <bit>
 #include <limits>
 #include <numeric>
 #include <span>
-
-#include "actors/support/invalid_argument.h"
 
 namespace troupe::train {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "troupe/detail/train_engine.h"
 
 namespace troupe::train::detail {

@@ -3,7 +3,7 @@
 #include <cmath>
 #include <numbers>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::train {
 

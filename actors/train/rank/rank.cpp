@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <thread>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/rank/call_result.h"
 #include "actors/train/rank/host_engine.h"
 #include "actors/train/report/job_label.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <deque>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
 #include "actors/train/checkpoint/checkpoints.h"
 #include "actors/train/rank/call_result.h"

@@ -9,7 +9,7 @@
 #include <cstring>
 #include <set>
 
-#include "actors/support/invalid_argument.h"
+#include "actors/support/checked.h"
 
 namespace troupe::train {
 namespace {

@@ -9,6 +9,7 @@
 #include <sstream>
 
 #include "actors/data/read/files.h"
+#include "core/os/files.h"
 #include "troupe/errors.h"
 #include "troupe/text.h"
 
@@ -47,7 +48,7 @@ data::ReadOptions read_options_of(const Section& source, const Target& target) {
                          {data::Unit::line, data::Unit::paragraph, data::Unit::document}));
   options.quoting(choice_of(read, "quoting", {"auto", "standard", "none"},
                             {data::Quoting::automatic, data::Quoting::standard, data::Quoting::none}));
-  options.encoding(read.text("encoding")).column_names(strings_of(read, "column_names"));
+  options.encoding(read.text("encoding")).column_names(read.texts("column_names"));
   if (read.truth("strict", false)) options.strict();
   if (read.truth("skip_damaged_files", false)) options.skip_damaged_files();
   fs::path bad_records = read.text("bad_records_path");
@@ -58,8 +59,7 @@ data::ReadOptions read_options_of(const Section& source, const Target& target) {
 
 data::Records source_of(const Section& source, const Target& target) {
   if (source.has("input") == source.has("mix")) source.fail("set either input or mix");
-  if (source.has("input"))
-    return data::read_records(strings_of(source, "input"), read_options_of(source, target));
+  if (source.has("input")) return data::read_records(source.texts("input"), read_options_of(source, target));
   if (source.has("read") || source.has("split"))
     source.fail("with mix, set read and split in each of its inputs");
   Section mix = source.section("mix", "mix");
@@ -77,7 +77,7 @@ data::Records source_of(const Section& source, const Target& target) {
 }
 
 std::vector<Target> targets_of(const Section& top) {
-  std::vector<std::string> places = strings_of(top, "input");
+  std::vector<std::string> places = top.texts("input");
   std::vector<Target> targets;
   if (places.size() == 1 && !top.has("split"))
     for (const std::string& split : data::find_splits(places[0])) targets.push_back({split, split});
@@ -97,7 +97,7 @@ std::vector<Target> targets_of(const Section& top) {
 
 data::Records records_of(const Section& top, const Target& target) {
   data::Records records = apply_steps(source_of(top, target), top);
-  for (const std::string& path : strings_of(top, "depends_on")) records = records.depends_on_file(path);
+  for (const std::string& path : top.texts("depends_on")) records = records.depends_on_file(path);
   if (!top.has("validation") || (target.name != "train" && target.name != "validation")) return records;
   Section validation = top.section("validation", "validation");
   validation.expect({"fraction", "seed", "field"});
@@ -112,12 +112,12 @@ data::Records records_of(const Section& top, const Target& target) {
 std::string chat_template_of(const Section& tokenize) {
   std::string value = tokenize.text("chat_template");
   if (value.empty() || value.find('{') != std::string::npos) return value;
-  std::ostringstream content;
-  if (!(content << std::ifstream(value, std::ios::binary).rdbuf()))
+  auto content = read_file(value);
+  if (!content || content->empty())
     tokenize.fail(
         fmt::format("chat_template must be a Jinja template or a file that has one, got \"{}\"", value),
         tokenize.node("chat_template"));
-  return text::to_utf8(content.str());
+  return text::to_utf8(*content);
 }
 
 data::TokenizeOptions tokenize_options_of(const Section& section) {
@@ -143,7 +143,7 @@ data::TokenizeOptions tokenize_options_of(const Section& section) {
   options.template_arguments = mapping_of(section, "template_arguments");
   options.loss_on_all_tokens = section.choice("loss", {"assistant", "all"}) == "all";
   if (section.has("append_eos")) options.append_eos = section.truth("append_eos", false);
-  options.keep = strings_of(section, "keep");
+  options.keep = section.texts("keep");
   return options;
 }
 

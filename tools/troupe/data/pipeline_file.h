@@ -26,8 +26,6 @@ PipelineFile parse_pipeline_file(const std::string& text, const std::string& fil
 
 // Applies the list under the key `steps`.
 data::Records apply_steps(data::Records records, const settings::Section& section);
-// Accepts one string or a list of strings. A missing key gives an empty list.
-std::vector<std::string> strings_of(const settings::Section& section, const char* key);
 data::Record mapping_of(const settings::Section& section, const char* key);
 
 }  // namespace troupe::tools

@@ -111,8 +111,8 @@ AddStep read_step(const Section& step) {
   if (step.all().pairs.size() != 1)
     step.fail("each step must have exactly one key; start each step with a hyphen");
   const std::string& verb = step.all().pairs[0].first.text;
-  if (verb == "select") return [fields = strings_of(step, "select")](auto& in) { return in.select(fields); };
-  if (verb == "drop") return [fields = strings_of(step, "drop")](auto& in) { return in.drop(fields); };
+  if (verb == "select") return [fields = step.texts("select")](auto& in) { return in.select(fields); };
+  if (verb == "drop") return [fields = step.texts("drop")](auto& in) { return in.drop(fields); };
   if (verb == "rename" || verb == "cast") return read_pairs(step.section(verb, verb), verb == "cast");
   if (verb == "normalize")
     return [field = required_text(step, "normalize")](auto& in) { return in.normalize(field); };
@@ -130,18 +130,6 @@ AddStep read_step(const Section& step) {
 }
 
 }  // namespace
-
-std::vector<std::string> strings_of(const Section& section, const char* key) {
-  const settings::YamlNode& node = section.node(key);
-  if (node.kind == NodeKind::null) return {};
-  std::vector<std::string> strings;
-  for (const settings::YamlNode& item : node.kind == NodeKind::list ? node.items : std::vector{node}) {
-    if (item.kind != NodeKind::scalar)
-      section.fail(fmt::format("{} must be a string or a list of strings", key), item);
-    strings.push_back(item.text);
-  }
-  return strings;
-}
 
 data::Record mapping_of(const Section& section, const char* key) {
   return section.has(key) ? json_of(section.section(key, key).all()) : data::Record::object();

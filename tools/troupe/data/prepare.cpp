@@ -9,6 +9,8 @@
 
 #include "actors/data/base/interruption.h"
 #include "actors/data/read/record_json.h"
+#include "actors/support/checked.h"
+#include "core/os/files.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
@@ -33,9 +35,7 @@ std::string read_pipeline_text(const std::string& file) {
     throw Failed(fmt::format("FILE must be a YAML pipeline file, but {} is not a file", file));
   if (fs::file_size(file) > kMaxSize)
     throw Failed(file + " is too large for a pipeline file (maximum: 1MiB)");
-  std::ifstream in(file, std::ios::binary);
-  if (!in) throw Failed(system_error(errno, "cannot read " + file));
-  return {std::istreambuf_iterator<char>(in), {}};
+  return checked(read_file(file));
 }
 
 // Workers inherit the variable, but not the working directory.

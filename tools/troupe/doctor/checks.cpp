@@ -25,13 +25,6 @@ bool expects_gpus(const MachineFacts& facts) {
   return facts.offered_gpus > 0 || facts.has_gpu_device_files || facts.gpu.has_driver;
 }
 
-// Most errors of the library loader end with a fix, after a semicolon.
-CheckResult library_error(const char* check, const std::string& problem, const char* default_fix) {
-  std::size_t separator = problem.rfind("; ");
-  if (separator == std::string::npos) return {check, Status::error, problem, default_fix};
-  return {check, Status::error, problem.substr(0, separator), problem.substr(separator + 2)};
-}
-
 CheckResult check_gpu_count(const MachineFacts& facts) {
   std::map<std::string, int> models;
   for (const GpuInventory::Gpu& gpu : facts.gpu.gpus)
@@ -73,13 +66,14 @@ std::vector<CheckResult> check_gpus(const MachineFacts& facts) {
   }
   if (!gpu.cuda_problem.empty()) {
     results.push_back(
-        library_error("CUDA", gpu.cuda_problem,
-                      "check that nvidia-smi lists the GPUs, and that CUDA_VISIBLE_DEVICES names them"));
+        CheckResult{"CUDA", Status::error, gpu.cuda_problem,
+                    "check that nvidia-smi lists the GPUs, and that CUDA_VISIBLE_DEVICES names them"});
   } else {
     results.push_back(check_gpu_count(facts));
     results.push_back(check_peer_access(gpu));
   }
-  if (!gpu.nccl_problem.empty()) results.push_back(library_error("NCCL", gpu.nccl_problem, "reinstall NCCL"));
+  if (!gpu.nccl_problem.empty())
+    results.push_back({"NCCL", Status::error, gpu.nccl_problem, "reinstall NCCL"});
   if (!gpu.nccl_version.empty())
     results.push_back({"NCCL", Status::ok, fmt::format("{} ({})", gpu.nccl_version, gpu.nccl_path)});
   return results;

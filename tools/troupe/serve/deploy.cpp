@@ -20,6 +20,7 @@
 #include "actors/serve/deployment/engine_config.h"
 #include "actors/serve/gateway/listening.h"
 #include "actors/support/checked.h"
+#include "core/os/files.h"
 #include "core/os/port.h"
 #include "core/text/encoding.h"
 #include "runtime/process/own_cluster.h"
@@ -53,14 +54,6 @@ struct DeployOptions {
   bool has_terms = false;  // An option of the gateway other than its port and its keys is given.
 };
 
-std::string read_file(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  std::ostringstream text;
-  if (!in) throw Failed("cannot read " + path);
-  text << in.rdbuf();
-  return std::move(text).str();
-}
-
 // The command selects the port so that a restarted gateway keeps it. The port is below the kernel's default
 // range, and `claims` keeps Troupe's programs on this machine from taking it before the gateway listens.
 std::uint16_t select_port(std::vector<PortClaim>& claims) {
@@ -71,7 +64,7 @@ std::uint16_t select_port(std::vector<PortClaim>& claims) {
 
 serve::ApiKeys read_keys(const std::string& file) {
   serve::ApiKeys out{"", std::filesystem::absolute(file).lexically_normal(), 0};
-  for (const std::string& key : serve::parse_keys(read_file(file)))
+  for (const std::string& key : serve::parse_keys(checked(read_file(file))))
     out.text += (out.text.empty() ? "" : "\n") + key;
   if (out.text.empty())
     throw Failed(fmt::format(
@@ -139,7 +132,7 @@ bool is_deployment_file(const std::string& source, Blobs& blobs) {
 serve::Deployment deployment_of(const DeployOptions& options) {
   Blobs blobs;
   auto plan = is_deployment_file(options.what, blobs)
-                  ? serve::read_config(read_file(options.what), options.what)
+                  ? serve::read_config(checked(read_file(options.what)), options.what)
                   : serve::read_config("model: " + ordered_json(options.what).dump(), "the command");
   if (!options.name.empty()) plan.deployment.name = options.name;
   if (!options.file.empty()) plan.file = options.file;

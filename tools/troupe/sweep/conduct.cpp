@@ -76,7 +76,7 @@ int watch_program(const std::string& folder, const sweep::Plan& plan,
       // The program prints the sweep's warnings. Its other output only explains a failure.
       for (char letter : text) {
         if (letter != '\n' && line.size() < 4096) line += letter;
-        if (letter == '\n' && line.starts_with("warning: ")) display.print(line);
+        if (letter == '\n' && line.starts_with(sweep::kWarningPrefix)) display.print(line);
         if (letter == '\n') line.clear();
       }
       (said += text).erase(0, said.size() - std::min<std::size_t>(said.size(), 4096));

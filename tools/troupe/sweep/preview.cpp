@@ -73,11 +73,7 @@ void print_first_trials(const sweep::Plan& plan) {
 
 int preview(const std::string& file, const std::vector<std::string>& changes) {
   using Kind = sweep::Stopping::Kind;
-  std::ifstream in(file, std::ios::binary);
-  std::ostringstream text;
-  text << in.rdbuf();
-  if (!in) throw Failed(fmt::format("cannot read the sweep file {}", file));
-  sweep::Plan plan = sweep::read_plan({file, text.str(), "", changes});
+  sweep::Plan plan = sweep::read_plan({file, read_sweep_file(file), "", changes});
   check_runnable(plan);
   print_warnings(plan);
   std::printf("searcher: %s\n", plan.searcher.c_str());

@@ -14,6 +14,7 @@
 #include "actors/sweep/metrics/metric_pattern.h"
 #include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/command_line.h"
+#include "core/os/files.h"
 #include "core/os/process.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/client/head_client.h"
@@ -23,17 +24,16 @@
 #include "troupe/text.h"
 
 namespace troupe::tools {
+
+std::string read_sweep_file(const std::string& path) {
+  auto text = read_file(path);
+  if (text) return *text;
+  throw Failed(system_error(text.error().error_number, "cannot read the sweep file " + path));
+}
+
 namespace {
 
 namespace fs = std::filesystem;
-
-std::string read_sweep_file(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  std::ostringstream text;
-  if (!in || fs::is_directory(path)) throw Failed(fmt::format("cannot read the sweep file {}", path));
-  text << in.rdbuf();
-  return text.str();
-}
 
 // sweeps/NAME, or sweeps/NAME-2 when there is one.
 std::string new_folder(const std::string& file) {

@@ -33,5 +33,6 @@ void check_runnable(const sweep::Plan& plan);
 void print_warnings(const sweep::Plan& plan);
 // The folder that was named, or the newest one under sweeps/. Throws Failed.
 std::string sweep_folder(const std::string& named);
+std::string read_sweep_file(const std::string& path);
 
 }  // namespace troupe::tools

@@ -8,8 +8,8 @@
 #include <filesystem>
 #include <memory>
 
-#include "actors/jobs/queries.h"
 #include "actors/finetune/run/rank_resources.h"
+#include "actors/jobs/queries.h"
 #include "core/os/process.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/own_program.h"

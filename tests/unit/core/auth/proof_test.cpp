@@ -1,4 +1,6 @@
 #include "core/auth/proof.h"
+#include "actors/support/checked.h"
+#include "core/blobs/hash.h"
 
 #include <gtest/gtest.h>
 

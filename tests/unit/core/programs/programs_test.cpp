@@ -62,12 +62,14 @@ TEST(Manifest, TheCLibraryAndTheGpuDriverBelongToTheHost) {
 }
 
 TEST(Release, IncompatibleReleasesAreNamedWithTheRemedy) {
-  EXPECT_TRUE(check_compatible("this program", Release::v0_2(), "the head", Release::current()));
-  auto old = check_compatible("this program", Release::v0_1(), "the head", Release::current());
+  EXPECT_TRUE(
+      check_compatible(PeerRole::program("this program"), Release::v0_2(), {"the head"}, Release::current()));
+  auto old =
+      check_compatible(PeerRole::program("this program"), Release::v0_1(), {"the head"}, Release::current());
   ASSERT_FALSE(old);
   EXPECT_THAT(old.error().message,
               testing::ContainsRegex("Troupe 0.1 .protocol 1.*protocol 3.*rebuild this program"));
-  auto newer = check_compatible("this node", {"9.0.0", 9, 8}, "the head", Release::current());
+  auto newer = check_compatible({"this node"}, {"9.0.0", 9, 8}, {"the head"}, Release::current());
   ASSERT_FALSE(newer);
   EXPECT_THAT(newer.error().message,
               HasSubstr("restart the head with a release that has protocol 8 or later"));
