@@ -1,4 +1,4 @@
-file(GLOB_RECURSE sources CONFIGURE_DEPENDS api/*.cpp support/bridge/*.cpp support/folders/*.cpp support/tensorboard/*.cpp)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS api/*.cpp support/bridge/*.cpp support/directories/*.cpp support/tensorboard/*.cpp)
 troupe_library(troupe_actors SOURCES ${sources} DEPENDS troupe_runtime troupe_core)
 troupe_includes(troupe_actors ${CMAKE_CURRENT_SOURCE_DIR})
 set_target_properties(troupe_actors PROPERTIES EXPORT_NAME troupe)

@@ -6,7 +6,7 @@
 
 #include "core/base/ref.h"
 #include "runtime/lane/lane.h"
-#include "runtime/lane/outside.h"
+#include "runtime/lane/user_code_scope.h"
 #include "runtime/process/process.h"
 #include "troupe/future.h"
 

@@ -4,7 +4,7 @@
 
 #include <atomic>
 
-#include "actors/api/internal/alarm.h"
+#include "actors/api/internal/one_shot_timer.h"
 #include "core/base/clock.h"
 #include "core/base/log.h"
 #include "runtime/call/actor_cell.h"

@@ -4,7 +4,7 @@
 #include "runtime/call/invocation.h"
 #include "runtime/durable/durable_actor.h"
 #include "runtime/lane/lane.h"
-#include "runtime/lane/outside.h"
+#include "runtime/lane/user_code_scope.h"
 
 namespace troupe {
 namespace {

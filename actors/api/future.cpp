@@ -8,7 +8,7 @@
 #include "runtime/call/invocation.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
-#include "runtime/lane/outside.h"
+#include "runtime/lane/user_code_scope.h"
 #include "runtime/process/process.h"
 #include "troupe/stream.h"
 

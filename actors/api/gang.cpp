@@ -8,9 +8,9 @@
 #include "actors/api/internal/reservation.h"
 #include "core/base/log.h"
 #include "runtime/call/actor_cell.h"
-#include "runtime/lane/outside.h"
+#include "runtime/lane/user_code_scope.h"
 #include "runtime/process/process.h"
-#include "runtime/process/warning.h"
+#include "runtime/process/preemption_warning.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 

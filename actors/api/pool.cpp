@@ -1,6 +1,6 @@
 #include "troupe/pool.h"
 
-#include "actors/api/workers/crew.h"
+#include "actors/api/workers/worker_pool.h"
 #include "runtime/process/process.h"
 
 namespace troupe::detail {

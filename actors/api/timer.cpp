@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-#include "actors/api/internal/alarm.h"
+#include "actors/api/internal/one_shot_timer.h"
 #include "actors/api/internal/built_in.h"
 #include "core/base/clock.h"
 #include "core/base/log.h"

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "actors/data/curate/near.h"
+#include "actors/data/curate/near_duplicates.h"
 #include "actors/data/run/flow.h"
 #include "actors/support/checked.h"
 #include "troupe/data.h"

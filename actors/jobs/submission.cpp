@@ -9,7 +9,7 @@
 #include "actors/jobs/array_spec.h"
 #include "actors/jobs/launcher_hints.h"
 #include "actors/jobs/script.h"
-#include "actors/support/folders/tree.h"
+#include "actors/support/directories/tree.h"
 #include "core/auth/random.h"
 #include "core/blobs/cluster_blobs.h"
 #include "core/text/strings.h"

@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "core/blobs/blob_folder.h"
+#include "core/blobs/blob_directory.h"
 
 namespace troupe {
 

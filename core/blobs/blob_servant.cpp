@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "core/blobs/blob_folder.h"
+#include "core/blobs/blob_directory.h"
 #include "core/blobs/blob_worker.h"
 #include "core/control/kj_error.h"
 

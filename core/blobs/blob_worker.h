@@ -5,7 +5,7 @@
 
 #include <optional>
 
-#include "core/blobs/blob_folder.h"
+#include "core/blobs/blob_directory.h"
 #include "core/control/background.h"
 #include "core/control/kj_error.h"
 

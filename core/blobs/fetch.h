@@ -9,7 +9,7 @@
 #include <functional>
 #include <string>
 
-#include "core/blobs/blob_folder.h"
+#include "core/blobs/blob_directory.h"
 #include "core/control/loop.h"
 #include "core/protocol/blobs.capnp.h"
 

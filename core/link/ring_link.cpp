@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "core/os/apart.h"
+#include "core/os/thread_separation.h"
 
 namespace troupe {
 

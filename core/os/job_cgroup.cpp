@@ -14,7 +14,7 @@
 #include <fstream>
 #include <thread>
 
-#include "core/os/control_group.h"
+#include "core/os/cgroup_limits.h"
 #include "core/os/device_filter.h"
 #include "core/os/fd.h"
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "core/os/control_group.h"
+#include "core/os/cgroup_limits.h"
 #include "core/os/process_tree.h"
 
 namespace troupe {

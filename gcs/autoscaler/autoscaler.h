@@ -112,7 +112,7 @@ class Autoscaler {
   bool advance(Known& one, InstanceTrigger trigger, Time now, Orders& out, std::string why = {});
   void launch(const NodeType& type, std::string why, Time now, Orders& out);
 
-  // following.cpp
+  // instance_lifecycle.cpp
   void blame(const Known& one, const std::string& why, Time now);
   void follow(Known& one, const SeenNode* node, Time now, Orders& out);
   void follow_one_that_comes(Known& one, Time now, Orders& out);

@@ -8,7 +8,7 @@
 
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
-#include "gcs/head/fleet_sight.h"
+#include "gcs/head/fleet_snapshot.h"
 #include "gcs/head/head_state.h"
 
 namespace troupe::gcs {

@@ -16,7 +16,7 @@
 #include "core/protocol/cluster.capnp.h"
 #include "gcs/control_store/actions.h"
 #include "gcs/groups/group_table.h"
-#include "gcs/head/news_queue.h"
+#include "gcs/head/update_queue.h"
 #include "gcs/head/silence.h"
 
 namespace troupe::gcs {

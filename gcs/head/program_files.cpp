@@ -7,7 +7,7 @@
 #include <set>
 
 #include "core/base/log.h"
-#include "core/blobs/blob_folder.h"
+#include "core/blobs/blob_directory.h"
 #include "core/blobs/blob_worker.h"
 #include "core/control/kj_error.h"
 #include "core/programs/elf_file.h"

@@ -11,7 +11,7 @@
 
 #include "core/telemetry/metric_table.h"
 #include "gcs/control_store/control_store.h"
-#include "gcs/observer/boards.h"
+#include "gcs/observer/status_store.h"
 #include "gcs/observer/event_file.h"
 #include "gcs/observer/timeline.h"
 
@@ -26,7 +26,7 @@ class Observer {
   // `core` has been restored, and outlives it.
   Observer(const ControlStore& core, const std::string& events_file, Time now);
 
-  // happenings.cpp. After each event: what it has brought.
+  // cluster_events.cpp. After each event: what it has brought.
   void applied(const Actions& actions, const std::vector<IncarnationOver>& over, Time now);
   void alive(ActorId actor, Time now);
 

@@ -4,7 +4,7 @@
 
 #include <map>
 
-#include "gcs/queue/room.h"
+#include "gcs/queue/capacity.h"
 
 namespace troupe::gcs::queue {
 

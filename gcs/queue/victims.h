@@ -1,7 +1,7 @@
 // Who must leave so that a gang fits. Internal to gcs/queue.
 #pragma once
 
-#include "gcs/queue/room.h"
+#include "gcs/queue/capacity.h"
 
 namespace troupe::gcs::queue {
 

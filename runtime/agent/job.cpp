@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "core/base/fault_point.h"
-#include "runtime/worker/heritage.h"
+#include "runtime/worker/inherited_attributes.h"
 #include "runtime/worker/library_path.h"
 
 namespace troupe {

@@ -11,7 +11,7 @@
 #include "core/control/kj_error.h"
 #include "runtime/agent/job.h"
 #include "runtime/agent/tasks/task_environment.h"
-#include "runtime/worker/other_folder.h"
+#include "runtime/worker/fallback_directory.h"
 
 namespace troupe {
 namespace {

@@ -9,7 +9,7 @@
 #include <sstream>
 #include <thread>
 
-#include "core/os/control_group.h"
+#include "core/os/cgroup_limits.h"
 #include "core/os/memory_use.h"
 #include "runtime/agent/visible_gpus.h"
 

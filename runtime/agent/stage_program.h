@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "core/base/error.h"
-#include "core/blobs/blob_folder.h"
+#include "core/blobs/blob_directory.h"
 #include "core/os/fd.h"
 #include "core/programs/manifest.h"
 

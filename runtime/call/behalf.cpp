@@ -2,7 +2,7 @@
 
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/invocation.h"
-#include "runtime/lane/outside.h"
+#include "runtime/lane/user_code_scope.h"
 
 namespace troupe {
 

@@ -19,7 +19,7 @@
 #include "runtime/call/directory.h"
 #include "runtime/call/peer.h"
 #include "runtime/call/route.h"
-#include "runtime/lane/attendant.h"
+#include "runtime/lane/lane_monitor.h"
 #include "runtime/lane/lane_internal.h"
 
 namespace troupe {

@@ -31,7 +31,7 @@
 #include "core/os/cpu.h"
 #include "core/os/fd.h"
 #include "runtime/lane/deadlines.h"
-#include "runtime/lane/doubts.h"
+#include "runtime/lane/deadlock_detector.h"
 #include "runtime/lane/runnable.h"
 #include "runtime/lane/task.h"
 
@@ -121,7 +121,7 @@ class Lane {
   bool try_enter();
   void leave();
 
-  // ---- outside.h: this thread leaves the lane for somebody's method, and comes back ----
+  // ---- user_code_scope.h: this thread leaves the lane for somebody's method, and comes back ----
   void go_outside();
   void come_inside();
   bool lends() const { return lends_; }
@@ -136,7 +136,7 @@ class Lane {
   bool has_more_to_run() const { return !ready_.empty(); }
   void blocked(ActorCell& cell,
                bool is);  // it waits for a call; while it does it is asked to probe now and then
-  void doubt(ActorId actor, std::uint64_t call);  // doubts.h; asked in the next turn
+  void doubt(ActorId actor, std::uint64_t call);  // deadlock_detector.h; asked in the next turn
   void forget_deadline(CallState& state);
   void set_deadline(CallState& state, std::int64_t at);
   RouteTable& routes() { return *routes_; }

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <system_error>
 
-#include "core/os/apart.h"
+#include "core/os/thread_separation.h"
 #include "core/os/stack.h"
 #include "runtime/call/call_state.h"
 #include "runtime/call/route.h"

@@ -11,7 +11,7 @@
 
 #include "core/base/error.h"
 #include "core/codec/attachment.h"
-#include "runtime/objects/blank.h"
+#include "runtime/objects/unsealed_buffer.h"
 #include "runtime/objects/object_id.h"
 
 namespace troupe {

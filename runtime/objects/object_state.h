@@ -21,7 +21,7 @@
 #include "runtime/objects/populate.h"
 #include "runtime/objects/spill_disk.h"
 #include "runtime/objects/store_core.h"
-#include "runtime/objects/succession.h"
+#include "runtime/objects/ownership_transfer.h"
 
 namespace troupe {
 

@@ -18,7 +18,7 @@
 #include <thread>
 
 #include "core/os/fd.h"
-#include "runtime/objects/leisure.h"
+#include "runtime/objects/idle_cpu_gate.h"
 
 namespace troupe {
 

@@ -35,7 +35,7 @@
 #include <vector>
 
 #include "core/base/error.h"
-#include "runtime/objects/blank.h"
+#include "runtime/objects/unsealed_buffer.h"
 #include "runtime/objects/extents.h"
 #include "runtime/objects/object_id.h"
 #include "runtime/objects/slot_table.h"

@@ -11,7 +11,7 @@
 #include "runtime/lane/lane.h"
 #include "runtime/process/inspection.h"
 #include "runtime/process/own_program.h"
-#include "runtime/process/warning.h"
+#include "runtime/process/preemption_warning.h"
 #include "runtime/process/wire_types.h"
 
 namespace troupe {

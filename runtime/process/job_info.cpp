@@ -10,9 +10,9 @@
 #include "core/programs/manifest_wire.h"
 #include "runtime/process/fingerprint.h"
 #include "runtime/process/own_program.h"
-#include "runtime/process/workers_folder.h"
-#include "runtime/worker/heritage.h"
-#include "runtime/worker/other_folder.h"
+#include "runtime/process/worker_directory.h"
+#include "runtime/worker/inherited_attributes.h"
+#include "runtime/worker/fallback_directory.h"
 
 extern char** environ;
 

@@ -10,11 +10,11 @@
 #include <filesystem>
 #include <vector>
 
-#include "core/blobs/blob_folder.h"
+#include "core/blobs/blob_directory.h"
 #include "core/os/fd.h"
 #include "core/programs/elf_file.h"
 #include "runtime/process/fingerprint.h"
-#include "runtime/process/workers_folder.h"
+#include "runtime/process/worker_directory.h"
 
 namespace troupe {
 namespace {

@@ -31,7 +31,7 @@
 #include "runtime/objects/shared_tensors.h"
 #include "runtime/process/driver_session.h"
 #include "runtime/process/fingerprint.h"
-#include "runtime/process/inner_cluster.h"
+#include "runtime/process/in_process_cluster.h"
 #include "runtime/process/job_info.h"
 #include "runtime/process/last_messages.h"
 #include "runtime/process/link_listener.h"

@@ -9,7 +9,7 @@
 
 #include "core/control/executor.h"
 #include "core/protocol/cluster.capnp.h"
-#include "runtime/process/farewell.h"
+#include "runtime/process/graceful_shutdown.h"
 #include "runtime/process/journals.h"
 #include "runtime/process/participant.h"
 #include "runtime/worker/worker_start.h"

@@ -9,7 +9,7 @@
 
 #include "core/cluster/release.h"
 #include "core/os/process.h"
-#include "runtime/worker/heritage.h"
+#include "runtime/worker/inherited_attributes.h"
 #include "runtime/worker/library_path.h"
 #include "runtime/worker/zygote.h"
 

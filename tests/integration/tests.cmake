@@ -4,7 +4,7 @@ troupe_gtests(test_integration_gcs integration PROPERTIES COST 50)
 
 file(GLOB probe_sources CONFIGURE_DEPENDS integration/probe/*.cpp)
 troupe_test_program(probe SOURCES ${probe_sources} DEPENDS troupe_actors)
-troupe_test_program(odd SOURCES integration/odd/main.cpp integration/odd/odd.cpp DEPENDS troupe_actors)
+troupe_test_program(odd SOURCES integration/odd/main.cpp integration/odd/edge_cases.cpp DEPENDS troupe_actors)
 # Two builds of one service.
 foreach(build 1 2)
   troupe_test_program(ledger_${build} SOURCES integration/ledger/main.cpp DEPENDS troupe_actors)

@@ -5,7 +5,7 @@
 #include <fstream>
 #include <future>
 
-#include "actors/support/folders/temporary.h"
+#include "actors/support/directories/temporary.h"
 #include "troupe/jobs.h"
 
 namespace troupe::jobs {

@@ -1,6 +1,6 @@
 // trainee [NAME=VALUE]…: troupe::train as a command, for the tests. Status 3: the library has thrown.
 //
-//   how, pause                                              the model: odd_model.h
+//   how, pause                                              the model: faulty_model.h
 //   ranks, most, cpus, batch, epochs, spike, folder, seed   the trainer
 //   accumulate, timeout, every                              the same
 //   in=FOLDER      goes there first
@@ -19,7 +19,7 @@
 #include <filesystem>
 #include <map>
 
-#include "tests/train/odd_model.h"
+#include "tests/train/faulty_model.h"
 
 namespace {
 

@@ -19,7 +19,7 @@
 #include "core/os/open_files.h"
 #include "runtime/agent/stage_process.h"
 #include "runtime/agent/tasks/launch.h"
-#include "runtime/process/workers_folder.h"
+#include "runtime/process/worker_directory.h"
 #include "runtime/supervisor/replica_supervisor.h"
 #include "runtime/supervisor/supervise.h"
 #include "runtime/worker/worker_start.h"

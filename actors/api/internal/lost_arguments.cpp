@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "actors/api/internal/alarm.h"
+#include "actors/api/internal/one_shot_timer.h"
 #include "troupe/detail/call_turn.h"
 #include "troupe/handle.h"
 

@@ -9,7 +9,7 @@
 #include <memory>
 #include <string>
 
-#include "actors/api/workers/crew.h"
+#include "actors/api/workers/worker_pool.h"
 #include "troupe/function.h"
 
 namespace troupe::detail {

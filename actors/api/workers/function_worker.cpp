@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "actors/api/internal/alarm.h"
+#include "actors/api/internal/one_shot_timer.h"
 #include "actors/api/internal/built_in.h"
 #include "actors/api/internal/reservation.h"
 #include "actors/api/workers/function_pools.h"

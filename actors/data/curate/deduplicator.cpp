@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "actors/data/curate/near.h"
+#include "actors/data/curate/near_duplicates.h"
 
 namespace troupe::data {
 

@@ -8,7 +8,7 @@
 #include <cmath>
 #include <filesystem>
 
-#include "actors/data/curate/near.h"
+#include "actors/data/curate/near_duplicates.h"
 #include "actors/data/read/record_json.h"
 #include "actors/data/records/pipeline.h"
 

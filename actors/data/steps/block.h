@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/data/curate/near.h"
+#include "actors/data/curate/near_duplicates.h"
 #include "actors/data/read/parts.h"
 #include "troupe/data.h"
 #include "troupe/detail/record_steps.h"

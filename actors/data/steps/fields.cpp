@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "actors/data/read/record_json.h"
-#include "actors/data/text/normalise.h"
+#include "actors/data/text/normalize.h"
 #include "actors/data/text/utf8.h"
 #include "core/text/strings.h"
 #include "troupe/records.h"

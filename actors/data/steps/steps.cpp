@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "actors/data/curate/deduplicator.h"
-#include "actors/data/text/normalise.h"
+#include "actors/data/text/normalize.h"
 #include "actors/data/text/utf8.h"
 #include "troupe/errors.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "actors/data/text/normalise.h"
+#include "actors/data/text/normalize.h"
 #include "actors/data/text/utf8.h"
 #include "troupe/text.h"
 

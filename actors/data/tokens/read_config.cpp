@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <unordered_map>
 
-#include "actors/data/text/normalise.h"
+#include "actors/data/text/normalize.h"
 #include "actors/data/tokens/alphabet.h"
 #include "actors/data/tokens/pattern.h"
 #include "actors/data/tokens/tokenizer_config.h"

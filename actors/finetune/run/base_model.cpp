@@ -8,7 +8,7 @@
 #include "actors/data/bridge/python_worker.h"
 #include "actors/serve/registry/registry.h"
 #include "actors/support/checked.h"
-#include "actors/support/folders/temporary.h"
+#include "actors/support/directories/temporary.h"
 #include "actors/train/checkpoint/safetensors.h"
 #include "core/blobs/hash.h"
 

@@ -9,7 +9,7 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
-#include "actors/support/folders/temporary.h"
+#include "actors/support/directories/temporary.h"
 #include "troupe/errors.h"
 
 namespace troupe::serve {

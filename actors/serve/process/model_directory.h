@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "actors/serve/registry/model_version.h"
-#include "actors/support/folders/temporary.h"
+#include "actors/support/directories/temporary.h"
 #include "troupe/blob.h"
 
 namespace troupe::serve {

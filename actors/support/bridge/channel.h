@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "actors/support/folders/temporary.h"
+#include "actors/support/directories/temporary.h"
 
 namespace troupe::bridge {
 

@@ -2,7 +2,7 @@
 
 #include <filesystem>
 
-#include "actors/support/folders/tree.h"
+#include "actors/support/directories/tree.h"
 
 namespace troupe::sweep {
 

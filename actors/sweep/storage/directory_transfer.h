@@ -1,7 +1,7 @@
 // Folders on their way between a sweep's conductor and nodes that do not see them, as blobs.
 //
 // The head keeps a parcel under a name of the sweep's until it has arrived. Thread: any. Errors: those of
-// Blobs, and InvalidArgument for a folder beyond the limits of actors/support/folders/tree.h.
+// Blobs, and InvalidArgument for a folder beyond the limits of actors/support/directories/tree.h.
 #pragma once
 
 #include <cstdint>

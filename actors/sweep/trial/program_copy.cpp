@@ -5,7 +5,7 @@
 #include <filesystem>
 
 #include "actors/support/checked.h"
-#include "actors/support/folders/tree.h"
+#include "actors/support/directories/tree.h"
 #include "actors/sweep/storage/directory.h"
 #include "troupe/context.h"
 #include "troupe/detail/keep_resources.h"

@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "actors/support/folders/temporary.h"
+#include "actors/support/directories/temporary.h"
 #include "actors/sweep/controller/controller.h"
 #include "troupe/handle.h"
 

@@ -11,7 +11,7 @@
 
 #include "runtime/call/class_table.h"
 #include "runtime/call/invocation.h"
-#include "runtime/lane/outside.h"
+#include "runtime/lane/user_code_scope.h"
 #include "troupe/detail/own.h"
 #include "troupe/stream.h"
 

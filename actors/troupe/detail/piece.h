@@ -22,7 +22,7 @@ struct WorkKind {
   std::atomic<std::int64_t> ns{0};
 };
 
-// What CrewPlan (actors/api/workers/plan.h) keeps of a piece.
+// What CrewPlan (actors/api/workers/assignment.h) keeps of a piece.
 struct WorkItem {
   WorkItem *before = nullptr, *after = nullptr;  // in line
   WorkKind* kind = nullptr;

@@ -18,13 +18,13 @@
 #include "check.h"
 #include "devices.h"
 #include "durable.h"
-#include "everyday.h"
+#include "threads_and_destructors.h"
 #include "functions.h"
 #include "gangs.h"
 #include "group.h"
 #include "objects.h"
 #include "store.h"
-#include "surroundings.h"
+#include "process_environment.h"
 
 namespace probe {
 namespace {

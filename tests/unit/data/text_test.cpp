@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "actors/data/read/records.h"
-#include "actors/data/text/normalise.h"
+#include "actors/data/text/normalize.h"
 #include "actors/data/text/utf8.h"
 #include "troupe/errors.h"
 

@@ -3,7 +3,7 @@
 
 #include "actors/finetune/config.h"
 #include "actors/finetune/run/rank_resources.h"
-#include "actors/support/folders/temporary.h"
+#include "actors/support/directories/temporary.h"
 #include "troupe/errors.h"
 
 namespace troupe::finetune {

@@ -13,7 +13,7 @@
 #include <fstream>
 
 #include "core/auth/tls_settings.h"
-#include "core/blobs/blob_folder.h"
+#include "core/blobs/blob_directory.h"
 #include "core/config/find_cluster.h"
 #include "core/os/process.h"
 #include "core/os/process_tree.h"

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/troupe/doctor/facts.h"
+#include "tools/troupe/doctor/machine_info.h"
 
 namespace troupe::tools {
 

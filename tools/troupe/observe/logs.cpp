@@ -8,7 +8,7 @@
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/job_output.h"
-#include "tools/troupe/client/log_news.h"
+#include "tools/troupe/client/log_follower.h"
 
 namespace troupe::tools {
 namespace {

@@ -24,7 +24,7 @@
 #include "core/os/port.h"
 #include "core/text/encoding.h"
 #include "runtime/process/own_cluster.h"
-#include "runtime/worker/heritage.h"
+#include "runtime/worker/inherited_attributes.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/client/head_client.h"

@@ -15,7 +15,7 @@
 #include "core/os/fd.h"
 #include "core/os/process.h"
 #include "runtime/process/own_cluster.h"
-#include "tools/troupe/sweep/conduct.h"
+#include "tools/troupe/sweep/execute.h"
 #include "troupe/runtime.h"
 
 namespace troupe::tools {

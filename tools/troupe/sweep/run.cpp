@@ -18,7 +18,7 @@
 #include "core/os/process.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/client/head_client.h"
-#include "tools/troupe/sweep/conduct.h"
+#include "tools/troupe/sweep/execute.h"
 #include "tools/troupe/sweep/sweep.h"
 #include "troupe/errors.h"
 #include "troupe/text.h"

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/unit/gcs/autoscaler/imagined.h"
+#include "tests/unit/gcs/autoscaler/simulated_cluster.h"
 
 namespace troupe::gcs {
 namespace {

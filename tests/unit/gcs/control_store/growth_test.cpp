@@ -1,7 +1,7 @@
 // What a cluster that may grow says of those who wait, and what it keeps of nodes that come and go.
 #include <gtest/gtest.h>
 
-#include "gcs/head/fleet_sight.h"
+#include "gcs/head/fleet_snapshot.h"
 #include "gcs/head/record_codec.h"
 #include "tests/unit/gcs/control_store/script.h"
 

@@ -9,7 +9,7 @@
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/call_state.h"
 #include "runtime/lane/lane.h"
-#include "runtime/lane/outside.h"
+#include "runtime/lane/user_code_scope.h"
 
 namespace troupe {
 namespace {

@@ -1,0 +1,147 @@
+#include "actors/api/workers/assignment.h"
+
+#include <algorithm>
+
+namespace troupe::detail {
+
+void CrewPlan::add(WorkItem& item, std::int64_t now) {
+  item.since = now;
+  item.before = last_;
+  item.after = nullptr;
+  (last_ != nullptr ? last_->after : first_) = &item;
+  last_ = &item;
+  ++waiting_;
+}
+
+void CrewPlan::put_back(WorkItem& item, std::int64_t now) {
+  item.since = now;
+  item.before = nullptr;
+  item.after = first_;
+  (first_ != nullptr ? first_->before : last_) = &item;
+  first_ = &item;
+  ++waiting_;
+}
+
+void CrewPlan::bounce(WorkItem& item, std::int64_t now) {
+  item.alone = true;
+  item.kind->ns.store(std::max(item.kind->ns.load(std::memory_order_relaxed), 2 * kAhead),
+                      std::memory_order_relaxed);
+  put_back(item, now);
+}
+
+void CrewPlan::take_out(WorkItem& item) {
+  (item.before != nullptr ? item.before->after : first_) = item.after;
+  (item.after != nullptr ? item.after->before : last_) = item.before;
+  --waiting_;
+}
+
+WorkItem* CrewPlan::take_first() {
+  WorkItem* item = first_;
+  if (item != nullptr) take_out(*item);
+  return item;
+}
+
+void CrewPlan::become(PlanMember& member, PlanMember::Where where) {
+  if (member.where == where) return;
+  if (member.where != PlanMember::away) std::erase(member.where == PlanMember::idle ? idle_ : busy_, &member);
+  member.where = where;
+  if (where != PlanMember::away) (where == PlanMember::idle ? idle_ : busy_).push_back(&member);
+}
+
+void CrewPlan::came(PlanMember& member, std::int64_t now) {
+  --asked_;
+  ++members_;
+  member.last = now;
+  become(member, member.pieces > 0 ? PlanMember::busy : PlanMember::idle);
+}
+
+void CrewPlan::left(PlanMember& member) {
+  if (member.where == PlanMember::away) return;
+  --members_;
+  become(member, PlanMember::away);
+}
+
+void CrewPlan::ended(PlanMember& member, WorkItem& item, std::int64_t now, bool good) {
+  // It began when the one before it had ended.
+  std::int64_t took = std::max<std::int64_t>(now - std::max(member.last, item.since), 1);
+  std::int64_t known = item.kind->ns.load(std::memory_order_relaxed);
+  // Quick to believe that they take long, and slow that they are small: others would wait behind them.
+  if (good) {
+    item.kind->ns.store(known == 0 ? std::max(took, kAhead)
+                                   : known + (took > known ? (took - known) / 2 : (took - known) / 64),
+                        std::memory_order_relaxed);
+  }
+  member.last = now;
+  member.expected -= item.expected;
+  if (item.alone) member.reserved = false;
+  full_ = false;
+  if (--member.pieces == 0 && member.where == PlanMember::busy) become(member, PlanMember::idle);
+}
+
+CrewPlan::Turn CrewPlan::give(WorkItem& item, PlanMember& member, std::int64_t now) {
+  take_out(item);
+  std::int64_t ns = item.kind->ns.load(std::memory_order_relaxed);
+  item.since = now;
+  item.expected = ns != 0 ? ns : kAhead;
+  member.expected += item.expected;
+  member.reserved |= item.alone;
+  ++member.pieces;
+  if (member.where == PlanMember::idle) become(member, PlanMember::busy);
+  return {&item, &member};
+}
+
+PlanMember* CrewPlan::with_room(std::int64_t ns, std::int64_t most) {
+  for (std::size_t tries = busy_.size(); tries > 0; --tries) {
+    PlanMember* member = busy_[turn_ % busy_.size()];
+    if (!member->reserved && !member->leaving && member->pieces < kMostAhead && member->expected + ns <= most)
+      return member;
+    ++turn_;
+  }
+  return nullptr;
+}
+
+std::optional<CrewPlan::Turn> CrewPlan::next(std::int64_t now) {
+  if (first_ == nullptr) return std::nullopt;
+  std::int64_t ns = first_->kind->ns.load(std::memory_order_relaxed);
+  bool joins = !first_->alone && ns != 0;
+  PlanMember* member = joins && ns < kTiny ? with_room(ns, kWake) : nullptr;
+  if (member == nullptr && !idle_.empty()) member = idle_.back();
+  if (member == nullptr && joins && !full_) {
+    member = with_room(ns, kAhead);
+    full_ = member == nullptr;
+  }
+  if (member == nullptr) return std::nullopt;
+  return give(*first_, *member, now);
+}
+
+std::size_t CrewPlan::to_ask(std::int64_t now) const {
+  std::size_t have = members_ + asked_;
+  if (rules_.fixed) return rules_.most - std::min(have, rules_.most);
+  if (have >= rules_.most || asked_ >= std::min(waiting_, std::max(kFirstAsked, members_))) return 0;
+  std::int64_t ns = std::min(first_->kind->ns.load(std::memory_order_relaxed), kWorthAMember),
+               age = now - first_->since;
+  if (age < rules_.patience) return 0;
+  // Many small pieces are done before another process is there, unless they turn out to be large.
+  auto here = static_cast<std::int64_t>(members_) + (lent_ > 0 ? 1 : 0);
+  if (here > 0 && ns != 0 && static_cast<std::int64_t>(waiting_) * ns / here < kWorthAMember &&
+      age < kWorthAMember)
+    return 0;
+  return 1;
+}
+
+PlanMember* CrewPlan::retire() {
+  PlanMember* one = idle_.empty() ? nullptr : idle_.front();
+  for (std::size_t i = 0; i < busy_.size() && one == nullptr; ++i) {
+    if (!busy_[i]->leaving) one = busy_[i];
+  }
+  if (one != nullptr) one->leaving = true;
+  return one;
+}
+
+PlanMember* CrewPlan::to_let_go(std::int64_t now, bool others_wait) const {
+  if (rules_.fixed || idle_.empty()) return nullptr;
+  if (!others_wait && now - idle_.front()->last < rules_.rest) return nullptr;
+  return idle_.front();
+}
+
+}  // namespace troupe::detail

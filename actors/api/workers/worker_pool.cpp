@@ -1,0 +1,296 @@
+#include "actors/api/workers/worker_pool.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "actors/api/internal/one_shot_timer.h"
+#include "actors/api/internal/lost_arguments.h"
+#include "core/base/clock.h"
+#include "core/base/throws_error.h"
+#include "runtime/call/route.h"
+#include "runtime/process/process.h"
+
+namespace troupe::detail {
+namespace {
+
+constexpr std::int64_t kLookNs = 250'000'000;
+constexpr const char* kRefusalType = "troupe::detail::Crew";
+constexpr std::int64_t kLossNewsNs = 500'000'000;
+
+// The member has died, or nobody can tell.
+bool is_lost(const Error& error, ActorId member) {
+  return (error.kind == ErrorKind::actor_died && error.actor == member) ||
+         error.kind == ErrorKind::unavailable;
+}
+
+bool is_given_up(const Error& error) {
+  return error.kind == ErrorKind::cancelled || error.kind == ErrorKind::deadline_exceeded;
+}
+
+Error disconnected() { return {ErrorKind::cancelled, "the process is disconnecting from the cluster"}; }
+
+}  // namespace
+
+Error Crew::refusal() {
+  Error error(ErrorKind::overloaded, "the worker is occupied");
+  error.type = kRefusalType;
+  return error;
+}
+
+void Piece::run() { crew->ended(*this); }
+void Piece::discard() { crew->dropped(*this); }
+
+Crew::~Crew() {
+  while (WorkItem* item = plan_.take_first()) delete static_cast<Piece*>(item);
+  for (Broadcast& broadcast : broadcasts_) {
+    for (Piece* piece : broadcast.later) delete piece;
+  }
+}
+
+void Crew::submit(Piece* piece) {
+  piece->crew = this;
+  if (closed_) {
+    piece->fail(Error(ErrorKind::cancelled, fmt::format("{} has shut down", trade_.what)));
+    delete piece;
+    return;
+  }
+  if (piece->deadline != 0 && piece->member == nullptr) lane_.set_deadline(piece->result(), piece->deadline);
+  piece->alone |= piece->retries == 0;
+  if (broadcasts_.empty())
+    plan_.add(*piece, steady_ns());
+  else
+    broadcasts_.back().later.push_back(piece);
+  work();
+}
+
+void Crew::work() {
+  if (closed_) return;
+  if (lane_.is_disconnected()) {
+    closed_ = true;
+    fail_all(disconnected());
+    return start_broadcasts();
+  }
+  std::int64_t now = steady_ns();
+  while (PlanMember* idle = plan_.to_let_go(now)) retire(static_cast<CrewMember&>(*idle));
+  send_pieces(now);
+  if (trade_.others_wait && trade_.others_wait()) {
+    while (PlanMember* idle = plan_.to_let_go(now, true)) retire(static_cast<CrewMember&>(*idle));
+  }
+  if (now >= ask_at_) {
+    std::size_t more = plan_.to_ask(now);
+    for (std::size_t n = more; n > 0; --n) ask();
+    if (more > 0 && trade_.waits) trade_.waits();
+  }
+  start_broadcasts();
+  if (!plan_.asks_in_vain()) needed_ = now;
+  bool has_members_to_check = rules_.fixed ? plan_.asks() : !members_.empty();
+  if (!looks_ && (plan_.waiting() > 0 || now < ask_at_ || has_members_to_check)) look_again();
+}
+
+void Crew::send_pieces(std::int64_t now) {
+  while (WorkItem* item = plan_.local_candidate()) {
+    CrewMember* member = local_member_for(static_cast<Piece&>(*item));
+    if (member == nullptr || !may_send(*item)) break;
+    send(static_cast<Piece&>(*plan_.next_local(now).item), *member);
+  }
+  while (plan_.first() != nullptr && may_send(*plan_.first())) {
+    auto turn = plan_.next(now);
+    if (!turn) break;
+    send(static_cast<Piece&>(*turn->item), static_cast<CrewMember&>(*turn->member));
+  }
+}
+
+// The attendant must not encode arguments that the running method may still be changing.
+bool Crew::may_send(const WorkItem& item) {
+  if (static_cast<const Piece&>(item).runs_during_methods || !is_attendant()) return true;
+  if (std::exchange(awaits_own_thread_, true)) return false;
+  set_alarm(lane_, steady_ns(), [weak = weak_from_this()] {
+    auto self = weak.lock();
+    if (!self) return;
+    self->awaits_own_thread_ = false;
+    self->work();
+  });
+  return false;
+}
+
+void Crew::look_again() {
+  looks_ = true;
+  std::int64_t soon = rules_.patience > 0 ? rules_.patience : CrewPlan::kWorthAMember;
+  auto look = [weak = weak_from_this()] {
+    auto self = weak.lock();
+    if (!self || self->closed_) return;
+    self->looks_ = false;
+    self->let_go_of_those_that_do_not_come();
+    if (!self->rules_.fixed) self->take_turns();
+    self->work();
+  };
+  auto on_lane_stop = [weak = weak_from_this()](const Error&) {
+    if (auto self = weak.lock()) self->work();
+  };
+  set_alarm(lane_, steady_ns() + (plan_.waiting() > 0 && !rules_.fixed ? soon : kLookNs), std::move(look),
+            Runs::during_methods, std::move(on_lane_stop));
+}
+
+// A program with a million functions has all processes otherwise, for as long as they take.
+void Crew::take_turns() {
+  std::int64_t now = steady_ns();
+  if (plan_.waiting() == 0 || now - turned_ < kLookNs || !Process::running()) return;
+  turned_ = now;
+  Process::get().should_give_way([weak = weak_from_this(), &lane = lane_](Result<bool> wanted) {
+    if (!wanted || !*wanted) return;
+    lane.post_function([weak] {
+      auto self = weak.lock();
+      if (!self || self->closed_) return;
+      PlanMember* one = self->plan_.retire();
+      if (one != nullptr && one->pieces == 0) self->retire(static_cast<CrewMember&>(*one));
+    });
+  });
+}
+
+void Crew::lend(int change) {
+  plan_.lend(change);
+  if (change > 0) work();
+}
+
+// ---- pieces ----
+
+void Crew::begin_call() {
+  if (under_way_++ == 0) held_ = shared_from_this();
+}
+
+void Crew::end_call() {
+  if (--under_way_ == 0) held_ = nullptr;
+}
+
+void Crew::account_for_end(CrewMember& member, Piece& piece, bool is_good) {
+  std::int64_t now = steady_ns();
+  bool is_local = member.is_stand_in || &member == self_.get();
+  plan_.ended(is_local ? plan_.self() : member, piece, now, is_good);
+  if (!member.is_stand_in) return;
+  --member.pieces;
+  member.last = now;
+}
+
+void Crew::send(Piece& piece, CrewMember& member) {
+  if (member.is_stand_in) ++member.pieces;
+  if (piece.result().done()) {  // It was canceled or has timed out.
+    account_for_end(member, piece, false);
+    delete &piece;
+    return;
+  }
+  piece.member = &member;
+  piece.last_try = &member == self_.get() && !piece.after_exceptions;
+  piece.tried = piece.begin(lane_);
+  CallRequest request;
+  request.method = piece.method;
+  request.deadline = piece.deadline;
+  begin_call();
+  Route& route = member.ref.route(lane_);
+  try {
+    lane_.routes().submit(route, piece, request, piece.tried.get());
+  } catch (...) {
+    piece.fail(codec_error(ErrorKind::invalid_argument, "the arguments could not be encoded"));
+    account_for_end(member, piece, false);
+    end_call();
+    delete &piece;
+    return;
+  }
+  if (!route.waiting.empty()) lane_.hurry();
+  piece.tried->set_continuation(&piece);
+}
+
+void Crew::ended(Piece& piece) {
+  auto keep = shared_from_this();
+  bool here = piece.member == self_.get();
+  CrewMember& member = *piece.member;
+  std::shared_ptr<CrewMember> kept = here ? nullptr : members_.at(member.id);
+  Ref<CallState> tried = std::move(piece.tried);
+  piece.tried = nullptr;
+  const Error* why = tried->status() == CallState::kFailed ? &tried->error() : nullptr;
+  account_for_end(member, piece, why == nullptr);
+  ++member.ended;
+  end_call();
+  bool lost = !here && why != nullptr && is_lost(*why, member.id);
+  bool was_refused = why != nullptr && why->kind == ErrorKind::overloaded && why->type == kRefusalType;
+  member.leaving |= was_refused && member.pieces == 0;  // None of this pool's pieces occupies it.
+  if (here || member.gone) {
+    // There is no member to update.
+  } else if (lost) {
+    let_go(member);
+  } else if (why != nullptr && is_given_up(*why)) {
+    // The method may still be running. A pool's actors have state, so only a timeout replaces them.
+    bool is_overdue = !rules_.fixed || why->kind == ErrorKind::deadline_exceeded;
+    // An unanswered greeting of a pool's member may be waiting behind a long call_all().
+    member.is_replaceable |= is_overdue && (!rules_.fixed || member.asked == 0);
+    suspend_until_responsive(member);
+  } else if (member.leaving && member.pieces == 0 && !member.has_broadcast) {
+    retire(member);
+  }
+  bool again = lost || (piece.after_exceptions && why != nullptr && why->kind == ErrorKind::actor_error);
+  bool may_retry = piece.retries > 0 && !piece.result().done() && !closed_ && !lane_.is_disconnected();
+  if (was_refused && !closed_) {
+    piece.result().follow(nullptr);
+    plan_.bounce(piece, steady_ns());
+  } else if (may_retry && why != nullptr && recompute_arguments(piece, *why)) {
+    // retry_or_fail() continues with the piece.
+  } else if (may_retry && again) {
+    // Whether it was this one that ended the member is not known: alone it takes no other along.
+    --piece.retries;
+    piece.alone |= lost;
+    plan_.put_back(piece, steady_ns());
+  } else {
+    if (lost && trade_.name_of && !closed_)
+      piece.fail(Error(why->kind, fmt::format("the process that ran {} exited, and no retries are left",
+                                              trade_.name_of(piece.method)))
+                     .because(*why));
+    else
+      piece.settle(*tried);
+    delete &piece;
+  }
+  if (member.gone && member.pieces == 0) members_.erase(member.id);
+  work();
+}
+
+// Returns true if the piece has failed on a lost argument that this process can recompute.
+bool Crew::recompute_arguments(Piece& piece, const Error& why) {
+  if (piece.last_try || !tells_of_loss(why)) return false;
+  ObjectOrigin::Sources origins;
+  try {
+    origins = origins_in(piece);
+  } catch (...) {
+    return false;  // The original error is reported.
+  }
+  if (origins.empty()) return false;
+  --piece.retries;
+  piece.result().follow(nullptr);
+  begin_call();
+  auto recompute = [self = shared_from_this(), &piece, origins] {
+    ObjectOrigin::recompute_lost(origins, [self, &piece](const Result<void>& recomputed) {
+      auto failure = recomputed ? std::nullopt : std::optional(recomputed.error());
+      self->lane_.post_function([self, &piece, failure] { self->retry_or_fail(piece, failure); });
+    });
+  };
+  // The worker may have learned of the loss before this process does.
+  set_alarm(lane_, steady_ns() + (any_is_lost(origins) ? 0 : kLossNewsNs), std::move(recompute),
+            Runs::between_methods, [self = shared_from_this(), &piece](const Error& stopped) {
+              self->retry_or_fail(piece, stopped);
+            });
+  return true;
+}
+
+void Crew::retry_or_fail(Piece& piece, const std::optional<Error>& failure) {
+  end_call();
+  if (!failure) return submit(&piece);
+  piece.fail(*failure);
+  delete &piece;
+}
+
+void Crew::dropped(Piece& piece) {
+  auto keep = held_;
+  end_call();
+  piece.fail(disconnected());
+  delete &piece;
+}
+
+}  // namespace troupe::detail

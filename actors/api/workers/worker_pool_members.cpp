@@ -1,0 +1,254 @@
+// The part of Crew that requests, checks and releases its members.
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "actors/api/internal/one_shot_timer.h"
+#include "actors/api/workers/worker_pool.h"
+#include "core/base/clock.h"
+#include "core/base/log.h"
+#include "runtime/call/route.h"
+#include "runtime/process/process.h"
+
+namespace troupe::detail {
+namespace {
+
+constexpr std::int64_t kStrikeNs = 200'000'000;  // The backoff grows by this much with each failure.
+constexpr std::int64_t kUnneededNs =
+    1'000'000'000;                                // A pending member is dropped after this long without work.
+constexpr std::int64_t kStuckNs = 5'000'000'000;  // A canceled or timed-out call may run this much longer.
+
+const Error& cause_if_infeasible(const Error& error) {
+  return error.cause && error.cause->kind == ErrorKind::infeasible ? *error.cause : error;
+}
+
+}  // namespace
+
+void Crew::ask() {
+  std::shared_ptr<CrewMember> member;
+  try {
+    member = std::make_shared<CrewMember>(trade_.spawn());
+  } catch (const Failure& failure) {
+    return strike(failure.error());
+  }
+  plan_.asked();
+  members_[member->id] = member;
+  greet(member);
+}
+
+// Returns null while the stand-in is starting. Other members may take the piece meanwhile.
+CrewMember* Crew::local_member_for(const Piece& piece) {
+  if (trade_.runs_inline(piece)) {
+    if (!self_) self_ = std::make_unique<CrewMember>(trade_.self);
+    return self_.get();
+  }
+  if (!stand_in_ && steady_ns() >= stand_in_retry_at_) {
+    try {
+      stand_in_ = std::make_shared<CrewMember>(trade_.spawn_stand_in());
+    } catch (const Failure&) {
+      stand_in_retry_at_ = steady_ns() + kStrikeNs;
+      return nullptr;
+    }
+    stand_in_->is_stand_in = true;
+    members_[stand_in_->id] = stand_in_;
+    greet(stand_in_);
+  }
+  return stand_in_ && stand_in_->asked == 0 ? stand_in_.get() : nullptr;
+}
+
+Ref<FutureState<void>> Crew::call_built_in(CrewMember& member, std::uint16_t method) {
+  auto reply = Ref<FutureState<void>>::adopt(new CallFutureState<void>(lane_));
+  auto call = std::make_unique<QueuedCall>();
+  call->request.method = method;
+  call->state = Ref<CallState>::share(reply.get());
+  Route& route = member.ref.route(lane_);
+  lane_.routes().submit_encoded(route, std::move(call));
+  if (!route.waiting.empty()) lane_.hurry();
+  return reply;
+}
+
+void Crew::greet(const std::shared_ptr<CrewMember>& member) {
+  if (member->greetings++ == 0) member->asked = steady_ns();
+  when_done(call_built_in(*member, kPing), Runs::during_methods,
+            [self = shared_from_this(), member](const CallState& reply) { self->greeted(*member, reply); });
+}
+
+void Crew::greeted(CrewMember& member, const CallState& greeting) {
+  if (closed_ || member.gone) return;
+  if (greeting.status() == CallState::kFailed) {
+    let_go(member);
+    if (member.is_stand_in)
+      stand_in_retry_at_ = steady_ns() + kStrikeNs;
+    else
+      strike(cause_if_infeasible(greeting.error()));
+  } else if (--member.greetings > 0) {
+    member.is_replaceable = false;
+  } else {
+    member.asked = 0;
+    member.has_broadcast = false;
+    member.is_replaceable = false;
+    member.last = steady_ns();
+    if (!member.is_stand_in) {
+      strikes_ = 0;
+      plan_.came(member, member.last);
+    }
+    if (member.leaving && member.pieces == 0) retire(member);
+  }
+  work();
+}
+
+// The member gets no pieces until it replies. If it is replaceable and takes too long, it is killed.
+void Crew::suspend_until_responsive(CrewMember& member) {
+  if (member.asked != 0) return;
+  if (!member.is_stand_in) {
+    plan_.left(member);
+    plan_.asked();
+  }
+  greet(members_.at(member.id));
+}
+
+// A member does not come. Another may, unless none ever could: the next is asked for after a while.
+void Crew::strike(const Error& why) {
+  ask_at_ = steady_ns() + std::min(strikes_, kMostStrikes) * kStrikeNs;
+  ++strikes_;
+  bool enough = strikes_ >= (rules_.fixed ? kMostOfAPool : kMostStrikes) || why.kind == ErrorKind::infeasible;
+  if (lane_.stopping() || (enough && plan_.members() == 0)) fail_all(why);
+}
+
+void Crew::fail_all(const Error& why) {
+  while (WorkItem* item = plan_.take_first()) {
+    auto* piece = static_cast<Piece*>(item);
+    piece->fail(why);
+    delete piece;
+  }
+}
+
+void Crew::let_go_of_those_that_do_not_come() {
+  std::int64_t now = steady_ns();
+  bool in_vain = plan_.asks_in_vain() && now - needed_ > kUnneededNs;
+  for (const auto& member : staying_members()) {
+    bool is_starting = member->asked != 0 && member->ended == 0;
+    if (member->is_replaceable && now - member->asked > kStuckNs) {
+      log(Level::warning,
+          fmt::format(
+              "killing actor {} of {}: it is still running a call that was canceled or timed out {} s ago",
+              to_string(member->id), trade_.what, kStuckNs / 1'000'000'000));
+      let_go(*member);
+    } else if (member->is_stand_in) {
+      bool is_idle = member->pieces == 0 && plan_.waiting() == 0 && (member->asked == 0 || is_starting);
+      if (is_idle && (now - std::max(member->last, member->asked) > rules_.rest || trade_.others_wait()))
+        retire(*member);
+    } else if (is_starting && in_vain) {
+      let_go(*member);
+    }
+  }
+}
+
+std::vector<std::shared_ptr<CrewMember>> Crew::staying_members() const {
+  std::vector<std::shared_ptr<CrewMember>> staying;
+  for (const auto& [id, member] : members_) {
+    if (!member->gone) staying.push_back(member);
+  }
+  return staying;
+}
+
+// The member may be destroyed by this call.
+void Crew::remove(CrewMember& member) {
+  plan_.left(member);
+  if (std::exchange(member.asked, 0) != 0 && !member.is_stand_in) plan_.refused();
+  member.gone = true;
+  if (member.leaving) update_pool_size();
+  if (&member == stand_in_.get()) stand_in_ = nullptr;
+  if (member.pieces == 0) members_.erase(ActorId(member.id));
+}
+
+void Crew::let_go(CrewMember& member) {
+  if (Process::running()) (void)kill(member.id, true);
+  remove(member);
+}
+
+void Crew::retire(CrewMember& member) {
+  if (!trade_.retire_method || member.ended == 0) return let_go(member);
+  ++retiring_;
+  when_done(call_built_in(member, *trade_.retire_method), Runs::during_methods,
+            [self = shared_from_this(), kept = members_.at(member.id)](const CallState&) {
+              --self->retiring_;
+              if (Process::running()) (void)kill(kept->id, true);
+            });
+  remove(member);
+}
+
+void Crew::close(const Error& why) {
+  if (std::exchange(closed_, true)) return;
+  fail_all(why);
+  start_broadcasts();
+  for (const auto& member : staying_members()) let_go(*member);
+}
+
+// ---- pools ----
+
+// Members that are still starting or idle are removed first. A busy member first finishes its calls.
+void Crew::resize(std::size_t size) {
+  std::vector<std::shared_ptr<CrewMember>> members = staying_members();
+  std::erase_if(members, [](const auto& member) { return member->leaving; });
+  std::sort(members.begin(), members.end(), [](const auto& a, const auto& b) {
+    return std::pair(a->asked != 0, a->pieces == 0) < std::pair(b->asked != 0, b->pieces == 0);
+  });
+  for (std::size_t i = size; i < members.size(); ++i) {
+    members[i]->leaving = true;
+    if (members[i]->pieces == 0 && !members[i]->has_broadcast) retire(*members[i]);
+  }
+  size_ = size;
+  update_pool_size();
+  work();
+}
+
+// The plan counts the members that are still finishing their last calls, so they are added to its target.
+void Crew::update_pool_size() {
+  if (!rules_.fixed) return;
+  auto is_leaving = [](const auto& entry) { return entry.second->leaving && !entry.second->gone; };
+  plan_.resize(size_ + static_cast<std::size_t>(std::count_if(members_.begin(), members_.end(), is_leaving)));
+}
+
+void Crew::with_members(MemberUser use) {
+  broadcasts_.push_back({std::move(use), {}});
+  start_broadcasts();
+}
+
+void Crew::start_broadcasts() {
+  while (!broadcasts_.empty() && plan_.waiting() == 0) {
+    Broadcast broadcast = std::move(broadcasts_.front());
+    broadcasts_.pop_front();
+    broadcast.use(member_ids());
+    for (Piece* piece : broadcast.later) plan_.add(*piece, steady_ns());
+    if (closed_) {
+      fail_all(Error(ErrorKind::cancelled, fmt::format("{} has shut down", trade_.what)));
+      continue;
+    }
+    for (const auto& member : staying_members()) {
+      if (member->leaving) continue;
+      member->has_broadcast = true;
+      if (member->asked != 0)
+        greet(member);
+      else
+        suspend_until_responsive(*member);
+    }
+  }
+}
+
+Result<std::vector<ActorId>> Crew::member_ids() {
+  if (closed_) return Error(ErrorKind::cancelled, fmt::format("{} has shut down", trade_.what));
+  std::vector<ActorId> ids;
+  for (const auto& member : staying_members()) {
+    if (!member->leaving) ids.push_back(member->id);
+  }
+  if (ids.size() < size_) {
+    return Error(ErrorKind::unavailable,
+                 fmt::format("{} has only {} of its {} actors, because some failed to start", trade_.what,
+                             ids.size(), size_));
+  }
+  std::sort(ids.begin(), ids.end());
+  return ids;
+}
+
+}  // namespace troupe::detail

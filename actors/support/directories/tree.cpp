@@ -1,0 +1,146 @@
+#include "actors/support/directories/tree.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <optional>
+#include <set>
+#include <sstream>
+
+#include "actors/support/checked.h"
+#include "actors/support/directories/temporary.h"
+#include "core/blobs/directory_listing.h"
+#include "troupe/http.h"
+#include "troupe/program.h"
+
+namespace troupe::folders {
+namespace {
+
+namespace fs = std::filesystem;
+using namespace std::chrono_literals;
+
+std::string to_word(const std::string& path) {
+  std::string out;
+  for (std::size_t begin = 0; begin <= path.size();) {
+    std::size_t end = std::min(path.find('/', begin), path.size());
+    out += encode_url(std::string_view(path).substr(begin, end - begin));
+    if (end < path.size()) out += '/';
+    begin = end + 1;
+  }
+  return out;
+}
+
+// What `git` says about the folder; nothing: it cannot, or is not installed.
+std::optional<std::string> ask_git(const std::string& folder, const std::vector<std::string>& words) {
+  std::vector<std::string> command = {"git", "-C", folder};
+  command.insert(command.end(), words.begin(), words.end());
+  std::string text;
+  try {
+    ChildProgram git({.command = command});
+    while (git.runs(1s, [&](std::string_view more) { text += more; })) {
+    }
+    return git.status() == 0 ? std::optional(text) : std::nullopt;
+  } catch (const Failure&) {
+    return {};
+  }
+}
+
+// Paths that a .gitignore names, whether the folder is a repository or not.
+std::set<std::string> ignored_in(const std::string& folder) {
+  const std::vector<std::string> question = {"ls-files",           "-o",          "-i",
+                                             "--exclude-standard", "--directory", "-z"};
+  auto said = ask_git(folder, question);
+  if (!said) {
+    TemporaryFolder repository;
+    const std::string& empty = repository.path();
+    if (ask_git(empty, {"init", "-q", "--bare"})) {
+      std::vector<std::string> words = {"--git-dir=" + empty, "--work-tree=."};
+      words.insert(words.end(), question.begin(), question.end());
+      said = ask_git(folder, words);
+    }
+  }
+  std::set<std::string> out;
+  std::istringstream in(said.value_or(""));
+  for (std::string one; std::getline(in, one, '\0');) {
+    if (!one.empty() && one.back() == '/') one.pop_back();
+    out.insert(one);
+  }
+  return out;
+}
+
+std::vector<std::string> files_of(const std::string& folder, const std::set<std::string>& left_out) {
+  std::vector<std::string> out;
+  for (fs::recursive_directory_iterator at(folder), end; at != end; ++at) {
+    std::string path = at->path().lexically_relative(folder).generic_string();
+    if (at->path().filename() == ".git" || left_out.count(path) > 0) {
+      if (at->is_directory() && !at->is_symlink()) at.disable_recursion_pending();
+      continue;
+    }
+    if (at->is_symlink() || at->is_regular_file() || at->is_directory()) out.push_back(path);
+    if (out.size() > kMostFiles)
+      throw_invalid(
+          fmt::format("{} has more than {} files; use a smaller directory or exclude files in .gitignore",
+                      folder, kMostFiles));
+  }
+  return out;
+}
+
+Tree pack_files(Blobs& blobs, const std::string& folder, const std::vector<std::string>& files,
+                std::uint64_t most_bytes) {
+  Tree out;
+  std::string list = std::string(kDirectoryListingFormat) + "\n";
+  for (const std::string& path : files) {
+    fs::path file = fs::path(folder) / path;
+    if (fs::is_symlink(file)) {
+      fs::path target = fs::read_symlink(file);
+      if (target.string().starts_with(folder + "/")) target = target.lexically_relative(file.parent_path());
+      fs::path from_top = (fs::path(path).parent_path() / target).lexically_normal();
+      if (from_top.is_absolute() || *from_top.begin() == "..") out.outside_links.push_back(path);
+      list += "l " + to_word(target.string()) + " " + to_word(path) + "\n";
+      continue;
+    }
+    if (fs::is_directory(file)) {
+      list += "d - " + to_word(path) + "\n";
+      continue;
+    }
+    out.bytes += fs::file_size(file);
+    if (out.bytes > most_bytes)
+      throw_invalid(fmt::format(
+          "{} is larger than 2GiB; use a smaller directory or exclude files in .gitignore", folder));
+    bool runs = (fs::status(file).permissions() & fs::perms::owner_exec) != fs::perms::none;
+    out.blobs.push_back(blobs.add_file(file.string()));
+    list += std::string(runs ? "x " : "- ") + out.blobs.back() + " " + to_word(path) + "\n";
+  }
+  out.blob = blobs.add(list);
+  out.blobs.insert(out.blobs.begin(), out.blob);
+  return out;
+}
+
+}  // namespace
+
+Tree pack(Blobs& blobs, const std::string& folder, const std::string& left_out) {
+  std::set<std::string> ignored = ignored_in(folder);
+  ignored.insert(left_out);
+  return pack_files(blobs, folder, files_of(folder, ignored), kMostBytes);
+}
+
+Tree pack_whole(Blobs& blobs, const std::string& folder) {
+  std::vector<std::string> files;
+  for (const auto& entry : fs::recursive_directory_iterator(folder)) {
+    if (entry.is_symlink() || entry.is_regular_file() || entry.is_directory())
+      files.push_back(entry.path().lexically_relative(folder));
+    if (files.size() > 10 * kMostFiles)
+      throw_invalid(fmt::format("{} has more than {} files; store them in an archive instead", folder,
+                                10 * kMostFiles));
+  }
+  return pack_files(blobs, folder, files, UINT64_MAX);
+}
+
+void unpack(Blobs& blobs, const std::string& tree, const std::string& folder) {
+  checked(unpack_listing(
+      blobs.read(tree), [&](const std::string& blob) { return blobs.path(blob); }, folder));
+}
+
+}  // namespace troupe::folders

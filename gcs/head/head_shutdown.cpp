@@ -1,0 +1,63 @@
+#include "gcs/head/head_shutdown.h"
+
+#include "core/base/log.h"
+#include "core/control/kj_error.h"
+#include "gcs/head/head_state.h"
+
+namespace troupe::gcs {
+namespace {
+
+// Of an end that cannot be written down; the write that fails has taken 10 s by then.
+constexpr auto kStorePatience = 5 * kj::SECONDS;
+
+}  // namespace
+
+HeadEnd::HeadEnd(HeadState& head) : head_(head) {
+  auto pair = kj::newPromiseAndFulfiller<void>();
+  end_ = kj::mv(pair.fulfiller);
+  reached_ = pair.promise.fork();
+}
+
+void HeadEnd::with_cluster(bool forget) { shut_down(head_.timer().now() + kStorePatience, forget); }
+
+void HeadEnd::alone() {
+  alone_ = true;
+  end_->fulfill();
+}
+
+void HeadEnd::if_fenced(const Result<void>& result) {
+  if (result || !head_.store().fenced()) return;
+  log(Level::error, "head: " + result.error().describe());
+  end_->reject(kj_exception(result.error()));
+}
+
+void HeadEnd::shut_down(kj::TimePoint until, bool forget) {
+  auto recorded = [this](kj::Own<Answer>&&) { return farewell(); };
+  auto refused = [this, until, forget](kj::Exception&& failure) -> kj::Promise<void> {
+    if (head_.store().fenced()) return kj::mv(failure);
+    kj::Timer& timer = head_.timer();
+    if (timer.now() < until)
+      return timer.afterDelay(1 * kj::SECONDS).then([this, until, forget] { shut_down(until, forget); });
+    // The store stays away. The next head finds records of nodes that do not come back.
+    log(Level::warning, "shutting down the cluster while its store is unavailable");
+    head_.peers().shut_down_all("the cluster was shut down");
+    return farewell();
+  };
+  head_.background(head_.ask([forget](RequestId request) {
+                          return Shutdown{request, forget};
+                        })
+                       .then(kj::mv(recorded), kj::mv(refused)));
+}
+
+kj::Promise<void> HeadEnd::farewell() {
+  return head_.peers()
+      .farewells()
+      .exclusiveJoin(head_.timer().afterDelay(2 * kj::SECONDS))
+      .then([this]() -> kj::Promise<void> {
+        if (Fleet* fleet = head_.fleet()) return fleet->end();
+        return kj::READY_NOW;
+      })
+      .then([this] { end_->fulfill(); });
+}
+
+}  // namespace troupe::gcs

@@ -1,0 +1,116 @@
+// Where a lane's thread is: inside of it, or outside in somebody's method (user_code_scope.h).
+#include "runtime/lane/user_code_scope.h"
+
+#include <unistd.h>
+
+#include <cstdio>
+#include <thread>
+
+#include "core/os/cpu.h"
+#include "core/os/heavy_fence.h"
+#include "runtime/call/route.h"
+#include "runtime/lane/lane_monitor.h"
+#include "runtime/lane/lane.h"
+#include "runtime/lane/lane_internal.h"
+
+namespace troupe {
+
+using namespace lane_internal;
+
+namespace {
+
+constinit thread_local Lane* outside_of = nullptr;
+constinit thread_local bool attending = false;  // this thread looks after a lane, and cannot lend it on
+
+}  // namespace
+
+bool is_attendant() { return attending; }
+
+Lane* Lane::own() { return current_lane != nullptr ? current_lane : outside_of; }
+
+// Inline, since each call passes here several times.
+[[gnu::always_inline]] inline void Lane::go_outside() {
+  outing_.store(outing_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+  bool known = known_to_attendant_, hurry = hurried_;
+  if (!known) [[unlikely]]
+    known_to_attendant_ = true;
+  current_lane = nullptr;
+  outside_of = this;
+  outside_.store(true, std::memory_order_release);
+  light_fence();  // the attendant looks whether somebody is outside after it has said that it rests
+  if (attendant_rests.load(std::memory_order_relaxed) || !known || hurry) [[unlikely]]
+    call_attendant(known, hurry);
+}
+
+void Lane::call_attendant(bool known, bool hurry) {
+  if (attendant_rests || !known || (hurry && attendant_is_slow)) Attendant::get().expect(*this, hurry);
+}
+
+// Each side stores its own flag and then looks at the other's: at least one of them sees the other. This side
+// does so for every call, the attendant once in a while, so the attendant pays for both.
+[[gnu::always_inline]] inline void Lane::come_inside() {
+  outside_.store(false, std::memory_order_relaxed);
+  light_fence();
+  if (visited_.load(std::memory_order_acquire)) [[unlikely]]
+    wait_for_attendant();
+  outside_of = nullptr;
+  current_lane = this;
+}
+
+void Lane::forget_thread() { current_lane = outside_of = nullptr; }
+
+void Lane::orphan() {
+  orphaned_ = true;
+  rings_ = false;   // nobody is woken
+  visited_ = true;  // who comes back from a method ends
+}
+
+void Lane::wait_for_attendant() const {
+  if (orphaned_) {
+    std::fputs("troupe: a forked process returned from its parent's actor method and is exiting\n", stderr);
+    ::_exit(1);
+  }
+  for (int spins = 0; visited_.load(std::memory_order_acquire); ++spins) {
+    if (spins < 1000)
+      cpu_relax();
+    else
+      std::this_thread::yield();
+  }
+}
+
+Lane::Found Lane::attend() {
+  if (!is_outside()) return Found::nobody_out;
+  visited_.store(true, std::memory_order_relaxed);
+  heavy_fence();
+  auto found = Found::nobody_out;
+  if (outside_.load(std::memory_order_acquire)) {
+    current_lane = this;
+    attending = true;
+    bool calls = routes_->size() > 0 || backlogged_ || !dirty_.empty();
+    found = look_after() ? Found::something : calls ? Found::nothing : Found::nobody_waits;
+    attending = false;
+    current_lane = nullptr;
+  }
+  visited_.store(false, std::memory_order_release);
+  return found;
+}
+
+Outside::Outside() : lane_(current_lane) {
+  if (lane_ != nullptr && (!lane_->lends() || attending)) [[unlikely]]
+    lane_ = nullptr;
+  if (lane_ != nullptr) lane_->go_outside();
+}
+
+Outside::~Outside() {
+  if (lane_ != nullptr) lane_->come_inside();
+}
+
+Inside::Inside() : lane_(outside_of) {
+  if (lane_ != nullptr) lane_->come_inside();
+}
+
+Inside::~Inside() {
+  if (lane_ != nullptr) lane_->go_outside();
+}
+
+}  // namespace troupe

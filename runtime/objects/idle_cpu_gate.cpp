@@ -1,0 +1,35 @@
+#include "runtime/objects/idle_cpu_gate.h"
+
+#include <cstdlib>
+#include <fstream>
+#include <string>
+#include <utility>
+
+#include "core/base/clock.h"
+#include "core/os/thread_separation.h"
+
+namespace troupe {
+
+namespace {
+
+// Between threads, on all CPUs since the machine was started.
+std::int64_t all_switches() {
+  std::ifstream in("/proc/stat");
+  for (std::string line; std::getline(in, line);)
+    if (line.starts_with("ctxt ")) return std::strtoll(line.c_str() + 5, nullptr, 10);
+  return 0;
+}
+
+}  // namespace
+
+bool Leisure::now() {
+  constexpr std::int64_t kSpan = 5'000'000;  // ns; in a shorter one the asker's own switches would count
+  if (std::int64_t time = steady_ns(); time - looked_ >= kSpan) {
+    std::int64_t before = std::exchange(switches_, all_switches());
+    rate_ = 1e9 * static_cast<double>(switches_ - before) / static_cast<double>(time - looked_);
+    looked_ = time;
+  }
+  return is_leisure(spare_cpus(), rate_);
+}
+
+}  // namespace troupe

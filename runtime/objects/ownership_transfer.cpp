@@ -1,0 +1,112 @@
+// Borrowing from homes that may have gone.
+#include "runtime/objects/ownership_transfer.h"
+
+#include <fmt/core.h>
+
+#include "core/control/kj_error.h"
+#include "runtime/objects/object_state.h"
+#include "runtime/objects/wire_objects.h"
+
+namespace troupe {
+namespace {
+
+constexpr auto kSeek = 10 * kj::SECONDS, kSeekAgain = 50 * kj::MILLISECONDS;
+
+}  // namespace
+
+void Succession::taskFailed(kj::Exception&& failure) { complain(error_of(failure).message); }
+
+void Succession::complain(const std::string& why) {
+  std::uint64_t left_out = 0;
+  if (complaints_.pass(std::chrono::steady_clock::now(), left_out))
+    log(Level::warning, fmt::format("cannot take over the objects of a draining node: {}", why));
+}
+
+void Succession::borrow(const ObjectId& id, const Transit& transit) {
+  homes_.ask(id, id.node);
+  claimed(id, transit);
+  state_.peers().borrow(id.node, id, transit);
+}
+
+void Succession::claimed(const ObjectId& id, const Transit& transit) {
+  if (transit.node != state_.node()) homes_.sent_by(id, transit.node);
+}
+
+void Succession::borrowed(const ObjectId& id, bool known) {
+  if (!homes_.answered(id)) return;
+  if (!known) forget(id);
+  state_.decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
+    core.borrowed(id, known, now, out);
+  });
+}
+
+void Succession::give_back(const ObjectId& id) {
+  if (NodeId home = homes_.home_of(id); home != state_.node()) state_.peers().give_back(home, id);
+  forget(id);
+}
+
+void Succession::forget(const ObjectId& id) {
+  if (homes_.kept(id)) disk_.remove(id);
+  homes_.forget(id);
+}
+
+std::vector<ObjectId> Succession::borrowed_from(NodeId home) const {
+  return homes_.borrowed_from(home, state_.core().borrowed_from(home));
+}
+
+void Succession::node_gone(NodeId node) {
+  Homes::Fates fates = homes_.lose(node, borrowed_from(node), state_.node());
+  for (const ObjectId& id : fates.inherited) borrowed(id, true);
+  for (const ObjectId& id : fates.lost) lose(id);
+  state_.decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
+    if (core.borrowed_from(node).empty()) return core.node_gone(node, now, out);
+    // That would take those along that outlive it.
+    for (const StoreCore::View& one : core.list(0, now)) core.take_back(node, one.id, now, out);
+  });
+  for (const ObjectId& id : fates.sought) tasks_.add(seek(id, timer_.now() + kSeek));
+}
+
+void Succession::lose(const ObjectId& id) {
+  NodeId home = homes_.home_of(id);
+  Error why(ErrorKind::object_lost,
+            "object " + to_string(id) + " was lost with node " + to_string(home) +
+                (home == id.node ? ", on which it was put" : ", to which it had been moved"));
+  why.node = home;
+  forget(id);
+  state_.decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
+    core.borrowed(id, false, now, out);
+    for (StoreCore::Action& action : out) {
+      if (auto* lost = std::get_if<StoreCore::Lost>(&action)) lost->why = why;
+      if (auto* failed = std::get_if<StoreCore::Failed>(&action)) failed->why = why;
+    }
+  });
+}
+
+kj::Promise<void> Succession::seek(const ObjectId& id, kj::TimePoint until) {
+  std::optional<NodeId> sender = homes_.sender_of(id);
+  if (!sender || timer_.now() >= until) {
+    lose(id);
+    return kj::READY_NOW;
+  }
+  kj::Promise<NodeId> told = NodeId();
+  if (*sender) {
+    auto answer = state_.peers().when_reached(*sender).then([id](wire::OtherStore::Client peer) {
+      auto call = peer.homeRequest();
+      write_id(call.initId(), id);
+      return call.send().then([](auto&& said) { return NodeId{said.getNode()}; });
+    });
+    told = timer_.timeoutAt(until, kj::mv(answer)).catch_([](kj::Exception&&) { return NodeId(); });
+  }
+  return told.then([this, id, until](NodeId home) -> kj::Promise<void> {
+    if (!home) return timer_.afterDelay(kSeekAgain).then([this, id, until] { return seek(id, until); });
+    if (home == homes_.home_of(id) || home == state_.node()) {
+      lose(id);
+    } else {
+      homes_.ask(id, home);
+      state_.peers().borrow(home, id, {});
+    }
+    return kj::READY_NOW;
+  });
+}
+
+}  // namespace troupe

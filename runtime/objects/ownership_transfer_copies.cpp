@@ -1,0 +1,141 @@
+// A home that is about to go, and the borrowers that keep its objects.
+#include <algorithm>
+#include <map>
+#include <numeric>
+
+#include "core/control/kj_error.h"
+#include "runtime/objects/object_state.h"
+#include "runtime/objects/ownership_transfer.h"
+#include "runtime/objects/wire_objects.h"
+
+namespace troupe {
+namespace {
+
+constexpr auto kGoesWithin = 15 * kj::SECONDS, kBorrowersAnswer = 4 * kj::SECONDS;
+constexpr auto kAfterFailure = 5 * kj::SECONDS;
+constexpr int kKeepers = 4;  // objects at once
+
+using Sizes = std::vector<std::pair<ObjectId, std::uint64_t>>;
+
+kj::Promise<std::uint64_t> ask_to_keep(wire::OtherStore::Client& peer, const Sizes& objects) {
+  auto call = peer.keepRequest();
+  auto list = call.initObjects(static_cast<unsigned>(objects.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    write_id(list[i].initId(), objects[i].first);
+    list[i].setSize(objects[i].second);
+  }
+  return call.send().then([](auto&& answer) { return answer.getLeft(); });
+}
+
+// What `begin` has the disk do with the store's memory.
+template <class F>
+kj::Promise<void> on_disk(const ObjectState& state, F begin) {
+  auto pair = kj::newPromiseAndFulfiller<void>();
+  // The disk's thread may drop the last copy of what it is given: that must not own the fulfiller.
+  auto done = std::make_shared<kj::Own<kj::PromiseFulfiller<void>>>(kj::mv(pair.fulfiller));
+  begin([weak = std::weak_ptr(done), memory = state.memory()](const Result<void>& result) {
+    if (auto to = weak.lock()) result ? (*to)->fulfill() : (*to)->reject(kj_exception(result.error()));
+  });
+  return pair.promise.attach(kj::mv(done));
+}
+
+}  // namespace
+
+kj::Promise<std::uint64_t> Succession::vacate() {
+  std::uint64_t held_here = 0;
+  std::map<NodeId, Sizes> lent;
+  for (const StoreCore::View& one : state_.core().list(0, state_.now())) {
+    held_here += one.holders != 0 || one.transits != 0;
+    for (NodeId node : one.borrowers) lent[node].emplace_back(one.id, homes_.kept(one.id).value_or(one.size));
+  }
+  if (held_here != 0) return held_here;  // by a program that uses this memory: copies would be of no use
+  goes_by_ = timer_.now() + kGoesWithin;
+  auto all = kj::heapArrayBuilder<kj::Promise<std::uint64_t>>(lent.size());
+  for (auto& one : lent) {
+    std::uint64_t count = one.second.size();
+    auto left = state_.peers().when_reached(one.first).then(
+        [objects = std::move(one.second)](wire::OtherStore::Client peer) {
+          return ask_to_keep(peer, objects);
+        });
+    all.add(timer_.timeoutAfter(kBorrowersAnswer, kj::mv(left)).catch_([count](kj::Exception&&) {
+      return count;
+    }));
+  }
+  return kj::joinPromises(all.finish()).then([](kj::Array<std::uint64_t>&& left) {
+    return std::accumulate(left.begin(), left.end(), std::uint64_t{0});
+  });
+}
+
+kj::Promise<void> Succession::until_it_stays() {
+  if (timer_.now() >= goes_by_) return kj::READY_NOW;
+  return timer_.atTime(goes_by_);
+}
+
+std::uint64_t Succession::keep(capnp::List<wire::ObjectView>::Reader objects) {
+  std::uint64_t left = 0, used = state_.core().usage().spilled + homes_.kept_bytes();
+  for (auto object : objects) {
+    ObjectId id = read_id(object.getId());
+    if (!state_.core().has(id) || homes_.kept(id)) continue;
+    ++left;
+    if (wanted_.count(id) != 0) continue;
+    if (used + wanted_bytes_ + object.getSize() > state_.options().disk) {
+      complain("the disk space for objects is full; increase this node's --object-disk");
+      continue;
+    }
+    wanted_bytes_ += wanted_[id] = object.getSize();
+    next_.push_back(id);
+  }
+  while (keepers_ < kKeepers && !next_.empty()) {
+    ++keepers_;
+    tasks_.add(keep_next());
+  }
+  return left;
+}
+
+kj::Promise<void> Succession::keep_next() {
+  if (next_.empty()) {
+    --keepers_;
+    return kj::READY_NOW;
+  }
+  ObjectId id = next_.front();
+  next_.pop_front();
+  auto failed = [this, id](kj::Exception&& failure) -> kj::Promise<void> {
+    if (!state_.core().has(id)) return kj::READY_NOW;
+    complain(error_of(failure).message);
+    return timer_.afterDelay(kAfterFailure);
+  };
+  return write_down(id).catch_(kj::mv(failed)).then([this, id] {
+    wanted_bytes_ -= wanted_.extract(id).mapped();
+    return keep_next();
+  });
+}
+
+kj::Promise<void> Succession::write_down(const ObjectId& id) {
+  return state_.read(id).then([this, id](std::optional<ObjectHost::Region>&& found) -> kj::Promise<void> {
+    if (!found) return kj::READY_NOW;
+    ObjectHost::Region place = std::move(*found);
+    auto written = on_disk(
+        state_, [&](SpillDisk::Done done) { disk_.write(id, place.bytes, place.size, std::move(done)); });
+    return written.then([this, id, place] {
+      if (state_.core().copy(id))
+        homes_.keep(id, place.size);
+      else
+        disk_.remove(id);  // it was dropped meanwhile
+    });
+  });
+}
+
+bool Succession::restore(const ObjectId& id) {
+  std::optional<std::uint64_t> size = homes_.kept(id);
+  if (!size) return false;
+  auto room = kj::evalLater([this, id, bytes = *size] { return state_.reserve(id, bytes); });
+  auto read = room.then([this, id](ObjectHost::Region&& place) {
+    return on_disk(state_,
+                   [&](SpillDisk::Done done) { disk_.read(id, place.bytes, place.size, std::move(done)); });
+  });
+  tasks_.add(read.then([this, id] { state_.sealed(id); },
+                       [this, id](kj::Exception&& failure) { state_.aborted(id, error_of(failure)); }));
+  return true;
+}
+
+}  // namespace troupe

@@ -1,0 +1,94 @@
+// The corners of everyday use; the cases are in tests/integration/edge_cases.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <list>
+
+#include "support.h"
+
+namespace troupe::test {
+namespace {
+
+class Corners : public testing::Test {
+ protected:
+  void add_node(const std::string& options) {
+    if (daemons.empty()) {
+      ASSERT_TRUE(daemons.emplace_back(scene.start({bin("troupe"), "head"})).wait_for("listening on"));
+    }
+    daemons.push_back(
+        scene.start({"/bin/sh", "-c", "trap '' HUP; exec \"$0\" node " + options, bin("troupe")}));
+    ASSERT_TRUE(daemons.back().wait_for("node: joined")) << daemons.back().seen;
+  }
+  std::string holds(const std::string& name, const std::string& before = "") {
+    auto outcome = scene.run({"/bin/sh", "-c", before + " \"$0\" " + name, bin("odd")});
+    EXPECT_EQ(outcome.status, 0) << name << ": " << outcome.output;
+    return outcome.output;
+  }
+  Scene scene;
+  std::list<Scene::Process> daemons;
+};
+
+class Corner : public Corners, public testing::WithParamInterface<const char*> {};
+
+TEST_P(Corner, Holds) {
+  add_node("--cpus 2");
+  holds(GetParam());
+}
+INSTANTIATE_TEST_SUITE_P(Cases, Corner,
+                         testing::Values("signals", "odd_values", "call_options", "temporaries", "to_itself",
+                                         "neighbours", "late_arguments", "last_items", "late_answers",
+                                         "objects_in_groups"),
+                         [](const auto& info) { return std::string(info.param); });
+
+TEST_F(Corners, WorkersInheritFromTheirProgramAndNotFromTheirNode) {
+  add_node("--cpus 2");
+  holds("heritage", "umask 027; ulimit -S -s 7000; nice -n 2 bash -c 'exec -a alias \"$0\" $1'");
+  holds("heritage", "cd /usr/share/doc; ODD_GOES_UP=1");
+}
+
+TEST_F(Corners, AMethodThatAsksHearsOfItsActorsEnd) {
+  add_node("--cpus 4");
+  holds("ends_while_polling", "cd " + scene.folder() + ";");
+  for (const char* file : {"/own", "/light"})
+    EXPECT_TRUE(std::filesystem::exists(scene.folder() + file)) << file;
+}
+
+TEST_F(Corners, AProgramsEndWaitsForADestructorThatHasBegun) {
+  add_node("--cpus 2");
+  holds("ends_just_before", "cd " + scene.folder() + ";");
+  EXPECT_TRUE(std::filesystem::exists(scene.folder() + "/light"));
+}
+
+TEST_F(Corners, TheExceptionOfADroppedFutureIsLogged) {
+  add_node("--cpus 2");
+  std::string said = holds("dropped");
+  EXPECT_THAT(said, testing::ContainsRegex("future was dropped.* zzz"));
+  EXPECT_THAT(said, testing::Not(testing::HasSubstr("zzzz")));
+}
+
+TEST_F(Corners, AnObjectLargerThanItsReadersMemoryIsRefused) {
+  add_node("--name large --object-memory 128M");
+  add_node("--name small --object-memory 32M");
+  holds("too_large");
+}
+
+TEST_F(Corners, AProgramsLastMessageReachesADetachedActor) {
+  add_node("--cpus 2");
+  holds("last_word");
+  holds("word_came");
+}
+
+TEST_F(Corners, ALastMessageThatIsLostIsAFailure) {
+  add_node("--cpus 2");
+  auto outcome = scene.run({bin("odd"), "lost_word"});
+  EXPECT_EQ(outcome.status, 1);
+  EXPECT_THAT(outcome.output, testing::HasSubstr("were lost"));
+}
+
+TEST_F(Corners, WithoutAClusterTheRuntimeIsUnavailable) {
+  EXPECT_THAT(scene.run({bin("odd"), "dropped"}).output, testing::StartsWith("unavailable: "));
+}
+
+}  // namespace
+}  // namespace troupe::test

@@ -1,0 +1,106 @@
+#include "tests/integration/edge_cases/edge_cases.h"
+
+#include <unistd.h>
+
+#include <atomic>
+#include <cerrno>
+#include <csignal>
+#include <cstdio>
+#include <fstream>
+#include <stdexcept>
+#include <thread>
+
+namespace odd {
+
+namespace {
+
+std::atomic<int> toiled{0};
+std::atomic<bool> toil_stopped{false};
+
+struct Speechless : std::exception {
+  const char* what() const noexcept override { return nullptr; }
+};
+
+}  // namespace
+
+int signal_to_this_process() {
+  sigset_t one;
+  sigemptyset(&one);
+  sigaddset(&one, SIGUSR1);
+  ::pthread_sigmask(SIG_BLOCK, &one, nullptr);
+  ::kill(::getpid(), SIGUSR1);
+  int got = 0;
+  ::sigwait(&one, &got);
+  ::pthread_sigmask(SIG_UNBLOCK, &one, nullptr);
+  return got;
+}
+
+Odd::Odd(const std::string& to_itself) { note_later(to_itself); }
+
+Odd::~Odd() {
+  if (last_file_.empty()) return;
+  std::this_thread::sleep_for(std::chrono::milliseconds(last_work_));
+  std::ofstream(last_file_) << "ended";
+}
+
+void Odd::sign_off(const std::string& file, int milliseconds) {
+  last_file_ = file;
+  last_work_ = milliseconds;
+}
+
+int Odd::until_cancelled() const {
+  if (!last_file_.empty()) std::ofstream(last_file_ + ".runs") << "runs";
+  while (!troupe::context().cancelled()) std::this_thread::yield();
+  if (!last_file_.empty()) troupe::sleep_for(std::chrono::hours(1)).get();  // a wait fails then, too
+  return -1;
+}
+
+std::string Odd::add_up_object(troupe::Group group) const try {
+  group.join().get();
+  auto object = troupe::put(troupe::Tensor::zeros(troupe::DType::f32, {2})).get();
+  group.all_reduce(group.rank() == 0 ? *object : object->clone()).get();
+  return "";
+} catch (const troupe::InvalidArgument& refusal) {
+  return refusal.what();
+}
+
+void Odd::note_later(const std::string& word) { troupe::context().self<Odd>().tell<&Odd::note>(word); }
+
+void Odd::fail(int bytes) {
+  if (bytes < 0) throw Speechless();
+  throw std::runtime_error(std::string(bytes, 'z'));
+}
+
+int Odd::survive(int deaths) const {
+  auto incarnation = static_cast<int>(troupe::context().incarnation());
+  if (incarnation <= deaths) ::_exit(7);
+  return incarnation;
+}
+
+int Odd::signal() const { return signal_to_this_process(); }
+
+std::string Odd::shell(const std::string& command) const {
+  FILE* out = ::popen(command.c_str(), "r");
+  std::string text(4096, ' ');
+  text.resize(std::fread(text.data(), 1, text.size(), out));
+  ::pclose(out);
+  return text;
+}
+
+std::string Odd::called_as() const { return program_invocation_name; }
+
+int Odd::thread() const { return ::gettid(); }
+
+void Odd::toil() {
+  auto end = std::chrono::steady_clock::now() + std::chrono::microseconds(50);
+  while (!toil_stopped && std::chrono::steady_clock::now() < end) {
+  }
+  ++toiled;
+}
+
+int Odd::stop_toil() const {
+  toil_stopped = true;
+  return toiled;
+}
+
+}  // namespace odd

@@ -1,0 +1,214 @@
+// Who of a crew gets which piece, by transcripts.
+#include "actors/api/workers/assignment.h"
+
+#include <gtest/gtest.h>
+
+#include <array>
+#include <vector>
+
+namespace troupe::detail {
+namespace {
+
+constexpr std::int64_t kMs = 1'000'000;
+
+struct Piece : WorkItem {
+  explicit Piece(WorkKind& of) { kind = &of; }
+};
+
+class CrewPlanTest : public testing::Test {
+ protected:
+  // One that has come, as any that is asked for.
+  void come(PlanMember& member) {
+    plan.asked();
+    plan.came(member, now);
+  }
+  PlanMember* next() {
+    auto turn = plan.local_candidate() != nullptr ? plan.next_local(now) : plan.next(now);
+    last = turn ? turn->item : nullptr;
+    return turn ? turn->member : nullptr;
+  }
+
+  CrewPlan plan{CrewRules()};
+  WorkKind unknown, tiny{1'000}, small{50'000};
+  std::int64_t now = 1;
+  WorkItem* last = nullptr;
+};
+
+TEST_F(CrewPlanTest, FreeMembersComeFirstAndTheOneThatWasBusyLastBeforeOthers) {
+  PlanMember a, b;
+  come(a);
+  come(b);
+  Piece first(small), second(small), third(small);
+  plan.add(first, now);
+  EXPECT_EQ(next(), &b);
+  EXPECT_EQ(next(), nullptr);
+  plan.ended(b, first, ++now, true);
+  plan.add(second, now);
+  EXPECT_EQ(next(), &b);
+  plan.add(third, now);
+  EXPECT_EQ(next(), &a);
+}
+
+TEST_F(CrewPlanTest, OnlyWhatIsKnownToBeSmallGoesAhead) {
+  PlanMember a;
+  come(a);
+  std::array<Piece, 4> pieces{Piece(small), Piece(small), Piece(unknown), Piece(small)};
+  for (Piece& piece : pieces) plan.add(piece, now);
+  EXPECT_EQ(next(), &a);
+  EXPECT_EQ(next(), &a);
+  EXPECT_EQ(last, &pieces[1]);
+  EXPECT_EQ(next(), nullptr) << "how long it takes is not known";
+  plan.ended(a, pieces[0], now, true);
+  EXPECT_EQ(next(), nullptr);
+  plan.ended(a, pieces[1], now, true);
+  EXPECT_EQ(next(), &a);
+  EXPECT_EQ(next(), nullptr) << "what comes behind it may wait for long";
+}
+
+TEST_F(CrewPlanTest, TinyPiecesWakeNoOtherMemberUntilThereAreMany) {
+  PlanMember a, b;
+  come(a);
+  come(b);
+  std::vector<Piece> pieces(400, Piece(tiny));
+  for (Piece& piece : pieces) plan.add(piece, now);
+  int first = 0;
+  while (next() == &b) ++first;
+  EXPECT_GE(first, 100);
+  EXPECT_LT(first, 400);
+  EXPECT_EQ(a.pieces, 1);
+}
+
+TEST_F(CrewPlanTest, AMemberHasNoMoreWorkThanALittleAhead) {
+  PlanMember a;
+  come(a);
+  WorkKind half{kMs};
+  std::array<Piece, 3> pieces{Piece(half), Piece(half), Piece(half)};
+  for (Piece& piece : pieces) plan.add(piece, now);
+  EXPECT_EQ(next(), &a);
+  EXPECT_EQ(next(), &a);
+  EXPECT_EQ(next(), nullptr);
+}
+
+TEST_F(CrewPlanTest, APieceThatIsToBeAloneIs) {
+  PlanMember a;
+  come(a);
+  Piece alone(small), other(small);
+  alone.alone = true;
+  plan.add(alone, now);
+  plan.add(other, now);
+  EXPECT_EQ(next(), &a);
+  EXPECT_EQ(next(), nullptr);
+  plan.ended(a, alone, now, true);
+  EXPECT_EQ(next(), &a);
+}
+
+TEST_F(CrewPlanTest, AsksForMembersWhileWorkWaitsButNotForManySmallPieces) {
+  Piece first(unknown), second(unknown), third(unknown);
+  EXPECT_EQ(plan.to_ask(now), 0u);
+  plan.add(first, now);
+  EXPECT_EQ(plan.to_ask(now), 1u);
+  plan.asked();
+  EXPECT_EQ(plan.to_ask(now), 0u) << "one is enough for one piece";
+  plan.add(second, now);
+  plan.add(third, now);
+  EXPECT_EQ(plan.to_ask(now), 1u);
+  plan.asked();
+  EXPECT_EQ(plan.to_ask(now), 0u) << "the first have not come yet";
+  PlanMember a;
+  plan.came(a, now);
+  EXPECT_EQ(next(), &a);
+  unknown.ns = 1'000;
+  EXPECT_EQ(plan.to_ask(now), 0u) << "two pieces of a microsecond are worth no process";
+}
+
+TEST_F(CrewPlanTest, MembersThatIdleGo) {
+  PlanMember a, b;
+  come(a);
+  now += 100 * kMs;
+  come(b);
+  EXPECT_EQ(plan.to_let_go(now), nullptr);
+  now += 950 * kMs;
+  EXPECT_EQ(plan.to_let_go(now), &a);
+  plan.left(a);
+  EXPECT_EQ(plan.to_let_go(now), nullptr);
+  EXPECT_EQ(plan.members(), 1u);
+}
+
+TEST_F(CrewPlanTest, AWaitingFunctionRunsTheNewestThatItHasSubmitted) {
+  Piece first(unknown), second(unknown), inner(unknown);
+  plan.add(first, now);
+  plan.add(second, now);
+  EXPECT_EQ(next(), nullptr);
+  plan.lend(1);
+  EXPECT_EQ(next(), &plan.self());
+  EXPECT_EQ(last, &second);
+  EXPECT_EQ(next(), nullptr) << "one at a time";
+  plan.add(inner, now);
+  plan.lend(1);  // the second waits too
+  EXPECT_EQ(next(), &plan.self());
+  EXPECT_EQ(last, &inner);
+  plan.ended(plan.self(), inner, now, true);
+  plan.lend(-1);
+  EXPECT_EQ(next(), nullptr);
+}
+
+TEST_F(CrewPlanTest, OneQuickCallDoesNotMakeAFunctionSmall) {
+  PlanMember a;
+  come(a);
+  Piece trial(unknown), first(unknown), second(unknown);
+  plan.add(trial, now);
+  ASSERT_EQ(next(), &a);
+  plan.ended(a, trial, ++now, true);
+  plan.add(first, now);
+  plan.add(second, now);
+  EXPECT_EQ(next(), &a);
+  EXPECT_EQ(next(), nullptr) << "it may wait for long";
+  EXPECT_EQ(plan.to_ask(now), 0u);
+  EXPECT_EQ(plan.to_ask(now + 25 * kMs), 1u) << "the first takes longer than was thought";
+}
+
+TEST_F(CrewPlanTest, ANestedFunctionRequestsAnotherWorkerOnlyAfterTheDelay) {
+  CrewRules rules;
+  rules.patience = 10 * kMs;
+  CrewPlan nested(rules);
+  Piece first(unknown), second(unknown);
+  nested.lend(1);
+  nested.add(first, now);
+  nested.add(second, now);
+  EXPECT_EQ(nested.next_local(now).item, &second);
+  EXPECT_EQ(nested.local_candidate(), nullptr);
+  EXPECT_EQ(nested.to_ask(now + 9 * kMs), 0u);
+  EXPECT_EQ(nested.to_ask(now + 10 * kMs), 1u);
+}
+
+TEST_F(CrewPlanTest, APoolHasAsManyAsItWasMadeWith) {
+  CrewRules rules;
+  rules.most = 3;
+  rules.fixed = true;
+  CrewPlan pool(rules);
+  EXPECT_EQ(pool.to_ask(now), 3u);
+  PlanMember a;
+  pool.asked();
+  pool.came(a, now);
+  EXPECT_EQ(pool.to_ask(now), 2u);
+  now += 10'000 * kMs;
+  EXPECT_EQ(pool.to_let_go(now), nullptr);
+  pool.left(a);
+  EXPECT_EQ(pool.to_ask(now), 3u);
+}
+
+TEST_F(CrewPlanTest, OneThatTakesLongIsSoonBelievedToDoSo) {
+  PlanMember a;
+  come(a);
+  Piece piece(small);
+  for (int i = 0; i < 3; ++i) {
+    plan.add(piece, now);
+    ASSERT_EQ(next(), &a);
+    now += 10 * kMs;
+    plan.ended(a, piece, now, true);
+  }
+  EXPECT_GT(small.ns, 8 * kMs);
+}
+
+}  // namespace
+}  // namespace troupe::detail
